@@ -3,9 +3,9 @@
 
 mod headers;
 mod members;
+mod refusal;
 mod tls_client;
 
-use std::borrow::Cow;
 use std::fmt;
 use std::net::IpAddr;
 use std::ops::Deref;
@@ -21,10 +21,9 @@ use futures_util::{Stream, StreamExt, stream};
 use http::{Method, StatusCode, Uri};
 use uuid::Uuid;
 
-use turnpike_model::rest::GatewayResponseType;
-
 pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name};
 pub use members::members;
+pub use refusal::Refusal;
 pub use tls_client::{ClientCertificate, TlsClient};
 
 /// A stream of body bytes. Only the worker that owns the connection reads it.
@@ -324,126 +323,5 @@ impl Reply {
     /// Whether a response of its status is sent with a body (RFC 9110, 6.4.1).
     pub(crate) fn allows_body(&self) -> bool {
         !matches!(self.status.as_u16(), 100..=199 | 204 | 304)
-    }
-}
-
-/// Why a request ends early: the response for the caller, and the reason for logs.
-#[derive(Debug)]
-pub struct Refusal {
-    /// The type of gateway response. `None` before a stage is known, when nothing can customize the
-    /// response.
-    pub response: Option<GatewayResponseType>,
-    /// The status.
-    pub status: StatusCode,
-    /// The value of `x-amzn-ErrorType`.
-    pub error_type: &'static str,
-    /// The message for the caller.
-    pub message: Cow<'static, str>,
-    /// The reason, for the operator.
-    pub reason: Cow<'static, str>,
-    /// The validator's errors, which customized gateway responses may show.
-    pub validation: Option<String>,
-}
-
-impl Refusal {
-    /// An error in the API's configuration: 500 `Internal server error`, with the reason in the
-    /// log.
-    pub fn configuration(reason: impl fmt::Display) -> Self {
-        Self {
-            response: Some(GatewayResponseType::ApiConfigurationError),
-            status: StatusCode::INTERNAL_SERVER_ERROR,
-            error_type: "InternalServerErrorException",
-            message: Cow::Borrowed("Internal server error"),
-            reason: Cow::Owned(format!("Execution failed due to configuration error: {reason}")),
-            validation: None,
-        }
-    }
-
-    /// An unknown API or stage: 403 `Forbidden`.
-    pub fn forbidden(reason: impl Into<Cow<'static, str>>) -> Self {
-        Self {
-            response: None,
-            status: StatusCode::FORBIDDEN,
-            error_type: "ForbiddenException",
-            message: Cow::Borrowed("Forbidden"),
-            reason: reason.into(),
-            validation: None,
-        }
-    }
-
-    /// An unknown stage or route of an HTTP API: 404.
-    pub fn not_found(reason: &'static str) -> Self {
-        Self {
-            response: Some(GatewayResponseType::ResourceNotFound),
-            reason: Cow::Borrowed(reason),
-            ..Self::bad_request(StatusCode::NOT_FOUND, "Not Found")
-        }
-    }
-
-    /// An invalid request, with a message that says why.
-    pub fn bad_request(status: StatusCode, message: &'static str) -> Self {
-        Self {
-            response: Some(GatewayResponseType::Default4xx),
-            status,
-            error_type: "BadRequestException",
-            message: Cow::Borrowed(message),
-            reason: Cow::Borrowed(message),
-            validation: None,
-        }
-    }
-
-    /// A URL over the limit: 414.
-    pub fn url_too_long() -> Self {
-        Self::bad_request(StatusCode::URI_TOO_LONG, "Request URI too long")
-    }
-
-    /// A request body over the limit: 413, in plain text.
-    pub fn too_large(limit: u64) -> Self {
-        Self {
-            response: Some(GatewayResponseType::RequestTooLarge),
-            status: StatusCode::PAYLOAD_TOO_LARGE,
-            error_type: "RequestTooLargeException",
-            message: Cow::Owned(format!("HTTP content length exceeded {limit} bytes.")),
-            reason: Cow::Borrowed("the request's body is too long"),
-            validation: None,
-        }
-    }
-
-    /// A request body that could not be read: it is too long or malformed, or its sender stopped.
-    pub fn body(error: BodyError) -> Self {
-        match error {
-            BodyError::TooLong { limit } => Self::too_large(limit),
-            BodyError::Stalled => Self::bad_request(StatusCode::REQUEST_TIMEOUT, "Request Timeout"),
-            BodyError::Broken(_) => Self::bad_request(StatusCode::BAD_REQUEST, "Bad Request"),
-        }
-    }
-
-    /// The message as logs show it. What follows an empty line quotes the request, with its secrets.
-    pub fn logged_message(&self) -> &str {
-        self.message.split("\n\n").next().unwrap_or_default()
-    }
-
-    /// A backend that can't be reached, or broke off: 504.
-    pub fn network(reason: impl Into<Cow<'static, str>>) -> Self {
-        Self {
-            response: Some(GatewayResponseType::IntegrationFailure),
-            status: StatusCode::GATEWAY_TIMEOUT,
-            error_type: "InternalServerErrorException",
-            message: Cow::Borrowed("Network error communicating with endpoint"),
-            reason: reason.into(),
-            validation: None,
-        }
-    }
-
-    /// A backend that exceeded the integration's timeout: 504.
-    pub fn timeout() -> Self {
-        Self {
-            response: Some(GatewayResponseType::IntegrationTimeout),
-            status: StatusCode::GATEWAY_TIMEOUT,
-            error_type: "InternalServerErrorException",
-            message: Cow::Borrowed("Endpoint request timed out"),
-            reason: Cow::Borrowed("Execution failed due to a timeout error"),
-            validation: None,
-        }
     }
 }

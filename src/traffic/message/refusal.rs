@@ -1,0 +1,130 @@
+//! Why a request ends early.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use http::StatusCode;
+
+use super::BodyError;
+use turnpike_model::rest::GatewayResponseType;
+
+/// Why a request ends early: the response for the caller, and the reason for logs.
+#[derive(Debug)]
+pub struct Refusal {
+    /// The type of gateway response. `None` before a stage is known, when nothing can customize the
+    /// response.
+    pub response: Option<GatewayResponseType>,
+    /// The status.
+    pub status: StatusCode,
+    /// The value of `x-amzn-ErrorType`.
+    pub error_type: &'static str,
+    /// The message for the caller.
+    pub message: Cow<'static, str>,
+    /// The reason, for the operator.
+    pub reason: Cow<'static, str>,
+    /// The validator's errors, which customized gateway responses may show.
+    pub validation: Option<String>,
+}
+
+impl Refusal {
+    /// An error in the API's configuration: 500 `Internal server error`, with the reason in the
+    /// log.
+    pub fn configuration(reason: impl fmt::Display) -> Self {
+        Self {
+            response: Some(GatewayResponseType::ApiConfigurationError),
+            status: StatusCode::INTERNAL_SERVER_ERROR,
+            error_type: "InternalServerErrorException",
+            message: Cow::Borrowed("Internal server error"),
+            reason: Cow::Owned(format!("Execution failed due to configuration error: {reason}")),
+            validation: None,
+        }
+    }
+
+    /// An unknown API or stage: 403 `Forbidden`.
+    pub fn forbidden(reason: impl Into<Cow<'static, str>>) -> Self {
+        Self {
+            response: None,
+            status: StatusCode::FORBIDDEN,
+            error_type: "ForbiddenException",
+            message: Cow::Borrowed("Forbidden"),
+            reason: reason.into(),
+            validation: None,
+        }
+    }
+
+    /// An unknown stage or route of an HTTP API: 404.
+    pub fn not_found(reason: &'static str) -> Self {
+        Self {
+            response: Some(GatewayResponseType::ResourceNotFound),
+            reason: Cow::Borrowed(reason),
+            ..Self::bad_request(StatusCode::NOT_FOUND, "Not Found")
+        }
+    }
+
+    /// An invalid request, with a message that says why.
+    pub fn bad_request(status: StatusCode, message: &'static str) -> Self {
+        Self {
+            response: Some(GatewayResponseType::Default4xx),
+            status,
+            error_type: "BadRequestException",
+            message: Cow::Borrowed(message),
+            reason: Cow::Borrowed(message),
+            validation: None,
+        }
+    }
+
+    /// A URL over the limit: 414.
+    pub fn url_too_long() -> Self {
+        Self::bad_request(StatusCode::URI_TOO_LONG, "Request URI too long")
+    }
+
+    /// A request body over the limit: 413, in plain text.
+    pub fn too_large(limit: u64) -> Self {
+        Self {
+            response: Some(GatewayResponseType::RequestTooLarge),
+            status: StatusCode::PAYLOAD_TOO_LARGE,
+            error_type: "RequestTooLargeException",
+            message: Cow::Owned(format!("HTTP content length exceeded {limit} bytes.")),
+            reason: Cow::Borrowed("the request's body is too long"),
+            validation: None,
+        }
+    }
+
+    /// A request body that could not be read: it is too long or malformed, or its sender stopped.
+    pub fn body(error: BodyError) -> Self {
+        match error {
+            BodyError::TooLong { limit } => Self::too_large(limit),
+            BodyError::Stalled => Self::bad_request(StatusCode::REQUEST_TIMEOUT, "Request Timeout"),
+            BodyError::Broken(_) => Self::bad_request(StatusCode::BAD_REQUEST, "Bad Request"),
+        }
+    }
+
+    /// The message as logs show it. What follows an empty line quotes the request, with its secrets.
+    pub fn logged_message(&self) -> &str {
+        self.message.split("\n\n").next().unwrap_or_default()
+    }
+
+    /// A backend that can't be reached, or broke off: 504.
+    pub fn network(reason: impl Into<Cow<'static, str>>) -> Self {
+        Self {
+            response: Some(GatewayResponseType::IntegrationFailure),
+            status: StatusCode::GATEWAY_TIMEOUT,
+            error_type: "InternalServerErrorException",
+            message: Cow::Borrowed("Network error communicating with endpoint"),
+            reason: reason.into(),
+            validation: None,
+        }
+    }
+
+    /// A backend that exceeded the integration's timeout: 504.
+    pub fn timeout() -> Self {
+        Self {
+            response: Some(GatewayResponseType::IntegrationTimeout),
+            status: StatusCode::GATEWAY_TIMEOUT,
+            error_type: "InternalServerErrorException",
+            message: Cow::Borrowed("Endpoint request timed out"),
+            reason: Cow::Borrowed("Execution failed due to a timeout error"),
+            validation: None,
+        }
+    }
+}
