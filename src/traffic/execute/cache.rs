@@ -12,7 +12,7 @@ use super::outcome::Outcome;
 use super::steps::{Accepted, Routed};
 use super::transform::sources::Sources;
 use crate::authorizer::decide;
-use crate::message::{Body, FieldValue, Known, Refusal, Reply};
+use crate::message::{Body, Details, FieldValue, Known, Refusal, Reply};
 use crate::stage::{CachePolicy, CachedResponse, Lookup, MAX_CACHED_BODY};
 use turnpike_mapping::parameters::Source;
 use turnpike_model::rest::{GatewayResponseType, UnauthorizedCacheControl};
@@ -161,12 +161,12 @@ fn may_invalidate(routed: &Routed, context: &Context) -> bool {
 
 /// Refuses to invalidate a cache entry: that takes a permission.
 fn unauthorized() -> Refusal {
-    Refusal {
+    Refusal::from(Details {
         response: Some(GatewayResponseType::AccessDenied),
         status: StatusCode::FORBIDDEN,
         error_type: "AccessDeniedException",
         message: Cow::Borrowed("User is not authorized to access this resource"),
         reason: Cow::Borrowed("the caller may not have a cached answer computed anew"),
         validation: None,
-    }
+    })
 }

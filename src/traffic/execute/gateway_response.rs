@@ -10,7 +10,7 @@ use http::{HeaderValue, StatusCode};
 
 use super::context::Context;
 use super::transform::sources::Sources;
-use crate::message::{Body, FieldValue, Headers, Known, Refusal, Reply};
+use crate::message::{Body, Details, FieldValue, Headers, Known, Refusal, Reply};
 use crate::stage::{CompiledGatewayResponse, TargetKind, accepted};
 use turnpike_mapping::parameters::Source;
 use turnpike_model::rest::GatewayResponseType;
@@ -41,7 +41,7 @@ pub(super) fn reword(refusal: Refusal, context: &Context) -> Refusal {
         StatusCode::PAYLOAD_TOO_LARGE => "Request Entity Too Large",
         status => status.canonical_reason().unwrap_or_default(),
     };
-    Refusal { status, message: message.into(), ..refusal }
+    Refusal::from(Details { status, message: message.into(), ..refusal.into_details() })
 }
 
 /// The response to a refused request, customized if the API does so. A REST API always refuses a

@@ -10,7 +10,7 @@ use http::StatusCode;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::message::{Body, BodyError, MAX_UNCOUNTED, Refusal};
+use crate::message::{Body, BodyError, Details, MAX_UNCOUNTED, Refusal};
 use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::metrics;
 
@@ -133,14 +133,14 @@ impl BodyMemory {
 
 /// Refuses a request because others are in its way.
 pub(super) fn busy(reason: &'static str) -> Refusal {
-    Refusal {
+    Refusal::from(Details {
         response: Some(GatewayResponseType::Default5xx),
         status: StatusCode::SERVICE_UNAVAILABLE,
         error_type: "ServiceUnavailableException",
         message: "Service Unavailable".into(),
         reason: reason.into(),
         validation: None,
-    }
+    })
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use super::monitoring::log_lines;
 use super::outcome::Outcome;
 use super::steps::{Accepted, Admitted};
 use super::transform::sources::Sources;
-use crate::message::{Body, Refusal};
+use crate::message::{Body, Details, Refusal};
 use turnpike_model::rest::GatewayResponseType;
 
 /// Validates parameters and body. A body is read whole only if there is a model for its type.
@@ -66,12 +66,12 @@ pub(super) fn check_parameters(context: &Context) -> Result<(), Refusal> {
         return Ok(());
     }
     let message = format!("Missing required request parameters: [{}]", missing.join(", "));
-    Err(Refusal {
+    Err(Refusal::from(Details {
         response: Some(GatewayResponseType::BadRequestParameters),
         message: Cow::Owned(message.clone()),
         reason: Cow::Owned(message),
-        ..Refusal::bad_request(StatusCode::BAD_REQUEST, "")
-    })
+        ..Refusal::bad_request(StatusCode::BAD_REQUEST, "").into_details()
+    }))
 }
 
 /// Refuses a body that does not fit the model for its content type. Callers don't learn what is
@@ -86,10 +86,10 @@ fn accept_body(problems: &[String], context: &Context) -> Result<(), Refusal> {
     let reason = format!(
         "Request body does not match model schema for content type {media_type}: {problems}"
     );
-    Err(Refusal {
+    Err(Refusal::from(Details {
         response: Some(GatewayResponseType::BadRequestBody),
         reason: Cow::Owned(reason),
         validation: Some(problems),
-        ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Invalid request body")
-    })
+        ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Invalid request body").into_details()
+    }))
 }

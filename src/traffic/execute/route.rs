@@ -7,7 +7,7 @@ use http::{HeaderName, Method, StatusCode};
 
 use super::outcome::Outcome;
 use super::steps::{Located, Routed};
-use crate::message::{Known, Refusal, Request};
+use crate::message::{Details, Known, Refusal, Request};
 use crate::stage::CompiledMethod;
 use turnpike_model::rest::GatewayResponseType;
 
@@ -75,13 +75,15 @@ fn override_verb(request: &mut Request) {
 /// For an unknown path AWS answers as if a signature were missing, or malformed if the request has
 /// an `Authorization` header that is none.
 fn unknown_route(request: &Request) -> Refusal {
-    let refusal = |error_type, message: Cow<'static, str>| Refusal {
-        response: Some(GatewayResponseType::MissingAuthenticationToken),
-        status: StatusCode::FORBIDDEN,
-        error_type,
-        message,
-        reason: Cow::Borrowed("the API has no method for this path and verb"),
-        validation: None,
+    let refusal = |error_type, message: Cow<'static, str>| {
+        Refusal::from(Details {
+            response: Some(GatewayResponseType::MissingAuthenticationToken),
+            status: StatusCode::FORBIDDEN,
+            error_type,
+            message,
+            reason: Cow::Borrowed("the API has no method for this path and verb"),
+            validation: None,
+        })
     };
     match request.headers.last_text("authorization") {
         Some(value) if !value.starts_with("AWS4-") => refusal(

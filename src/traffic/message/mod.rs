@@ -23,7 +23,7 @@ use uuid::Uuid;
 
 pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name};
 pub use members::members;
-pub use refusal::Refusal;
+pub use refusal::{Details, Refusal};
 pub use tls_client::{ClientCertificate, TlsClient};
 
 /// A stream of body bytes. Only the worker that owns the connection reads it.

@@ -2,15 +2,20 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::ops::Deref;
 
 use http::StatusCode;
 
 use super::BodyError;
 use turnpike_model::rest::GatewayResponseType;
 
-/// Why a request ends early: the response for the caller, and the reason for logs.
+/// Why a request ends early. It is a box, so that each phase's result is as small as its success.
 #[derive(Debug)]
-pub struct Refusal {
+pub struct Refusal(Box<Details>);
+
+/// What a refusal says: the response for the caller, and the reason for logs.
+#[derive(Debug)]
+pub struct Details {
     /// The type of gateway response. `None` before a stage is known, when nothing can customize the
     /// response.
     pub response: Option<GatewayResponseType>,
@@ -26,51 +31,71 @@ pub struct Refusal {
     pub validation: Option<String>,
 }
 
+impl From<Details> for Refusal {
+    #[cold]
+    fn from(details: Details) -> Self {
+        Self(Box::new(details))
+    }
+}
+
+impl Deref for Refusal {
+    type Target = Details;
+
+    fn deref(&self) -> &Details {
+        &self.0
+    }
+}
+
 impl Refusal {
+    /// What it says, to make another one of.
+    pub fn into_details(self) -> Details {
+        *self.0
+    }
+
     /// An error in the API's configuration: 500 `Internal server error`, with the reason in the
     /// log.
     pub fn configuration(reason: impl fmt::Display) -> Self {
-        Self {
+        Self::from(Details {
             response: Some(GatewayResponseType::ApiConfigurationError),
             status: StatusCode::INTERNAL_SERVER_ERROR,
             error_type: "InternalServerErrorException",
             message: Cow::Borrowed("Internal server error"),
             reason: Cow::Owned(format!("Execution failed due to configuration error: {reason}")),
             validation: None,
-        }
+        })
     }
 
     /// An unknown API or stage: 403 `Forbidden`.
     pub fn forbidden(reason: impl Into<Cow<'static, str>>) -> Self {
-        Self {
+        Self::from(Details {
             response: None,
             status: StatusCode::FORBIDDEN,
             error_type: "ForbiddenException",
             message: Cow::Borrowed("Forbidden"),
             reason: reason.into(),
             validation: None,
-        }
+        })
     }
 
     /// An unknown stage or route of an HTTP API: 404.
     pub fn not_found(reason: &'static str) -> Self {
-        Self {
+        Self::from(Details {
             response: Some(GatewayResponseType::ResourceNotFound),
             reason: Cow::Borrowed(reason),
-            ..Self::bad_request(StatusCode::NOT_FOUND, "Not Found")
-        }
+            ..Self::bad_request(StatusCode::NOT_FOUND, "Not Found").into_details()
+        })
     }
 
     /// An invalid request, with a message that says why.
     pub fn bad_request(status: StatusCode, message: &'static str) -> Self {
-        Self {
+        Self::from(Details {
             response: Some(GatewayResponseType::Default4xx),
             status,
             error_type: "BadRequestException",
             message: Cow::Borrowed(message),
             reason: Cow::Borrowed(message),
             validation: None,
-        }
+        })
     }
 
     /// A URL over the limit: 414.
@@ -80,14 +105,14 @@ impl Refusal {
 
     /// A request body over the limit: 413, in plain text.
     pub fn too_large(limit: u64) -> Self {
-        Self {
+        Self::from(Details {
             response: Some(GatewayResponseType::RequestTooLarge),
             status: StatusCode::PAYLOAD_TOO_LARGE,
             error_type: "RequestTooLargeException",
             message: Cow::Owned(format!("HTTP content length exceeded {limit} bytes.")),
             reason: Cow::Borrowed("the request's body is too long"),
             validation: None,
-        }
+        })
     }
 
     /// A request body that could not be read: it is too long or malformed, or its sender stopped.
@@ -106,25 +131,25 @@ impl Refusal {
 
     /// A backend that can't be reached, or broke off: 504.
     pub fn network(reason: impl Into<Cow<'static, str>>) -> Self {
-        Self {
+        Self::from(Details {
             response: Some(GatewayResponseType::IntegrationFailure),
             status: StatusCode::GATEWAY_TIMEOUT,
             error_type: "InternalServerErrorException",
             message: Cow::Borrowed("Network error communicating with endpoint"),
             reason: reason.into(),
             validation: None,
-        }
+        })
     }
 
     /// A backend that exceeded the integration's timeout: 504.
     pub fn timeout() -> Self {
-        Self {
+        Self::from(Details {
             response: Some(GatewayResponseType::IntegrationTimeout),
             status: StatusCode::GATEWAY_TIMEOUT,
             error_type: "InternalServerErrorException",
             message: Cow::Borrowed("Endpoint request timed out"),
             reason: Cow::Borrowed("Execution failed due to a timeout error"),
             validation: None,
-        }
+        })
     }
 }

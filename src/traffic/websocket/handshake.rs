@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use http::{Method, StatusCode};
 
-use crate::message::{Head, Headers, Known, Refusal};
+use crate::message::{Details, Head, Headers, Known, Refusal};
 
 /// GUID that is appended to a client's key before it is hashed (RFC 6455, 1.3).
 const ACCEPT_GUID: &[u8] = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -25,9 +25,11 @@ pub fn is_upgrade(head: &Head) -> bool {
 /// Checks a handshake. Returns the value of `Sec-WebSocket-Accept`, or why the connection is
 /// refused.
 pub(super) fn check(head: &Head) -> Result<String, Refusal> {
-    let bad = |reason| Refusal {
-        reason: Cow::Borrowed(reason),
-        ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request")
+    let bad = |reason| {
+        Refusal::from(Details {
+            reason: Cow::Borrowed(reason),
+            ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request").into_details()
+        })
     };
     if head.method != Method::GET {
         return Err(bad("the method of a WebSocket handshake is GET"));
@@ -36,10 +38,10 @@ pub(super) fn check(head: &Head) -> Result<String, Refusal> {
         return Err(bad("the Connection header does not contain upgrade"));
     }
     if single_value(head, Known::WebSocketVersion) != Some(VERSION) {
-        return Err(Refusal {
+        return Err(Refusal::from(Details {
             reason: Cow::Borrowed("the version of the WebSocket protocol is not 13"),
-            ..Refusal::bad_request(StatusCode::UPGRADE_REQUIRED, "Upgrade Required")
-        });
+            ..Refusal::bad_request(StatusCode::UPGRADE_REQUIRED, "Upgrade Required").into_details()
+        }));
     }
     let key = single_value(head, Known::WebSocketKey).unwrap_or_default();
     match BASE64.decode(key) {

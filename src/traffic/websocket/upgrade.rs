@@ -19,7 +19,7 @@ use super::registry::Registry;
 use crate::client_stream::ClientStream;
 use crate::execute::Execute;
 use crate::execute::socket::Connected;
-use crate::message::{Refusal, Reply, Request};
+use crate::message::{Details, Refusal, Reply, Request};
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::rest::GatewayResponseType;
 
@@ -121,19 +121,20 @@ fn set_options(socket: &TcpStream) -> std::io::Result<()> {
 }
 
 fn too_many(reason: &'static str) -> Refusal {
-    Refusal {
+    Refusal::from(Details {
         response: Some(GatewayResponseType::Throttled),
         error_type: "TooManyRequestsException",
         reason: Cow::Borrowed(reason),
-        ..Refusal::bad_request(StatusCode::TOO_MANY_REQUESTS, "Too Many Requests")
-    }
+        ..Refusal::bad_request(StatusCode::TOO_MANY_REQUESTS, "Too Many Requests").into_details()
+    })
 }
 
 fn unavailable(reason: &'static str) -> Refusal {
-    Refusal {
+    Refusal::from(Details {
         response: Some(GatewayResponseType::Default5xx),
         error_type: "ServiceUnavailableException",
         reason: Cow::Borrowed(reason),
         ..Refusal::bad_request(StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable")
-    }
+            .into_details()
+    })
 }

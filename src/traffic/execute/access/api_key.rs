@@ -11,7 +11,7 @@ use http::StatusCode;
 use crate::authorizer::Permission;
 use crate::execute::outcome::Outcome;
 use crate::execute::steps::{Admitted, Keyed};
-use crate::message::{Head, Known, Refusal};
+use crate::message::{Details, Head, Known, Refusal};
 use crate::stage::{CompiledMethod, CompiledStage};
 use crate::usage::{KeyAccess, KeyCache};
 use turnpike_model::rest::{ApiKeySource, GatewayResponseType};
@@ -132,12 +132,12 @@ fn unreadable(error: turnpike_catalog::Error) -> Refusal {
 
 /// The refusal of a request without a valid API key.
 pub(crate) fn forbidden(reason: &'static str) -> Refusal {
-    Refusal {
+    Refusal::from(Details {
         response: Some(GatewayResponseType::InvalidApiKey),
         status: StatusCode::FORBIDDEN,
         error_type: "ForbiddenException",
         message: Cow::Borrowed("Forbidden"),
         reason: Cow::Borrowed(reason),
         validation: None,
-    }
+    })
 }

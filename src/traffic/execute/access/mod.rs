@@ -18,7 +18,7 @@ use super::Backends;
 use super::outcome::{AuthorizerAnswer, Outcome};
 use super::steps::{Admitted, Routed};
 use crate::authorizer::{Denied, Permission};
-use crate::message::Refusal;
+use crate::message::{Details, Refusal};
 use crate::stage::CompiledAuthorizer;
 use authorizer::Step;
 use turnpike_iam::CallerCache;
@@ -192,23 +192,23 @@ fn refused(denied: &Denied) -> Refusal {
             "",
         ),
     };
-    Refusal {
+    Refusal::from(Details {
         response: Some(response),
         status,
         error_type,
         message: Cow::Borrowed(message),
         reason: Cow::Owned(denied.to_string()),
         validation: None,
-    }
+    })
 }
 
 fn denied(message: &'static str, reason: String) -> Refusal {
-    Refusal {
+    Refusal::from(Details {
         response: Some(GatewayResponseType::AccessDenied),
         status: StatusCode::FORBIDDEN,
         error_type: "AccessDeniedException",
         message: Cow::Borrowed(message),
         reason: Cow::Owned(reason),
         validation: None,
-    }
+    })
 }

@@ -9,7 +9,7 @@ use super::api_key::forbidden;
 use super::throttle::too_many;
 use crate::execute::outcome::Outcome;
 use crate::execute::steps::{Admitted, Keyed};
-use crate::message::Refusal;
+use crate::message::{Details, Refusal};
 use crate::usage::{Denied, KeyAccess};
 use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::execution_log::AccessLine;
@@ -33,7 +33,7 @@ pub(crate) async fn spend_of(key: &KeyAccess, outcome: &mut Outcome) -> Result<(
             outcome.decided("quota", |_| "counted".to_owned());
             Ok(())
         }
-        Err(Denied::Quota) => Err(Refusal {
+        Err(Denied::Quota) => Err(Refusal::from(Details {
             response: Some(GatewayResponseType::QuotaExceeded),
             status: StatusCode::TOO_MANY_REQUESTS,
             error_type: "LimitExceededException",
@@ -44,7 +44,7 @@ pub(crate) async fn spend_of(key: &KeyAccess, outcome: &mut Outcome) -> Result<(
                 key.plan()
             )),
             validation: None,
-        }),
+        })),
         Err(Denied::Gone) => Err(forbidden("the usage plan of the API key was deleted just now")),
         Err(Denied::Unknown) => Err(too_many(Cow::Borrowed(
             "the cluster could not say in time whether the quota has anything left",

@@ -7,7 +7,7 @@ use super::{denied, policy};
 use crate::execute::context::Context;
 use crate::execute::outcome::Outcome;
 use crate::execute::steps::Routed;
-use crate::message::Refusal;
+use crate::message::{Details, Refusal};
 use crate::stage::Side;
 use turnpike_identity::policy::{Decision, ResourcePolicy};
 use turnpike_model::arn;
@@ -137,5 +137,5 @@ fn refusal(arn: &str, how: &str, reason: String) -> Refusal {
     let message = format!(
         "User: anonymous is not authorized to perform: execute-api:Invoke on resource: {arn}{how}"
     );
-    Refusal { message: Cow::Owned(message), ..denied("", reason) }
+    Refusal::from(Details { message: Cow::Owned(message), ..denied("", reason).into_details() })
 }

@@ -15,7 +15,7 @@ use crate::execute::context::Context;
 use crate::execute::outcome::Outcome;
 use crate::execute::route::METHOD_OVERRIDE;
 use crate::execute::steps::Routed;
-use crate::message::{Body, Refusal, Request};
+use crate::message::{Body, Details, Refusal, Request};
 use turnpike_iam::{CallerCache, KnownCaller};
 use turnpike_identity::policy::{AccessRequest, Asker, Decision, Layer, Ruling};
 use turnpike_identity::sigv4;
@@ -176,14 +176,14 @@ fn refused(error: &sigv4::Refusal) -> Refusal {
         }
         error => Cow::Owned(error.to_string()),
     };
-    Refusal {
+    Refusal::from(Details {
         response: Some(response),
         status: StatusCode::FORBIDDEN,
         error_type: error.code(),
         message: Cow::Owned(error.explained()),
         reason,
         validation: None,
-    }
+    })
 }
 
 /// The refusal of a caller whose policies don't allow the call, in AWS's words. Accounts are masked
@@ -197,7 +197,7 @@ fn unauthorized(caller: &KnownCaller, resource: &str, ruling: &Ruling) -> Refusa
         arn::masked(resource)
     );
     let reason = refusal_reason(caller, resource, ruling);
-    Refusal { message: Cow::Owned(message), ..denied("", reason) }
+    Refusal::from(Details { message: Cow::Owned(message), ..denied("", reason).into_details() })
 }
 
 fn refusal_reason(caller: &KnownCaller, resource: &str, ruling: &Ruling) -> String {

@@ -7,7 +7,7 @@ use http::StatusCode;
 use crate::execute::context::Context;
 use crate::execute::outcome::Outcome;
 use crate::execute::steps::Keyed;
-use crate::message::Refusal;
+use crate::message::{Details, Refusal};
 use crate::stage::CompiledMethod;
 use crate::usage::{Exceeded, KeyAccess};
 use turnpike_model::rest::GatewayResponseType;
@@ -72,12 +72,12 @@ fn exceeded(method: &CompiledMethod, context: &Context, rate: f64, burst: i64) -
 
 /// The refusal of a throttled request.
 pub(crate) fn too_many(reason: Cow<'static, str>) -> Refusal {
-    Refusal {
+    Refusal::from(Details {
         response: Some(GatewayResponseType::Throttled),
         status: StatusCode::TOO_MANY_REQUESTS,
         error_type: "TooManyRequestsException",
         message: Cow::Borrowed("Too Many Requests"),
         reason,
         validation: None,
-    }
+    })
 }

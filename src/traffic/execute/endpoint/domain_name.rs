@@ -7,7 +7,7 @@ use http::StatusCode;
 
 use super::address::{Address, Form, of_host, of_other};
 use super::target;
-use crate::message::{Refusal, Request, TlsClient};
+use crate::message::{Details, Refusal, Request, TlsClient};
 use crate::stage::{BasePaths, Destination, DomainNames};
 
 /// Finds the API, the stage and the path that host and path of a request name, in any form. If the
@@ -80,11 +80,11 @@ fn misdirected(client: Option<&TlsClient>) -> Refusal {
         "the domain name asks for mutual TLS or strict access, and the connection was opened for another host",
     );
     match client.is_some_and(TlsClient::shares_connections) {
-        true => Refusal {
+        true => Refusal::from(Details {
             status: StatusCode::MISDIRECTED_REQUEST,
             message: Cow::Borrowed("Misdirected Request"),
-            ..refusal
-        },
+            ..refusal.into_details()
+        }),
         false => refusal,
     }
 }

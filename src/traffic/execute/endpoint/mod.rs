@@ -13,7 +13,7 @@ use http::StatusCode;
 
 use super::outcome::Outcome;
 use super::steps::Located;
-use crate::message::{Refusal, Request};
+use crate::message::{Details, Refusal, Request};
 use crate::stage::{CompiledStage, Directory, Side};
 use address::{Address, Form};
 use turnpike_mapping::path::normalized;
@@ -173,7 +173,7 @@ fn check_form(limits: &Limits, request: &Request) -> Result<(), Refusal> {
 pub(super) fn of_methods(located: &Located) -> Result<(), Refusal> {
     match located.stage.base.routes {
         None => Ok(()),
-        Some(_) => Err(Refusal {
+        Some(_) => Err(Refusal::from(Details {
             response: None,
             status: StatusCode::UPGRADE_REQUIRED,
             error_type: "BadRequestException",
@@ -182,6 +182,6 @@ pub(super) fn of_methods(located: &Located) -> Result<(), Refusal> {
                 "the API is a WebSocket API, and the request does not ask for a connection",
             ),
             validation: None,
-        }),
+        })),
     }
 }

@@ -4,7 +4,7 @@ use http::StatusCode;
 
 use crate::execute::context::Context;
 use crate::integration::{http1, lambda};
-use crate::message::{BodyError, Refusal};
+use crate::message::{BodyError, Details, Refusal};
 use crate::stage::Rights;
 use turnpike_model::rest::GatewayResponseType;
 
@@ -29,11 +29,12 @@ pub(crate) fn refuse(error: http1::Error) -> Refusal {
         http1::Error::Network(source) => Refusal::network(format!(
             "Execution failed due to a network error communicating with endpoint: {source}"
         )),
-        http1::Error::Malformed(what) => Refusal {
+        http1::Error::Malformed(what) => Refusal::from(Details {
             response: Some(GatewayResponseType::IntegrationFailure),
             status: StatusCode::BAD_GATEWAY,
             ..Refusal::configuration(format_args!("the endpoint's answer is not HTTP/1.1, {what}"))
-        },
+                .into_details()
+        }),
         http1::Error::Timeout(_) => Refusal::timeout(),
         http1::Error::RequestBody(error) => Refusal::body(error),
     }
@@ -41,10 +42,10 @@ pub(crate) fn refuse(error: http1::Error) -> Refusal {
 /// The refusal for an invocation that could not be sent.
 pub(crate) fn refused(error: lambda::Error) -> Refusal {
     match error {
-        lambda::Error::TooLong(_) => Refusal {
+        lambda::Error::TooLong(_) => Refusal::from(Details {
             reason: error.to_string().into(),
-            ..Refusal::bad_request(StatusCode::PAYLOAD_TOO_LARGE, "Request Too Long")
-        },
+            ..Refusal::bad_request(StatusCode::PAYLOAD_TOO_LARGE, "Request Too Long").into_details()
+        }),
         lambda::Error::Aws(error) => Refusal::configuration(error),
         lambda::Error::Call(error) => refuse(error),
     }

@@ -6,7 +6,7 @@ use http::StatusCode;
 use crate::execute::outcome::Outcome;
 use crate::integration::http1;
 use crate::integration::lambda::FUNCTION_ERROR;
-use crate::message::{Headers, Refusal, members};
+use crate::message::{Details, Headers, Refusal, members};
 use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::execution_log::Line;
 
@@ -26,7 +26,7 @@ pub(crate) fn answered(
     if answer.headers.last_text(FUNCTION_ERROR).is_none() {
         return Ok(());
     }
-    Err(Refusal {
+    Err(Refusal::from(Details {
         response: Some(GatewayResponseType::IntegrationFailure),
         status: StatusCode::BAD_GATEWAY,
         reason: format!(
@@ -35,8 +35,8 @@ pub(crate) fn answered(
             error_message(payload)
         )
         .into(),
-        ..Refusal::configuration("")
-    })
+        ..Refusal::configuration("").into_details()
+    }))
 }
 
 /// Logs that Lambda rejected an invocation, and returns the refusal.
@@ -56,14 +56,14 @@ fn failed(status: StatusCode, payload: &[u8]) -> Refusal {
         StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => {
             Refusal::configuration("Invalid permissions on Lambda function")
         }
-        StatusCode::PAYLOAD_TOO_LARGE => Refusal {
+        StatusCode::PAYLOAD_TOO_LARGE => Refusal::from(Details {
             reason: format!(
                 "Execution failed due to configuration error: {}",
                 lambda_message(status, payload)
             )
             .into(),
-            ..Refusal::bad_request(StatusCode::PAYLOAD_TOO_LARGE, "Request Too Long")
-        },
+            ..Refusal::bad_request(StatusCode::PAYLOAD_TOO_LARGE, "Request Too Long").into_details()
+        }),
         _ => Refusal::configuration(lambda_message(status, payload)),
     }
 }

@@ -11,7 +11,7 @@ use crate::execute::rendering::render;
 use crate::execute::socket;
 use crate::execute::transform::content::{self, Content};
 use crate::execute::transform::templates::Overrides;
-use crate::message::{Known, Refusal};
+use crate::message::{Details, Known, Refusal};
 use crate::stage::{Chosen, TemplateChoice};
 use turnpike_mapping::document::Document;
 use turnpike_model::rest::{ContentHandling, GatewayResponseType};
@@ -47,9 +47,10 @@ pub(super) async fn transform<'t>(
             })
         }
         Chosen::Passes => Ok(None),
-        Chosen::Refused => Err(Refusal {
+        Chosen::Refused => Err(Refusal::from(Details {
             response: Some(GatewayResponseType::UnsupportedMediaType),
             ..Refusal::bad_request(StatusCode::UNSUPPORTED_MEDIA_TYPE, "Unsupported Media Type")
-        }),
+                .into_details()
+        })),
     }
 }

@@ -13,7 +13,7 @@ use crate::execute::socket;
 use crate::execute::steps::Routed;
 use crate::execute::transform::content;
 use crate::integration::lambda::{Invocation, Wish};
-use crate::message::Refusal;
+use crate::message::{Details, Refusal};
 use crate::stage::{CompiledLambda, CompiledMethod, HttpTarget, TargetKind};
 use turnpike_model::arn;
 use turnpike_model::rest::{ContentHandling, GatewayResponseType};
@@ -31,12 +31,13 @@ pub(crate) async fn prepare(
         return Err(Refusal::configuration(format_args!("{} header already present", header.0)));
     }
     if !compiled.is_post {
-        return Err(Refusal {
+        return Err(Refusal::from(Details {
             response: Some(GatewayResponseType::IntegrationFailure),
             ..Refusal::configuration(
                 "functions are invoked by POST, and the integration has another verb",
             )
-        });
+            .into_details()
+        }));
     }
     let function = compiled
         .function

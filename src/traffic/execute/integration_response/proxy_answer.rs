@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 
 use crate::execute::context::Context;
 use crate::execute::steps::{Author, Mapped};
-use crate::message::{Body, FieldValue, Headers, Known, Name, Refusal};
+use crate::message::{Body, Details, FieldValue, Headers, Known, Name, Refusal};
 use turnpike_model::rest::GatewayResponseType;
 
 /// Separates the head of a streamed response from its body.
@@ -38,7 +38,8 @@ impl From<Malformed> for Refusal {
     fn from(malformed: Malformed) -> Self {
         let response = Some(GatewayResponseType::IntegrationFailure);
         let reason = malformed.to_string().into();
-        Self { response, status: StatusCode::BAD_GATEWAY, reason, ..Self::configuration("") }
+        let status = StatusCode::BAD_GATEWAY;
+        Self::from(Details { response, status, reason, ..Self::configuration("").into_details() })
     }
 }
 

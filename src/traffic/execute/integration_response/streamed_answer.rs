@@ -77,7 +77,7 @@ mod tests {
         let body =
             Body::Stream { length: None, bytes: Box::pin(futures_util::stream::iter(pieces)) };
         let deadline = Instant::now() + Duration::from_secs(5);
-        let mapped = read(body, deadline).await.map_err(|refusal| refusal.reason.into_owned())?;
+        let mapped = read(body, deadline).await.map_err(|refusal| refusal.reason.to_string())?;
         let fields = mapped
             .headers
             .iter()

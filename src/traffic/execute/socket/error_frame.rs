@@ -43,13 +43,14 @@ fn message(refusal: &Refusal) -> &str {
 mod tests {
     use super::*;
     use crate::execute::throttle::too_many;
+    use crate::message::Details;
 
     #[test]
     fn senders_are_told_as_much_as_at_aws() {
-        let invalid = Refusal {
+        let invalid = Refusal::from(Details {
             response: Some(GatewayResponseType::BadRequestBody),
-            ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Invalid request body")
-        };
+            ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Invalid request body").into_details()
+        });
         for (refusal, expected) in [
             (Refusal::forbidden("no route"), "Forbidden"),
             (Refusal::configuration("a secret reason"), "Internal server error"),

@@ -23,7 +23,7 @@ use crate::execute::outcome::Outcome;
 use crate::execute::steps::Author;
 use crate::execute::validation::Validator;
 use crate::ids;
-use crate::message::{Refusal, Request};
+use crate::message::{Details, Refusal, Request};
 use crate::stage::{CompiledRoute, Routes};
 use turnpike_mapping::document::{Document, Unread};
 use turnpike_model::rest::GatewayResponseType;
@@ -191,12 +191,12 @@ async fn validate(
         return Ok(());
     }
     let problems = format!("[{}]", problems.join(", "));
-    Err(Refusal {
+    Err(Refusal::from(Details {
         response: Some(GatewayResponseType::BadRequestBody),
         reason: Cow::Owned(format!("Request body does not match model schema: {problems}")),
         validation: Some(problems),
-        ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad request body")
-    })
+        ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad request body").into_details()
+    }))
 }
 
 /// The message to send back: text, or binary if the integration declared it so and the node sends

@@ -18,7 +18,7 @@ use crate::execute::context::Context;
 use crate::execute::integration::failures::broken;
 use crate::execute::memory::BodyMemory;
 use crate::execute::steps::Located;
-use crate::message::{Body, BodyError, ByteStream, Head, Known, Peer, Refusal, Reply};
+use crate::message::{Body, BodyError, ByteStream, Details, Head, Known, Peer, Refusal, Reply};
 use turnpike_model::rest::GatewayResponseType;
 
 /// Length of the pieces in which a body is compressed, in bytes. Other requests run between two
@@ -85,10 +85,11 @@ pub(crate) fn was_inflated(head: &Head) -> bool {
 }
 
 fn unsupported() -> Refusal {
-    Refusal {
+    Refusal::from(Details {
         response: Some(GatewayResponseType::UnsupportedMediaType),
         ..Refusal::bad_request(StatusCode::UNSUPPORTED_MEDIA_TYPE, "Unsupported Media Type")
-    }
+            .into_details()
+    })
 }
 
 /// A buffer with a maximum length.

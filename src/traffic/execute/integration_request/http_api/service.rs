@@ -9,7 +9,7 @@ use crate::execute::context::Context;
 use crate::execute::steps::{Routed, ServiceCall};
 use crate::execute::transform::http_mapping::Message;
 use crate::integration::aws::{Place, is_name_byte, subtype_input};
-use crate::message::{Body, Refusal};
+use crate::message::{Body, Details, Refusal};
 use turnpike_mapping::http_parameters::Piece;
 use turnpike_model::http::Subtype;
 
@@ -44,10 +44,12 @@ pub(in crate::execute) async fn called(
             name => values.push((name, value)),
         }
     }
-    let (service, input) = subtype_input(subtype, &values).map_err(|name| Refusal {
-        reason: format!("the parameter {name} of {subtype} has no valid value in this request")
-            .into(),
-        ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request")
+    let (service, input) = subtype_input(subtype, &values).map_err(|name| {
+        Refusal::from(Details {
+            reason: format!("the parameter {name} of {subtype} has no valid value in this request")
+                .into(),
+            ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request").into_details()
+        })
     })?;
     let place = Place { region, service: service.to_owned() };
     let mut call = backends.aws.call(&place, &input, timeout).map_err(Refusal::configuration)?;
