@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use divan::Bencher;
-use http::{HeaderName, HeaderValue, Method, Uri};
+use http::{HeaderName, HeaderValue, Method};
 use turnpike_catalog::{Catalog, Edit, keys};
 use turnpike_cluster::Cluster;
 use turnpike_iam::{CallerCache, Iam, Session, SessionOf};
@@ -12,7 +12,7 @@ use turnpike_identity::sigv4::{Credentials, Paths, Request, Signer, SigningKey, 
 use turnpike_model::iam::{AccessKey, User};
 use turnpike_observe::clock::Clock;
 use turnpike_traffic::authorizer::{Claim, condition, decide, hash};
-use turnpike_traffic::message::{Head, Headers, Peer};
+use turnpike_traffic::message::{Head, Headers, Peer, RequestUri};
 
 /// The same allocator as a node's.
 #[cfg(feature = "jemalloc")]
@@ -135,7 +135,7 @@ fn signed(by: &Credentials, token: Option<&str>, body: &[u8]) -> Head {
         extended: [0; 11],
         arrived: Duration::from_secs(NOW),
         method: Method::POST,
-        uri: Uri::from_static("/prod/pets?type=dog&page=2"),
+        uri: RequestUri::parse("/prod/pets?type=dog&page=2").expect("a URI"),
         host: "abc.execute-api.us-east-1.amazonaws.com".into(),
         headers,
         peer: Peer::Test,

@@ -165,7 +165,7 @@ impl Browser {
             extended: ids::short(),
             arrived: clock.since_epoch(),
             method: call.method.parse().ok()?,
-            uri: format!("{}?{}", call.path, call.query).parse().ok()?,
+            uri: message::RequestUri::parse(&format!("{}?{}", call.path, call.query))?,
             host: "localhost".into(),
             headers,
             peer: message::Peer::Address(call.source_ip?),

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
-use http::{HeaderValue, Method as Verb, Uri};
+use http::{HeaderValue, Method as Verb};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use tokio::time::Instant;
 
@@ -24,7 +24,9 @@ use super::{Backends, Owner, Reach, gateway_response, perform};
 use crate::ids;
 use crate::integration::Upstream;
 use crate::integration::issuers::Unavailable;
-use crate::message::{Body, FieldValue, Head, Headers, Known, Name, Peer, Refusal, Request};
+use crate::message::{
+    Body, FieldValue, Head, Headers, Known, Name, Peer, Refusal, Request, RequestUri,
+};
 use crate::stage::{CompiledAuthorizer, CompiledStage, PathParameters, Side};
 use turnpike_identity::caller_proof::CallerProof;
 use turnpike_identity::jwks::KeySet;
@@ -292,7 +294,7 @@ impl Invoker {
 }
 
 /// The head of a test's request.
-fn made_up(method: Verb, uri: Uri, headers: Headers, arrived: Duration) -> Head {
+fn made_up(method: Verb, uri: RequestUri, headers: Headers, arrived: Duration) -> Head {
     Head {
         id: ids::long(),
         extended: ids::short(),
@@ -360,7 +362,7 @@ impl Sample {
     }
 
     /// Path and query, by default the resource's path with its braces.
-    fn uri(&self, resource: &str) -> Result<Uri, Malformed> {
+    fn uri(&self, resource: &str) -> Result<RequestUri, Malformed> {
         let text =
             self.path_with_query.as_deref().filter(|text| !text.is_empty()).unwrap_or(resource);
         let slash = if text.starts_with('/') { "" } else { "/" };
@@ -368,7 +370,7 @@ impl Sample {
         if encoded.len() > Limits::default().url {
             return Err(Malformed::Uri);
         }
-        Uri::builder().path_and_query(encoded).build().map_err(|_| Malformed::Uri)
+        RequestUri::parse(&encoded).ok_or(Malformed::Uri)
     }
 }
 
@@ -399,7 +401,7 @@ mod tests {
             ("//elsewhere/x", "//elsewhere/x"),
             ("/a%2Fb", "/a%2Fb"),
         ] {
-            let uri = sample(text).uri("/pets/{petId}").map(|uri| uri.to_string());
+            let uri = sample(text).uri("/pets/{petId}").map(|uri| uri.as_str().to_owned());
             assert_eq!(uri.as_deref(), Ok(expected), "{text}");
         }
         assert_eq!(sample(&"/é".repeat(5_000)).uri("/").err(), Some(Malformed::Uri));

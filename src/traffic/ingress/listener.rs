@@ -4,14 +4,14 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::rc::Rc;
 
 use bytes::Bytes;
-use http::{Method, StatusCode, Uri, Version};
+use http::{Method, StatusCode, Version};
 use uuid::Uuid;
 
 use super::application::Application;
 use super::service::{Answer, Client, Received, Service, bad_request, whole};
 use crate::execute::Execute;
 use crate::ids;
-use crate::message::{Body, FieldValue, Head, Headers, Known, Peer, Reply, Request};
+use crate::message::{Body, FieldValue, Head, Headers, Known, Peer, Reply, Request, RequestUri};
 use crate::websocket::{self, Management, Upgrader};
 
 /// What one worker thread of a listener serves.
@@ -91,7 +91,8 @@ impl Service for Listener {
         let Some(apis) = &self.apis else { return self.application.refuse_target(client) };
         let unread = Received {
             method: Method::GET,
-            uri: Uri::default(),
+            uri: RequestUri::ROOT,
+            other_form: None,
             version: Version::HTTP_11,
             headers: Headers::default(),
             body: Body::Empty,
@@ -119,10 +120,10 @@ fn remove_cookies(headers: &mut Headers, prefix: &str) {
 
 /// Checks the form of a target (RFC 9112, 3.2). One in absolute form needs a scheme that we serve,
 /// and its authority replaces `Host`. Any other has to be a path, and not `*` or an authority.
-fn accept_target(Received { uri, headers, .. }: &mut Received) -> Option<()> {
-    let Some(authority) = uri.authority() else { return uri.path().starts_with('/').then_some(()) };
-    headers.set(Known::Host, FieldValue::new(authority.as_str())?);
-    matches!(uri.scheme_str(), Some("http" | "https")).then_some(())
+fn accept_target(Received { other_form, headers, .. }: &mut Received) -> Option<()> {
+    let Some(whole) = other_form else { return Some(()) };
+    headers.set(Known::Host, FieldValue::new(whole.authority()?.as_str())?);
+    matches!(whole.scheme_str(), Some("http" | "https")).then_some(())
 }
 
 impl Apis {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http::{Method, StatusCode, Uri, Version};
 
 use crate::client_stream::ClientStream;
-use crate::message::{Body, Headers, Known, Reply, TlsClient};
+use crate::message::{Body, Headers, Known, Reply, RequestUri, TlsClient};
 use crate::websocket::Opening;
 
 /// Answers requests.
@@ -25,10 +25,29 @@ pub(super) trait Service {
 /// A request as a server has read it. Its framing is unambiguous; nothing else is checked.
 pub(super) struct Received {
     pub(super) method: Method,
-    pub(super) uri: Uri,
+    pub(super) uri: RequestUri,
+    /// The whole target, if it does not begin with a path (RFC 9112, 3.2).
+    pub(super) other_form: Option<Box<Uri>>,
     pub(super) version: Version,
     pub(super) headers: Headers,
     pub(super) body: Body,
+}
+
+/// Reads a request's target into [`Received::uri`] and [`Received::other_form`].
+#[inline]
+pub(super) fn read_target(text: &str) -> Option<(RequestUri, Option<Box<Uri>>)> {
+    if text.starts_with('/') {
+        return Some((RequestUri::parse(text)?, None));
+    }
+    read_other_form(text)
+}
+
+#[cold]
+fn read_other_form(text: &str) -> Option<(RequestUri, Option<Box<Uri>>)> {
+    // A target has no fragment. Some servers cut it off, others look for a file with this name.
+    let whole = Uri::try_from(text).ok().filter(|_| !text.contains('#'))?;
+    let query = whole.query().map(|query| format!("?{query}")).unwrap_or_default();
+    Some((RequestUri::parse(&[whole.path(), &query].concat())?, Some(Box::new(whole))))
 }
 
 /// What becomes of a request.
@@ -81,7 +100,8 @@ impl Client {
     /// The host that a request names, without its port; `None` if it is not valid. The one in the
     /// target takes precedence over the header (RFC 9112, 3.2.2). In HTTP/1.0 it may be empty.
     pub(super) fn host(&self, request: &Received) -> Option<Rc<str>> {
-        let authority = match (request.uri.authority(), request.headers.last(Known::Host)) {
+        let in_target = request.other_form.as_ref().and_then(|target| target.authority());
+        let authority = match (in_target, request.headers.last(Known::Host)) {
             (Some(authority), _) => authority.as_str().as_bytes(),
             (None, Some(field)) => field.as_bytes(),
             (None, None) => return Some(Rc::default()),

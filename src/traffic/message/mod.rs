@@ -5,6 +5,7 @@ mod headers;
 mod members;
 mod refusal;
 mod tls_client;
+mod uri;
 
 use std::fmt;
 use std::net::IpAddr;
@@ -18,13 +19,14 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD as BASE64, URL_SAFE};
 use bytes::{Bytes, BytesMut};
 use futures_util::{Stream, StreamExt, stream};
-use http::{Method, StatusCode, Uri};
+use http::{Method, StatusCode};
 use uuid::Uuid;
 
 pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name};
 pub use members::members;
 pub use refusal::{Details, Refusal};
 pub use tls_client::{ClientCertificate, TlsClient};
+pub use uri::RequestUri;
 
 /// A stream of body bytes. Only the worker that owns the connection reads it.
 pub type ByteStream = Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>>>>;
@@ -218,7 +220,7 @@ pub struct Head {
     /// Its verb.
     pub method: Method,
     /// Path and query as they were sent.
-    pub uri: Uri,
+    pub uri: RequestUri,
     /// The host that was requested, without a port.
     pub host: Rc<str>,
     /// Header fields.

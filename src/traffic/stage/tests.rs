@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::{HeaderName, HeaderValue, Method, Uri};
+use http::{HeaderName, HeaderValue, Method};
 use serde_json::json;
 
 use super::canary::{Side, Split};
@@ -13,7 +13,7 @@ use super::compiled::{CompiledStage, Deployed, Sources};
 use super::directory::Directory;
 use crate::ids;
 use crate::integration::Upstream;
-use crate::message::{Head, Headers, Peer};
+use crate::message::{Head, Headers, Peer, RequestUri};
 use turnpike_catalog::{Edit, TestCatalog, keys};
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::http::{self as second, RouteSettings};
@@ -158,7 +158,7 @@ pub(crate) fn head(caller: u8) -> Head {
         extended: ids::short(),
         arrived: Duration::ZERO,
         method: Method::GET,
-        uri: Uri::from_static("/"),
+        uri: RequestUri::ROOT,
         host: "host".into(),
         headers,
         peer: Peer::Address(IpAddr::from([192, 0, 2, caller])),

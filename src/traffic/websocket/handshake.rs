@@ -87,11 +87,12 @@ mod tests {
     use std::net::IpAddr;
 
     use http::header::SEC_WEBSOCKET_PROTOCOL;
-    use http::{HeaderName, HeaderValue, Uri};
+    use http::{HeaderName, HeaderValue};
     use uuid::Uuid;
 
     use super::*;
     use crate::message::Peer;
+    use crate::message::RequestUri;
 
     fn head(method: &Method, fields: &[(&'static str, &'static str)]) -> Head {
         let mut headers = Headers::default();
@@ -103,7 +104,7 @@ mod tests {
             extended: [0; 11],
             arrived: Duration::ZERO,
             method: method.clone(),
-            uri: Uri::from_static("/"),
+            uri: RequestUri::ROOT,
             host: "".into(),
             headers,
             peer: Peer::Address(IpAddr::from([127, 0, 0, 1])),

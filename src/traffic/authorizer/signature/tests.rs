@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use http::{HeaderName, HeaderValue, Method, Uri};
+use http::{HeaderName, HeaderValue, Method};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use turnpike_catalog::{Catalog, ChangeListener, Edit, keys};
@@ -19,7 +19,7 @@ use uuid::Uuid;
 
 use super::*;
 use crate::authorizer::condition;
-use crate::message::{Headers, Peer};
+use crate::message::{Headers, Peer, RequestUri};
 
 const NOW: i64 = 1_767_225_600;
 const REGION: &str = "eu-west-1";
@@ -187,7 +187,7 @@ impl Sample {
             extended: [0; 11],
             arrived: Duration::from_secs(at.unsigned_abs()),
             method: self.method.parse::<Method>().expect("a verb"),
-            uri: format!("{}?{}", self.path, self.query).parse::<Uri>().expect("a target"),
+            uri: RequestUri::parse(&format!("{}?{}", self.path, self.query)).expect("a target"),
             host: "abc.execute-api.localhost".into(),
             headers,
             peer: Peer::Test,

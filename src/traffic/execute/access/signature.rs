@@ -5,8 +5,7 @@ use std::borrow::Cow;
 use std::rc::Rc;
 
 use http::header::AUTHORIZATION;
-use http::uri::PathAndQuery;
-use http::{HeaderName, StatusCode, Uri};
+use http::{HeaderName, StatusCode};
 
 use super::{denied, policy, resource_policy};
 use crate::authorizer::{Claim, decide, hash};
@@ -15,7 +14,7 @@ use crate::execute::context::Context;
 use crate::execute::outcome::Outcome;
 use crate::execute::route::METHOD_OVERRIDE;
 use crate::execute::steps::Routed;
-use crate::message::{Body, Details, Refusal, Request};
+use crate::message::{Body, Details, Refusal, Request, RequestUri};
 use turnpike_iam::{CallerCache, KnownCaller};
 use turnpike_identity::policy::{AccessRequest, Asker, Decision, Layer, Ruling};
 use turnpike_identity::sigv4;
@@ -151,12 +150,8 @@ fn take_off_secrets(request: &mut Request) {
     let Cow::Owned(query) = sigv4::without_secrets(&query) else { return };
     let path = head.uri.path();
     let target = if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") };
-    if let Ok(target) = PathAndQuery::try_from(target) {
-        let mut parts = head.uri.clone().into_parts();
-        parts.path_and_query = Some(target);
-        if let Ok(uri) = Uri::from_parts(parts) {
-            head.uri = uri;
-        }
+    if let Some(uri) = RequestUri::parse(&target) {
+        head.uri = uri;
     }
 }
 

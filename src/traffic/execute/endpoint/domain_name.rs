@@ -94,12 +94,12 @@ mod tests {
     use std::rc::Rc;
     use std::time::Duration;
 
-    use http::{Method, Uri};
+    use http::Method;
     use rcgen::{CertificateParams, KeyPair, date_time_ymd};
     use uuid::Uuid;
 
     use super::*;
-    use crate::message::{Body, Head, Headers, Peer};
+    use crate::message::{Body, Head, Headers, Peer, RequestUri};
 
     /// A request to `a.example` that arrives in 2026.
     fn request(client: Option<TlsClient>) -> Request {
@@ -108,7 +108,7 @@ mod tests {
             extended: [0; 11],
             arrived: Duration::from_secs(1_767_225_600),
             method: Method::GET,
-            uri: Uri::from_static("/pets"),
+            uri: RequestUri::parse("/pets").expect("a URI"),
             host: "a.example".into(),
             headers: Headers::default(),
             peer: Peer::Test,

@@ -153,7 +153,7 @@ pub(super) fn check_entrance(
 
 /// Refuses what is too long, or could be read in two ways.
 fn check_form(limits: &Limits, request: &Request) -> Result<(), Refusal> {
-    if request.uri.path_and_query().map_or(0, |text| text.as_str().len()) > limits.url {
+    if request.uri.as_str().len() > limits.url {
         return Err(Refusal::url_too_long());
     }
     if request.headers.wire_size() > limits.headers {
@@ -162,7 +162,8 @@ fn check_form(limits: &Limits, request: &Request) -> Result<(), Refusal> {
             "Request header fields too large",
         ));
     }
-    if !is_path(request.uri.path()) || !request.uri.query().is_none_or(target::is_query) {
+    let has_one_reading = request.uri.has_plain_path() || is_path(request.uri.path());
+    if !has_one_reading || !request.uri.query().is_none_or(target::is_query) {
         return Err(Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request"));
     }
     Ok(())

@@ -34,7 +34,7 @@ enum Kind {
     Refused = 4,
 }
 
-/// A table, because every request's path is read with it.
+/// A table, because many requests' paths are read with it.
 const PATH: [Kind; 256] = {
     let mut kinds = [Kind::Refused; 256];
     let allowed = b"-_~!$&'()*+,;=:@/[]";

@@ -5,12 +5,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::{Method, Uri};
+use http::Method;
 use serde::{Deserialize, Serialize};
 
 use crate::authorizer::{Authorized, Permission};
 use crate::ids;
-use crate::message::{Head, Headers, Peer};
+use crate::message::{Head, Headers, Peer, RequestUri};
 use crate::usage::KeyAccess;
 use turnpike_iam::KnownCaller;
 use turnpike_model::connection::ConnectionId;
@@ -165,7 +165,7 @@ impl Connection {
             extended: ids::short(),
             arrived,
             method: Method::POST,
-            uri: Uri::from_static("/"),
+            uri: RequestUri::ROOT,
             host: Rc::clone(&self.host),
             headers: Headers::default(),
             peer: Peer::Address(self.source),

@@ -154,8 +154,7 @@ impl Execute {
 
 /// Refuses a URL that is too long, or has a path below the stage.
 fn check_address(located: &Located) -> Result<(), Refusal> {
-    let address = located.request.uri.path_and_query();
-    if address.map_or(0, |text| text.as_str().len()) > MAX_URL {
+    if located.request.uri.as_str().len() > MAX_URL {
         return Err(Refusal::url_too_long());
     }
     match located.path.as_str() {

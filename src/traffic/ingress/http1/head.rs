@@ -4,11 +4,11 @@
 use std::mem::MaybeUninit;
 
 use bytes::{Buf, BytesMut};
-use http::{Method, Uri, Version};
+use http::{Method, Version};
 use memchr::{memchr, memchr_iter};
 
 use super::framing::Framing;
-use crate::ingress::service::Received;
+use crate::ingress::service::{Received, read_target};
 use crate::message::{Body, FieldValue, Headers, Known, Name};
 
 /// Maximum number of empty lines before a request. RFC 9112, 2.2 asks servers to ignore at least
@@ -134,10 +134,7 @@ fn parse(bytes: &[u8]) -> Result<Option<(Head, usize)>, Fault> {
 /// The head that was parsed from these bytes; `None` if it is not allowed.
 fn accept(parsed: &httparse::Request<'_, '_>, bytes: &[u8]) -> Option<Head> {
     let method = Method::from_bytes(parsed.method?.as_bytes()).ok()?;
-    // A target has no fragment (RFC 9112, 3.2). Some servers cut it off, others look for a file with
-    // this name.
-    let target = parsed.path.filter(|target| memchr(b'#', target.as_bytes()).is_none())?;
-    let uri = Uri::try_from(target).ok()?;
+    let (uri, other_form) = read_target(parsed.path?)?;
     let is_http_1_0 = parsed.version? == 0;
     let headers = fields(parsed.headers, bytes)?;
     let lacks_field = match is_http_1_0 {
@@ -159,7 +156,7 @@ fn accept(parsed: &httparse::Request<'_, '_>, bytes: &[u8]) -> Option<Head> {
         is_last: is_handshake || method == Method::CONNECT || closes(&headers, is_http_1_0),
     };
     let version = if is_http_1_0 { Version::HTTP_10 } else { Version::HTTP_11 };
-    let request = Received { method, uri, version, headers, body: Body::Empty };
+    let request = Received { method, uri, other_form, version, headers, body: Body::Empty };
     Some(Head { request, terms, framing })
 }
 

@@ -3,15 +3,15 @@
 use std::io;
 use std::rc::Rc;
 
-use http::uri::{PathAndQuery, Scheme};
-use http::{Method, StatusCode, Uri, Version};
+use http::uri::Scheme;
+use http::{Method, StatusCode, Version};
 use http_for_h2 as http2;
 use hyper::body::Incoming;
 
 use super::body::{Arriving, Sent};
 use super::client_wait::ClientWait;
 use super::running::Running;
-use crate::ingress::service::{Answer, Client, Received, Service, bad_request};
+use crate::ingress::service::{Answer, Client, Received, Service, bad_request, read_target};
 use crate::ingress::timeouts::ReadTimeouts;
 use crate::message::{Body, FieldValue, Headers, Known, Name, Reply};
 
@@ -74,17 +74,18 @@ fn read(request: http2::Request<Incoming>, timeouts: ReadTimeouts) -> Option<Rec
         false => Body::Stream { length, bytes: Box::pin(Arriving::new(body, timeouts)) },
     };
     let method = Method::from_bytes(head.method.as_str().as_bytes()).ok()?;
-    Some(Received { method, uri: target(&head.uri)?, version: Version::HTTP_2, headers, body })
+    let (uri, other_form) = read_target(target(&head.uri)?)?;
+    Some(Received { method, uri, other_form, version: Version::HTTP_2, headers, body })
 }
 
 /// The target without scheme and host. `CONNECT` has none. A fragment, which HTTP/1.1 refuses, is cut
 /// off before anybody here sees it.
-fn target(uri: &http2::Uri) -> Option<Uri> {
+fn target(uri: &http2::Uri) -> Option<&str> {
     let is_ours = |scheme| [Scheme::HTTP.as_str(), Scheme::HTTPS.as_str()].contains(&scheme);
     if !uri.scheme_str().is_none_or(is_ours) {
         return None;
     }
-    Some(PathAndQuery::try_from(uri.path_and_query()?.as_str()).ok()?.into())
+    Some(uri.path_and_query()?.as_str())
 }
 
 /// The host of a request: its `:authority`, or else its `host`. They must not differ (RFC 9113,

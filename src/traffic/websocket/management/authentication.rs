@@ -72,11 +72,12 @@ mod tests {
     use std::net::IpAddr;
     use std::time::Duration;
 
-    use http::{HeaderName, HeaderValue, Method, Uri};
+    use http::{HeaderName, HeaderValue, Method};
     use uuid::Uuid;
 
     use super::*;
     use crate::message::Headers;
+    use crate::message::RequestUri;
 
     #[test]
     fn callers_on_this_machine_are_told_from_those_behind_a_proxy() {
@@ -97,7 +98,7 @@ mod tests {
                 extended: [0; 11],
                 arrived: Duration::ZERO,
                 method: Method::POST,
-                uri: Uri::from_static("/prod/@connections/x"),
+                uri: RequestUri::parse("/prod/@connections/x").expect("a URI"),
                 host: "abc.execute-api.localhost".into(),
                 headers,
                 peer: Peer::Address(from.parse::<IpAddr>().expect("an address")),

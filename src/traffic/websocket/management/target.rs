@@ -42,8 +42,7 @@ pub(super) enum Subject {
 /// which have none. A custom domain name lets in the same callers as it does to its APIs.
 pub(super) fn find(directory: &Directory, request: &Request) -> Option<Target> {
     let path = request.uri.path();
-    memchr::memchr2(b'@', b'%', path.as_bytes())?;
-    if !path.contains("/@") && !path.contains("/%40") {
+    if request.uri.has_plain_path() || !path.contains("/@") && !path.contains("/%40") {
         return None;
     }
     let mut base_paths = None;
