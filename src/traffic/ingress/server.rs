@@ -9,6 +9,7 @@ use super::service::Client;
 use super::timeouts::Timeouts;
 use super::{http1, http2};
 use crate::client_stream::ClientStream;
+use crate::event_loop::outbox;
 use turnpike_observe::clock::Clock;
 
 /// The HTTP server of one worker thread. It shares nothing with those of others.
@@ -19,8 +20,9 @@ pub struct Server {
 }
 
 impl Server {
-    /// A server for what a listener serves. `clock` dates its responses.
+    /// A server for what a listener serves. `clock` dates its responses. It needs a `LocalSet`.
     pub fn new(listener: Listener, timeouts: Timeouts, clock: Clock) -> Self {
+        outbox::start_sender();
         Self { listener: Rc::new(listener), timeouts, http1: http1::Server::new(timeouts, clock) }
     }
 

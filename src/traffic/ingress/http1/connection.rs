@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::framing::Framing;
 use super::head::{Fault, HeadReader, Terms};
-use crate::event_loop::LazyTimer;
+use crate::event_loop::{Batched, LazyTimer};
 use crate::ingress::service::Received;
 use crate::ingress::timeouts::{Part, Timeouts, WaitTimer};
 use crate::message::{BodyError, MAX_UNCOUNTED};
@@ -40,7 +40,7 @@ pub(super) enum NoRequest {
 }
 
 pub(super) struct Connection<S> {
-    stream: S,
+    stream: Batched<S>,
     buffer: BytesMut,
     /// Whether the buffer has become larger than an idle connection should keep it.
     has_grown: bool,
@@ -59,7 +59,7 @@ pub(super) struct Connection<S> {
 impl<S: Socket> Connection<S> {
     pub(super) fn new(stream: S, timeouts: Timeouts) -> Self {
         Self {
-            stream,
+            stream: Batched::new(stream),
             buffer: BytesMut::new(),
             has_grown: false,
             head: HeadReader::default(),
@@ -82,9 +82,19 @@ impl<S: Socket> Connection<S> {
         self.answered
     }
 
-    /// The socket, and what was read from it and not used.
-    pub(super) fn leave(self) -> (S, Vec<u8>) {
-        (self.stream, self.buffer.to_vec())
+    /// The socket, and what was read from it and not used. `None` unless all was sent.
+    pub(super) fn leave(self) -> Option<(S, Vec<u8>)> {
+        Some((self.stream.into_inner()?, self.buffer.to_vec()))
+    }
+
+    /// Has the end of a response sent at the end of the event loop's turn.
+    pub(super) fn send_later(&mut self, bytes: Vec<u8>) {
+        self.stream.send_later(bytes);
+    }
+
+    /// Whether all responses were sent whole.
+    pub(super) fn has_sent(&self) -> bool {
+        self.stream.has_sent()
     }
 
     /// Reads the head of the next request.

@@ -97,6 +97,9 @@ impl Server {
             });
             let (reply, mut terms) = match next.await {
                 Ok((mut request, terms)) => {
+                    if writer.has_rest() {
+                        writer.send_rest().await.ok()?;
+                    }
                     if terms.expects_continue {
                         writer.send_continue().await.ok()?;
                     }
@@ -105,7 +108,8 @@ impl Server {
                         Answer::Reply(reply) => (reply, terms),
                         Answer::Last(reply) => (reply, Terms { is_last: true, ..terms }),
                         Answer::Upgrade(opening) => {
-                            let (stream, unread) = Rc::into_inner(connection)?.into_inner().leave();
+                            let (stream, unread) =
+                                Rc::into_inner(connection)?.into_inner().leave()?;
                             return Some(Upgrade { opening, stream, unread });
                         }
                     }
@@ -123,6 +127,7 @@ impl Server {
                 break;
             }
         }
+        writer.send_rest().await.ok()?;
         let _ = timeout(CLOSE_TIMEOUT, connection::close(&connection)).await;
         None
     }
@@ -152,8 +157,11 @@ async fn answer_early<S: Socket>(
     // back only by closing.
     let has_ended = matches!((&mut discarding).now_or_never(), Some(Ok(())));
     terms.is_last |= !has_ended && !connection.borrow().framing().is_in_chunks();
-    let (sent, discarded) =
-        join(writer.send(reply, terms), timeout(DISCARD_TIMEOUT, discarding)).await;
+    let sending = async {
+        writer.send(reply, terms).await?;
+        writer.send_rest().await
+    };
+    let (sent, discarded) = join(sending, timeout(DISCARD_TIMEOUT, discarding)).await;
     terms.is_last |= !matches!(discarded, Ok(Ok(())));
     sent.ok().map(|()| terms)
 }

@@ -11,7 +11,7 @@ use http::StatusCode;
 
 use super::connection::{Connection, Socket};
 use super::head::Terms;
-use crate::event_loop::end_of_turn;
+use crate::event_loop::outbox;
 use crate::message::{Body, BodyError, ByteStream, Known, Reply, write_framing};
 use turnpike_observe::clock::Clock;
 
@@ -65,20 +65,31 @@ impl<'c, S: Socket> Writer<'c, S> {
         self.flush(b"HTTP/1.1 100 Continue\r\n\r\n").await
     }
 
-    /// Sends a response. After an error the connection has to be dropped, which tells the client
-    /// that the response is not whole.
+    /// Sends a response, and leaves its last bytes to the end of the event loop's turn. After an
+    /// error the connection has to be dropped, which tells the client that the response is cut off.
     pub(super) async fn send(&mut self, reply: Reply, terms: Terms) -> io::Result<()> {
-        let rest = match self.write_head(reply, terms) {
-            Body::Empty => None,
-            Body::Whole(bytes) => (!self.copy(&bytes)).then_some(bytes),
+        self.out = outbox::buffer();
+        match self.write_head(reply, terms) {
+            Body::Empty => {}
+            Body::Whole(bytes) if self.copy(&bytes) => {}
+            Body::Whole(bytes) => self.flush(&bytes).await?,
             Body::Stream { length, bytes } => {
                 let is_chunked = length.is_none() && !terms.is_http_1_0;
                 Box::pin(self.stream(bytes, length, is_chunked)).await?;
-                None
             }
-        };
-        end_of_turn().await;
-        self.flush(rest.as_deref().unwrap_or_default()).await
+        }
+        self.connection.borrow_mut().send_later(std::mem::take(&mut self.out));
+        Ok(())
+    }
+
+    /// Whether bytes of the last response still wait for the end of the turn, or for the client.
+    pub(super) fn has_rest(&self) -> bool {
+        !self.connection.borrow().has_sent()
+    }
+
+    /// Sends these bytes now.
+    pub(super) async fn send_rest(&mut self) -> io::Result<()> {
+        self.flush(&[]).await
     }
 
     /// Writes a response's head. Returns the body that is to follow it.
@@ -178,7 +189,6 @@ impl<'c, S: Socket> Writer<'c, S> {
         let mut parts = [&self.out[..], rest];
         poll_fn(|task| self.connection.borrow_mut().poll_send(&mut parts, task)).await?;
         self.out.clear();
-        self.out.shrink_to(2 * MAX_COPIED);
         Ok(())
     }
 }

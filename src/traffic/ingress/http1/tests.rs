@@ -6,6 +6,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio::time::Instant;
 
 use super::*;
+use crate::event_loop::outbox;
 use crate::ingress::ReadTimeouts;
 use crate::ingress::service::Received;
 use crate::message::{Body, BodyError, Name};
@@ -58,7 +59,11 @@ impl Service for Echo {
 /// What a client receives until the server closes, with `|` for the ends of lines and without
 /// dates. At most `room` bytes are on their way at once.
 pub(super) async fn converse(sent: &[u8], room: usize) -> String {
-    converse_with(&server(), sent, room).await
+    let conversing = async {
+        outbox::start_sender();
+        converse_with(&server(), sent, room).await
+    };
+    tokio::task::LocalSet::new().run_until(conversing).await
 }
 
 async fn converse_with(server: &Server, sent: &[u8], room: usize) -> String {

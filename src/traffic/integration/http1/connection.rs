@@ -16,6 +16,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::{EndpointTls, Error, Origin, take, wire};
+use crate::event_loop::Batched;
 
 /// Timeout for connecting to an endpoint.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -27,7 +28,7 @@ const MAX_READ: usize = 128 * 1024;
 pub(super) const MAX_HEAD: usize = 64 * 1024;
 
 pub(super) struct Connection {
-    pub(super) stream: Stream,
+    pub(super) stream: Batched<Stream>,
     pub(super) buffer: BytesMut,
     /// Whether the buffer is larger than an idle connection should keep it.
     has_grown: bool,
@@ -42,13 +43,12 @@ pub(super) enum Stream {
     /// Bytes in memory, for tests.
     #[cfg(test)]
     Memory(super::fuzz::Pieces),
-    /// The stream is lent out, or was lost while it was.
-    Gone,
 }
 
 impl Connection {
     /// A connection on which nothing was said yet. It is boxed, because it is handed on often.
     pub(super) fn new(stream: Stream) -> Box<Self> {
+        let stream = Batched::new(stream);
         Box::new(Self { stream, buffer: BytesMut::new(), has_grown: false, in_step: true })
     }
 
@@ -108,16 +108,7 @@ impl Connection {
 
     /// Whether the endpoint has neither closed an idle connection nor sent anything on it.
     pub(super) fn is_quiet(&self) -> bool {
-        let plain = match &self.stream {
-            Stream::Plain(stream) => stream,
-            Stream::Tls(stream) => stream.get_ref().0,
-            #[cfg(test)]
-            Stream::Memory(pieces) => return self.buffer.is_empty() && pieces.is_quiet(),
-            Stream::Gone => return false,
-        };
-        let mut byte = [0];
-        self.buffer.is_empty()
-            && matches!(plain.try_read(&mut byte), Err(error) if error.kind() == io::ErrorKind::WouldBlock)
+        self.buffer.is_empty() && self.stream.inspect(Stream::is_quiet)
     }
 
     /// Whether no byte of a response has arrived.
@@ -127,7 +118,7 @@ impl Connection {
 
     /// Whether the whole of the last request was sent.
     pub(super) fn is_in_step(&self) -> bool {
-        self.in_step
+        self.in_step && self.stream.has_sent()
     }
 
     pub(super) async fn read_head(&mut self) -> Result<wire::Head, Error> {
@@ -199,6 +190,18 @@ pub(super) async fn read_head(
     }
 }
 
+impl Stream {
+    fn is_quiet(&self) -> bool {
+        let plain = match self {
+            Self::Plain(stream) => stream,
+            Self::Tls(stream) => stream.get_ref().0,
+            #[cfg(test)]
+            Self::Memory(pieces) => return pieces.is_quiet(),
+        };
+        matches!(plain.try_read(&mut [0]), Err(error) if error.kind() == io::ErrorKind::WouldBlock)
+    }
+}
+
 impl AsyncRead for Stream {
     fn poll_read(
         self: Pin<&mut Self>,
@@ -210,7 +213,6 @@ impl AsyncRead for Stream {
             Self::Tls(stream) => Pin::new(stream).poll_read(context, buffer),
             #[cfg(test)]
             Self::Memory(pieces) => Pin::new(pieces).poll_read(context, buffer),
-            Self::Gone => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
         }
     }
 }
@@ -226,7 +228,6 @@ impl AsyncWrite for Stream {
             Self::Tls(stream) => Pin::new(stream).poll_write(context, bytes),
             #[cfg(test)]
             Self::Memory(pieces) => Pin::new(pieces).poll_write(context, bytes),
-            Self::Gone => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
         }
     }
 
@@ -240,7 +241,6 @@ impl AsyncWrite for Stream {
             Self::Tls(stream) => Pin::new(stream).poll_write_vectored(context, slices),
             #[cfg(test)]
             Self::Memory(pieces) => Pin::new(pieces).poll_write_vectored(context, slices),
-            Self::Gone => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
         }
     }
 
@@ -254,7 +254,6 @@ impl AsyncWrite for Stream {
             Self::Tls(stream) => Pin::new(stream).poll_flush(context),
             #[cfg(test)]
             Self::Memory(pieces) => Pin::new(pieces).poll_flush(context),
-            Self::Gone => Poll::Ready(Ok(())),
         }
     }
 
@@ -264,7 +263,6 @@ impl AsyncWrite for Stream {
             Self::Tls(stream) => Pin::new(stream).poll_shutdown(context),
             #[cfg(test)]
             Self::Memory(pieces) => Pin::new(pieces).poll_shutdown(context),
-            Self::Gone => Poll::Ready(Ok(())),
         }
     }
 }

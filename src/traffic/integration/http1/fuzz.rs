@@ -10,7 +10,7 @@ use std::task::{Context, Poll};
 use rustls::RootCertStore;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::connection::MAX_HEAD;
+use super::connection::{MAX_HEAD, Stream};
 use super::*;
 use turnpike_fuzz::{Dice, Target};
 

@@ -24,14 +24,14 @@ use bytes::{Buf, Bytes, BytesMut};
 use futures_util::StreamExt;
 use http::{Method, StatusCode};
 use rustls::ClientConfig;
-use tokio::io::{AsyncWriteExt, WriteHalf};
+use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::time::Instant;
 
 use super::{EndpointTls, Origin};
-use crate::event_loop::{LazyTimer, end_of_turn};
+use crate::event_loop::{LazyTimer, outbox};
 use crate::message::{Body, BodyError, ByteStream, Headers};
 use body::Framing;
-use connection::{Connection, Stream};
+use connection::Connection;
 use pool::{Place, Pool};
 use waiting::Waiting;
 
@@ -41,22 +41,15 @@ const READ_AT_ONCE: u64 = 64 * 1024;
 /// Maximum length of a request body that is copied behind its head, in bytes: one buffer costs the
 /// kernel less than two.
 const MAX_COPIED: usize = 4 * 1024;
-/// Maximum number of [`Scratch`] values that are kept for later calls.
-const MAX_SPARE: usize = 256;
+/// Maximum number of timers that are kept for later calls.
+const MAX_TIMERS: usize = 256;
 
 /// The client of one worker.
 pub struct Client {
     pool: Rc<Pool>,
     tls: Arc<ClientConfig>,
-    spare: RefCell<Vec<Scratch>>,
-}
-
-/// What a call works with, and leaves to a later one.
-#[derive(Default)]
-struct Scratch {
-    timer: LazyTimer,
-    /// The request's head, and its body if that is short.
-    out: Vec<u8>,
+    /// Timers that earlier calls have set, and that mostly need not be set again.
+    timers: RefCell<Vec<LazyTimer>>,
 }
 
 /// A request to an endpoint.
@@ -122,7 +115,7 @@ pub enum Error {
 impl Client {
     /// A client without connections, which trusts the certificates of `tls`.
     pub fn new(tls: Arc<ClientConfig>) -> Self {
-        Self { pool: Rc::new(Pool::default()), tls, spare: RefCell::default() }
+        Self { pool: Rc::new(Pool::default()), tls, timers: RefCell::default() }
     }
 
     /// Sends a request and waits for the head of the response.
@@ -141,25 +134,16 @@ impl Client {
             Body::Stream { bytes, .. } => Some(Waiting::watch(bytes)),
             Body::Empty | Body::Whole(_) => None,
         };
-        let mut scratch = self.spare.borrow_mut().pop().unwrap_or_default();
+        let mut timer = self.timers.borrow_mut().pop().unwrap_or_default();
         let (mut deadline, mut counted) = (started + timeout, Duration::ZERO);
-        scratch.out.clear();
-        wire::write_head(call, &mut scratch.out);
-        if let Body::Whole(bytes) = &call.body
-            && bytes.len() <= MAX_COPIED
-        {
-            scratch.out.extend_from_slice(bytes);
-            call.body = Body::Empty;
-        }
-        end_of_turn().await;
         let result = {
-            let mut exchange = pin!(self.exchange(call, &scratch.out));
+            let mut exchange = pin!(self.exchange(call));
             poll_fn(|task| {
                 if let Poll::Ready(result) = exchange.as_mut().poll(task) {
                     return Poll::Ready(result);
                 }
                 loop {
-                    ready!(scratch.timer.poll_until(deadline, task));
+                    ready!(timer.poll_until(deadline, task));
                     let waited = waiting.as_ref().map_or(Duration::ZERO, |it| it.so_far());
                     if waited <= counted {
                         return Poll::Ready(Err(Error::Timeout(timeout)));
@@ -170,13 +154,13 @@ impl Client {
             })
             .await
         };
-        if self.spare.borrow().len() < MAX_SPARE && scratch.out.capacity() <= 4 * MAX_COPIED {
-            self.spare.borrow_mut().push(scratch);
+        if self.timers.borrow().len() < MAX_TIMERS {
+            self.timers.borrow_mut().push(timer);
         }
         result
     }
 
-    async fn exchange(&self, call: &mut Call, out: &[u8]) -> Result<Answer, Error> {
+    async fn exchange(&self, call: &mut Call) -> Result<Answer, Error> {
         let place = Place { origin: Arc::clone(&call.origin), tls: call.tls.clone() };
         loop {
             let (mut connection, reused) = match self.pool.take(&place) {
@@ -186,7 +170,7 @@ impl Client {
                     (Box::pin(opening).await?, false)
                 }
             };
-            match connection.converse(out, call).await {
+            match connection.converse(call).await {
                 Ok(received) => return self.receive(connection, &place, call, received).await,
                 // The endpoint may have closed an idle connection before it read anything of the
                 // request. So the call is repeated on a new one, if its body is still whole.
@@ -249,18 +233,22 @@ fn is_repeatable(call: &Call) -> bool {
 
 impl Connection {
     /// Writes the request and reads the response's head.
-    async fn converse(&mut self, head: &[u8], call: &mut Call) -> Result<wire::Head, Error> {
+    async fn converse(&mut self, call: &mut Call) -> Result<wire::Head, Error> {
+        let mut out = outbox::buffer();
+        wire::write_head(call, &mut out);
         match &mut call.body {
-            Body::Empty => self.stream.write_all(head).await.map_err(Error::Network)?,
+            Body::Empty => {}
+            Body::Whole(bytes) if bytes.len() <= MAX_COPIED => out.extend_from_slice(bytes),
             Body::Whole(bytes) => {
-                let mut both = Buf::chain(head, bytes.clone());
+                let mut both = Buf::chain(&out[..], bytes.clone());
                 self.stream.write_all_buf(&mut both).await.map_err(Error::Network)?;
+                out.clear();
             }
             Body::Stream { length, bytes } => {
-                return Box::pin(self.converse_streaming(head, bytes, *length)).await;
+                return Box::pin(self.converse_streaming(&out, bytes, *length)).await;
             }
         }
-        self.stream.flush().await.map_err(Error::Network)?;
+        self.stream.send_later(out);
         self.read_head().await
     }
 
@@ -272,36 +260,31 @@ impl Connection {
         body: &mut ByteStream,
         length: Option<u64>,
     ) -> Result<wire::Head, Error> {
-        let stream = std::mem::replace(&mut self.stream, Stream::Gone);
-        let (mut reading, mut writing) = tokio::io::split(stream);
+        let (mut reading, mut writing) = tokio::io::split(&mut self.stream);
         self.in_step = false;
-        let result = {
-            let sending = send(&mut writing, head, body, length);
-            let listening = connection::read_head(&mut reading, &mut self.buffer);
-            tokio::pin!(sending, listening);
-            tokio::select! {
-                sent = &mut sending => match sent {
-                    Ok(()) => {
-                        self.in_step = true;
-                        listening.await
-                    }
-                    // The endpoint stopped reading, but may have sent the reason before it closed
-                    // the connection.
-                    Err(Error::Network(error)) => listening.await.map_err(|_| Error::Network(error)),
-                    Err(error) => Err(error),
-                },
-                early = &mut listening => early,
-            }
-        };
-        self.stream = reading.unsplit(writing);
-        result
+        let sending = send(&mut writing, head, body, length);
+        let listening = connection::read_head(&mut reading, &mut self.buffer);
+        tokio::pin!(sending, listening);
+        tokio::select! {
+            sent = &mut sending => match sent {
+                Ok(()) => {
+                    self.in_step = true;
+                    listening.await
+                }
+                // The endpoint stopped reading, but may have sent the reason before it closed the
+                // connection.
+                Err(Error::Network(error)) => listening.await.map_err(|_| Error::Network(error)),
+                Err(error) => Err(error),
+            },
+            early = &mut listening => early,
+        }
     }
 }
 
 /// Sends a head and a streamed body, chunked or with the announced length. A body that turns out
 /// longer must not run into the next request on the connection.
 async fn send(
-    stream: &mut WriteHalf<Stream>,
+    stream: &mut (impl AsyncWrite + Unpin),
     head: &[u8],
     body: &mut ByteStream,
     length: Option<u64>,
@@ -332,7 +315,7 @@ async fn send(
     stream.flush().await.map_err(Error::Network)
 }
 
-async fn write(stream: &mut WriteHalf<Stream>, bytes: &[u8]) -> Result<(), Error> {
+async fn write(stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> Result<(), Error> {
     stream.write_all(bytes).await.map_err(Error::Network)
 }
 
