@@ -130,7 +130,14 @@ impl<S: Socket> Connection<S> {
     }
 
     fn poll_idle(&mut self, task: &mut Context<'_>) -> Poll<()> {
-        let until = *self.idle_until.get_or_insert_with(|| Instant::now() + self.timeouts.idle);
+        if let Some(until) = self.idle_until {
+            return self.idle_timer.poll_until(until, task);
+        }
+        let now = Instant::now();
+        let until = *self.idle_until.insert(now + self.timeouts.idle);
+        if self.idle_timer.fires_between(now, until) {
+            return Poll::Pending;
+        }
         self.idle_timer.poll_until(until, task)
     }
 

@@ -253,6 +253,21 @@ async fn no_client_is_waited_for_without_end() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_idle_timeout_counts_from_the_last_response() {
+    for pauses in [[1, 1], [IDLE - 1, 2], [IDLE - 1, IDLE - 1]] {
+        let ((stream, mut client), start) = (duplex(4096), Instant::now());
+        let asking = async {
+            for pause in [0].into_iter().chain(pauses) {
+                tokio::time::sleep(Duration::from_secs(pause)).await;
+                client.write_all(request("GET /", "|").as_bytes()).await.expect("room");
+            }
+        };
+        join(server().serve(stream, &Client::default(), &Echo::default()), asking).await;
+        assert_eq!(start.elapsed().as_secs(), pauses.iter().sum::<u64>() + IDLE, "{pauses:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_server_that_stops_answers_what_has_arrived_and_closes_idle_connections() {
     let (server, sent, start) = (Rc::new(server()), request("GET /", "|"), Instant::now());
     let (local, stopped) = (tokio::task::LocalSet::new(), Rc::clone(&server));
