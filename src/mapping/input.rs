@@ -88,7 +88,7 @@ impl Input {
     /// The body as text; an empty body counts as an empty object.
     fn body(&self) -> Cow<'_, str> {
         // The strict check is five times as fast as the lossy one.
-        match str::from_utf8(&self.body) {
+        match simdutf8::basic::from_utf8(&self.body) {
             Ok("") => "{}".into(),
             Ok(text) => text.into(),
             Err(_) => String::from_utf8_lossy(&self.body),

@@ -110,7 +110,7 @@ pub enum Unread {
 impl Document {
     /// Parses a body.
     pub fn read(body: &[u8]) -> Result<Self, Unread> {
-        let text = std::str::from_utf8(body).map_err(|_| Unread::NotJson)?;
+        let text = simdutf8::basic::from_utf8(body).map_err(|_| Unread::NotJson)?;
         // Offsets have 32 bits, and those of unescaped strings follow those of the text.
         if text.len() > u32::MAX as usize / 2 {
             return Err(Unread::NotJson);

@@ -18,13 +18,13 @@ pub(super) fn finish(mapped: Mapped, outcome: &mut Outcome) -> Reply {
     if outcome.context().is_http_api() {
         headers.append_from(&mapped.headers, |name| !is_of_hop(name) && !name.is(Known::Date));
     } else {
-        for (name, value) in mapped.headers.iter() {
+        headers.append_prefixed_from(&mapped.headers, |name| {
             match fate(name.known(), mapped.author) {
-                Fate::Passes => headers.append(name, value),
-                Fate::Renamed => headers.append_prefixed(REMAPPED, &name, value),
-                Fate::Dropped => {}
+                Fate::Passes => Some(""),
+                Fate::Renamed => Some(REMAPPED),
+                Fate::Dropped => None,
             }
-        }
+        });
     }
     // AWS sends a content type even without a body.
     if mapped.author == Author::Mapping && !headers.has(Known::ContentType) {

@@ -87,7 +87,7 @@ fn convert(
 ) -> Result<Content, Refusal> {
     // WebSocket connections are sent text only, whatever the response's content type.
     if context.socket().is_some() {
-        let is_text = std::str::from_utf8(&body).is_ok();
+        let is_text = simdutf8::basic::from_utf8(&body).is_ok();
         return content::of_response(body, !is_text, false, handling)
             .map_err(Refusal::configuration);
     }

@@ -202,7 +202,7 @@ async fn validate(
 /// The message to send back: text, or binary if the integration declared it so and the node sends
 /// binary messages.
 fn said(body: Bytes, is_bytes: bool) -> Result<Message, Refusal> {
-    match std::str::from_utf8(&body) {
+    match simdutf8::basic::from_utf8(&body) {
         _ if is_bytes => Ok(Message::Bytes(body)),
         Ok(_) => Ok(Message::Text(body)),
         Err(_) => {

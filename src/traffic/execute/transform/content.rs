@@ -59,7 +59,7 @@ pub(crate) fn of_response(
 
 /// Replaces invalid UTF-8.
 fn text(body: Bytes) -> Content {
-    let bytes = match std::str::from_utf8(&body) {
+    let bytes = match simdutf8::basic::from_utf8(&body) {
         Ok(_) => body,
         Err(_) => Bytes::from(String::from_utf8_lossy(&body).into_owned()),
     };

@@ -92,10 +92,13 @@ pub(crate) fn forwarded(request: &Head, headers: &mut Headers) {
         }
         write_address(address, chain);
     });
-    let mut port = itoa::Buffer::new();
-    headers.append(Known::ForwardedPort, FieldValue::trusted(port.format(request.port)));
-    let scheme = if request.secure { "https" } else { "http" };
-    headers.append(Known::ForwardedProto, FieldValue::trusted(scheme));
+    headers.append_with(Known::ForwardedPort, |port| {
+        port.extend_from_slice(itoa::Buffer::new().format(request.port).as_bytes());
+    });
+    headers.append_with(Known::ForwardedProto, |scheme| match request.secure {
+        true => scheme.extend_from_slice(b"https"),
+        false => scheme.extend_from_slice(b"http"),
+    });
 }
 
 /// `$context.identity.sourceIp`.
@@ -106,22 +109,34 @@ pub(crate) fn source_ip(peer: &Peer) -> String {
     String::from_utf8(text).unwrap_or_default()
 }
 
+/// The numbers of an IPv4 address in decimal, with dots behind them.
+const OCTETS: [[u8; 4]; 256] = {
+    let (mut texts, mut at) = ([[b'.'; 4]; 256], 0);
+    while at < texts.len() {
+        let number = at as u8;
+        texts[at] = match [b'0' + number / 100, b'0' + number / 10 % 10, b'0' + number % 10] {
+            [b'0', b'0', ones] => [ones, b'.', b'.', b'.'],
+            [b'0', tens, ones] => [tens, ones, b'.', b'.'],
+            [hundreds, tens, ones] => [hundreds, tens, ones, b'.'],
+        };
+        at += 1;
+    }
+    texts
+};
+
 /// Writes an address as `Display` does, which takes ten times as long for IPv4.
 pub(crate) fn write_address(address: IpAddr, out: &mut Vec<u8>) {
     let IpAddr::V4(address) = address else {
         return write!(out, "{address}").expect("memory takes everything");
     };
-    let (mut text, mut length) = ([b'.'; 16], 0);
+    let (mut text, mut length) = ([0; 16], 0);
     for octet in address.octets() {
-        for unit in [100, 10, 1] {
-            if octet >= unit || unit == 1 {
-                text[length] = b'0' + octet / unit % 10;
-                length += 1;
-            }
-        }
-        length += 1;
+        text[length..length + 4].copy_from_slice(&OCTETS[usize::from(octet)]);
+        length += 2 + usize::from(octet >= 10) + usize::from(octet >= 100);
     }
-    out.extend_from_slice(&text[..length - 1]);
+    // A constant length is copied without a call.
+    out.extend_from_slice(&text);
+    out.truncate(out.len() - text.len() + length - 1);
 }
 
 /// An X-Ray trace ID with the names of its parts as API Gateway spells them. Lambda and callers may

@@ -47,6 +47,17 @@ pub(super) fn may_be_followed(reply: &Reply, terms: Terms) -> bool {
     !reply.status.is_informational() && (!terms.is_http_1_0 || reply.body.length().is_some())
 }
 
+fn write_status_line(status: StatusCode, terms: Terms, out: &mut Vec<u8>) {
+    if status == StatusCode::OK && !terms.is_http_1_0 {
+        return out.extend_from_slice(b"HTTP/1.1 200 OK\r\n");
+    }
+    let version = if terms.is_http_1_0 { "HTTP/1.0 " } else { "HTTP/1.1 " };
+    let reason = status.canonical_reason().unwrap_or("<unknown status code>");
+    for part in [version, status.as_str(), " ", reason, "\r\n"] {
+        out.extend_from_slice(part.as_bytes());
+    }
+}
+
 /// Writes the responses of one connection.
 pub(super) struct Writer<'c, S> {
     connection: &'c RefCell<Connection<S>>,
@@ -96,13 +107,7 @@ impl<'c, S: Socket> Writer<'c, S> {
     fn write_head(&mut self, reply: Reply, terms: Terms) -> Body {
         let allows_body = reply.allows_body();
         let (Reply { status, mut headers, body }, out) = (reply, &mut self.out);
-        out.extend_from_slice(if terms.is_http_1_0 { b"HTTP/1.0 " } else { b"HTTP/1.1 " });
-        out.extend_from_slice(status.as_str().as_bytes());
-        out.push(b' ');
-        out.extend_from_slice(
-            status.canonical_reason().unwrap_or("<unknown status code>").as_ref(),
-        );
-        out.extend_from_slice(b"\r\n");
+        write_status_line(status, terms, out);
         headers.remove(Known::Connection);
         headers.remove(Known::TransferEncoding);
         // That of a 304 is the length of another response (RFC 9110, 8.6).

@@ -10,6 +10,7 @@ macro_rules! known {
         }
 
         const ALL: &[(Known, &str)] = &[$((Known::$name, $spelled),)*];
+        const LINE_STARTS: &[&str] = &[$(concat!($spelled, ": "),)*];
     };
 }
 
@@ -89,6 +90,24 @@ const fn slot(name: &[u8]) -> usize {
     (name.len() * 37 + (*first | 0x20) as usize * 11 + (*last | 0x20) as usize) % SLOTS
 }
 
+/// Whether a known name and another of its length differ in the case of letters at most. They have
+/// at least `N` bytes, and `N` is at most 8.
+#[inline(always)]
+fn is_same_in_words<const N: usize>(usual: &[u8], name: &[u8]) -> bool {
+    let word = |bytes: &[u8; N]| {
+        let mut word = [0; 8];
+        word[..N].copy_from_slice(bytes);
+        u64::from_ne_bytes(word)
+    };
+    let is_same = |(usual, name)| {
+        // In known names only letters have the bit 0x40, and 0x20 is their case.
+        let cases = (word(usual) & 0x4040_4040_4040_4040) >> 1;
+        (word(usual) ^ word(name)) & !cases == 0
+    };
+    usual.last_chunk().zip(name.last_chunk()).is_some_and(is_same)
+        && usual.as_chunks().0.iter().zip(name.as_chunks().0).all(is_same)
+}
+
 impl Known {
     /// Recognizes a name in any spelling.
     #[inline]
@@ -96,8 +115,7 @@ impl Known {
         let mut slot = slot(name);
         loop {
             let known = TABLE[slot]?;
-            let usual = known.spelled().as_bytes();
-            if usual == name || usual.eq_ignore_ascii_case(name) {
+            if known.is_spelled(name) {
                 return Some(known);
             }
             slot = (slot + 1) % SLOTS;
@@ -108,6 +126,24 @@ impl Known {
     #[inline]
     pub const fn spelled(self) -> &'static str {
         ALL[self as usize].1
+    }
+
+    /// The same with the colon and the space that follow it in a line.
+    #[inline]
+    pub(super) const fn line_start(self) -> &'static str {
+        LINE_STARTS[self as usize]
+    }
+
+    /// Whether a name is this one in any case of letters, compared several bytes at a time.
+    #[inline]
+    fn is_spelled(self, name: &[u8]) -> bool {
+        let usual = self.spelled().as_bytes();
+        usual.len() == name.len()
+            && match name.len() {
+                0..4 => is_same_in_words::<1>(usual, name),
+                4..8 => is_same_in_words::<4>(usual, name),
+                _ => is_same_in_words::<8>(usual, name),
+            }
     }
 
     /// Its place in a set of names.
@@ -132,5 +168,17 @@ mod tests {
             }
         }
         assert_eq!(Known::of(b""), None);
+    }
+
+    #[test]
+    fn a_name_with_one_other_byte_differs_unless_that_is_its_case() {
+        for (known, spelled) in ALL {
+            for (at, byte) in (0..spelled.len()).flat_map(|at| (0..=255).map(move |it| (at, it))) {
+                let mut name = spelled.as_bytes().to_vec();
+                name[at] = byte;
+                let expected = name.eq_ignore_ascii_case(spelled.as_bytes());
+                assert_eq!(known.is_spelled(&name), expected, "{}", name.escape_ascii());
+            }
+        }
     }
 }

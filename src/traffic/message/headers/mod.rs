@@ -11,6 +11,8 @@ use std::borrow::Cow;
 use std::cell::RefCell;
 use std::fmt;
 
+use simdutf8::basic::from_utf8;
+
 pub use known::Known;
 pub use name::{Key, Name};
 pub use value::{AsFieldValue, FieldValue};
@@ -66,7 +68,7 @@ impl Headers {
     pub fn append<'n>(&mut self, name: impl Into<Name<'n>>, value: impl AsFieldValue) {
         let name = name.into();
         let write = |out: &mut Vec<u8>| out.extend_from_slice(value.as_field_value().as_bytes());
-        self.list_mut().push(name.known, "", name.as_bytes(), write);
+        self.list_mut().push(name.known, name.as_bytes(), write);
     }
 
     /// Adds a field at the end, unless the text has characters that no value may have.
@@ -79,20 +81,14 @@ impl Headers {
 
     /// Adds a field whose value is written in place. `write` only appends, and only what a value may
     /// have.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn append_with(&mut self, name: Known, write: impl FnOnce(&mut Vec<u8>)) {
-        self.list_mut().push(Some(name), "", name.spelled().as_bytes(), write);
-    }
-
-    /// Adds a field whose name gets a prefix, with which no known name begins.
-    #[inline]
-    pub(crate) fn append_prefixed(
-        &mut self,
-        prefix: &'static str,
-        name: &Name<'_>,
-        value: FieldValue<'_>,
-    ) {
-        self.list_mut().push(None, prefix, name.as_bytes(), |out| out.extend(value.as_bytes()));
+        let list = self.list_mut();
+        let start = list.lines.len();
+        list.lines.extend_from_slice(name.line_start().as_bytes());
+        write(&mut list.lines);
+        list.lines.extend_from_slice(b"\r\n");
+        list.note(Some(name), start, start + name.spelled().len());
     }
 
     /// Adds a field of a caller's request. Some names have one spelling only, and all fields of a
@@ -111,12 +107,28 @@ impl Headers {
     /// Adds those fields of another list whose names are wanted.
     #[inline]
     pub fn append_from(&mut self, other: &Self, is_wanted: impl Fn(&Name<'_>) -> bool) {
+        self.append_prefixed_from(other, |name| is_wanted(name).then_some(""));
+    }
+
+    /// Adds those fields of another list for whose names there is a prefix, which may be empty. No
+    /// known name begins with any other.
+    #[inline]
+    pub(crate) fn append_prefixed_from(
+        &mut self,
+        other: &Self,
+        prefix_of: impl Fn(&Name<'_>) -> Option<&'static str>,
+    ) {
         let other = other.list();
-        for field in other.fields.iter().filter(|field| is_wanted(&other.name(field))) {
+        for field in &other.fields {
+            let Some(prefix) = prefix_of(&other.name(field)) else { continue };
             let list = self.list_mut();
-            let start = list.lines.len();
+            let (start, mut known) = (list.lines.len(), field.known);
+            if !prefix.is_empty() {
+                list.lines.extend_from_slice(prefix.as_bytes());
+                known = None;
+            }
             list.lines.extend_from_slice(&other.lines[field.start..field.end]);
-            list.note(field.known, start, start + field.colon - field.start);
+            list.note(known, start, start + prefix.len() + field.colon - field.start);
         }
     }
 
@@ -199,7 +211,7 @@ impl Headers {
 
     /// All fields in order as text, if all are UTF-8. That is checked once, not for each.
     pub(crate) fn texts(&self) -> Option<Vec<(&str, &str)>> {
-        let (list, lines) = (self.list(), str::from_utf8(self.lines()).ok()?);
+        let (list, lines) = (self.list(), from_utf8(self.lines()).ok()?);
         let value = |it: &Field| &lines[it.colon + ": ".len()..it.end - "\r\n".len()];
         Some(list.fields.iter().map(|it| (&lines[it.start..it.colon], value(it))).collect())
     }
@@ -267,20 +279,13 @@ impl List {
 
     /// Inlined, so that names and values of a constant length are copied without a call.
     #[inline(always)]
-    fn push(
-        &mut self,
-        known: Option<Known>,
-        prefix: &str,
-        name: &[u8],
-        value: impl FnOnce(&mut Vec<u8>),
-    ) {
+    fn push(&mut self, known: Option<Known>, name: &[u8], value: impl FnOnce(&mut Vec<u8>)) {
         let start = self.lines.len();
-        self.lines.extend_from_slice(prefix.as_bytes());
         self.lines.extend_from_slice(name);
         self.lines.extend_from_slice(b": ");
         value(&mut self.lines);
         self.lines.extend_from_slice(b"\r\n");
-        self.note(known, start, start + prefix.len() + name.len());
+        self.note(known, start, start + name.len());
     }
 
     /// Notes the field whose line is the last.

@@ -40,7 +40,7 @@ impl<'v> FieldValue<'v> {
     /// Its text, if it is all ASCII.
     #[inline]
     pub fn text(self) -> Option<&'v str> {
-        str::from_utf8(self.0).ok().filter(|text| text.is_ascii())
+        simdutf8::basic::from_utf8(self.0).ok().filter(|text| text.is_ascii())
     }
 
     /// The number that it is, if it has nothing but digits.

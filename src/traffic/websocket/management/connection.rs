@@ -69,7 +69,7 @@ pub(super) fn parse(id: &str) -> Result<ConnectionId, Refusal> {
 
 /// Checks that a message is text.
 pub(super) fn check_text(body: &[u8]) -> Result<(), Refusal> {
-    match std::str::from_utf8(body) {
+    match simdutf8::basic::from_utf8(body) {
         Ok(_) => Ok(()),
         Err(_) => Err(Refusal::bad_request("The message is not valid UTF-8.")),
     }

@@ -46,7 +46,7 @@ impl PartialMessage {
             return Ok(());
         }
         let unchecked = &self.bytes[valid..];
-        self.incomplete = match std::str::from_utf8(unchecked) {
+        self.incomplete = match simdutf8::compat::from_utf8(unchecked) {
             Ok(_) => 0,
             // It ends within a character, whose other bytes may follow: three of four at most.
             Err(error) if error.error_len().is_none() => {
