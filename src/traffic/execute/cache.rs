@@ -122,12 +122,12 @@ fn is_reusable(Reply { status, headers, .. }: &Reply, policy: &CachePolicy) -> b
 /// Caches a response, unless it is too long.
 pub(super) async fn keep(
     reply: &mut Reply,
-    reservation: Option<Reservation>,
+    reservation: Reservation,
     outcome: &Outcome,
 ) -> Result<(), Refusal> {
     let policy: Option<&CachePolicy> =
         outcome.context().method().and_then(|method| method.staged.cache.as_ref());
-    let Some((reservation, policy)) = reservation.zip(policy) else { return Ok(()) };
+    let Some(policy) = policy else { return Ok(()) };
     if outcome.context().is_http_api() && !is_reusable(reply, policy) {
         return Ok(());
     }

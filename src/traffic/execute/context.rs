@@ -97,8 +97,8 @@ pub(super) struct Context {
     /// The head as it arrived, which signatures cover.
     received: Rc<Head>,
     stage: Option<(Arc<CompiledStage>, Side)>,
-    /// Path with stage, if the request's own path names the API as well.
-    path: Option<String>,
+    /// The path within the stage, if the request's own path names the API as well.
+    path: Option<Rc<str>>,
     method: Option<(Arc<CompiledMethod>, PathParameters)>,
     /// What the method's authorizer said of the caller.
     authorized: Option<Rc<Authorized>>,
@@ -167,8 +167,13 @@ impl Context {
         self.socket.as_ref()
     }
 
-    /// Notes the stage, and the path that `$context.path` shows if the request's own is another.
-    pub(super) fn located(&mut self, stage: &Arc<CompiledStage>, side: Side, path: Option<String>) {
+    /// Notes the stage, and the path within it if the request's own names the API as well.
+    pub(super) fn located(
+        &mut self,
+        stage: &Arc<CompiledStage>,
+        side: Side,
+        path: Option<Rc<str>>,
+    ) {
         self.path = path;
         self.stage = Some((Arc::clone(stage), side));
     }
@@ -409,7 +414,10 @@ impl Context {
             "resourceId" => Cow::Borrowed(self.method()?.resource.as_str()),
             "resourcePath" => Cow::Borrowed(self.method()?.resource_path.as_str()),
             "httpMethod" => Cow::Borrowed(head.method.as_str()),
-            "path" => Cow::Borrowed(self.path.as_deref().unwrap_or_else(|| head.uri.path())),
+            "path" => match &self.path {
+                Some(within) => Cow::Owned(self.with_stage(within)),
+                None => Cow::Borrowed(head.uri.path()),
+            },
             "protocol" => Cow::Borrowed(PROTOCOL),
             "routeKey" => Cow::Borrowed(self.method()?.route.as_ref()?.key.as_str()),
             "requestId" | "extendedRequestId" if self.is_http_api => {

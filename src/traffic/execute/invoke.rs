@@ -343,7 +343,7 @@ impl Trial {
             Body::Whole(self.sample.body.into())
         };
         let request = Request::new(head, body);
-        Ok((Routed { request, stage: Arc::new(stage), method, path }, path_parameters))
+        Ok((Routed { request, stage: Arc::new(stage), method, path: path.into() }, path_parameters))
     }
 }
 

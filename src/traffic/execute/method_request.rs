@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use std::rc::Rc;
 
 use http::StatusCode;
-use http::header::CONTENT_TYPE;
 
 use super::Backends;
 use super::context::Context;
@@ -13,7 +12,7 @@ use super::monitoring::log_lines;
 use super::outcome::Outcome;
 use super::steps::{Accepted, Admitted};
 use super::transform::sources::Sources;
-use crate::message::{Body, Details, Refusal};
+use crate::message::{Body, Details, Known, Refusal};
 use turnpike_model::rest::GatewayResponseType;
 
 /// Validates parameters and body. A body is read whole only if there is a model for its type.
@@ -29,7 +28,7 @@ pub(super) async fn accept(
     }
     log_lines::request(outcome, &routed);
     check_parameters(outcome.context())?;
-    let content_type = routed.request.headers.last_text(CONTENT_TYPE.as_str());
+    let content_type = routed.request.headers.last_text(Known::ContentType);
     let mut document = None;
     if let Some(model) = routed.method.model(content_type) {
         let body = backends.request_body(routed.request.take_body()).await?;
@@ -43,7 +42,7 @@ pub(super) async fn accept(
         let method = context.method();
         let required = method.map_or(0, |method| method.required.len());
         let is_checked = method.is_some_and(|method| {
-            method.model(context.head().headers.last_text(CONTENT_TYPE.as_str())).is_some()
+            method.model(context.head().headers.last_text(Known::ContentType)).is_some()
         });
         let body = if is_checked { "the body fits its model" } else { "the body is not checked" };
         format!("{required} required parameters are there, {body}")
@@ -81,7 +80,7 @@ fn accept_body(problems: &[String], context: &Context) -> Result<(), Refusal> {
         return Ok(());
     }
     let problems = format!("[{}]", problems.join(", "));
-    let content_type = context.head().headers.last_text(CONTENT_TYPE.as_str());
+    let content_type = context.head().headers.last_text(Known::ContentType);
     let media_type = crate::stage::media_type(content_type);
     let reason = format!(
         "Request body does not match model schema for content type {media_type}: {problems}"

@@ -205,6 +205,8 @@ async fn perform(
     let answered = integration::call(prepared, backends, outcome).await?;
     let mapped = integration_response::map(answered, backends, outcome).await?;
     let mut reply = method_response::finish(mapped, outcome);
-    cache::keep(&mut reply, ticket, outcome).await?;
+    if let Some(ticket) = ticket {
+        cache::keep(&mut reply, ticket, outcome).await?;
+    }
     Ok(reply)
 }

@@ -190,8 +190,13 @@ impl Outcome {
         Rc::make_mut(&mut self.context)
     }
 
-    /// Notes the stage. `path` is the value of `$context.path`, if the caller sent another.
-    pub(super) fn located(&mut self, stage: &Arc<CompiledStage>, side: Side, path: Option<String>) {
+    /// Notes the stage. `path` is the path within it, if the caller's names the API as well.
+    pub(super) fn located(
+        &mut self,
+        stage: &Arc<CompiledStage>,
+        side: Side,
+        path: Option<Rc<str>>,
+    ) {
         self.context_mut().located(stage, side, path);
     }
 

@@ -25,7 +25,7 @@ pub(super) struct Located {
     pub(super) stage: Arc<CompiledStage>,
     pub(super) side: Side,
     /// The path within the stage, with a leading slash.
-    pub(super) path: String,
+    pub(super) path: Rc<str>,
     /// The form of the address that it came to.
     pub(super) form: Form,
 }
@@ -36,7 +36,7 @@ pub(super) struct Routed {
     pub(super) stage: Arc<CompiledStage>,
     pub(super) method: Arc<CompiledMethod>,
     /// The path within the stage, with a leading slash.
-    pub(super) path: String,
+    pub(super) path: Rc<str>,
 }
 
 /// A request whose caller is authorized.

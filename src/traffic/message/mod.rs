@@ -4,6 +4,7 @@
 mod headers;
 mod members;
 mod refusal;
+mod short_id;
 mod tls_client;
 mod uri;
 
@@ -16,7 +17,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use base64::Engine;
-use base64::engine::general_purpose::{STANDARD as BASE64, URL_SAFE};
+use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::{Bytes, BytesMut};
 use futures_util::{Stream, StreamExt, stream};
 use http::{Method, StatusCode};
@@ -278,18 +279,17 @@ impl Head {
 
     /// The one ID that a request to an HTTP API has, in ASCII.
     pub(crate) fn http_id(&self) -> [u8; 16] {
-        let mut id = [0; 16];
-        URL_SAFE.encode_slice(self.extended, &mut id).expect("11 bytes take 16 characters");
-        id
+        short_id::text(self.extended, short_id::URL_SAFE)
     }
 
     /// Adds both IDs to the fields of a response.
     pub(crate) fn append_ids(&self, headers: &mut Headers) {
-        let (mut id, mut extended) = ([0; uuid::fmt::Hyphenated::LENGTH], [0; 16]);
+        let mut id = [0; uuid::fmt::Hyphenated::LENGTH];
         self.id.as_hyphenated().encode_lower(&mut id);
-        BASE64.encode_slice(self.extended, &mut extended).expect("11 bytes take 16 characters");
-        headers.append(Known::RequestId, FieldValue::trusted(&id));
-        headers.append(Known::ExtendedRequestId, FieldValue::trusted(&extended));
+        headers.append_with(Known::RequestId, |value| value.extend_from_slice(&id));
+        headers.append_with(Known::ExtendedRequestId, |value| {
+            value.extend_from_slice(&short_id::text(self.extended, short_id::BASE64));
+        });
     }
 }
 

@@ -7,6 +7,7 @@ mod private_network;
 mod target;
 
 use std::borrow::Cow;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use http::StatusCode;
@@ -88,7 +89,7 @@ pub(super) fn locate(
     };
     check_entrance(&stage, side, form, outcome)?;
     // At AWS the part that names the API is never a part of the caller's path.
-    let shown = (form == Form::Other).then(|| stage.path_of(&path));
+    let shown = (form == Form::Other).then(|| Rc::clone(&path));
     outcome.located(&stage, side, shown);
     request.body.bound(limits.body).map_err(Refusal::body)?;
     Ok(Located { request, stage, side, path, form })
@@ -99,10 +100,10 @@ fn find_stage(
     directory: &Directory,
     address: &Address<'_>,
     outcome: &mut Outcome,
-) -> Result<(Arc<CompiledStage>, String), Refusal> {
+) -> Result<(Arc<CompiledStage>, Rc<str>), Refusal> {
     let Address { api, stage: name, path, form } = address;
     let found = match directory.find(api, name) {
-        Some(stage) if stage.base.http.is_none() => return Ok((stage, (*path).to_owned())),
+        Some(stage) if stage.base.http.is_none() => return Ok((stage, Rc::from(*path))),
         Some(stage) => Some((stage, [if path.starts_with('/') { "" } else { "/" }, path].concat())),
         None => {
             let default = directory
@@ -118,7 +119,7 @@ fn find_stage(
     let (stage, path) =
         found.ok_or_else(|| Refusal::not_found("the API has no such stage with a deployment"))?;
     // Integrations get the path decoded, so routes and policies must see all its spellings as one.
-    Ok((stage, normalized(&path).unwrap_or(path)))
+    Ok((stage, normalized(&path).unwrap_or(path).into()))
 }
 
 /// Has a request to an HTTP API refused in that API's words.

@@ -123,7 +123,7 @@ impl Execute {
         outcome.routed_event(&route);
         throttle::pass_stage(&route.method, outcome)?;
         check_parameters(outcome.context())?;
-        let (method, path) = (Arc::clone(&route.method), "/".to_owned());
+        let (method, path) = (Arc::clone(&route.method), Rc::from("/"));
         let routed = Box::new(Routed { request, stage: Arc::clone(&stage), method, path });
         let admitted = access::admit(routed, self.signers(), &self.backends, outcome).await?;
         let keyed = api_key::identify(admitted, &self.callers.keys, outcome)?;
@@ -157,7 +157,7 @@ fn check_address(located: &Located) -> Result<(), Refusal> {
     if located.request.uri.as_str().len() > MAX_URL {
         return Err(Refusal::url_too_long());
     }
-    match located.path.as_str() {
+    match &*located.path {
         "" | "/" => Ok(()),
         _ => Err(Refusal::forbidden("a WebSocket API has nothing below its stage")),
     }

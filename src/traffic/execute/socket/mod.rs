@@ -82,7 +82,7 @@ async fn perform(
     let document =
         outcome.context().socket().and_then(|event| event.document().ok()).map(Rc::clone);
     // Events have no path.
-    let routed = Box::new(Routed { request, stage, method, path: String::new() });
+    let routed = Box::new(Routed { request, stage, method, path: Rc::default() });
     log_lines::event(outcome, &routed);
     let prepared =
         integration_request::prepare(Accepted { routed, document }, backends, outcome).await?;
