@@ -131,6 +131,22 @@ def test_tokens_of_trusted_issuers_are_accepted_and_no_others(node, issuer):
     # A forged token is told nothing about what it lacks.
     head, claims, _ = token(department="ops").split(".")
     assert asked(url("/me"), f"{head}.{claims}.c2lnbmVk") == UNAUTHORIZED
+    # The signature of a token that is known is good for no other.
+    known = token()
+    assert fetch(url("/me"), headers={"Authorization": known}).status == 200
+    head, claims, _ = token(sub="somebody else").split(".")
+    assert asked(url("/me"), f"{head}.{claims}.{known.rpartition('.')[2]}") == UNAUTHORIZED
+
+
+def test_a_path_is_too_long_if_its_arn_has_more_than_1600_bytes(node, issuer):
+    described = document(trusting(issuer))
+    described["paths"] = {"/{rest+}": described["paths"]["/me"]}
+    api = node.client().import_rest_api(body=json.dumps(described).encode())["id"]
+    node.client().create_deployment(restApiId=api, stageName="prod")
+    headers = {"Authorization": issuer.token("own", aud="api", department="eng")}
+    room = 1600 - len(f"arn:aws:execute-api:us-east-1:000000000000:{api}/prod/GET/")
+    for length, status in [(room, 200), (room + 1, 414)]:
+        assert fetch(node.url(api, "prod", "/" + "x" * length), headers=headers).status == status
 
 
 def test_templates_see_claims_as_json(node, issuer):

@@ -6,12 +6,13 @@
 //! value one after the other.
 
 use std::collections::HashMap;
+use std::hash::{BuildHasher, DefaultHasher, Hasher, RandomState};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use quick_cache::Weighter;
-use quick_cache::sync::Cache as Entries;
+use quick_cache::sync::{Cache as Entries, DefaultLifecycle};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -23,6 +24,8 @@ const TYPICAL_ENTRY: u64 = 4096;
 const TYPICAL_KEY: usize = 2048;
 /// Maximum initial capacity, in entries.
 const MAX_INITIAL_CAPACITY: usize = 100_000;
+/// Number of bytes at the end of a signed token that are hashed: 192 bits of its signature.
+const HASHED_OF_TOKEN: usize = 32;
 
 /// Identifies an entry.
 pub(super) type Key = Arc<str>;
@@ -68,11 +71,46 @@ impl Clone for Weigh {
     }
 }
 
+/// What the keys of a cache are.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Keys {
+    /// Any text, which callers may choose.
+    Texts,
+    /// Tokens, which are inserted only when their signatures are verified. Their ends tell them
+    /// apart, and the rest is compared but not hashed.
+    SignedTokens,
+}
+
+/// The standard library's hashing, for the part of a key that [`Keys`] says.
+#[derive(Clone)]
+struct Hashing<H>(H, Keys);
+
+impl BuildHasher for Hashing<RandomState> {
+    type Hasher = Hashing<DefaultHasher>;
+
+    fn build_hasher(&self) -> Self::Hasher {
+        Hashing(self.0.build_hasher(), self.1)
+    }
+}
+
+impl Hasher for Hashing<DefaultHasher> {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0.write(match self.1 {
+            Keys::Texts => bytes,
+            Keys::SignedTokens => &bytes[bytes.len().saturating_sub(HASHED_OF_TOKEN)..],
+        });
+    }
+
+    fn finish(&self) -> u64 {
+        self.0.finish()
+    }
+}
+
 /// Cached values of one kind, by key.
 pub struct CoalescingCache<V: Weighed> {
     /// Maximum size in bytes.
     pub(super) size: u64,
-    entries: Entries<Key, Arc<Entry<V>>, Weigh>,
+    entries: Entries<Key, Arc<Entry<V>>, Weigh, Hashing<RandomState>>,
     /// Keys whose values are being computed. The receivers' channel closes when that has ended.
     computing: Mutex<HashMap<Key, watch::Receiver<()>>>,
     /// The latest flush that was applied, by its number in the catalog.
@@ -98,22 +136,27 @@ pub struct Reservation<V: Weighed> {
 
 impl<V: Weighed> CoalescingCache<V> {
     pub(super) fn new(size: u64, flushes: u64) -> Self {
+        Self::of(Keys::Texts, size, flushes)
+    }
+
+    pub(super) fn of(keys: Keys, size: u64, flushes: u64) -> Self {
+        let hashing = Hashing(RandomState::new(), keys);
         let items = usize::try_from(size / TYPICAL_ENTRY).unwrap_or(usize::MAX);
         let items = items.min(MAX_INITIAL_CAPACITY);
         Self {
             size,
-            entries: Entries::with_weighter(items, size, Weigh),
+            entries: Entries::with(items, size, Weigh, hashing, DefaultLifecycle::default()),
             computing: Mutex::default(),
             flushes: AtomicU64::new(flushes),
         }
     }
 
     /// Looks a value up. If another request is computing it, waits until that has ended.
-    pub async fn look_up(self: &Arc<Self>, key: Key) -> Lookup<V> {
-        if let Some(value) = self.get(&key) {
+    pub async fn look_up(self: &Arc<Self>, key: impl AsRef<str> + Into<Key>) -> Lookup<V> {
+        if let Some(value) = self.get(key.as_ref()) {
             return Lookup::Hit(value);
         }
-        let (key, mut computed) = match self.reserve_first(key) {
+        let (key, mut computed) = match self.reserve_first(key.into()) {
             Ok(reservation) => return Lookup::Miss(reservation),
             Err(waiting) => waiting,
         };
@@ -143,7 +186,7 @@ impl<V: Weighed> CoalescingCache<V> {
         }
     }
 
-    fn get(&self, key: &Key) -> Option<Arc<V>> {
+    fn get(&self, key: &str) -> Option<Arc<V>> {
         let entry = self.entries.get(key)?;
         if entry.expires > Instant::now() {
             return Some(Arc::clone(&entry.value));
@@ -204,7 +247,7 @@ mod tests {
     type Bytes = CoalescingCache<Vec<u8>>;
 
     async fn look(cache: &Arc<Bytes>, key: &str) -> Option<Vec<u8>> {
-        match cache.look_up(key.into()).await {
+        match cache.look_up(key).await {
             Lookup::Hit(value) => Some(value.to_vec()),
             Lookup::Miss(_) => None,
         }
@@ -212,6 +255,17 @@ mod tests {
 
     fn insert(cache: &Arc<Bytes>, key: &str, value: &[u8]) {
         cache.reserve(key.into()).insert(Arc::new(value.to_vec()), MINUTE);
+    }
+
+    #[tokio::test]
+    async fn a_token_with_the_signature_of_a_known_one_is_not_found() {
+        let cache = Arc::new(Bytes::of(Keys::SignedTokens, 1_000_000, 0));
+        let [known, forged] = ["ann", "bob"].map(|claims| format!("{claims}.{}", "s".repeat(342)));
+        insert(&cache, &known, b"1");
+        insert(&cache, "short", b"2");
+        assert_eq!(look(&cache, &forged).await, None);
+        assert_eq!(look(&cache, &known).await, Some(b"1".to_vec()));
+        assert_eq!(look(&cache, "short").await, Some(b"2".to_vec()));
     }
 
     #[tokio::test(start_paused = true)]
@@ -248,18 +302,14 @@ mod tests {
     #[tokio::test]
     async fn one_computes_and_the_others_wait_for_it() {
         let cache = Arc::new(Bytes::new(1_000_000, 0));
-        let Lookup::Miss(first) = cache.look_up("a".into()).await else {
-            panic!("nothing is there yet")
-        };
+        let Lookup::Miss(first) = cache.look_up("a").await else { panic!("nothing is there yet") };
         let others = futures_util::future::join_all((0..10).map(|_| look(&cache, "a")));
         tokio::pin!(others);
         assert!(futures_util::poll!(&mut others).is_pending());
         first.insert(Arc::new(b"1".to_vec()), MINUTE);
         assert_eq!(others.await, vec![Some(b"1".to_vec()); 10]);
         // If the first request inserts nothing, nobody waits any longer.
-        let Lookup::Miss(first) = cache.look_up("b".into()).await else {
-            panic!("nothing is there yet")
-        };
+        let Lookup::Miss(first) = cache.look_up("b").await else { panic!("nothing is there yet") };
         let others = futures_util::future::join_all((0..10).map(|_| look(&cache, "b")));
         tokio::pin!(others);
         assert!(futures_util::poll!(&mut others).is_pending());

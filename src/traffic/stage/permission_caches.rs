@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::coalescing_cache::Keys;
 use super::compiled::{CompiledAuthorizer, PermissionCache};
 use turnpike_model::id::DeploymentId;
 use turnpike_model::rest::Authorizer;
@@ -42,7 +43,9 @@ impl PermissionCaches {
         if let Some(known) = self.known.iter().find(is_same) {
             return Arc::clone(&known.permissions);
         }
-        let permissions = Arc::new(PermissionCache::new(MAX_CACHE_SIZE, self.flushes));
+        let keys =
+            if authorizer.model.kind.has_function() { Keys::Texts } else { Keys::SignedTokens };
+        let permissions = Arc::new(PermissionCache::of(keys, MAX_CACHE_SIZE, self.flushes));
         self.known.push(Known {
             deployment: deployment.clone(),
             authorizer: authorizer.model.clone(),

@@ -45,7 +45,7 @@ pub(crate) struct Step<'a> {
     pub(crate) authorizer: &'a CompiledAuthorizer,
     /// The path within the stage.
     pub(crate) path: &'a str,
-    /// The ARN of the method that the caller wants.
+    /// The ARN of the method that the caller wants. Only functions are told it.
     pub(crate) arn: &'a str,
     /// The scopes of that method, of which an access token must have one.
     pub(crate) scopes: &'a [String],

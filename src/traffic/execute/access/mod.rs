@@ -58,8 +58,8 @@ async fn authorize(
         return Err(refused(&missing));
     };
     if !authorizer.model.kind.has_function() {
-        let arn = policy::checked_arn(outcome.context(), &routed.path)?;
-        permission(routed, &authorizer, &arn, backends, outcome).await?;
+        policy::check_length(outcome.context(), &routed.path)?;
+        permission(routed, &authorizer, "", backends, outcome).await?;
         return resource_policy::admit(
             routed,
             "whoever has a token that the authorizer accepts",

@@ -32,6 +32,15 @@ pub(super) fn checked_arn(context: &Context, path: &str) -> Result<String, Refus
     Ok(arn)
 }
 
+/// The same check where nobody reads the ARN. It is made only if path and verb are long: all its
+/// other parts are names of a few hundred bytes together.
+pub(super) fn check_length(context: &Context, path: &str) -> Result<(), Refusal> {
+    if path.len() + context.head().method.as_str().len() > MAX_METHOD_ARN / 2 {
+        checked_arn(context, path)?;
+    }
+    Ok(())
+}
+
 /// Evaluates a policy for a request.
 pub(crate) fn decide(policy: &Policy, context: &Context, arn: &str) -> Decision {
     let context = |key: &str| condition(context, key).into_iter().collect();

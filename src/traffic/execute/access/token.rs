@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::authorizer::{Authorized, Candidate, Denied, Identity, Permission};
 use crate::execute::Backends;
 use crate::execute::outcome::Outcome;
-use crate::stage::{CompiledAuthorizer, Lookup, cache_key};
+use crate::stage::{CompiledAuthorizer, Lookup};
 
 /// Checks the caller's token for a method with these scopes. One that was verified is remembered,
 /// and costs little after that.
@@ -22,7 +22,7 @@ pub(super) async fn permit(
     let token = without_scheme(token).trim();
     let permission = match &authorizer.cache {
         None => Box::pin(verify(authorizer, scopes, token, backends)).await?.0,
-        Some((cache, longest)) => match cache.look_up(cache_key("", [token].into_iter())).await {
+        Some((cache, longest)) => match cache.look_up(token).await {
             Lookup::Hit(permission) => {
                 outcome.decided("authorizer", |_| "the token was verified before".to_owned());
                 // Another method may want another kind of token.

@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::headers::is_taken_off;
 use crate::execute::context::Context;
-use crate::message::{FieldValue, Known};
+use crate::message::{FieldValue, Name};
 use turnpike_mapping::jsonpath::Limit;
 use turnpike_mapping::parameters::{BodyError, Source, in_body};
 use turnpike_mapping::query::Query;
@@ -46,16 +46,17 @@ impl<'r> Sources<'r> {
             }
             Source::Query(name) => self.query().last(name).map(Cow::Borrowed).into_iter().collect(),
             Source::QueryAll(name) => self.query().all(name).map(Cow::Borrowed).collect(),
-            Source::Header(name) | Source::HeaderAll(name)
-                if is_taken_off(Known::of(name.as_bytes())) =>
-            {
-                Vec::new()
-            }
-            Source::Header(name) => {
-                headers.last_text(name).map(Cow::Borrowed).into_iter().collect()
-            }
-            Source::HeaderAll(name) => {
-                headers.all(name).filter_map(FieldValue::text).map(Cow::Borrowed).collect()
+            Source::Header(name) | Source::HeaderAll(name) => {
+                let name = Name::parsed(name.as_bytes());
+                match source {
+                    _ if is_taken_off(name.known()) => Vec::new(),
+                    Source::Header(_) => {
+                        headers.last_text(&name).map(Cow::Borrowed).into_iter().collect()
+                    }
+                    _ => {
+                        headers.all(&name).filter_map(FieldValue::text).map(Cow::Borrowed).collect()
+                    }
+                }
             }
             Source::Context(name) => {
                 let given = self.context.given(name).map(Cow::Borrowed);
@@ -78,11 +79,15 @@ impl<'r> Sources<'r> {
 
     /// The same, but a limit that is met is an error. A body that is not JSON has no values.
     pub(crate) fn text_within_limits(&self, source: &Source) -> Result<Option<String>, Limit> {
-        let values = match self.values(source) {
+        let mut values = match self.values(source) {
             Ok(values) => values,
             Err(BodyError::NotJson) => return Ok(None),
             Err(BodyError::Limit(limit)) => return Err(limit),
         };
-        Ok((!values.is_empty()).then(|| values.join(",")))
+        Ok(if values.len() > 1 {
+            Some(values.join(","))
+        } else {
+            values.pop().map(Cow::into_owned)
+        })
     }
 }
