@@ -9,3 +9,4 @@ pub mod jwt;
 pub mod policy;
 pub mod principal;
 pub mod sigv4;
+mod text;

@@ -1,6 +1,8 @@
 //! Patterns in policies: text with the wildcards `*` and `?`, and with variables if the policy's
 //! version has them.
 
+use crate::text::split_once;
+
 /// Looks up the values of a condition key.
 pub(super) type Context<'a> = &'a dyn Fn(&str) -> Vec<String>;
 
@@ -177,12 +179,15 @@ impl ArnPattern {
 impl<'a> Arn<'a> {
     /// Splits an ARN. Parts that it lacks are empty.
     pub(super) fn new(text: &'a str) -> Self {
-        let (mut parts, mut number) = ([""; PARTS], 0);
-        for (part, found) in parts.iter_mut().zip(text.splitn(PARTS, ':')) {
-            *part = found;
-            number += 1;
+        let (mut parts, mut last) = ([""; PARTS], 0);
+        parts[0] = text;
+        while last + 1 < PARTS
+            && let Some(both) = split_once(parts[last], b':')
+        {
+            (parts[last], parts[last + 1]) = both;
+            last += 1;
         }
-        Self { parts, is_whole: number == PARTS }
+        Self { parts, is_whole: last + 1 == PARTS }
     }
 
     /// The ID of the account that has the resource, if the ARN says it.

@@ -63,6 +63,9 @@ pub(super) fn canonical(
 /// Writes the canonical form of a query: its parameters are sorted. Bytes that are no UTF-8 are
 /// kept: two queries that differ in them have two signatures.
 fn query_into(out: &mut String, query: &str) {
+    if query.is_empty() {
+        return;
+    }
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
     let mut pairs: Vec<(Cow<'_, str>, Cow<'_, str>)> = pairs
         .map(|pair| {
@@ -164,17 +167,27 @@ pub(super) fn encoded(text: &str) -> String {
     out
 }
 
-fn encode_into(out: &mut String, bytes: &[u8], keep_slashes: bool) {
-    for byte in bytes {
-        if is_plain(*byte) || (keep_slashes && *byte == b'/') {
-            out.push(char::from(*byte));
-        } else {
-            out.push_str(percent_encode_byte(*byte));
-        }
+fn encode_into(out: &mut String, mut bytes: &[u8], keep_slashes: bool) {
+    let is_kept = |byte: &&u8| is_plain(**byte) || (keep_slashes && **byte == b'/');
+    loop {
+        let (kept, rest) = bytes.split_at(bytes.iter().take_while(is_kept).count());
+        out.push_str(str::from_utf8(kept).expect("ASCII is text"));
+        let Some((byte, rest)) = rest.split_first() else { return };
+        out.push_str(percent_encode_byte(*byte));
+        bytes = rest;
     }
 }
 
 /// Whether a byte is never encoded.
 fn is_plain(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~')
+    const PLAIN: [bool; 256] = {
+        let (mut plain, mut at) = ([false; 256], 0);
+        while at < plain.len() {
+            let byte = at as u8;
+            plain[at] = byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~');
+            at += 1;
+        }
+        plain
+    };
+    PLAIN[usize::from(byte)]
 }

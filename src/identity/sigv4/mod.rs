@@ -15,13 +15,13 @@ use std::fmt::{self, Write};
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use subtle::ConstantTimeEq;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
-use time::{OffsetDateTime, PrimitiveDateTime};
+use time::{Date, OffsetDateTime};
 
+use crate::text::{split, split_once};
 use canonical::{canonical, decoded_query, without};
-use signing::{signature, string_to_sign};
+use signing::{is_signature_of, string_to_sign};
 
 pub use canonical::Paths;
 pub use payload::{BodyHash, hex_sha256};
@@ -103,7 +103,8 @@ pub struct ReceivedSignature {
     pub service: String,
     date: String,
     stamp: String,
-    signed_headers: Vec<String>,
+    /// Names in small letters, with `;` between them.
+    signed_headers: String,
     signature: String,
     /// Lifetime of a presigned request, in seconds; absent for signatures in a header.
     expires: Option<i64>,
@@ -144,12 +145,24 @@ pub fn session_token(request: &Request<'_>) -> Option<String> {
         let mut query = decoded_query(request.query).into_iter();
         query.find(|(name, _)| name.eq_ignore_ascii_case(SESSION_TOKEN)).map(|(_, value)| value)
     };
-    header(request, SESSION_TOKEN).map(str::to_owned).or_else(in_query)
+    let in_header = header(request, SESSION_TOKEN).map(str::to_owned);
+    if request.query.is_empty() { in_header } else { in_header.or_else(in_query) }
 }
 
 /// The time that an `X-Amz-Date` says, in seconds since 1970.
 pub(crate) fn seconds_of(stamp: &str) -> Option<i64> {
-    Some(PrimitiveDateTime::parse(stamp, STAMP).ok()?.assume_utc().unix_timestamp())
+    // By hand, because every signed request has one, and `time` takes four times the instructions.
+    let [date @ .., b'T', h, hh, m, mm, s, ss, b'Z'] =
+        *<&[u8; 16]>::try_from(stamp.as_bytes()).ok()?
+    else {
+        return None;
+    };
+    let digit = |byte: u8| byte.is_ascii_digit().then(|| byte - b'0');
+    let two = |tens, ones| Some(10 * digit(tens)? + digit(ones)?);
+    let year = 100 * i32::from(two(date[0], date[1])?) + i32::from(two(date[2], date[3])?);
+    let (month, day) = (two(date[4], date[5])?.try_into().ok()?, two(date[6], date[7])?);
+    let date = Date::from_calendar_date(year, month, day).ok()?;
+    Some(date.with_hms(two(h, hh)?, two(m, mm)?, two(s, ss)?).ok()?.assume_utc().unix_timestamp())
 }
 
 impl ReceivedSignature {
@@ -171,8 +184,8 @@ impl ReceivedSignature {
         };
         let mut found = [None; 3];
         let names = ["Credential", "Signature", "SignedHeaders"];
-        for pair in parameters.split(',').map(str::trim).filter(|pair| !pair.is_empty()) {
-            let Some((name, value)) = pair.split_once('=') else {
+        for pair in split(parameters, b',').map(str::trim).filter(|pair| !pair.is_empty()) {
+            let Some((name, value)) = split_once(pair, b'=') else {
                 return Err(Refusal::Incomplete(not_key_value(authorization)));
             };
             if let Some(at) = names.iter().position(|known| *known == name) {
@@ -250,7 +263,7 @@ impl ReceivedSignature {
         expires: Option<i64>,
     ) -> Result<Self, Refusal> {
         let mut parts = Vec::with_capacity(5);
-        parts.extend(credential.split('/'));
+        parts.extend(split(credential, b'/'));
         let [access_key_id, date, region, service, "aws4_request"] = parts[..] else {
             return Err(Refusal::Incomplete(format!(
                 "Credential must have exactly 5 slash-delimited elements, e.g. keyid/date/region/service/term, got '{credential}'"
@@ -262,7 +275,7 @@ impl ReceivedSignature {
             service: service.to_owned(),
             date: date.to_owned(),
             stamp: stamp.to_owned(),
-            signed_headers: signed.split(';').map(str::to_ascii_lowercase).collect(),
+            signed_headers: signed.to_ascii_lowercase(),
             signature: signature.to_owned(),
             expires,
         })
@@ -270,7 +283,11 @@ impl ReceivedSignature {
 
     /// Whether the signature covers a header, given its lowercase name.
     pub fn covers(&self, header: &str) -> bool {
-        self.signed_headers.iter().any(|known| known == header)
+        self.signed_headers().any(|known| known == header)
+    }
+
+    fn signed_headers(&self) -> impl Iterator<Item = &str> {
+        split(&self.signed_headers, b';')
     }
 
     /// Checks the time, in seconds since 1970, the region and the service: none needs a key.
@@ -286,8 +303,8 @@ impl ReceivedSignature {
     /// Checks the time, in seconds since 1970, and the service: neither needs a key.
     pub fn check_scope(&self, service: Service, now: i64) -> Result<(), Refusal> {
         let invalid = |message: String| Err(Refusal::Invalid(message));
-        let signed_at = self.check_time(service.skew_minutes, now)?;
-        if stamp_of(signed_at).get(..8) != Some(self.date.as_str()) {
+        self.check_time(service.skew_minutes, now)?;
+        if self.stamp.get(..8) != Some(self.date.as_str()) {
             return invalid(format!(
                 "Date in Credential scope does not match YYYYMMDD from ISO-8601 version of date from HTTP: '{}' != '{}', from '{}'.",
                 self.date,
@@ -365,12 +382,13 @@ impl ReceivedSignature {
         key: &SigningKey,
     ) -> Result<(), Refusal> {
         let invalid = |message: String| Err(Refusal::Invalid(message));
+        let signed: Vec<&str> = self.signed_headers().collect();
         let unsigned = request.headers.iter().map(|(name, _)| name);
         let mut unsigned = unsigned.filter(|name| {
             let is_amz = name.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("x-amz-"));
-            is_amz && !self.signed_headers.iter().any(|known| known.eq_ignore_ascii_case(name))
+            is_amz && !signed.iter().any(|known| known.eq_ignore_ascii_case(name))
         });
-        if !self.covers("host") {
+        if !signed.contains(&"host") {
             return invalid(
                 "'Host' or ':authority' must be a 'SignedHeader' in the AWS Authorization."
                     .to_owned(),
@@ -380,8 +398,8 @@ impl ReceivedSignature {
             let name = name.to_ascii_lowercase();
             return invalid(format!("'{name}' must be a 'SignedHeader' in the AWS Authorization."));
         }
-        let expected = signature(key, &self.stamp, &self.canonical(request, hash));
-        if !bool::from(expected.as_bytes().ct_eq(self.signature.as_bytes())) {
+        let canonical = self.canonical(request, &signed, hash);
+        if !is_signature_of(&self.signature, key, &self.stamp, &canonical) {
             return Err(self.mismatch(request, hash, key));
         }
         Ok(())
@@ -389,7 +407,7 @@ impl ReceivedSignature {
 
     /// The canonical form of a request. A presigned one has its signature in the query, which can't
     /// cover itself.
-    fn canonical(&self, request: &Request<'_>, hash: &str) -> String {
+    fn canonical(&self, request: &Request<'_>, signed: &[&str], hash: &str) -> String {
         let query = match self.expires {
             Some(_) => without(request.query, |name| name == SIGNATURE),
             None => Cow::Borrowed(request.query),
@@ -397,16 +415,16 @@ impl ReceivedSignature {
         let request = Request { query: &query, ..*request };
         let paths =
             if self.service == Service::S3.name { Paths::Encoded } else { Paths::Normalized };
-        canonical(&request, &self.signed_headers, hash, paths)
+        canonical(&request, signed, hash, paths)
     }
 
     fn mismatch(&self, request: &Request<'_>, hash: &str, key: &SigningKey) -> Refusal {
-        let canonical = self.canonical(request, hash);
+        let canonical = self.canonical(request, &self.signed_headers().collect::<Vec<_>>(), hash);
         let to_sign = string_to_sign(key, &self.stamp, &canonical);
         Refusal::Mismatch(Box::new(Compared { canonical, to_sign }))
     }
 
-    fn check_time(&self, skew_minutes: i64, now: i64) -> Result<i64, Refusal> {
+    fn check_time(&self, skew_minutes: i64, now: i64) -> Result<(), Refusal> {
         let invalid = |message: String| Err(Refusal::Invalid(message));
         let Some(signed_at) = seconds_of(&self.stamp) else {
             return Err(Refusal::Incomplete(format!(
@@ -438,7 +456,7 @@ impl ReceivedSignature {
                 stamp_of(now)
             ));
         }
-        Ok(signed_at)
+        Ok(())
     }
 
     fn scope(&self) -> String {

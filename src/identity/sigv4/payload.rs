@@ -7,15 +7,20 @@ pub fn hex_sha256(bytes: &[u8]) -> String {
     hex_of(digest(&SHA256, bytes).as_ref())
 }
 
-/// A hash or a signature in hexadecimal. Unlike the tables of `hex`, this is vectorized.
+/// A SHA-256 or a signature in hexadecimal.
 pub(super) fn hex_of(hash: &[u8]) -> String {
+    str::from_utf8(&digits_of(hash)).expect("digits are text").to_owned()
+}
+
+/// Its digits. Unlike the tables of `hex`, this is vectorized.
+pub(super) fn digits_of(hash: &[u8]) -> [u8; 64] {
+    let hash: &[u8; 32] = hash.try_into().expect("SHA-256 has 32 bytes");
     let digit = |half: u8| half + if half < 10 { b'0' } else { b'a' - 10 };
-    let digits = hash
-        .iter()
-        .map(|byte| [digit(byte >> 4), digit(byte & 15)])
-        .collect::<Vec<_>>()
-        .into_flattened();
-    String::from_utf8(digits).expect("digits are text")
+    let mut digits = [0; 64];
+    for (pair, byte) in digits.as_chunks_mut().0.iter_mut().zip(hash) {
+        *pair = [digit(byte >> 4), digit(byte & 15)];
+    }
+    digits
 }
 
 /// The same as [`hex_sha256`] of a body that comes in pieces.

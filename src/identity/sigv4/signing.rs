@@ -1,9 +1,10 @@
 //! Creates signatures, for our own clients and for calls of AWS's services.
 
 use aws_lc_rs::hmac;
+use subtle::ConstantTimeEq;
 
 use super::canonical::{canonical, encoded, join_into};
-use super::payload::hex_of;
+use super::payload::{digits_of, hex_of};
 use super::{
     ALGORITHM, Credentials, MAX_EXPIRES, PAYLOAD_HASH, Paths, Request, hex_sha256, stamp_of,
 };
@@ -161,9 +162,25 @@ pub fn presign(
     format!("{query}&X-Amz-Signature={}", signature(&key, &stamp, &canonical))
 }
 
-pub(super) fn signature(key: &SigningKey, stamp: &str, canonical: &str) -> String {
+fn signature(key: &SigningKey, stamp: &str, canonical: &str) -> String {
     let to_sign = string_to_sign(key, stamp, canonical);
     hex_of(hmac::sign(&key.key, to_sign.as_bytes()).as_ref())
+}
+
+/// Whether a stated signature is that of a canonical request, compared in constant time.
+pub(super) fn is_signature_of(
+    stated: &str,
+    key: &SigningKey,
+    stamp: &str,
+    canonical: &str,
+) -> bool {
+    let to_sign = string_to_sign(key, stamp, canonical);
+    let expected = digits_of(hmac::sign(&key.key, to_sign.as_bytes()).as_ref());
+    let words = |digits: &[u8; 64]| -> [u64; 8] {
+        std::array::from_fn(|at| u64::from_ne_bytes(digits.as_chunks().0[at]))
+    };
+    let stated = stated.as_bytes().try_into();
+    stated.is_ok_and(|stated| words(stated).ct_eq(&words(&expected)).into())
 }
 
 /// The signature of a chunk (`PAYLOAD`) or of a `TRAILER`, which covers the one before it.

@@ -206,6 +206,16 @@ fn a_signature_can_be_checked_before_the_body_is_there() {
 }
 
 #[test]
+fn a_time_has_one_form() {
+    assert_eq!(seconds_of("20260101T000001Z"), Some(1_767_225_601));
+    for stamp in
+        ["", "20260101t000001Z", "20260101T000001", "20260101T000001Z ", "+0260101T000001Z"]
+    {
+        assert_eq!(seconds_of(stamp), None, "{stamp}");
+    }
+}
+
+#[test]
 fn secrets_are_not_shown() {
     let credentials =
         Credentials { access_key_id: "AKID".into(), secret_access_key: "hidden".into() };
@@ -213,6 +223,14 @@ fn secrets_are_not_shown() {
 }
 
 proptest! {
+    #[test]
+    fn times_are_read_as_the_crate_time_reads_them(
+        stamp in "[0-9]{4}[01][0-9][0-3][0-9]T[0-2][0-9][0-6][0-9][0-6x][0-9]Z",
+    ) {
+        let time = time::PrimitiveDateTime::parse(&stamp, STAMP).ok();
+        prop_assert_eq!(seconds_of(&stamp), time.map(|it| it.assume_utc().unix_timestamp()));
+    }
+
     #[test]
     fn what_is_signed_is_accepted(path in "/[ -~]{0,20}", query in "[ -~]{0,20}", value in "[ -~]{0,20}", body: Vec<u8>) {
         let credentials = Credentials { access_key_id: "AKID".into(), secret_access_key: SECRET.into() };
