@@ -1,11 +1,14 @@
 //! Recognizes `@connections` calls by the host and path of a request.
 
-use percent_encoding::percent_decode_str;
+use percent_encoding::percent_decode;
 
 use super::super::messages::StageKey;
 use crate::execute::domain_name;
 use crate::message::Request;
 use crate::stage::Directory;
+
+/// Maximum number of segments in a path that names anything.
+const MAX_SEGMENTS: usize = 4;
 
 /// What a call refers to.
 pub struct Target {
@@ -42,7 +45,7 @@ pub(super) enum Subject {
 /// which have none. A custom domain name lets in the same callers as it does to its APIs.
 pub(super) fn find(directory: &Directory, request: &Request) -> Option<Target> {
     let path = request.uri.path();
-    if request.uri.has_plain_path() || !path.contains("/@") && !path.contains("/%40") {
+    if request.uri.has_plain_path() || !has_segment_with_at(path.as_bytes()) {
         return None;
     }
     let mut base_paths = None;
@@ -53,28 +56,50 @@ pub(super) fn find(directory: &Directory, request: &Request) -> Option<Target> {
     }
     let stage = directory.find(&address.api, address.stage)?;
     stage.base.routes.as_ref()?;
-    let segments: Option<Vec<Box<str>>> = within.split('/').map(decoded).collect();
+    let (subject, path) = read(within);
     Some(Target {
         stage: StageKey { api: (&*address.api).into(), stage: address.stage.into() },
-        subject: segments.as_deref().map_or(Subject::Unknown, subject),
-        path: match &segments {
-            Some(segments) => segments.join("/"),
-            None => percent_decode_str(within).decode_utf8_lossy().into_owned(),
-        },
+        subject,
+        path,
         is_disabled: address.form.is_default_endpoint() && stage.base.endpoint_disabled,
     })
 }
 
-/// Decodes a segment of a path; `None` if it is not UTF-8.
-fn decoded(segment: &str) -> Option<Box<str>> {
-    let mut bytes = Vec::with_capacity(segment.len());
-    bytes.extend(percent_decode_str(segment));
-    str::from_utf8(&bytes).ok().map(Box::from)
+/// Whether a segment of a path begins with an `@`, which may be escaped.
+fn has_segment_with_at(path: &[u8]) -> bool {
+    memchr::memchr2_iter(b'@', b'%', path).any(|at| {
+        path[..at].ends_with(b"/") && matches!(path[at..], [b'@', ..] | [b'%', b'4', b'0', ..])
+    })
 }
 
-fn subject(segments: &[Box<str>]) -> Subject {
-    let named: Vec<&str> = segments.iter().map(|segment| &**segment).collect();
-    match named.as_slice() {
+/// What a path within a stage names, and the path decoded. An escaped slash ends no segment.
+fn read(within: &str) -> (Subject, String) {
+    let mut path = Vec::with_capacity(within.len());
+    let mut ends = [0; MAX_SEGMENTS];
+    let mut count = 0;
+    for segment in within.as_bytes().split(|byte| *byte == b'/') {
+        match segment.contains(&b'%') {
+            true => path.extend(percent_decode(segment)),
+            false => path.extend_from_slice(segment),
+        }
+        ends[count.min(MAX_SEGMENTS - 1)] = path.len();
+        count += 1;
+        path.push(b'/');
+    }
+    path.pop();
+    let path = match String::from_utf8(path) {
+        Ok(path) => path,
+        Err(error) => return (Subject::Unknown, String::from_utf8_lossy(error.as_bytes()).into()),
+    };
+    let (mut segments, mut start) = ([""; MAX_SEGMENTS], 0);
+    for (segment, end) in segments.iter_mut().zip(ends).take(count) {
+        (*segment, start) = (&path[start..end], end + 1);
+    }
+    (segments.get(..count).map_or(Subject::Unknown, subject), path)
+}
+
+fn subject(segments: &[&str]) -> Subject {
+    match segments {
         ["@connections"] | ["@connections", ""] => Subject::Connections,
         ["@connections", id] => Subject::Connection(Box::from(*id)),
         ["@all"] => Subject::All,
@@ -111,10 +136,14 @@ mod tests {
             ("@groups", Subject::Unknown),
             ("@principals/ann%40example.com", Subject::Principal("ann@example.com".into())),
             ("@else", Subject::Unknown),
+            ("@groups/%ff", Subject::Unknown),
+            ("@groups/%C3/%A9", Subject::Unknown),
+            ("@groups/r/connections/x/y", Subject::Unknown),
         ] {
-            let segments: Vec<Box<str>> = path.split('/').filter_map(decoded).collect();
-            assert_eq!(subject(&segments), expected, "{path}");
+            let decoded = percent_decode(path.as_bytes()).decode_utf8_lossy().into_owned();
+            assert_eq!(read(path), (expected, decoded), "{path}");
+            assert!(has_segment_with_at(format!("/a%20b/{path}").as_bytes()), "{path}");
         }
-        assert_eq!(decoded("%ff"), None);
+        assert!(!has_segment_with_at(b"/a@b/c%40/%41/%4"));
     }
 }
