@@ -1,7 +1,9 @@
 //! Requests and responses between hyper and our types.
 
-use std::io;
+use std::convert::Infallible;
+use std::pin::Pin;
 use std::rc::Rc;
+use std::task::{Context, Poll};
 
 use http::uri::Scheme;
 use http::{Method, StatusCode, Version};
@@ -14,6 +16,14 @@ use super::running::Running;
 use crate::ingress::service::{Answer, Client, Received, Service, bad_request, read_target};
 use crate::ingress::timeouts::ReadTimeouts;
 use crate::message::{Body, FieldValue, Headers, Known, Name, Reply};
+
+/// Fields that are different in each response. They are kept out of HPACK's table, where they would
+/// take the place of those that are sent again.
+const UNIQUE: [Known; 4] =
+    [Known::RequestId, Known::ExtendedRequestId, Known::HttpRequestId, Known::TraceId];
+
+/// Number of fields that a response has room for at first.
+const USUAL_FIELDS: usize = 12;
 
 /// What the requests of a connection have in common.
 pub(super) struct Exchange<A> {
@@ -28,13 +38,13 @@ impl<A: Service + 'static> Exchange<A> {
     pub(super) async fn answer(
         self: Rc<Self>,
         request: http2::Request<Incoming>,
-    ) -> io::Result<http2::Response<Sent>> {
+    ) -> Result<http2::Response<Sent>, Infallible> {
         let wait = ClientWait::current();
         let place = self.running.begin().await;
         let answering = async move {
             let is_head = request.method() == http2::Method::HEAD;
             let answer = match read(request, self.timeouts) {
-                Some(request) => Some(Box::pin(self.service.answer(request, &self.client)).await),
+                Some(request) => Some(self.service.answer(request, &self.client).await),
                 None => None,
             };
             let (head, body) = match answer {
@@ -43,7 +53,30 @@ impl<A: Service + 'static> Exchange<A> {
             };
             head.map(|()| Sent::new(body, place, wait))
         };
-        tokio::task::spawn_local(answering).await.map_err(io::Error::other)
+        Ok(Finishing(Some(Box::pin(answering))).await)
+    }
+}
+
+/// A future that goes on in a task of its own if it is dropped before its end.
+struct Finishing<F: Future + 'static>(Option<Pin<Box<F>>>);
+
+impl<F: Future> Future for Finishing<F> {
+    type Output = F::Output;
+
+    fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<F::Output> {
+        // Taken out, so that one that panics is not polled again.
+        let mut future = self.0.take().expect("it is not polled after its end");
+        let polled = future.as_mut().poll(task);
+        self.0 = polled.is_pending().then_some(future);
+        polled
+    }
+}
+
+impl<F: Future> Drop for Finishing<F> {
+    fn drop(&mut self) {
+        if let Some(future) = self.0.take() {
+            tokio::task::spawn_local(async move { drop(future.await) });
+        }
     }
 }
 
@@ -112,10 +145,13 @@ fn written(reply: Reply, is_head: bool) -> (http2::Response<()>, Body) {
     if status != StatusCode::NOT_MODIFIED {
         headers.remove(Known::ContentLength);
     }
+    head.headers_mut().reserve(USUAL_FIELDS);
     for (name, value) in headers.iter() {
+        let is_unique = name.known().is_some_and(|known| UNIQUE.contains(&known));
         let name = http2::HeaderName::from_bytes(name.as_bytes());
         let value = http2::HeaderValue::from_bytes(value.as_bytes());
-        if let (Ok(name), Ok(value)) = (name, value) {
+        if let (Ok(name), Ok(mut value)) = (name, value) {
+            value.set_sensitive(is_unique);
             head.headers_mut().append(name, value);
         }
     }
