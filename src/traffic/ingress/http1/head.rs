@@ -9,7 +9,7 @@ use memchr::{memchr, memchr_iter};
 
 use super::framing::Framing;
 use crate::ingress::service::{Received, read_target};
-use crate::message::{Body, FieldValue, Headers, Known, Name};
+use crate::message::{Body, Headers, Known};
 
 /// Maximum number of empty lines before a request. RFC 9112, 2.2 asks servers to ignore at least
 /// one.
@@ -162,17 +162,17 @@ fn accept(parsed: &httparse::Request<'_, '_>, bytes: &[u8]) -> Option<Head> {
 
 /// The fields that were parsed from the bytes of a head; `None` if one is not allowed.
 fn fields(parsed: &[httparse::Header<'_>], bytes: &[u8]) -> Option<Headers> {
-    let mut headers = Headers::default();
-    for field in parsed {
+    let mut headers = Headers::parsed(parsed, bytes);
+    for (field, (name, _)) in parsed.iter().zip(headers.iter()) {
         let (before, line) = bytes.split_at(field.name.as_ptr().addr() - bytes.as_ptr().addr());
-        let name = Name::parsed(field.name.as_bytes());
+        let is_repeated = |known| headers.all(known).nth(1).is_some();
         let is_ambiguous = match name.known() {
-            Some(Known::Host) => headers.has(Known::Host),
+            Some(Known::Host) => is_repeated(Known::Host),
             // Tabs are allowed around values (RFC 9110, 5.6.3), but some parsers don't accept them
             // around those that decide where a request ends.
             Some(known @ (Known::ContentLength | Known::TransferEncoding)) => {
                 let mut value = line[field.name.len()..].iter().take_while(|byte| **byte != b'\n');
-                headers.has(known) || value.any(|byte| *byte == b'\t')
+                is_repeated(known) || value.any(|byte| *byte == b'\t')
             }
             _ => false,
         };
@@ -180,8 +180,8 @@ fn fields(parsed: &[httparse::Header<'_>], bytes: &[u8]) -> Option<Headers> {
         if is_ambiguous || !before.ends_with(b"\r\n") {
             return None;
         }
-        headers.append_received(name, FieldValue::trusted(field.value));
     }
+    headers.spell_as_received();
     bytes.ends_with(b"\r\n\r\n").then_some(headers)
 }
 

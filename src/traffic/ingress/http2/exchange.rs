@@ -94,10 +94,10 @@ fn read(request: http2::Request<Incoming>, timeouts: ReadTimeouts) -> Option<Rec
             Some(Known::ContentLength) if headers.has(Known::ContentLength) => return None,
             // Clients may send each cookie in a field of its own (RFC 9113, 8.2.3).
             Some(Known::Cookie) => cookies.push(value.as_bytes()),
-            Some(_) => headers.append_received(name, FieldValue::new(value)?),
-            None => headers.append(name, FieldValue::new(value)?),
+            Some(_) | None => headers.append(name, FieldValue::new(value)?),
         }
     }
+    headers.spell_as_received();
     if !cookies.is_empty() {
         headers.append(Name::parsed(b"cookie"), FieldValue::new(&cookies.join(&b"; "[..]))?);
     }

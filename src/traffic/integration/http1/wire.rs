@@ -6,7 +6,7 @@ use bytes::{Buf, BytesMut};
 use http::{Method, StatusCode};
 
 use super::{Call, Error};
-use crate::message::{Body, FieldValue, Headers, Known, Name, write_framing};
+use crate::message::{Body, Headers, Known, write_framing};
 
 /// Maximum number of header fields in a response.
 const MAX_FIELDS: usize = 100;
@@ -60,10 +60,7 @@ pub(super) fn read_head(buffer: &mut BytesMut) -> Result<Option<Head>, Error> {
         return Err(Error::Malformed("it switches to another protocol"));
     }
     let mut keep_alive = parsed.version == Some(1);
-    let mut headers = Headers::default();
-    for field in parsed.headers.iter() {
-        headers.append(Name::parsed(field.name.as_bytes()), FieldValue::trusted(field.value));
-    }
+    let headers = Headers::parsed(parsed.headers, buffer);
     for value in headers.all(Known::Connection) {
         let goes_on = |text: &str| !text.to_ascii_lowercase().contains("close");
         keep_alive = value.as_bytes().eq_ignore_ascii_case(b"keep-alive")

@@ -5,6 +5,7 @@
 
 mod known;
 mod name;
+mod received;
 mod value;
 
 use std::borrow::Cow;
@@ -89,19 +90,6 @@ impl Headers {
         write(&mut list.lines);
         list.lines.extend_from_slice(b"\r\n");
         list.note(Some(name), start, start + name.spelled().len());
-    }
-
-    /// Adds a field of a caller's request. Some names have one spelling only, and all fields of a
-    /// name have that of the first (docs/aws-behaviour/requests.md#headers).
-    pub(crate) fn append_received(&mut self, name: Name<'_>, value: FieldValue<'_>) {
-        let name = match name.known {
-            Some(known @ (Known::Authorization | Known::Host | Known::UserAgent)) => known.into(),
-            _ => {
-                let first = self.list().named(&name).next();
-                first.map_or(name, |first| self.list().name(first).into_owned())
-            }
-        };
-        self.append(name, value);
     }
 
     /// Adds those fields of another list whose names are wanted.
@@ -350,15 +338,5 @@ mod tests {
                 }
             }
         }
-    }
-
-    #[test]
-    fn a_name_of_a_request_has_one_spelling() {
-        let mut headers = Headers::default();
-        for name in ["host", "AUTHORIZATION", "user-agent", "x-ID", "X-Id", "vIA", "Via"] {
-            headers.append_received(Name::parsed(name.as_bytes()), FieldValue::JSON);
-        }
-        let names: Vec<_> = headers.iter().map(|(name, _)| name.to_string()).collect();
-        assert_eq!(names, ["Host", "Authorization", "User-Agent", "x-ID", "x-ID", "vIA", "vIA"]);
     }
 }
