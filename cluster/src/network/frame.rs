@@ -116,6 +116,8 @@ pub(super) async fn write_all(
 ) {
     while let Some(first) = queue.recv().await {
         let mut sent = writing.feed(first).await;
+        // One entry of the log has many outcomes, each with a task that is about to queue a frame.
+        tokio::task::yield_now().await;
         while let (Ok(()), Ok(next)) = (&sent, queue.try_recv()) {
             sent = writing.feed(next).await;
         }

@@ -49,8 +49,10 @@ const MAX_APPEND_ENTRIES: u64 = 300;
 /// Size of the chunks in which snapshots are sent, in bytes.
 const SNAPSHOT_CHUNK: u64 = 1024 * 1024;
 
-/// Threads of the runtime on which Raft and the network run.
-const WORKER_THREADS: usize = 4;
+/// Threads of the runtime on which Raft and the network run: one for each core, within these
+/// bounds. With more than there are cores they only wake each other.
+const MIN_THREADS: usize = 2;
+const MAX_THREADS: usize = 4;
 /// Timeout for the remaining tasks of a node whose start has failed.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -75,8 +77,9 @@ impl Cluster {
     /// is set.
     pub fn start(config: Config) -> BoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async move {
+            let cores = std::thread::available_parallelism().map_or(MAX_THREADS, usize::from);
             let runtime = tokio::runtime::Builder::new_multi_thread()
-                .worker_threads(WORKER_THREADS)
+                .worker_threads(cores.clamp(MIN_THREADS, MAX_THREADS))
                 .thread_name("cluster")
                 .enable_all()
                 .build()
