@@ -4,5 +4,5 @@
 pub(crate) mod outbox;
 mod timer;
 
-pub(crate) use outbox::Batched;
+pub(crate) use outbox::{Batched, Transport};
 pub(crate) use timer::LazyTimer;

@@ -11,7 +11,9 @@ use std::pin::Pin;
 use std::rc::{Rc, Weak};
 use std::task::{Context, Poll, Waker, ready};
 
+use rustix::net::SendFlags;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
 use tokio::task::coop::unconstrained;
 
 /// Maximum number of buffers that a thread keeps for later messages.
@@ -32,6 +34,17 @@ struct Outbox {
     sender: Option<Waker>,
     spare: Vec<Vec<u8>>,
 }
+
+/// A stream that can be [`Batched`].
+pub(crate) trait Transport: AsyncWrite + Unpin + 'static {
+    /// The socket, if bytes are written to it as they are.
+    fn plain(&self) -> Option<&TcpStream> {
+        None
+    }
+}
+
+#[cfg(test)]
+impl Transport for tokio::io::DuplexStream {}
 
 trait Queued {
     /// Sends what the socket takes at once, and leaves the rest to the stream's own task.
@@ -116,7 +129,7 @@ enum State {
     Failed(io::Error),
 }
 
-impl<S: AsyncWrite + Unpin + 'static> Batched<S> {
+impl<S: Transport> Batched<S> {
     pub(crate) fn new(stream: S) -> Self {
         let inner =
             Inner { stream, state: State::Sent, message: Vec::new(), sent: 0, reader: None };
@@ -190,12 +203,18 @@ impl<S: AsyncWrite + Unpin> Inner<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> Queued for RefCell<Inner<S>> {
+impl<S: Transport> Queued for RefCell<Inner<S>> {
     fn send(&self) {
         let inner = &mut *self.borrow_mut();
         let reader = inner.reader.take();
         if !matches!(inner.state, State::Queued) {
             return;
+        }
+        // A socket nearly always has room, so the event loop is not asked first. What is left, or
+        // has failed, takes the usual way.
+        if let Some(socket) = inner.stream.plain().filter(|_| !inner.message.is_empty()) {
+            inner.sent +=
+                rustix::net::send(socket, &inner.message, SendFlags::empty()).unwrap_or(0);
         }
         match inner.poll_send(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(Ok(())) => return,
@@ -228,7 +247,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Batched<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin + 'static> AsyncWrite for Batched<S> {
+impl<S: Transport> AsyncWrite for Batched<S> {
     fn poll_write(
         self: Pin<&mut Self>,
         task: &mut Context<'_>,
@@ -263,11 +282,20 @@ mod tests {
     use std::time::Duration;
 
     use futures_util::FutureExt;
-    use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
+    use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, Join, duplex};
+    use tokio::net::TcpListener;
     use tokio::task::{LocalSet, spawn_local};
     use tokio::time::timeout;
 
     use super::*;
+
+    impl Transport for Join<DuplexStream, DuplexStream> {}
+
+    impl Transport for TcpStream {
+        fn plain(&self) -> Option<&TcpStream> {
+            Some(self)
+        }
+    }
 
     /// Runs a test with a sender. A lost wake-up ends it by the timeout.
     async fn with_sender(test: impl Future<Output = ()> + 'static) {
@@ -318,6 +346,25 @@ mod tests {
             // The sender has ended with its set.
             LocalSet::new().run_until(converse(flushes)).await;
         }
+    }
+
+    #[tokio::test]
+    async fn a_message_that_is_longer_than_a_socket_takes_arrives_whole() {
+        with_sender(async {
+            let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+            let connecting = TcpStream::connect(listener.local_addr().expect("an address"));
+            let mut ours = Batched::new(connecting.await.expect("a connection"));
+            let (mut theirs, _) = listener.accept().await.expect("a connection");
+            let message: Vec<u8> = (0..251).collect::<Vec<u8>>().repeat(64 * 1024);
+            ours.send_later(message.clone());
+            spawn_local(async move {
+                let mut received = vec![0; message.len()];
+                theirs.read_exact(&mut received).await.expect("the message");
+                theirs.write_u8((received == message).into()).await.expect("room");
+            });
+            assert_eq!(ours.read_u8().await.expect("an answer"), 1);
+        })
+        .await;
     }
 
     #[tokio::test(start_paused = true)]

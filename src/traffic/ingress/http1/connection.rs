@@ -8,12 +8,14 @@ use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
+use crate::client_stream::ClientStream;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::time::Instant;
 
 use super::framing::Framing;
 use super::head::{Fault, HeadReader, Terms};
-use crate::event_loop::{Batched, LazyTimer};
+use crate::client_stream::ClientStream;
+use crate::event_loop::{Batched, LazyTimer, Transport};
 use crate::ingress::service::Received;
 use crate::ingress::timeouts::{Part, Timeouts, WaitTimer};
 use crate::message::{BodyError, MAX_UNCOUNTED};
@@ -24,12 +26,15 @@ const HEAD_READ: usize = 4 * 1024;
 const BODY_READ: usize = 64 * 1024;
 
 /// What HTTP is spoken on.
-pub(in crate::ingress) trait Socket:
-    AsyncRead + AsyncWrite + Unpin + 'static
-{
-}
+pub(in crate::ingress) trait Socket: AsyncRead + Transport {}
 
-impl<S: AsyncRead + AsyncWrite + Unpin + 'static> Socket for S {}
+impl<S: AsyncRead + Transport> Socket for S {}
+
+impl Transport for ClientStream {
+    fn plain(&self) -> Option<&TcpStream> {
+        if let Self::Plain(socket) = self { Some(socket) } else { None }
+    }
+}
 
 /// Why a connection has no further request.
 pub(super) enum NoRequest {

@@ -16,7 +16,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::{EndpointTls, Error, Origin, take, wire};
-use crate::event_loop::Batched;
+use crate::event_loop::{Batched, Transport};
 
 /// Timeout for connecting to an endpoint.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -199,6 +199,12 @@ impl Stream {
             Self::Memory(pieces) => return pieces.is_quiet(),
         };
         matches!(plain.try_read(&mut [0]), Err(error) if error.kind() == io::ErrorKind::WouldBlock)
+    }
+}
+
+impl Transport for Stream {
+    fn plain(&self) -> Option<&TcpStream> {
+        if let Self::Plain(socket) = self { Some(socket) } else { None }
     }
 }
 
