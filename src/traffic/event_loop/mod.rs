@@ -1,8 +1,10 @@
-//! Two ways for a connection to cost its worker's event loop less: a timer that is rarely set, and
-//! sending together with the other connections.
+//! How a connection costs its worker's event loop less: it sends together with the others, shares
+//! their read buffer, and has a timer that is rarely set.
 
 pub(crate) mod outbox;
+mod read_buffer;
 mod timer;
 
 pub(crate) use outbox::{Batched, Transport};
+pub(crate) use read_buffer::SharedBuffer;
 pub(crate) use timer::LazyTimer;

@@ -1,21 +1,21 @@
 //! A client's socket, the bytes that were read from it and not yet used, and how long it is waited
 //! for.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
-use crate::client_stream::ClientStream;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
 use tokio::time::Instant;
 
 use super::framing::Framing;
 use super::head::{Fault, HeadReader, Terms};
 use crate::client_stream::ClientStream;
-use crate::event_loop::{Batched, LazyTimer, Transport};
+use crate::event_loop::{Batched, LazyTimer, SharedBuffer, Transport};
 use crate::ingress::service::Received;
 use crate::ingress::timeouts::{Part, Timeouts, WaitTimer};
 use crate::message::{BodyError, MAX_UNCOUNTED};
@@ -24,6 +24,11 @@ use crate::message::{BodyError, MAX_UNCOUNTED};
 const HEAD_READ: usize = 4 * 1024;
 /// Maximum room for one read of a body, in bytes.
 const BODY_READ: usize = 64 * 1024;
+
+thread_local! {
+    static SPARE: Cell<Option<BytesMut>> = const { Cell::new(None) };
+}
+const SHARED: SharedBuffer = SharedBuffer(&SPARE);
 
 /// What HTTP is spoken on.
 pub(in crate::ingress) trait Socket: AsyncRead + Transport {}
@@ -116,12 +121,23 @@ impl<S: Socket> Connection<S> {
                 self.head.read(&mut self.buffer).map_err(NoRequest::Refused)?
             {
                 (self.framing, self.idle_until) = (head.framing, None);
+                self.share_buffer();
                 return Poll::Ready(Ok((head.request, head.terms)));
             }
             match self.poll_read(HEAD_READ, task) {
                 Poll::Ready(read) => read.map_err(|_| NoRequest::Ended)?,
-                Poll::Pending => return self.poll_head_timeout(task).map(Err),
+                Poll::Pending => {
+                    self.share_buffer();
+                    return self.poll_head_timeout(task).map(Err);
+                }
             }
+        }
+    }
+
+    /// Leaves an empty buffer of the usual size to the thread's other connections.
+    fn share_buffer(&mut self) {
+        if !self.has_grown {
+            SHARED.take_back(&mut self.buffer);
         }
     }
 
@@ -149,8 +165,7 @@ impl<S: Socket> Connection<S> {
     /// Reads what is available. The end of the stream is an error.
     fn poll_read(&mut self, room: usize, task: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.has_grown |= self.buffer.len() + room > HEAD_READ;
-        self.buffer.reserve(room);
-        if ready!(pin!(self.stream.read_buf(&mut self.buffer)).poll(task))? == 0 {
+        if ready!(SHARED.poll_read(&mut self.stream, (&mut self.buffer, room), task))? == 0 {
             return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into()));
         }
         self.wait_timer.received();

@@ -1,6 +1,8 @@
 //! A connection to an endpoint, plain or TLS, with the bytes that were read from it and not yet
 //! used.
 
+use std::cell::Cell;
+use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -16,7 +18,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::{EndpointTls, Error, Origin, take, wire};
-use crate::event_loop::{Batched, Transport};
+use crate::event_loop::{Batched, SharedBuffer, Transport};
 
 /// Timeout for connecting to an endpoint.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,6 +28,11 @@ const BUFFER: usize = 8 * 1024;
 const MAX_READ: usize = 128 * 1024;
 /// Maximum length of a response's head, in bytes.
 pub(super) const MAX_HEAD: usize = 64 * 1024;
+
+thread_local! {
+    static SPARE: Cell<Option<BytesMut>> = const { Cell::new(None) };
+}
+const SHARED: SharedBuffer = SharedBuffer(&SPARE);
 
 pub(super) struct Connection {
     pub(super) stream: Batched<Stream>,
@@ -140,11 +147,12 @@ impl Connection {
         self.buffer.reserve(bytes.min(MAX_READ as u64) as usize);
     }
 
-    /// Gives back the room that a long body has needed.
+    /// Gives up an empty buffer: to other connections, unless a long body has made it larger.
     pub(super) fn shrink(&mut self) {
         if self.buffer.is_empty() && std::mem::take(&mut self.has_grown) {
             self.buffer = BytesMut::new();
         }
+        SHARED.take_back(&mut self.buffer);
     }
 
     /// Reads what is available. The end of the stream is an error.
@@ -183,8 +191,14 @@ pub(super) async fn read_head(
         if buffer.len() > MAX_HEAD {
             return Err(too_long());
         }
-        buffer.reserve(BUFFER);
-        if stream.read_buf(buffer).await.map_err(Error::Network)? == 0 {
+        let reading = poll_fn(|task| {
+            let polled = SHARED.poll_read(stream, (buffer, BUFFER), task);
+            if polled.is_pending() {
+                SHARED.take_back(buffer);
+            }
+            polled
+        });
+        if reading.await.map_err(Error::Network)? == 0 {
             return Err(Error::Network(io::ErrorKind::UnexpectedEof.into()));
         }
     }
