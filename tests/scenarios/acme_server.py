@@ -55,7 +55,7 @@ class AcmeServer:
         self.places: list[tuple[int, int]] = []  # of the nodes: ports for HTTP and for TLS
         self.kinds = ["http-01", "tls-alpn-01"]  # what it offers
         self.refused = set()  # host names that get no certificate
-        self.lifetimes = []  # (before now, after now) of the next certificates
+        self.lifetimes = {}  # by host name: (before now, after now) of its next certificate
         self.before_validation = lambda name: None
         self.validated = []  # (host name, kind of challenge, port)
         self.contacts = []
@@ -257,7 +257,7 @@ class AcmeServer:
         wanted = {identifier["value"] for identifier in order["identifiers"]}
         if not request.is_signature_valid or set(names.get_values_for_type(x509.DNSName)) != wanted:
             raise Problem("badCSR", "the signing request is for other names")
-        lifetime = self.lifetimes.pop(0) if self.lifetimes else (datetime.timedelta(0), DAYS)
+        lifetime = self.lifetimes.pop(min(wanted), (datetime.timedelta(0), DAYS))
         leaf = self.sign(x509.Name([]), request.public_key(), lifetime, names)
         self.certificates[number] = leaf.public_bytes(serialization.Encoding.PEM).decode()
         order |= {"status": "valid", "certificate": f"{self.url}/certificate/{number}"}

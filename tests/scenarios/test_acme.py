@@ -133,7 +133,7 @@ def test_a_repeated_call_is_one_request(cluster):
 def test_a_certificate_is_renewed_while_the_leader_dies(cluster, authority):
     name = "renewed.example"
     # Two thirds of its lifetime are over; it is renewed after a third of the rest.
-    authority.lifetimes = [(datetime.timedelta(hours=1), datetime.timedelta(minutes=1))]
+    authority.lifetimes[name] = (datetime.timedelta(hours=1), datetime.timedelta(minutes=1))
     arn = request(cluster[0], name, KeyAlgorithm="EC_prime256v1")
     # The domain name is served with the certificate as soon as there is one.
     client = cluster[1].client()
