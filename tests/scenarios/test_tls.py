@@ -1,7 +1,9 @@
 """TLS on a node's listeners: certificates by host name, versions, new certificates while the node
 serves, and clients that speak something else."""
 
+import asyncio
 import http.client
+import json
 import os
 import socket
 import ssl
@@ -11,11 +13,12 @@ import urllib.request
 
 import boto3
 import pytest
+from websockets.asyncio.client import connect
 
 import functions
 from certificates import self_signed
 from conftest import BINARY, KEY, SECRET, Node, build, eventually, free_port, nodes
-from sockets import ME, Socket, make
+from sockets import ME, make
 
 
 class Secured:
@@ -127,13 +130,22 @@ def test_the_control_plane_answers_sdks_by_https(secured):
 def test_websocket_connections_work_over_tls(secured):
     api = make(secured.node, {"me": ME})
     management = secured.client("apigatewaymanagementapi", secured.port, secured.path(api))
-    with Socket(secured.node, api, sock=secured.connect()) as connection:
-        for length in (1, 1000, 30_000):
-            asked = {"action": "me", "more": "x" * length}
-            assert connection.ask(asked) == {"me": connection.id}
-            told = f"{length:0{length}}"
-            management.post_to_connection(ConnectionId=connection.id, Data=told)
-            assert connection.hear() == told
+    url = f"wss://localhost:{secured.port}{secured.path(api)}"
+
+    # The client with threads reads and writes one session of OpenSSL at once, and loses about one
+    # handshake of a hundred.
+    async def converse():
+        async with asyncio.timeout(60), connect(url, ssl=secured.trusting()) as connection:
+            ids = set()
+            for length in (1, 1000, 30_000):
+                await connection.send(json.dumps({"action": "me", "more": "x" * length}))
+                ids.add(json.loads(await connection.recv())["me"])
+                [own] = ids
+                told = f"{length:0{length}}"
+                management.post_to_connection(ConnectionId=own, Data=told)
+                assert await connection.recv() == told
+
+    asyncio.run(converse())
 
 
 def test_a_new_certificate_is_used_while_clients_go_on(secured, echo):
