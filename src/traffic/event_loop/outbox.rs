@@ -153,6 +153,20 @@ impl<S: Transport> Batched<S> {
         });
     }
 
+    /// Pending while the last message waits for the end of the turn and nothing has arrived. It
+    /// wakes the task as a read would, and needs no buffer.
+    #[inline]
+    pub(crate) fn poll_answer(&self, task: &mut Context<'_>) -> Poll<()> {
+        let inner = &mut *self.0.borrow_mut();
+        if matches!(inner.state, State::Queued)
+            && inner.stream.plain().is_some_and(|socket| socket.poll_read_ready(task).is_pending())
+        {
+            inner.reader = Some(task.waker().clone());
+            return Poll::Pending;
+        }
+        Poll::Ready(())
+    }
+
     /// Whether the last message was sent whole.
     pub(crate) fn has_sent(&self) -> bool {
         matches!(self.0.borrow().state, State::Sent)
@@ -362,6 +376,7 @@ mod tests {
                 theirs.read_exact(&mut received).await.expect("the message");
                 theirs.write_u8((received == message).into()).await.expect("room");
             });
+            poll_fn(|task| ours.poll_answer(task)).await;
             assert_eq!(ours.read_u8().await.expect("an answer"), 1);
         })
         .await;

@@ -1,15 +1,15 @@
 //! Response bodies: how their end is determined, and their bytes as a stream.
 
-use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use futures_util::Stream;
 use futures_util::stream::try_unfold;
 use http::{Method, StatusCode};
+use tokio::time::Instant;
 
 use super::connection::Connection;
-use super::pool::{Place, Pool};
+use super::pool::IdleConnections;
 use super::wire::Head;
 use super::{Error, take};
 use crate::message::{BodyError, Known};
@@ -65,7 +65,7 @@ struct Reading {
     connection: Box<Connection>,
     left: Left,
     timeout: Duration,
-    pool: Option<(Rc<Pool>, Place)>,
+    pool: Option<IdleConnections>,
 }
 
 #[derive(Clone, Copy)]
@@ -81,7 +81,7 @@ pub(super) fn stream(
     connection: Box<Connection>,
     framing: Framing,
     timeout: Duration,
-    pool: Option<(Rc<Pool>, Place)>,
+    pool: Option<IdleConnections>,
 ) -> impl Stream<Item = Result<Bytes, BodyError>> {
     let left = match framing {
         Framing::None => Left::Bytes(0),
@@ -100,8 +100,8 @@ pub(super) fn stream(
         match piece {
             Some(piece) => Ok(Some((piece, Some(reading)))),
             None => {
-                if let Some((pool, place)) = reading.pool {
-                    pool.put(&place, reading.connection);
+                if let Some(pool) = reading.pool {
+                    pool.put(reading.connection, Instant::now());
                 }
                 Ok(None)
             }

@@ -4,10 +4,8 @@
 use std::collections::VecDeque;
 use std::io;
 use std::pin::Pin;
-use std::sync::LazyLock;
 use std::task::{Context, Poll};
 
-use rustls::RootCertStore;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::connection::{MAX_HEAD, Stream};
@@ -51,6 +49,7 @@ const WORDS: &[&str] = &[
 const MAX_LINE: usize = body::MAX_CHUNK_LINE;
 
 /// The bytes of an answer, in the pieces in which they come.
+#[derive(Default)]
 pub(super) struct Pieces(VecDeque<Vec<u8>>);
 
 impl Pieces {
@@ -261,16 +260,7 @@ fn chunks<'b>(mut bytes: &'b [u8], body: &mut Vec<u8>) -> Option<&'b [u8]> {
     }
 }
 
-static TLS: LazyLock<Arc<ClientConfig>> = LazyLock::new(|| {
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder =
-        ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let builder = builder.expect("its own versions").with_root_certificates(RootCertStore::empty());
-    Arc::new(builder.with_no_client_auth())
-});
-
 async fn outcome(method: &Method, pieces: Pieces) -> Outcome {
-    let client = Client::new(Arc::clone(&TLS));
     let (origin, _) = Origin::parse("http://localhost/").expect("an origin");
     let call = Call {
         origin: Arc::new(origin),
@@ -281,10 +271,10 @@ async fn outcome(method: &Method, pieces: Pieces) -> Outcome {
         body: Body::Empty,
         timeout: Duration::from_secs(60),
     };
-    let place = Place { origin: Arc::clone(&call.origin), tls: None };
+    let idle = IdleConnections::default();
     let mut connection = Connection::new(Stream::Memory(pieces));
     let Ok(head) = connection.read_head().await else { return REFUSED };
-    let Ok(answer) = client.receive(connection, &place, &call, head).await else {
+    let Ok(answer) = receive(connection, idle.clone(), (&call, Instant::now()), head).await else {
         return REFUSED;
     };
     let (mut body, mut is_whole) = (Vec::new(), true);
@@ -300,7 +290,7 @@ async fn outcome(method: &Method, pieces: Pieces) -> Outcome {
             }
         }
     }
-    let is_kept = client.pool.take(&place).is_some();
+    let is_kept = idle.take(Instant::now()).is_some();
     Outcome { answer: Some((answer.status.as_u16(), body)), is_whole, is_kept }
 }
 

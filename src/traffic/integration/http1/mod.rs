@@ -15,7 +15,6 @@ mod wire;
 use std::cell::RefCell;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
@@ -32,7 +31,7 @@ use crate::event_loop::{LazyTimer, outbox};
 use crate::message::{Body, BodyError, ByteStream, Headers};
 use body::Framing;
 use connection::Connection;
-use pool::{Place, Pool};
+use pool::{IdleConnections, Place, Pool};
 use waiting::Waiting;
 
 /// Maximum length of a response body that is read before the response is returned, in bytes. So its
@@ -46,7 +45,7 @@ const MAX_TIMERS: usize = 256;
 
 /// The client of one worker.
 pub struct Client {
-    pool: Rc<Pool>,
+    pool: Pool,
     tls: Arc<ClientConfig>,
     /// Timers that earlier calls have set, and that mostly need not be set again.
     timers: RefCell<Vec<LazyTimer>>,
@@ -115,7 +114,7 @@ pub enum Error {
 impl Client {
     /// A client without connections, which trusts the certificates of `tls`.
     pub fn new(tls: Arc<ClientConfig>) -> Self {
-        Self { pool: Rc::new(Pool::default()), tls, timers: RefCell::default() }
+        Self { pool: Pool::default(), tls, timers: RefCell::default() }
     }
 
     /// Sends a request and waits for the head of the response.
@@ -137,7 +136,7 @@ impl Client {
         let mut timer = self.timers.borrow_mut().pop().unwrap_or_default();
         let (mut deadline, mut counted) = (started + timeout, Duration::ZERO);
         let result = {
-            let mut exchange = pin!(self.exchange(call));
+            let mut exchange = pin!(self.exchange(call, started));
             poll_fn(|task| {
                 if let Poll::Ready(result) = exchange.as_mut().poll(task) {
                     return Poll::Ready(result);
@@ -160,18 +159,18 @@ impl Client {
         result
     }
 
-    async fn exchange(&self, call: &mut Call) -> Result<Answer, Error> {
-        let place = Place { origin: Arc::clone(&call.origin), tls: call.tls.clone() };
+    async fn exchange(&self, call: &mut Call, started: Instant) -> Result<Answer, Error> {
+        let idle = self.pool.of(Place { origin: Arc::clone(&call.origin), tls: call.tls.clone() });
         loop {
-            let (mut connection, reused) = match self.pool.take(&place) {
+            let (mut connection, reused) = match idle.take(started) {
                 Some(connection) => (connection, true),
                 None => {
-                    let opening = Connection::open(&place.origin, place.tls.as_deref(), &self.tls);
+                    let opening = Connection::open(&call.origin, call.tls.as_deref(), &self.tls);
                     (Box::pin(opening).await?, false)
                 }
             };
             match connection.converse(call).await {
-                Ok(received) => return self.receive(connection, &place, call, received).await,
+                Ok(head) => return receive(connection, idle, (call, started), head).await,
                 // The endpoint may have closed an idle connection before it read anything of the
                 // request. So the call is repeated on a new one, if its body is still whole.
                 Err(Error::Network(_))
@@ -180,45 +179,33 @@ impl Client {
             }
         }
     }
+}
 
-    /// Makes the response from its head, and frees the connection if the body is already here.
-    async fn receive(
-        &self,
-        mut connection: Box<Connection>,
-        place: &Place,
-        call: &Call,
-        head: wire::Head,
-    ) -> Result<Answer, Error> {
-        let framing = Framing::of(&call.method, &head)?;
-        let reusable = head.keep_alive && connection.is_in_step();
-        let body = match framing {
-            Framing::None => {
-                self.keep(place, connection, reusable);
-                Body::Empty
-            }
-            Framing::Length(length) if length <= READ_AT_ONCE => {
-                let bytes = connection.read_exactly(length as usize).await?;
-                self.keep(place, connection, reusable);
-                Body::Whole(bytes)
-            }
-            Framing::Length(_) | Framing::Chunked | Framing::UntilClose => {
-                let length =
-                    if let Framing::Length(length) = framing { Some(length) } else { None };
-                let pool = reusable.then(|| (Rc::clone(&self.pool), place.clone()));
-                Body::Stream {
-                    length,
-                    bytes: Box::pin(body::stream(connection, framing, call.timeout, pool)),
-                }
-            }
-        };
-        Ok(Answer { status: head.status, headers: head.headers, body })
-    }
-
-    fn keep(&self, place: &Place, connection: Box<Connection>, reusable: bool) {
-        if reusable {
-            self.pool.put(place, connection);
+/// Makes the response from its head, and frees the connection if the body is already here.
+async fn receive(
+    mut connection: Box<Connection>,
+    idle: IdleConnections,
+    (call, started): (&Call, Instant),
+    head: wire::Head,
+) -> Result<Answer, Error> {
+    let framing = Framing::of(&call.method, &head)?;
+    let pool = (head.keep_alive && connection.is_in_step()).then_some(idle);
+    let body = match framing {
+        Framing::None => Body::Empty,
+        Framing::Length(length) if length <= READ_AT_ONCE => {
+            Body::Whole(connection.read_exactly(length as usize).await?)
         }
+        Framing::Length(_) | Framing::Chunked | Framing::UntilClose => {
+            let length = if let Framing::Length(length) = framing { Some(length) } else { None };
+            let bytes = Box::pin(body::stream(connection, framing, call.timeout, pool));
+            let body = Body::Stream { length, bytes };
+            return Ok(Answer { status: head.status, headers: head.headers, body });
+        }
+    };
+    if let Some(pool) = pool {
+        pool.put(connection, started);
     }
+    Ok(Answer { status: head.status, headers: head.headers, body })
 }
 
 /// Whether a request may be sent twice: its body is whole, and its verb is idempotent.
@@ -249,6 +236,7 @@ impl Connection {
             }
         }
         self.stream.send_later(out);
+        poll_fn(|task| self.stream.poll_answer(task)).await;
         self.read_head().await
     }
 
