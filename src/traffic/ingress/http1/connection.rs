@@ -64,6 +64,8 @@ pub(super) struct Connection<S> {
     /// Limits the waits for the next request, and for the client to take a response.
     idle_timer: LazyTimer,
     idle_until: Option<Instant>,
+    /// When the last response was left to the end of the turn, until a wait has begun with it.
+    sent_at: Option<Instant>,
 }
 
 impl<S: Socket> Connection<S> {
@@ -79,6 +81,7 @@ impl<S: Socket> Connection<S> {
             wait_timer: WaitTimer::new(timeouts.read),
             idle_timer: LazyTimer::default(),
             idle_until: None,
+            sent_at: None,
         }
     }
 
@@ -98,7 +101,8 @@ impl<S: Socket> Connection<S> {
     }
 
     /// Has the end of a response sent at the end of the event loop's turn.
-    pub(super) fn send_later(&mut self, bytes: Vec<u8>) {
+    pub(super) fn send_later(&mut self, bytes: Vec<u8>, now: Instant) {
+        self.sent_at = Some(now);
         self.stream.send_later(bytes);
     }
 
@@ -120,7 +124,7 @@ impl<S: Socket> Connection<S> {
             } else if let Some(head) =
                 self.head.read(&mut self.buffer).map_err(NoRequest::Refused)?
             {
-                (self.framing, self.idle_until) = (head.framing, None);
+                (self.framing, self.idle_until, self.sent_at) = (head.framing, None, None);
                 self.share_buffer();
                 return Poll::Ready(Ok((head.request, head.terms)));
             }
@@ -154,7 +158,7 @@ impl<S: Socket> Connection<S> {
         if let Some(until) = self.idle_until {
             return self.idle_timer.poll_until(until, task);
         }
-        let now = Instant::now();
+        let now = self.sent_at.take().unwrap_or_else(Instant::now);
         let until = *self.idle_until.insert(now + self.timeouts.idle);
         if self.idle_timer.fires_between(now, until) {
             return Poll::Pending;
@@ -164,6 +168,7 @@ impl<S: Socket> Connection<S> {
 
     /// Reads what is available. The end of the stream is an error.
     fn poll_read(&mut self, room: usize, task: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.stream.poll_answer(task));
         self.has_grown |= self.buffer.len() + room > HEAD_READ;
         if ready!(SHARED.poll_read(&mut self.stream, (&mut self.buffer, room), task))? == 0 {
             return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into()));
@@ -238,7 +243,7 @@ impl<S: Socket> Connection<S> {
             let Poll::Ready(written) = polled? else {
                 return self.poll_idle(task).map(|()| Err(io::ErrorKind::TimedOut.into()));
             };
-            self.idle_until = None;
+            (self.idle_until, self.sent_at) = (None, None);
             match written {
                 None => return Poll::Ready(Ok(())),
                 Some(0) => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),

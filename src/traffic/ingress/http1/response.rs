@@ -3,11 +3,12 @@
 use std::cell::RefCell;
 use std::future::poll_fn;
 use std::io::{self, Write};
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use futures_util::StreamExt;
 use futures_util::future::poll_immediate;
 use http::StatusCode;
+use tokio::time::Instant;
 
 use super::connection::{Connection, Socket};
 use super::head::Terms;
@@ -22,20 +23,21 @@ const MAX_COPIED: usize = 8 * 1024;
 /// The `Date` field of responses, which is formatted once a second.
 pub(super) struct DateField {
     clock: Clock,
-    /// Seconds since 1970, and the line for them.
-    last: RefCell<(Option<u64>, String)>,
+    /// The line, and the end of its second.
+    last: RefCell<(String, Instant)>,
 }
 
 impl DateField {
     pub(super) fn new(clock: Clock) -> Self {
-        Self { clock, last: RefCell::default() }
+        Self { clock, last: RefCell::new((String::new(), Instant::now())) }
     }
 
-    fn write(&self, out: &mut Vec<u8>) {
-        let now = self.clock.since_epoch();
-        let (second, line) = &mut *self.last.borrow_mut();
-        if second.replace(now.as_secs()) != Some(now.as_secs()) {
-            *line = format!("Date: {}\r\n", httpdate::fmt_http_date(UNIX_EPOCH + now));
+    fn write(&self, now: Instant, out: &mut Vec<u8>) {
+        let (line, until) = &mut *self.last.borrow_mut();
+        if now >= *until {
+            let time = self.clock.since_epoch();
+            *line = format!("Date: {}\r\n", httpdate::fmt_http_date(UNIX_EPOCH + time));
+            *until = now + (Duration::from_secs(time.as_secs() + 1) - time);
         }
         out.extend_from_slice(line.as_bytes());
     }
@@ -80,16 +82,21 @@ impl<'c, S: Socket> Writer<'c, S> {
     /// error the connection has to be dropped, which tells the client that the response is cut off.
     pub(super) async fn send(&mut self, reply: Reply, terms: Terms) -> io::Result<()> {
         self.out = outbox::buffer();
-        match self.write_head(reply, terms) {
+        let mut now = Instant::now();
+        match self.write_head(reply, terms, now) {
             Body::Empty => {}
             Body::Whole(bytes) if self.copy(&bytes) => {}
-            Body::Whole(bytes) => self.flush(&bytes).await?,
+            Body::Whole(bytes) => {
+                self.flush(&bytes).await?;
+                now = Instant::now();
+            }
             Body::Stream { length, bytes } => {
                 let is_chunked = length.is_none() && !terms.is_http_1_0;
                 Box::pin(self.stream(bytes, length, is_chunked)).await?;
+                now = Instant::now();
             }
         }
-        self.connection.borrow_mut().send_later(std::mem::take(&mut self.out));
+        self.connection.borrow_mut().send_later(std::mem::take(&mut self.out), now);
         Ok(())
     }
 
@@ -104,7 +111,7 @@ impl<'c, S: Socket> Writer<'c, S> {
     }
 
     /// Writes a response's head. Returns the body that is to follow it.
-    fn write_head(&mut self, reply: Reply, terms: Terms) -> Body {
+    fn write_head(&mut self, reply: Reply, terms: Terms, now: Instant) -> Body {
         let allows_body = reply.allows_body();
         let (Reply { status, mut headers, body }, out) = (reply, &mut self.out);
         write_status_line(status, terms, out);
@@ -126,7 +133,7 @@ impl<'c, S: Socket> Writer<'c, S> {
             out.extend_from_slice(b"Connection: close\r\n");
         }
         if !headers.has(Known::Date) {
-            self.date.write(out);
+            self.date.write(now, out);
         }
         out.extend_from_slice(b"\r\n");
         if allows_body && !terms.is_head { body } else { Body::Empty }
@@ -195,5 +202,24 @@ impl<'c, S: Socket> Writer<'c, S> {
         poll_fn(|task| self.connection.borrow_mut().poll_send(&mut parts, task)).await?;
         self.out.clear();
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_date_changes_with_the_second() {
+        let start = Instant::now();
+        let clock =
+            Clock::from_fn(move || UNIX_EPOCH + Duration::from_millis(700) + start.elapsed());
+        let date = DateField::new(clock);
+        for (millis, second) in [(0, "00"), (299, "00"), (1, "01"), (999, "01"), (5001, "07")] {
+            tokio::time::advance(Duration::from_millis(millis)).await;
+            let mut line = Vec::new();
+            date.write(Instant::now(), &mut line);
+            assert_eq!(line, format!("Date: Thu, 01 Jan 1970 00:00:{second} GMT\r\n").as_bytes());
+        }
     }
 }
