@@ -51,7 +51,10 @@ pub fn trace(arrived: Duration) -> String {
     let mut digits = [0; uuid::fmt::Simple::LENGTH];
     let (time, random) = number.simple().encode_lower(&mut digits).split_at(8);
     let mut trace = String::with_capacity(40);
-    trace.extend(["Root=1-", time, "-", random]);
+    trace.push_str("Root=1-");
+    trace.push_str(time);
+    trace.push('-');
+    trace.push_str(random);
     trace
 }
 

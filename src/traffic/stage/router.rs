@@ -116,10 +116,9 @@ impl<T> Node<T> {
         let Some(rest) = rest else {
             return pick(&self.methods, verb);
         };
-        let (segment, after) = match rest.split_once('/') {
-            Some((segment, after)) => (segment, Some(after)),
-            None => (rest, None),
-        };
+        // Segments are short: `split_once` takes longer to begin than this takes in all.
+        let (segment, after) = rest.split_at(rest.bytes().take_while(|byte| *byte != b'/').count());
+        let after = after.get(1..);
         if let Some(found) =
             self.literals.get(segment).and_then(|node| node.find(after, verb, parameters))
         {

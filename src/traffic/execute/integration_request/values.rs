@@ -166,15 +166,15 @@ impl Values {
                 headers.append(Known::ContentType, content_type.unwrap_or(FieldValue::JSON));
             }
         }
-        if let Some(api) = FieldValue::new(context.stage().map_or("", |stage| stage.api.as_str())) {
-            if !headers.has(Known::UserAgent) {
-                headers.append_with(Known::UserAgent, |agent| {
-                    agent.extend_from_slice(b"AmazonAPIGateway_");
-                    agent.extend_from_slice(api.as_bytes());
-                });
-            }
-            headers.set(Known::ApiId, api);
+        // IDs of APIs are generated, not chosen.
+        let api = FieldValue::trusted(context.stage().map_or("", |stage| stage.api.as_str()));
+        if !headers.has(Known::UserAgent) {
+            headers.append_with(Known::UserAgent, |agent| {
+                agent.extend_from_slice(b"AmazonAPIGateway_");
+                agent.extend_from_slice(api.as_bytes());
+            });
         }
+        headers.set(Known::ApiId, api);
         // The gateway's own, or made of the caller's header.
         headers.append(Known::TraceId, FieldValue::trusted(trace));
         for (name, value) in self.headers.iter() {
@@ -245,8 +245,12 @@ pub(super) fn split_uri<'u>(
     let invalid = || Refusal::configuration("Invalid endpoint address");
     let (origin, rest) = match host {
         // What comes before the path is the same in the rendered URI and in the compiled one.
-        Host::Constant { origin, path } => {
-            (Arc::clone(origin), rendered.get(*path..).ok_or_else(invalid)?)
+        Host::Constant { origin, path, is_plain } => {
+            let (origin, rest) = (Arc::clone(origin), rendered.get(*path..).ok_or_else(invalid)?);
+            if *is_plain {
+                return Ok((origin, target_of(rest), ""));
+            }
+            (origin, rest)
         }
         Host::Dynamic => {
             let (origin, rest) = Origin::parse(rendered).ok_or_else(invalid)?;
@@ -260,12 +264,18 @@ pub(super) fn split_uri<'u>(
     if rest.bytes().any(is_out_of_place) {
         return Err(invalid());
     }
-    let mut target = String::with_capacity(rest.len() + 64);
+    Ok((origin, target_of(path), own_query))
+}
+
+/// A path with its leading slash, and room for a usual query.
+#[inline]
+fn target_of(path: &str) -> String {
+    let mut target = String::with_capacity(path.len() + 64);
     if !path.starts_with('/') {
         target.push('/');
     }
     target.push_str(path);
-    Ok((origin, target, own_query))
+    target
 }
 
 /// Whether a header belongs to HTTP's framing or to the connection; templates can't override these.

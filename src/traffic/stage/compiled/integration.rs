@@ -10,6 +10,7 @@ use super::lambda::CompiledLambda;
 use super::service::CompiledAws;
 use super::templates::TemplateChoice;
 use crate::integration::{EndpointTls, Kinds, Origin};
+use crate::message::RequestUri;
 use turnpike_mapping::uri::Uri;
 use turnpike_model::http::{self, SnapshotIntegration};
 use turnpike_model::rest::{ContentHandling, Integration, IntegrationType, Strings, TransferMode};
@@ -63,6 +64,8 @@ pub enum Host {
         origin: Arc<Origin>,
         /// Where the path starts in the URI, in bytes.
         path: usize,
+        /// Whether the rest is a constant path of letters, digits and `/-_~`, and needs no check.
+        is_plain: bool,
     },
     /// A server that depends on the request.
     Dynamic,
@@ -214,6 +217,10 @@ impl Host {
         Origin::parse(start).map_or(Self::Invalid, |(origin, path)| Self::Constant {
             origin: Arc::new(origin),
             path: start.len() - path.len(),
+            is_plain: uri.constant().is_some()
+                && path.starts_with('/')
+                && RequestUri::parse(path)
+                    .is_some_and(|it| it.has_plain_path() && it.query().is_none()),
         })
     }
 }
@@ -225,13 +232,15 @@ mod tests {
     #[test]
     fn hosts_are_known_when_they_do_not_depend_on_the_request() {
         let host = |text: &str| Host::of(&Uri::compile(text, &Strings::new()));
-        let constant = |text: &str| Host::Constant {
+        let constant = |text: &str, is_plain| Host::Constant {
             origin: Arc::new(Origin::parse(text).expect("a URI").0),
             path: text.len(),
+            is_plain,
         };
-        assert_eq!(host("http://h:81/x"), constant("http://h:81"));
-        assert_eq!(host("https://h/{proxy}"), constant("https://h"));
-        assert_eq!(host("http://h"), constant("http://h"));
+        assert_eq!(host("http://h:81/x"), constant("http://h:81", true));
+        for rest in ["", "/{proxy}", "/x?a", "/x#a", "/x y", "/x|"] {
+            assert_eq!(host(&format!("https://h{rest}")), constant("https://h", false), "{rest}");
+        }
         assert_eq!(host("http://{host}/x"), Host::Dynamic);
         assert_eq!(host("http://h{n}/x"), Host::Dynamic);
         assert_eq!(host("ftp://h/x"), Host::Invalid);
