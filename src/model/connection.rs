@@ -58,7 +58,9 @@ impl ConnectionId {
 
     /// Parses an ID; returns nothing if the format is wrong.
     pub fn parse(text: &str) -> Option<Self> {
-        Some(Self(BASE64.decode(text).ok()?.try_into().ok()?))
+        let mut bytes = [0; BYTES + 1];
+        let length = BASE64.decode_slice(text, &mut bytes).ok()?;
+        Some(Self(bytes[..length].try_into().ok()?))
     }
 }
 

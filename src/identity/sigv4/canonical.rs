@@ -37,7 +37,7 @@ pub(super) fn canonical(
     if paths == Paths::Encoded {
         out.push_str(path);
     } else {
-        encode_into(&mut out, path.as_bytes(), true);
+        encode_path_into(&mut out, path);
     }
     out.push('\n');
     query_into(&mut out, request.query);
@@ -87,7 +87,7 @@ fn recoded(text: &str) -> Cow<'_, str> {
     }
     let decoded: Cow<'_, [u8]> = percent_decode(text.as_bytes()).into();
     let mut out = String::with_capacity(text.len());
-    encode_into(&mut out, &decoded, false);
+    encode_into(&mut out, &decoded);
     Cow::Owned(out)
 }
 
@@ -163,18 +163,27 @@ pub(super) fn decoded_query(query: &str) -> Vec<(String, String)> {
 
 pub(super) fn encoded(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    encode_into(&mut out, text.as_bytes(), false);
+    encode_into(&mut out, text.as_bytes());
     out
 }
 
-fn encode_into(out: &mut String, mut bytes: &[u8], keep_slashes: bool) {
-    let is_kept = |byte: &&u8| is_plain(**byte) || (keep_slashes && **byte == b'/');
-    loop {
-        let (kept, rest) = bytes.split_at(bytes.iter().take_while(is_kept).count());
-        out.push_str(str::from_utf8(kept).expect("ASCII is text"));
-        let Some((byte, rest)) = rest.split_first() else { return };
-        out.push_str(percent_encode_byte(*byte));
-        bytes = rest;
+/// Encodes all but slashes and plain bytes.
+fn encode_path_into(out: &mut String, path: &str) {
+    let mut start = 0;
+    for (at, byte) in path.bytes().enumerate().filter(|(_, it)| !is_plain(*it) && *it != b'/') {
+        // There is nothing between the bytes of one character.
+        out.extend([path.get(start..at).unwrap_or_default(), percent_encode_byte(byte)]);
+        start = at + 1;
+    }
+    out.push_str(&path[start..]);
+}
+
+fn encode_into(out: &mut String, bytes: &[u8]) {
+    for byte in bytes {
+        match is_plain(*byte) {
+            true => out.push(char::from(*byte)),
+            false => out.push_str(percent_encode_byte(*byte)),
+        }
     }
 }
 

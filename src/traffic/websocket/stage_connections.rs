@@ -30,7 +30,8 @@ pub(super) struct StageConnections {
 
 #[derive(Default)]
 struct Shard {
-    entries: HashMap<ConnectionId, Entry>,
+    /// Its keys are random and not chosen by callers, so a fast hash will do.
+    entries: foldhash::HashMap<ConnectionId, Entry>,
     /// Whether the stage was removed from the registry: it takes no more connections.
     is_closed: bool,
     groups: Index,

@@ -22,6 +22,9 @@ pub(super) struct Groups {
 
 /// Removes the groups from a response's headers: clients don't see them.
 pub(super) fn take(headers: &mut Headers) -> Groups {
+    if headers.lines().is_empty() {
+        return Groups::default();
+    }
     let groups = Groups { join: names(headers, &JOIN), leave: names(headers, &LEAVE) };
     headers.remove(&JOIN);
     headers.remove(&LEAVE);

@@ -36,8 +36,7 @@ impl FrameLimiter {
 
     /// The time until which nothing is read, if the limit is exceeded.
     pub(super) fn paused_until(&self, now: Instant) -> Option<Instant> {
-        let end = self.window_start + WINDOW;
-        (self.count > MAX_FRAMES && now < end).then_some(end)
+        (self.count > MAX_FRAMES).then(|| self.window_start + WINDOW).filter(|end| now < *end)
     }
 }
 

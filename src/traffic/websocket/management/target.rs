@@ -78,10 +78,10 @@ fn read(within: &str) -> (Subject, String) {
     let mut ends = [0; MAX_SEGMENTS];
     let mut count = 0;
     for segment in within.as_bytes().split(|byte| *byte == b'/') {
-        match segment.contains(&b'%') {
-            true => path.extend(percent_decode(segment)),
-            false => path.extend_from_slice(segment),
-        }
+        let (plain, rest) =
+            segment.split_at(memchr::memchr(b'%', segment).unwrap_or(segment.len()));
+        path.extend_from_slice(plain);
+        path.extend(percent_decode(rest));
         ends[count.min(MAX_SEGMENTS - 1)] = path.len();
         count += 1;
         path.push(b'/');

@@ -143,7 +143,8 @@ impl Reader {
         }
         let piece = &mut bytes[..length];
         unmask(piece, frame.mask);
-        frame.mask.rotate_left(length % 4);
+        frame.mask =
+            u32::from_be_bytes(frame.mask).rotate_left(8 * (length % 4) as u32).to_be_bytes();
         frame.left -= length as u64;
         if frame.opcode.is_control() {
             self.control = [&self.control, &*piece].concat().into();
@@ -181,18 +182,11 @@ impl Reader {
 
 /// Removes the mask (RFC 6455, 5.3).
 fn unmask(bytes: &mut [u8], mask: [u8; 4]) {
-    let [a, b, c, d] = mask;
-    let wide = u64::from_ne_bytes([a, b, c, d, a, b, c, d]);
-    let mut words = bytes.chunks_exact_mut(8);
-    for word in &mut words {
-        let value = u64::from_ne_bytes([
-            word[0], word[1], word[2], word[3], word[4], word[5], word[6], word[7],
-        ]);
-        word.copy_from_slice(&(value ^ wide).to_ne_bytes());
+    let (words, rest) = bytes.as_chunks_mut();
+    for word in words {
+        *word = (u32::from_ne_bytes(*word) ^ u32::from_ne_bytes(mask)).to_ne_bytes();
     }
-    for (byte, mask) in words.into_remainder().iter_mut().zip(mask.iter().cycle()) {
-        *byte ^= mask;
-    }
+    rest.iter_mut().zip(mask).for_each(|(byte, mask)| *byte ^= mask);
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Encodes what a client is sent. A server's frames have no mask.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 
 use super::close::Close;
 use super::header::MAX_CONTROL_PAYLOAD;
@@ -51,24 +51,21 @@ pub fn echo(close: &Close) -> Bytes {
 }
 
 fn encode(opcode: u8, payload: &[u8]) -> Bytes {
-    let frames = payload.len().div_ceil(MAX_FRAME_PAYLOAD).max(1);
-    let mut bytes = BytesMut::with_capacity(payload.len() + 4 * frames);
+    // Without spare room the bytes can be shared as they are.
+    let heads = if payload.len() > 125 { 4 * payload.len().div_ceil(MAX_FRAME_PAYLOAD) } else { 2 };
+    let mut bytes = Vec::with_capacity(heads + payload.len());
     let mut opcode = opcode;
     let mut rest = payload;
     loop {
         let (piece, later) = rest.split_at(rest.len().min(MAX_FRAME_PAYLOAD));
-        let last = if later.is_empty() { FIN } else { 0 };
-        bytes.put_u8(opcode | last);
-        match u16::try_from(piece.len()) {
-            Ok(length) if length > 125 => {
-                bytes.put_u8(126);
-                bytes.put_u16(length);
-            }
-            _ => bytes.put_u8(piece.len() as u8),
+        let first = opcode | if later.is_empty() { FIN } else { 0 };
+        match (piece.len() as u16).to_be_bytes() {
+            [0, length @ ..=125] => bytes.extend_from_slice(&[first, length]),
+            [high, low] => bytes.extend_from_slice(&[first, 126, high, low]),
         }
-        bytes.put_slice(piece);
+        bytes.extend_from_slice(piece);
         if later.is_empty() {
-            return bytes.freeze();
+            return bytes.into();
         }
         (opcode, rest) = (0, later);
     }
