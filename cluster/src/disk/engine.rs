@@ -41,6 +41,12 @@ pub(crate) trait Engine: Send + Sync + 'static {
     /// Applies all changes of a batch atomically. Later changes override earlier ones.
     fn apply(&self, batch: Batch) -> io::Result<()>;
 
+    /// The same as a batch of one value, for a key that is written before most batches. The engine
+    /// may keep it until then; readers don't notice.
+    fn note(&self, key: &[u8], value: Vec<u8>) -> io::Result<()> {
+        self.apply(Batch(vec![(key.to_vec(), Some(value))]))
+    }
+
     /// Returns when everything applied before is durable. Must not be retried after a failure: the
     /// kernel discards the pages that it could not write, so a second sync would succeed although
     /// they are lost.

@@ -28,6 +28,9 @@ pub(super) struct Sled {
     db: sled::Db,
     log: sled::Tree,
     files: Mutex<Files>,
+    /// A value that waits to become a part of the next batch. sled begins a batch by writing what
+    /// came before it, which takes a thread and a wait for the disk. Locked until sled has it.
+    noted: Mutex<Option<Pair>>,
 }
 
 impl Sled {
@@ -52,7 +55,28 @@ impl Sled {
         // the log.
         db.drop_tree("state")?;
         let files = Files { path: path.to_owned(), synced: HashMap::new() };
-        Ok(Self { log: db.open_tree("log")?, db, files: Mutex::new(files) })
+        Ok(Self {
+            log: db.open_tree("log")?,
+            db,
+            files: Mutex::new(files),
+            noted: Mutex::default(),
+        })
+    }
+
+    /// Hands the noted value to sled, if its key is wanted.
+    fn write_noted(&self, is_wanted: impl FnOnce(&[u8]) -> bool) -> io::Result<()> {
+        let mut noted = self.noted.lock();
+        if let Some((key, value)) = noted.take_if(|(key, _)| is_wanted(key)) {
+            self.log.insert(key, value)?;
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Sled {
+    fn drop(&mut self) {
+        // Nobody was told that it is durable.
+        let _ = self.write_noted(|_| true);
     }
 }
 
@@ -82,6 +106,7 @@ fn opening(error: sled::Error) -> io::Error {
 
 impl Engine for Sled {
     fn get(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        self.write_noted(|noted| noted == key)?;
         Ok(self.log.get(key)?.map(|value| value.to_vec()))
     }
 
@@ -90,6 +115,9 @@ impl Engine for Sled {
         from: &[u8],
         to: &[u8],
     ) -> Box<dyn DoubleEndedIterator<Item = io::Result<Pair>> + Send + 'a> {
+        if let Err(error) = self.write_noted(|noted| (from..to).contains(&noted)) {
+            return Box::new(std::iter::once(Err(error)));
+        }
         let pairs = self.log.range(from.to_vec()..to.to_vec());
         Box::new(pairs.map(|pair| {
             let (key, value) = pair?;
@@ -103,6 +131,7 @@ impl Engine for Sled {
         if batch.0.len() == 1
             && let Some((key, value)) = batch.0.pop()
         {
+            self.write_noted(|_| true)?;
             match value {
                 Some(value) => self.log.insert(key, value)?,
                 None => self.log.remove(key)?,
@@ -111,18 +140,32 @@ impl Engine for Sled {
         }
         let count = batch.0.len();
         let mut changes = sled::Batch::default();
-        for (key, value) in batch.0 {
+        let mut noted = self.noted.lock();
+        let first = noted.take().map(|(key, value)| (key, Some(value)));
+        for (key, value) in first.into_iter().chain(batch.0) {
             match value {
                 Some(value) => changes.insert(key, value),
                 None => changes.remove(key),
             }
         }
         self.log.apply_batch(changes)?;
+        drop(noted);
         collect(count);
         Ok(())
     }
 
+    fn note(&self, key: &[u8], value: Vec<u8>) -> io::Result<()> {
+        let mut noted = self.noted.lock();
+        if let Some((other, value)) = noted.replace((key.to_vec(), value))
+            && other != key
+        {
+            self.log.insert(other, value)?;
+        }
+        Ok(())
+    }
+
     fn sync(&self) -> io::Result<()> {
+        self.write_noted(|_| true)?;
         self.db.flush()?;
         self.files.lock().sync()
     }
@@ -183,5 +226,25 @@ impl Files {
             sync_directory(directory)?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sled_gets_a_noted_value_at_a_sync_and_at_the_end() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let engine = Sled::open(directory.path()).expect("opened");
+        let tree = engine.log.clone();
+        let has = |key: &[u8]| tree.contains_key(key).expect("no error");
+        engine.note(b"a", Vec::new()).expect("noted");
+        assert!(!has(b"a"));
+        engine.sync().expect("synced");
+        assert!(has(b"a"));
+        engine.note(b"b", Vec::new()).expect("noted");
+        drop(engine);
+        assert!(has(b"b"));
     }
 }

@@ -48,6 +48,39 @@ fn a_batch_is_applied_in_its_order_and_is_there_again_once_synced() {
 }
 
 #[test]
+fn a_noted_value_is_like_any_other() {
+    each(|open| {
+        let disk = open();
+        let engine = disk.engine().expect("an engine");
+        let note = |key: &[u8], value: &[u8]| engine.note(key, value.to_vec()).expect("noted");
+        let remove = |keys: &[&[u8]]| {
+            let mut batch = Batch::default();
+            keys.iter().for_each(|key| batch.remove(*key));
+            engine.apply(batch).expect("applied");
+        };
+        note(b"a", b"1");
+        note(b"a", b"2");
+        assert_eq!(engine.get(b"a").expect("no error").as_deref(), Some(b"2".as_slice()));
+        note(b"b", b"");
+        note(b"c", b"");
+        assert_eq!(keys(&*engine, b"b", b"d"), [b"b", b"c"]);
+        // Later changes override it, alone or among others.
+        note(b"d", b"");
+        remove(&[b"d"]);
+        note(b"e", b"");
+        remove(&[b"e", b"x"]);
+        note(b"f", b"");
+        remove(&[b"x", b"y"]);
+        note(b"g", b"");
+        engine.sync().expect("synced");
+        drop((engine, disk));
+        let disk = open();
+        let engine = disk.engine().expect("an engine");
+        assert_eq!(keys(&*engine, b"", b"z"), [b"a", b"b", b"c", b"f", b"g"]);
+    });
+}
+
+#[test]
 fn a_file_has_its_name_only_once_it_is_kept() {
     each(|open| {
         let disk = open();
