@@ -2,7 +2,8 @@
 //!
 //! Whoever gets an outcome often proposes again at once, just too late for a group that leaves
 //! without delay. Busy proposers would then take turns in two or three groups, each with syncs of
-//! its own. So under load a group waits for them, no longer than the write that it may save.
+//! its own. So under load a group waits for them, no longer than the two writes that it may
+//! save.
 
 use std::time::Duration;
 
@@ -59,8 +60,8 @@ impl Groups {
     /// Records that a group of `size` proposals was written, before they are answered.
     pub(crate) fn written(&mut self, size: usize, took: Duration) {
         let concurrent = size + self.queue.len();
-        self.expected =
-            (concurrent >= BUSY).then(|| (concurrent, Instant::now() + took.min(MAX_WAIT)));
+        let wait = MAX_WAIT.min(2 * took);
+        self.expected = (concurrent >= BUSY).then(|| (concurrent, Instant::now() + wait));
     }
 
     /// One more proposal for a group of this size.
@@ -89,14 +90,14 @@ mod tests {
         }
     }
 
-    /// Times are milliseconds of a simulated clock. Proposers come back after 2.
+    /// Times are milliseconds of a simulated clock. Proposers come back after 3.
     #[tokio::test(start_paused = true)]
     async fn only_busy_proposers_are_waited_for_and_not_for_long() {
         for (written, took, waiting, back, expected) in [
             (BUSY - 2, 5, 1, 1, (1, 0)),
-            (10, 5, 6, 10, (16, 2)),
-            (10, 5, 6, 9, (15, 5)),
-            (10, 1, 6, 10, (6, 1)),
+            (10, 5, 6, 10, (16, 3)),
+            (10, 5, 6, 9, (15, 10)),
+            (10, 1, 6, 10, (6, 2)),
             (10, 5000, 6, 0, (6, MAX_WAIT.as_millis())),
             (10, 5, MAX_GROUP + 1, 10, (MAX_GROUP, 0)),
         ] {
@@ -109,7 +110,7 @@ mod tests {
                 (groups.next().await.expect("a group").len(), begun.elapsed().as_millis())
             };
             let coming = async {
-                tokio::time::sleep(Duration::from_millis(2)).await;
+                tokio::time::sleep(Duration::from_millis(3)).await;
                 propose(&queue, back);
             };
             assert_eq!(tokio::join!(gathered, coming).0, expected, "{waiting} and {back}, {took}");
