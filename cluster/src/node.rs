@@ -41,6 +41,8 @@ pub(crate) struct Inner {
     pub(crate) reserve: u64,
     /// Beginnings of the keys of documents whose changes may use a part of the reserve.
     pub(crate) exempt: OnceLock<Vec<String>>,
+    /// Until when the disk is known to have ample space.
+    pub(crate) ample_until: Mutex<Instant>,
     pub(crate) tracks_processing: bool,
     pub(crate) was_new: bool,
     pub(crate) disk: Arc<dyn Disk>,

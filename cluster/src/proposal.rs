@@ -152,7 +152,7 @@ async fn write(inner: &Inner, mut commands: Vec<Command>) -> Vec<Proposed> {
         Some(only) if commands.is_empty() => only,
         Some(last) => {
             commands.push(last);
-            Command::Group(commands)
+            Command::Group(commands.into())
         }
         None => return Vec::new(),
     };

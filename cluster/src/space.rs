@@ -12,6 +12,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use tokio::time::Instant;
 
 use crate::NodeId;
 use crate::disk::Disk;
@@ -35,11 +36,24 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) const HAND_OVER_TIME: Duration = Duration::from_secs(1);
 /// Timeout for a voter's answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(250);
+/// Bytes beyond what is needed from which on the disk is not asked for each write.
+const AMPLE: u64 = 1024 * 1024 * 1024;
+/// Time for which it is not asked then: too short to fill that much.
+pub(crate) const AMPLE_TIME: Duration = Duration::from_millis(10);
 
 /// Checks whether this node has space for new writes.
 pub(crate) fn check(inner: &Inner) -> Result<(), NoSpace> {
+    let now = Instant::now();
+    if now < *inner.ample_until.lock() {
+        return Ok(());
+    }
     // The next snapshot is written beside the last one.
-    check_free(inner, inner.reserve.saturating_add(inner.disk.size(SNAPSHOT)))
+    let wanted = inner.reserve.saturating_add(inner.disk.size(SNAPSHOT));
+    if check_free(inner, wanted.saturating_add(AMPLE)).is_err() {
+        return check_free(inner, wanted);
+    }
+    *inner.ample_until.lock() = now + AMPLE_TIME;
+    Ok(())
 }
 
 /// Checks whether this node has space for a command.

@@ -4,10 +4,11 @@
 //! Applying is deterministic: it depends on the command and the previous state, and on no clock,
 //! randomness or I/O.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use foldhash::HashMap;
 
 use crate::documents::{Document, Documents, Listing};
 use crate::feed::{ChangedKey, Kind};
@@ -37,7 +38,8 @@ pub(crate) struct State {
 #[derive(Default)]
 struct Recent {
     by_id: HashMap<u128, Outcome>,
-    by_place: BTreeMap<Place, u128>,
+    /// In the order of the log.
+    by_place: VecDeque<(Place, u128)>,
 }
 
 /// The position of a proposal in the log: the index of its entry, and its position in that entry's
@@ -75,7 +77,7 @@ impl State {
         let mut changed = Vec::new();
         let outcome = match command {
             Command::Group(commands) => {
-                let places = (0..).zip(commands);
+                let places = (0..).zip(&**commands);
                 Outcome::Group(
                     places
                         .map(|(at, command)| self.apply_one((index, at), command, &mut changed))
@@ -211,7 +213,7 @@ impl State {
         self.documents = documents;
     }
 
-    /// Restores a remembered proposal of a snapshot.
+    /// Restores a remembered proposal of a snapshot, which has them in order.
     pub(crate) fn restore_proposal(&mut self, place: Place, id: u128, outcome: Outcome) {
         self.recent.remember(place, id, outcome);
     }
@@ -227,19 +229,19 @@ impl Recent {
     fn may_have_forgotten(&self, since: Index) -> bool {
         // Nothing is forgotten until the limit is reached. Whatever was forgotten is older than the
         // oldest one that is left, or of the same entry.
-        let oldest = self.by_place.first_key_value().map_or(0, |((index, _), _)| *index);
+        let oldest = self.by_place.front().map_or(0, |((index, _), _)| *index);
         self.by_place.len() == REMEMBERED && since < oldest
     }
 
     /// Remembers an outcome, and forgets the oldest one above the limit.
     fn remember(&mut self, place: Place, id: u128, outcome: Outcome) {
-        self.by_id.insert(id, outcome);
-        self.by_place.insert(place, id);
-        if self.by_place.len() > REMEMBERED
-            && let Some((_, id)) = self.by_place.pop_first()
+        if self.by_place.len() == REMEMBERED
+            && let Some((_, id)) = self.by_place.pop_front()
         {
             self.by_id.remove(&id);
         }
+        self.by_id.insert(id, outcome);
+        self.by_place.push_back((place, id));
     }
 }
 
@@ -280,7 +282,8 @@ mod tests {
                 .when(Condition::Absent("claim".into()))
                 .put("claim", value),
         };
-        let group = Command::Group(vec![claim(1, "first"), claim(2, "second"), claim(1, "first")]);
+        let group =
+            Command::Group([claim(1, "first"), claim(2, "second"), claim(1, "first")].into());
         let (outcome, changed) = state.apply(5, &group);
         let conflict = Outcome::Conflict { condition: 0, key: "claim".into(), index: 5 };
         let won = Outcome::Committed { index: 5 };

@@ -255,10 +255,10 @@ mod tests {
         ];
         let changes = Transaction::new().put("e", "text").delete("f").delete_prefix("g");
         let transaction = conditions.into_iter().fold(changes, Transaction::when);
-        Command::Group(vec![
+        Command::Group(std::sync::Arc::new([
             Command::Transact { id: 6, since: 7, transaction },
             Command::AllotNode { wanted: Some(8), instance: 9 },
-        ])
+        ]))
     }
 
     fn append() -> Append {

@@ -1,5 +1,7 @@
 //! The types that openraft works with.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
@@ -42,8 +44,9 @@ pub(crate) enum Command {
     Transact { id: u128, since: Index, transaction: Transaction },
     /// Allots a node id to an instance: a free one, or the wanted one unless another instance has it.
     AllotNode { wanted: Option<NodeId>, instance: u128 },
-    /// Commands that were proposed together: one entry, one write to disk, one index.
-    Group(Vec<Command>),
+    /// Commands that were proposed together: one entry, one write to disk, one index. They are
+    /// shared by the log, the replication to each member, and the state machine.
+    Group(Arc<[Command]>),
     /// Records that all members have a release level, and carries what only releases from that
     /// level on can read. Nothing has a body yet. Every release from level 2 on can read the level.
     Extension { level: Level, body: ByteBuf },

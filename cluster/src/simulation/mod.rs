@@ -183,6 +183,7 @@ fn a_leader_without_room_gives_the_lead_away_and_nobody_is_refused() {
         };
         let (leader, other) = (place(true)?, place(false)?);
         world.set_free(leader, 0);
+        tokio::time::sleep(crate::space::AMPLE_TIME).await;
         let write = || Transaction::new().put("key", "value");
         let node = |at| world.node(at).ok_or("it runs");
         node(other)?.transact(write()).await.map_err(|error| error.to_string())?;
@@ -192,6 +193,7 @@ fn a_leader_without_room_gives_the_lead_away_and_nobody_is_refused() {
         for at in world.wanted() {
             world.set_free(at, 0);
         }
+        tokio::time::sleep(crate::space::AMPLE_TIME).await;
         assert!(matches!(node(other)?.transact(write()).await, Err(TransactError::NoSpace(_))));
         Ok(())
     };

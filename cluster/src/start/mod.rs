@@ -216,6 +216,7 @@ fn assemble(
         data: config.data.clone(),
         reserve: config.reserve,
         exempt: OnceLock::new(),
+        ample_until: Mutex::new(Instant::now()),
         tracks_processing: config.tracks_processing,
         was_new: !identity.member,
         blobs: Arc::new(BlobStore::new(Arc::clone(&platform.disk))),

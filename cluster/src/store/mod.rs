@@ -235,7 +235,7 @@ mod tests {
         let extension = Command::Extension { level: LEVEL + 1, body: ByteBuf::from("unknown") };
         let entry = Entry::<RaftTypes> {
             log_id: LogId::new(CommittedLeaderId::new(1, 1), 0),
-            payload: EntryPayload::Normal(Command::Group(vec![extension])),
+            payload: EntryPayload::Normal(Command::Group([extension].into())),
         };
 
         let mut stores = open(&disk).expect("a fresh store");

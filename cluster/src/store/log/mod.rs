@@ -1,5 +1,6 @@
 //! Raft's log and vote.
 
+mod last_group;
 mod reader;
 
 use std::fmt::Debug;
@@ -27,6 +28,7 @@ use crate::disk::{self, Batch, Disk, Engine, damaged};
 use crate::level::{self, Level};
 use crate::raft::{LogId, RaftTypes, StorageError, Vote};
 use crate::{Index, NodeId};
+use last_group::LastGroup;
 use reader::LogReader;
 
 /// The log. A handle that is cheap to clone.
@@ -37,6 +39,7 @@ pub(crate) struct LogStore {
     flusher: Flusher,
     durable_index: Arc<DurableIndex>,
     entry_sizes: Arc<EntrySizes>,
+    last_group: Arc<LastGroup>,
     snapshots: Arc<Snapshots>,
     sweeper: Sweeper,
     truncations: Arc<AtomicU64>,
@@ -63,6 +66,7 @@ impl LogStore {
             flusher,
             durable_index,
             entry_sizes: Arc::default(),
+            last_group: Arc::default(),
             snapshots,
             sweeper,
             truncations: Arc::default(),
@@ -161,6 +165,9 @@ impl LogStore {
         let start = start.max(self.first()?);
         if start >= end {
             return Ok(Vec::new());
+        }
+        if let Some(entry) = self.last_group.only(start, end) {
+            return Ok(vec![entry]);
         }
         self.read(start, end).map(|read| Ok(read?.entry)).collect()
     }
@@ -286,18 +293,19 @@ impl RaftLogStorage<RaftTypes> for LogStore {
         for entry in entries {
             let bytes = pieces::write(&mut batch, entry.log_id.index, &entry).map_err(failed)?;
             self.entry_sizes.push(entry.log_id.index, bytes);
-            last = Some(entry.log_id.index);
+            last = Some(entry);
         }
         self.engine.apply(batch).map_err(failed)?;
         if let Some(last) = last {
-            self.durable_index.appended(last);
+            self.durable_index.appended(last.log_id.index);
+            self.last_group.appended(last);
         }
         self.flusher.after(move || callback.log_io_completed(Ok(()))).await.map_err(failed)
     }
 
     /// Not synced: an older commit index is safe, and a later one is never written.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
-        let saved = self.set(keys::COMMITTED, &committed);
+        let saved = disk::pack(&committed).and_then(|it| self.engine.note(keys::COMMITTED, it));
         saved.map_err(|error| failed(ErrorSubject::Logs, ErrorVerb::Write, &error))
     }
 
@@ -313,6 +321,7 @@ impl RaftLogStorage<RaftTypes> for LogStore {
         self.disk.work(Box::new(move || durable_index.shorten(last))).await.map_err(failed)?;
         // Before the removal, so that whoever misses an entry knows why.
         self.truncations.fetch_add(1, Ordering::Release);
+        self.last_group.forget();
         self.remove(log_id.index).map_err(failed)?;
         self.entry_sizes.truncate(log_id.index);
         self.flusher.barrier().await.map_err(failed)

@@ -41,6 +41,9 @@ impl LogReader {
     }
 
     fn read(&self, start: Index, end: Index) -> io::Result<Vec<Entry<RaftTypes>>> {
+        if let Some(entry) = self.log.last_group.only(start, end) {
+            return Ok(vec![entry]);
+        }
         let (mut entries, mut bytes) = (Vec::new(), 0);
         for read in self.log.read(start, end) {
             let read = read?;
