@@ -36,12 +36,19 @@ pub struct Tracer {
 impl Tracer {
     /// The caller's decision counts, or else the rules'. In a stage without active tracing, a
     /// request that the caller has not sampled is left as it is.
-    #[inline(never)]
+    #[inline]
     pub(super) fn begin(&self, outcome: &mut Outcome) {
+        let is_active = outcome.context().stage().is_some_and(|stage| stage.monitoring.samples);
+        if is_active || names_trace(outcome.context().head()) {
+            self.decide(outcome, is_active);
+        }
+    }
+
+    #[inline(never)]
+    fn decide(&self, outcome: &mut Outcome, is_active: bool) {
         let context = outcome.context();
         let (caller, has_state) = of_caller(context.head());
-        if caller.sampled != Some(true) && !context.stage().is_some_and(|it| it.monitoring.samples)
-        {
+        if caller.sampled != Some(true) && !is_active {
             return;
         }
         let span = ids::span();
@@ -69,10 +76,15 @@ impl Tracer {
     }
 }
 
+#[inline]
+fn names_trace(head: &Head) -> bool {
+    head.headers.has(Known::TraceId) || head.headers.has(Known::TraceParent)
+}
+
 /// What the caller says of its trace, and whether that is the trace of its `traceparent`. X-Ray's
 /// header comes first, unless it has only the ID that a load balancer gives to every request.
 fn of_caller(head: &Head) -> (TraceContext, bool) {
-    if !head.headers.has(Known::TraceId) && !head.headers.has(Known::TraceParent) {
+    if !names_trace(head) {
         return Default::default();
     }
     let xray =

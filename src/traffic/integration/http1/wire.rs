@@ -10,12 +10,29 @@ use crate::message::{Body, Headers, Known, write_framing};
 
 /// Maximum number of header fields in a response.
 const MAX_FIELDS: usize = 100;
+/// The first line of most responses.
+const USUAL_STATUS: &[u8] = b"HTTP/1.1 200 OK\r\n";
+/// Number of header fields that few responses exceed.
+const USUAL_FIELDS: usize = 32;
 
 /// The head of a response.
 pub(super) struct Head {
     pub(super) status: StatusCode,
     pub(super) headers: Headers,
     pub(super) keep_alive: bool,
+}
+
+impl Head {
+    fn new(status: StatusCode, headers: Headers, is_http_1_1: bool) -> Self {
+        let mut keep_alive = is_http_1_1;
+        for value in headers.all(Known::Connection) {
+            let goes_on = |text: &str| !text.to_ascii_lowercase().contains("close");
+            keep_alive = value.as_bytes() == b"keep-alive"
+                || value.as_bytes().eq_ignore_ascii_case(b"keep-alive")
+                || (keep_alive && value.text().is_some_and(goes_on));
+        }
+        Self { status, headers, keep_alive }
+    }
 }
 
 /// Writes a request's head. `Host` is taken from the fields, or else from the origin.
@@ -42,6 +59,19 @@ pub(super) fn read_head(buffer: &mut BytesMut) -> Result<Option<Head>, Error> {
     if buffer.is_empty() {
         return Ok(None);
     }
+    // A status line takes the parser as long as two fields do.
+    if let Some(rest) = buffer.strip_prefix(USUAL_STATUS)
+        && let Ok(httparse::Status::Complete((length, fields))) =
+            httparse::parse_headers(rest, &mut [httparse::EMPTY_HEADER; USUAL_FIELDS])
+    {
+        let head = Head::new(StatusCode::OK, Headers::parsed(fields, rest), true);
+        buffer.advance(USUAL_STATUS.len() + length);
+        return Ok(Some(head));
+    }
+    read_any_head(buffer)
+}
+
+fn read_any_head(buffer: &mut BytesMut) -> Result<Option<Head>, Error> {
     let mut fields = [const { MaybeUninit::uninit() }; MAX_FIELDS];
     let mut parsed = httparse::Response::new(&mut []);
     let parser = httparse::ParserConfig::default();
@@ -59,15 +89,10 @@ pub(super) fn read_head(buffer: &mut BytesMut) -> Result<Option<Head>, Error> {
     if status == StatusCode::SWITCHING_PROTOCOLS {
         return Err(Error::Malformed("it switches to another protocol"));
     }
-    let mut keep_alive = parsed.version == Some(1);
     let headers = Headers::parsed(parsed.headers, buffer);
-    for value in headers.all(Known::Connection) {
-        let goes_on = |text: &str| !text.to_ascii_lowercase().contains("close");
-        keep_alive = value.as_bytes().eq_ignore_ascii_case(b"keep-alive")
-            || (keep_alive && value.text().is_some_and(goes_on));
-    }
+    let head = Head::new(status, headers, parsed.version == Some(1));
     buffer.advance(length);
-    Ok(Some(Head { status, headers, keep_alive }))
+    Ok(Some(head))
 }
 
 #[cfg(test)]
@@ -84,6 +109,22 @@ mod tests {
         assert!(!head.keep_alive);
         assert_eq!(head.headers.last_text("a"), Some("b"));
         assert_eq!(&buffer[..], b"rest");
+    }
+
+    #[test]
+    fn the_usual_status_line_is_read_like_any_other() {
+        let many =
+            [0, USUAL_FIELDS, USUAL_FIELDS + 1, MAX_FIELDS + 1].map(|it| "A: b\r\n".repeat(it));
+        let odd = ["A:b\n", " A: b\r\n", "A : b\r\n", "A: b", "Connection: Close\r\n"];
+        for fields in many.iter().map(String::as_str).chain(odd) {
+            let [usual, any] = [read_head, read_any_head].map(|read| {
+                let mut buffer = BytesMut::from(&*format!("HTTP/1.1 200 OK\r\n{fields}\r\nrest"));
+                let parts =
+                    |head: Head| (head.status, head.headers.lines().to_vec(), head.keep_alive);
+                (read(&mut buffer).ok().map(|head| head.map(parts)), buffer)
+            });
+            assert_eq!(usual, any, "{fields:?}");
+        }
     }
 
     #[test]
