@@ -82,7 +82,7 @@ impl Costs {
 pub(super) struct Latency {
     /// The rate in percent of nginx's capacity.
     pub(super) percent: u32,
-    /// The rate in requests per second.
+    /// The median rate of its rounds, in requests per second.
     pub(super) rate: u32,
     pub(super) gateway: &'static str,
     /// Whether it answered at that rate. If not, latency grows with the length of a round.
