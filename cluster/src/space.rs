@@ -49,17 +49,16 @@ pub(crate) fn check(inner: &Inner) -> Result<(), NoSpace> {
     }
     // The next snapshot is written beside the last one.
     let wanted = inner.reserve.saturating_add(inner.disk.size(SNAPSHOT));
-    if check_free(inner, wanted.saturating_add(AMPLE)).is_err() {
-        return check_free(inner, wanted);
+    if spare(inner, wanted)? >= AMPLE {
+        *inner.ample_until.lock() = now + AMPLE_TIME;
     }
-    *inner.ample_until.lock() = now + AMPLE_TIME;
     Ok(())
 }
 
 /// Checks whether this node has space for a command.
 pub(crate) fn check_command(inner: &Inner, command: &Command) -> Result<(), NoSpace> {
     if is_exempt(inner, command) {
-        check_free(inner, inner.reserve / EXEMPT_FRACTION)
+        spare(inner, inner.reserve / EXEMPT_FRACTION).map(drop)
     } else {
         check(inner)
     }
@@ -77,13 +76,14 @@ fn is_exempt(inner: &Inner, command: &Command) -> bool {
 
 /// Checks whether this node has space for a file, beside its reserve.
 pub(crate) fn check_file(inner: &Inner, bytes: u64) -> Result<(), NoSpace> {
-    check_free(inner, inner.reserve.saturating_add(bytes))
+    spare(inner, inner.reserve.saturating_add(bytes)).map(drop)
 }
 
-fn check_free(inner: &Inner, wanted: u64) -> Result<(), NoSpace> {
+/// The free bytes beyond those that are wanted.
+fn spare(inner: &Inner, wanted: u64) -> Result<u64, NoSpace> {
     let free = inner.disk.free();
     if free >= wanted {
-        return Ok(());
+        return Ok(free - wanted);
     }
     Err(NoSpace { node: inner.id(), directory: inner.data.display().to_string(), free, wanted })
 }
