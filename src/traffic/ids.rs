@@ -51,6 +51,7 @@ pub fn trace(arrived: Duration) -> String {
     let mut digits = [0; uuid::fmt::Simple::LENGTH];
     let (time, random) = number.simple().encode_lower(&mut digits).split_at(8);
     let mut trace = String::with_capacity(40);
+    // One by one, so that pieces of a constant length are copied without a call.
     trace.push_str("Root=1-");
     trace.push_str(time);
     trace.push('-');

@@ -22,6 +22,7 @@ pub(super) struct Groups {
 
 /// Removes the groups from a response's headers: clients don't see them.
 pub(super) fn take(headers: &mut Headers) -> Groups {
+    // Most responses to messages have no headers, and are spared four look-ups.
     if headers.lines().is_empty() {
         return Groups::default();
     }

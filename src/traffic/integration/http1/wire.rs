@@ -27,6 +27,7 @@ impl Head {
         let mut keep_alive = is_http_1_1;
         for value in headers.all(Known::Connection) {
             let goes_on = |text: &str| !text.to_ascii_lowercase().contains("close");
+            // The usual spelling is compared in one step, any other byte by byte.
             keep_alive = value.as_bytes() == b"keep-alive"
                 || value.as_bytes().eq_ignore_ascii_case(b"keep-alive")
                 || (keep_alive && value.text().is_some_and(goes_on));
