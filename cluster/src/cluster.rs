@@ -8,16 +8,17 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
-use tokio::time::Instant;
 
 use crate::clock::Clock;
 use crate::feed::Watch;
+use crate::health::{self, Health};
 use crate::leadership;
 use crate::leaving;
 use crate::level::RECORDED;
 use crate::membership::{self, MemberStatus, MembershipError};
+use crate::metrics::{self, Metrics};
 use crate::network::{MembershipChange, Message, SendError, To};
-use crate::node::{Inner, Metrics};
+use crate::node::Inner;
 use crate::proposal::{self, Failure};
 use crate::raft::{Command, Outcome};
 use crate::read::ReadError;
@@ -134,7 +135,7 @@ impl Cluster {
                 if let Ok(Outcome::Committed { index } | Outcome::Conflict { index, .. }) = &outcome
                 {
                     // Also after a conflict: the caller will read the documents that caused it.
-                    if !inner.wait_applied(*index, Instant::now() + within).await {
+                    if !inner.wait_applied(*index, inner.deadline(within)).await {
                         return Err(Failure::Unknown);
                     }
                 }
@@ -212,14 +213,24 @@ impl Cluster {
 
     /// The current metrics of this node.
     pub fn metrics(&self) -> Metrics {
-        self.inner.metrics()
+        metrics::metrics(&self.inner)
     }
 
     /// Whether this node leads, as far as it knows. Another one may have followed it already, so what
     /// only a leader does still needs the conditions of its transactions.
     pub fn leads(&self) -> bool {
-        let metrics = self.metrics();
-        metrics.role == crate::Role::Leader && metrics.has_leader
+        self.inner.leads() && self.inner.has_leader()
+    }
+
+    /// Whether the cluster can commit changes, and the measured delays. No other node is asked.
+    pub fn health(&self) -> Health {
+        health::health(&self.inner)
+    }
+
+    /// The time to add to a timeout that is meant for a local network and covers a commit or a
+    /// linearizable read. All timeouts of this crate include it already.
+    pub fn allowance(&self) -> Duration {
+        self.inner.allowance()
     }
 
     /// The status of all members. Each is asked for the index that it has applied.
@@ -235,11 +246,19 @@ impl Cluster {
 
     /// The ids of all members, in order, as far as this node knows. No other node is asked.
     pub fn member_ids(&self) -> Vec<NodeId> {
-        self.inner.members().into_iter().map(|(node, _)| node).collect()
+        self.inner.member_ids()
     }
 
-    /// Time since a member last answered; `None` if there is no such member. Members are pinged
-    /// twice a second. For a member that has never answered, the time since this node's start.
+    /// The ids of the members that probe all others, in order: all members of a cluster of up to
+    /// nine, and otherwise the voters. A question that every node asks regularly should go only to
+    /// these, or the number of messages grows with the square of the members.
+    pub fn monitor_ids(&self) -> Vec<NodeId> {
+        self.inner.monitors().into_iter().collect()
+    }
+
+    /// Time since a member last answered; `None` if there is no such member. Members are probed
+    /// twice a second, by this node or by the [monitors](Self::monitor_ids). For a member that has
+    /// never answered, the time since this node's start.
     pub fn silence(&self, node: NodeId) -> Option<Duration> {
         self.inner.address_of(node)?;
         Some(if node == self.inner.id() { Duration::ZERO } else { self.inner.silence(node) })
@@ -288,7 +307,8 @@ impl Cluster {
         self.inner.handlers.set(handler);
     }
 
-    /// Sends a message to a member and waits for the reply.
+    /// Sends a message to a member and waits for the reply. `within` is the timeout on a local
+    /// network: it is extended for a slow link, and while a large message is being transferred.
     pub async fn send<M: Message + Sync>(
         &self,
         to: NodeId,
@@ -296,13 +316,12 @@ impl Cluster {
         within: Duration,
     ) -> Result<M::Reply, SendError> {
         let inner = Arc::clone(&self.inner);
-        let member = self.inner.members().into_iter().find(|(node, _)| *node == to);
-        let (_, member) = member.ok_or(SendError::UnknownNode(to))?;
-        let address = member.address.clone();
+        let address = inner.address_of(to).ok_or(SendError::UnknownNode(to))?;
+        let broken = SendError::Broken(address.clone());
         let sent = self
             .inner
             .run(async move { inner.peers.send(To::node(to, &address), &message, within).await });
-        sent.await.unwrap_or_else(|| Err(SendError::Broken(member.address)))
+        sent.await.unwrap_or(Err(broken))
     }
 
     /// Transfers leadership to another voter, if this node leads and another voter can take over.

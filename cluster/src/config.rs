@@ -64,7 +64,16 @@ impl Start {
     }
 }
 
-/// Timeouts and intervals.
+/// Optional settings of a node, for [`Cluster::start_with`](crate::Cluster::start_with).
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Tuning {
+    /// The round-trip time plus sync time that timeouts allow for, instead of the measured times.
+    pub delay: Option<Duration>,
+}
+
+/// Timeouts and intervals on a local network. Each timeout is extended by four times the measured
+/// round-trip and sync times.
 #[derive(Clone, Debug)]
 pub struct Timing {
     /// Interval between the leader's heartbeats.

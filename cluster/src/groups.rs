@@ -86,7 +86,8 @@ mod tests {
     fn propose(queue: &mpsc::Sender<Proposal>, count: usize) {
         for _ in 0..count {
             let command = Command::AllotNode { wanted: None, instance: 0 };
-            assert!(queue.try_send(Proposal { command, answer: oneshot::channel().0 }).is_ok());
+            let proposal = Proposal { command, answer: oneshot::channel().0, _budget: None };
+            assert!(queue.try_send(proposal).is_ok());
         }
     }
 

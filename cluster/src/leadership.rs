@@ -58,7 +58,7 @@ pub(crate) async fn hand_over_to_one_of(inner: &Arc<Inner>, voters: &BTreeSet<No
             let _ =
                 inner.peers.send(To::node(successor, &address), &Elect(term), ANSWER_TIMEOUT).await;
         }
-        let deadline = Instant::now() + HAND_OVER_TIMEOUT;
+        let deadline = Instant::now() + HAND_OVER_TIMEOUT + inner.allowance();
         let elected = || inner.leader().is_some_and(|(node, _)| node != inner.id());
         while !elected() && Instant::now() < deadline {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -70,7 +70,7 @@ pub(crate) async fn hand_over_to_one_of(inner: &Arc<Inner>, voters: &BTreeSet<No
 
 /// The one of these voters that has replicated most of the log, once it has all of it.
 async fn successor(inner: &Inner, voters: &BTreeSet<NodeId>) -> Option<NodeId> {
-    let deadline = Instant::now() + HAND_OVER_TIMEOUT;
+    let deadline = Instant::now() + HAND_OVER_TIMEOUT + inner.allowance();
     let last = inner.log.last().ok()?;
     loop {
         let others =
@@ -168,7 +168,7 @@ pub(crate) async fn watch_leader(inner: Weak<Inner>) {
         }
         let others: Vec<_> = voters.iter().copied().filter(|node| *node != leader).collect();
         let turn = others.iter().position(|node| *node == inner.id()).unwrap_or_default();
-        tokio::time::sleep(TAKEOVER_DELAY * turn as u32).await;
+        tokio::time::sleep((TAKEOVER_DELAY + inner.allowance() / 2) * turn as u32).await;
         let term = inner.term();
         if inner.leader().is_none_or(|(node, _)| node != leader) || !is_gone(&inner, leader).await {
             continue;

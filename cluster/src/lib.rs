@@ -21,8 +21,10 @@ mod cluster;
 mod compaction;
 mod config;
 mod documents;
+mod election;
 mod feed;
 mod groups;
+mod health;
 mod identity;
 mod leadership;
 mod leaving;
@@ -30,6 +32,8 @@ mod level;
 #[cfg(feature = "test-util")]
 mod lone_node;
 mod membership;
+mod metrics;
+mod probes;
 mod proposal;
 mod read;
 mod removal_check;
@@ -59,19 +63,21 @@ mod clock;
 mod codec;
 mod disk;
 mod frames;
+mod samples;
 
 #[cfg(test)]
 mod simulation;
 
 pub use blobs::{Blob, BlobError, BlobId, BlobIdError, MAX_BLOB};
 pub use cluster::Cluster;
-pub use config::{Config, RESERVE, Start, Timing};
+pub use config::{Config, RESERVE, Start, Timing, Tuning};
 pub use documents::Document;
 pub use feed::{Changed, ChangedKey, Kind, Watch, WatchError};
+pub use health::Health;
 pub use level::{LEVEL as RELEASE_LEVEL, level_of_data};
 pub use membership::{MemberStatus, MembershipError};
+pub use metrics::{Metrics, Presence, Role};
 pub use network::{Message, SendError};
-pub use node::{Metrics, Presence, Role};
 pub use read::ReadError;
 pub use repair::{RepairError, Repaired, repair};
 #[cfg(feature = "test-util")]

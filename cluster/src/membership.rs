@@ -10,17 +10,18 @@ use openraft::error::{ClientWriteError, RaftError};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use crate::metrics::Role;
 use crate::network::{
     ChangeMembership, Join, Joined, MembershipChange, Message, Peers, Ping, Refused, SendError,
     Tell, To,
 };
-use crate::node::{Inner, Role};
+use crate::node::Inner;
 use crate::proposal::{self, Failure};
 use crate::raft::{Command, Member, Outcome};
 use crate::{Index, NodeId, read, replacement, upgrade};
 
-/// Interval between pings to a member, and the timeout for each.
-const PING_INTERVAL: Duration = Duration::from_millis(500);
+/// Interval between checks for an unfinished joint change.
+const JOINT_INTERVAL: Duration = Duration::from_millis(500);
 /// Timeout for a membership change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Interval between attempts.
@@ -68,44 +69,16 @@ impl MembershipError {
     }
 }
 
-/// Completes a joint membership change that a failed leader has left behind: until then every
+/// Completes joint membership changes that a failed leader has left behind: until then every
 /// commit needs a majority of both configurations.
-async fn finish_joint_change(inner: &Inner) {
-    let membership = inner.raft().metrics().borrow().membership_config.membership().clone();
-    if inner.leads() && membership.get_joint_config().len() > 1 {
-        let _ = tokio::time::timeout(
-            CHANGE_TIMEOUT,
-            write(inner, ChangeMembers::AddVoterIds(BTreeSet::new())),
-        )
-        .await;
-    }
-}
-
-/// Pings every other member regularly. Those that answer are live.
-pub(crate) async fn watch_liveness(inner: std::sync::Weak<Inner>) {
+pub(crate) async fn finish_joint_changes(inner: std::sync::Weak<Inner>) {
     loop {
-        let Some(strong) = inner.upgrade() else { return };
-        if strong.is_stopped() {
-            return;
+        tokio::time::sleep(JOINT_INTERVAL).await;
+        let Some(inner) = inner.upgrade().filter(|inner| !inner.is_stopped()) else { return };
+        if inner.leads() && inner.configurations().len() > 1 {
+            let finishing = write(&inner, ChangeMembers::AddVoterIds(BTreeSet::new()));
+            inner.deadline(CHANGE_TIMEOUT).limit(finishing).await;
         }
-        for (node, member) in strong.members() {
-            if node != strong.id() {
-                let strong = Arc::clone(&strong);
-                tokio::spawn(async move {
-                    if strong
-                        .peers
-                        .send(To::node(node, &member.address), &Ping(), PING_INTERVAL)
-                        .await
-                        .is_ok()
-                    {
-                        strong.seen(node);
-                    }
-                });
-            }
-        }
-        finish_joint_change(&strong).await;
-        drop(strong);
-        tokio::time::sleep(PING_INTERVAL).await;
     }
 }
 
@@ -132,7 +105,7 @@ pub(crate) async fn answering(inner: &Inner, nodes: &BTreeSet<NodeId>) -> usize 
 pub(crate) async fn statuses(inner: &Arc<Inner>) -> Vec<MemberStatus> {
     let leader = inner.leader().map(|(node, _)| node);
     // Who is said to vote is relied on: three voters, one of which may fail.
-    let voters = inner.certain_voters(STATUS_TIMEOUT).await;
+    let voters = inner.certain_voters(STATUS_TIMEOUT + inner.allowance()).await;
     let asked: Vec<_> = inner
         .members()
         .into_iter()
@@ -260,12 +233,13 @@ where
     M: Message<Reply = Result<R, Refused>>,
     F: Future<Output = Result<R, Refused>>,
 {
-    let deadline = Instant::now() + CHANGE_TIMEOUT;
+    let deadline = inner.deadline(CHANGE_TIMEOUT);
     loop {
         let result = match inner.leader() {
-            Some((node, _)) if node == inner.id() => tokio::time::timeout(CHANGE_TIMEOUT, here())
-                .await
-                .unwrap_or(Err(Refused::NotLeader)),
+            Some((node, _)) if node == inner.id() => {
+                let done = inner.deadline(CHANGE_TIMEOUT).limit(here()).await;
+                done.unwrap_or(Err(Refused::NotLeader))
+            }
             Some((node, address)) => {
                 let sent = inner.peers.send(To::node(node, &address), message, CHANGE_TIMEOUT);
                 sent.await.unwrap_or(Err(Refused::NotLeader))
@@ -273,7 +247,7 @@ where
             None => Err(Refused::NotLeader),
         };
         match result {
-            Err(Refused::NotLeader) if Instant::now() < deadline && !inner.is_stopped() => {
+            Err(Refused::NotLeader) if !deadline.has_expired() && !inner.is_stopped() => {
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
             result => return result,
@@ -393,7 +367,7 @@ pub(crate) async fn admit(
     confirm(inner).await?;
     // A leader that has just started may not have applied yet that the id was given.
     let index = read::read_index_here(inner).await.ok_or(Refused::NotLeader)?;
-    if !inner.wait_applied(index, Instant::now() + CHANGE_TIMEOUT).await {
+    if !inner.wait_applied(index, inner.deadline(CHANGE_TIMEOUT)).await {
         return Err(Refused::NotLeader);
     }
     if !inner.is_allotted(*node, *instance) {

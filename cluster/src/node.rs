@@ -7,15 +7,14 @@ use std::collections::{BTreeSet, HashMap};
 use std::future::Future;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use openraft::ServerState;
 use parking_lot::{Mutex, RwLock};
-use serde::{Deserialize, Serialize};
 use tokio::runtime::{Handle, Runtime};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use crate::blobs::BlobStore;
@@ -24,12 +23,15 @@ use crate::disk::Disk;
 use crate::feed::Feed;
 use crate::identity::Identity;
 use crate::level::Level;
-use crate::network::{Handlers, Peers, Proposed};
-use crate::raft::{Command, Member, Raft, Vote};
+use crate::network::{Deadline, Handlers, Peers, Proposed, Report};
+use crate::raft::{Command, Member, Membership, Network, Raft, Vote};
 use crate::secret::Secret;
 use crate::state::State;
 use crate::store::{LogStore, Position};
 use crate::{Index, NodeId};
+
+/// Maximum number of members that all probe each other.
+pub(crate) const MAX_MESH: usize = 9;
 
 pub(crate) struct Inner {
     pub(crate) identity: RwLock<Identity>,
@@ -53,11 +55,25 @@ pub(crate) struct Inner {
     pub(crate) feed: Arc<Feed>,
     pub(crate) processed: watch::Sender<Index>,
     pub(crate) peers: Peers,
+    pub(crate) network: Network,
     pub(crate) handlers: Arc<Handlers>,
     pub(crate) readers: mpsc::Sender<Reader>,
     pub(crate) proposals: mpsc::Sender<Proposal>,
-    pub(crate) last_seen: Mutex<HashMap<NodeId, Instant>>,
-    pub(crate) started: Instant,
+    /// Bytes that further proposals may take in their queue.
+    pub(crate) proposal_budget: Arc<Semaphore>,
+    /// Number of proposals that wait for their outcome on this node, and of reads that have failed
+    /// an attempt. Most changes start with a read.
+    pub(crate) waiting: AtomicUsize,
+    /// Since when changes have been waiting for a commit, and the applied index at that time.
+    pub(crate) waiting_since: Mutex<Option<(Index, Instant)>>,
+    /// The result of the latest probe of each member.
+    pub(crate) probed: Mutex<HashMap<NodeId, Probed>>,
+    /// On a monitor in a large cluster: the members that are silent.
+    pub(crate) silent: Mutex<Option<Vec<NodeId>>>,
+    /// When the last request of a current leader arrived, or when this node started.
+    pub(crate) leader_heard: Mutex<Instant>,
+    /// Whether the election timeout has expired since then.
+    pub(crate) has_lost_leader: AtomicBool,
     /// A random number that tells apart two processes that run on copies of one data directory.
     pub(crate) run_id: u128,
     /// This node's release level.
@@ -72,12 +88,12 @@ pub(crate) struct Inner {
     pub(crate) handing_over: AtomicBool,
     /// Held while an entry is being written to the log.
     pub(crate) writing: tokio::sync::Mutex<()>,
+    /// Size of the latest entry that this node has written as the leader, in bytes.
+    pub(crate) writing_bytes: AtomicUsize,
     /// Whether the cluster has removed this node.
     pub(crate) removed: watch::Sender<bool>,
     /// Whether this node has itself removed.
     pub(crate) departing: AtomicBool,
-    /// Whether the leader has told this node of late that it hears from a majority.
-    pub(crate) is_led: AtomicBool,
     pub(crate) handle: Handle,
     /// Taken when the last handle is dropped.
     pub(crate) runtime: Mutex<Option<Runtime>>,
@@ -100,65 +116,27 @@ pub(crate) type Reader = oneshot::Sender<Option<Index>>;
 pub(crate) struct Proposal {
     pub(crate) command: Command,
     pub(crate) answer: oneshot::Sender<Proposed>,
+    /// The command's share of the queue's budget.
+    pub(crate) _budget: Option<OwnedSemaphorePermit>,
 }
 
-/// A member's role in Raft.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Role {
-    /// Orders all changes.
-    Leader,
-    /// Votes and replicates the leader's log.
-    Follower,
-    /// Asks for votes.
-    Candidate,
-    /// Replicates the leader's log and has no vote.
-    Learner,
+/// Counts a call as [waiting](Inner::waiting) until it is dropped.
+pub(crate) struct Waiting<'a>(&'a AtomicUsize);
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
 }
 
-/// Metrics of one node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Metrics {
-    /// This node's id.
-    pub id: NodeId,
-    /// The current Raft term.
-    pub term: u64,
-    /// This node's role in Raft.
-    pub role: Role,
-    /// The current leader, if known.
-    pub leader: Option<NodeId>,
-    /// Index of the last entry in this node's log.
-    pub last: Index,
-    /// Index of the last entry that this node knows to be committed.
-    pub committed: Index,
-    /// Index of the last entry that this node has applied.
-    pub applied: Index,
-    /// Index of the last entry in the latest snapshot.
-    pub snapshot: Option<Index>,
-    /// On the leader: how many log entries each other member is behind.
-    pub lag: Vec<(NodeId, u64)>,
-    /// Number of documents in the store.
-    pub documents: u64,
-    /// Bytes that the store takes on disk.
-    pub disk_bytes: u64,
-    /// Bytes that are free on the disk.
-    pub free_bytes: u64,
-    /// The members that have a vote.
-    pub voters: Presence,
-    /// The members that have none.
-    pub learners: Presence,
-    /// Whether this node knows a leader that hears from a majority of the voters. Without one,
-    /// nothing can be changed through this node.
-    pub has_leader: bool,
-}
-
-/// How many members there are of a kind, and how many of them are there.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Presence {
-    /// The members, this node included.
-    pub members: usize,
-    /// Those that this node has heard from lately, itself included.
-    pub live: usize,
+/// The result of a probe.
+pub(crate) enum Probed {
+    /// The member's report, and the time of its arrival.
+    Reported(Instant, Report),
+    /// The member runs a release before 0.3.0, which sends no reports.
+    Legacy,
+    /// The member has stopped responding, and that was logged.
+    Absent,
 }
 
 impl Inner {
@@ -206,6 +184,9 @@ impl Inner {
         let metrics = self.raft.get()?.metrics();
         let metrics = metrics.borrow();
         let leader = metrics.current_leader?;
+        if leader != metrics.id && self.has_lost_leader.load(Ordering::Acquire) {
+            return None;
+        }
         let member = metrics.membership_config.membership().get_node(&leader)?;
         Some((leader, member.address.clone()))
     }
@@ -219,6 +200,11 @@ impl Inner {
             (vote, vote.is_committed() && vote.leader_id().voted_for() == Some(id))
         };
         self.raft().with_raft_state(look).await.ok()
+    }
+
+    /// The vote that Raft has last stored and published. Unlike [`Inner::vote`], this never waits.
+    pub(crate) fn published_vote(&self) -> Vote {
+        self.raft().server_metrics().borrow().vote
     }
 
     /// Waits for a write that this node makes as the leader, for as long as its vote does not
@@ -262,17 +248,56 @@ impl Inner {
         self.raft.get().is_some_and(|raft| raft.metrics().borrow().state == ServerState::Leader)
     }
 
-    pub(crate) fn members(&self) -> Vec<(NodeId, Member)> {
-        let Some(raft) = self.raft.get() else { return Vec::new() };
-        let stored = Arc::clone(&raft.metrics().borrow().membership_config);
-        stored.membership().nodes().map(|(node, member)| (*node, member.clone())).collect()
+    /// The effective membership.
+    fn membership(&self) -> Arc<Membership> {
+        let stored = |raft: &Raft| Arc::clone(&raft.metrics().borrow().membership_config);
+        self.raft.get().map(stored).unwrap_or_default()
     }
 
+    pub(crate) fn members(&self) -> Vec<(NodeId, Member)> {
+        self.membership().nodes().map(|(node, member)| (*node, member.clone())).collect()
+    }
+
+    /// The ids of all members, in order.
+    pub(crate) fn member_ids(&self) -> Vec<NodeId> {
+        self.membership().nodes().map(|(node, _)| *node).collect()
+    }
+
+    /// The voters of each configuration. There are two during a joint membership change.
+    pub(crate) fn configurations(&self) -> Vec<BTreeSet<NodeId>> {
+        self.membership().membership().get_joint_config().clone()
+    }
+
+    /// The voters of the latest configuration.
     pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
-        let Some(raft) = self.raft.get() else { return BTreeSet::new() };
-        // During a joint membership change, the later configuration counts.
-        let membership = raft.metrics().borrow().membership_config.membership().clone();
-        membership.get_joint_config().last().cloned().unwrap_or_default()
+        self.configurations().pop().unwrap_or_default()
+    }
+
+    /// The members that probe all others: everyone in a small cluster, and otherwise the voters.
+    pub(crate) fn monitors(&self) -> BTreeSet<NodeId> {
+        let membership = self.membership();
+        match membership.nodes().nth(MAX_MESH) {
+            None => membership.nodes().map(|(node, _)| *node).collect(),
+            Some(_) => membership.voter_ids().collect(),
+        }
+    }
+
+    /// Whether this node is a monitor, or has to act as one because a monitor sends no reports.
+    pub(crate) fn probes_all(&self) -> bool {
+        let (id, monitors) = (self.id(), self.monitors());
+        let probed = self.probed.lock();
+        monitors.iter().any(|node| *node == id || matches!(probed.get(node), Some(Probed::Legacy)))
+    }
+
+    /// A member's latest report, if that is recent.
+    pub(crate) fn report_of(&self, node: NodeId) -> Option<Report> {
+        let recent = self.timing.liveness + self.allowance();
+        match self.probed.lock().get(&node)? {
+            Probed::Reported(arrived, report) => {
+                (arrived.elapsed() < recent).then(|| report.clone())
+            }
+            Probed::Legacy | Probed::Absent => None,
+        }
     }
 
     /// The nodes that certainly vote, whether or not a membership change under way is completed:
@@ -294,8 +319,9 @@ impl Inner {
 
     /// The last log index that a member has replicated, as the leader knows it.
     pub(crate) fn has_log(&self, node: NodeId) -> Option<Index> {
-        let metrics = self.raft().metrics().borrow().clone();
-        Some(metrics.replication?.get(&node)?.map_or(0, |id| id.index))
+        let metrics = self.raft().metrics();
+        let matched = *metrics.borrow().replication.as_ref()?.get(&node)?;
+        Some(matched.map_or(0, |id| id.index))
     }
 
     /// How many log entries a member is behind, as the leader knows it.
@@ -304,12 +330,18 @@ impl Inner {
         Some(last.saturating_sub(self.has_log(node)?))
     }
 
-    pub(crate) fn seen(&self, node: NodeId) {
-        self.last_seen.lock().insert(node, Instant::now());
+    /// The time to add to a timeout for a commit, a linearizable read or an election.
+    pub(crate) fn allowance(&self) -> Duration {
+        self.peers.timeouts.allowance()
+    }
+
+    /// A deadline for a wait that depends on replication, and takes `within` on a local network.
+    pub(crate) fn deadline(&self, within: Duration) -> Deadline<'_> {
+        self.peers.timeouts.deadline(within)
     }
 
     pub(crate) fn is_live(&self, node: NodeId) -> bool {
-        self.silence(node) < self.timing.liveness
+        self.silence(node) < self.timing.liveness + self.allowance()
     }
 
     /// How many of these nodes are live, this one included if it is among them.
@@ -317,21 +349,39 @@ impl Inner {
         nodes.iter().filter(|node| **node == self.id() || self.is_live(**node)).count()
     }
 
-    /// Whether a majority of these voters is live.
-    pub(crate) fn hears_majority_of(&self, voters: &BTreeSet<NodeId>) -> bool {
-        self.live_among(voters) > voters.len() / 2
+    /// Whether a majority of the voters has responded to this node `recently`.
+    pub(crate) fn reaches_majority(&self, recently: Duration) -> bool {
+        let (id, recently, voters) = (self.id(), recently + self.allowance(), self.voters());
+        let responds = |node| node == id || self.peers.liveness.unresponsive_for(node) < recently;
+        voters.iter().filter(|node| responds(**node)).count() > voters.len() / 2
     }
 
-    /// Time since a node last answered.
+    /// Whether this node knows a leader that reaches a majority of the voters.
+    pub(crate) fn has_leader(&self) -> bool {
+        let Some((leader, _)) = self.leader() else { return false };
+        if let Some(report) = self.report_of(leader) {
+            return report.reaches_majority;
+        }
+        // The leader is this node, sends no reports, or has not responded to a probe yet.
+        let responds = leader == self.id() || self.is_live(leader);
+        responds && self.reaches_majority(self.timing.liveness)
+    }
+
+    /// Time since a node's last sign of life.
     pub(crate) fn silence(&self, node: NodeId) -> Duration {
-        self.last_seen.lock().get(&node).copied().unwrap_or(self.started).elapsed()
+        self.peers.liveness.silence(node)
+    }
+
+    pub(crate) fn start_waiting(&self) -> Waiting<'_> {
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+        Waiting(&self.waiting)
     }
 
     pub(crate) fn applied(&self) -> Index {
         self.state.read().applied()
     }
 
-    pub(crate) async fn wait_applied(&self, index: Index, deadline: Instant) -> bool {
+    pub(crate) async fn wait_applied(&self, index: Index, deadline: Deadline<'_>) -> bool {
         match self.feed.applied() {
             Some(applied) => wait_for(applied, index, deadline).await,
             None => false,
@@ -340,7 +390,7 @@ impl Inner {
 
     /// Waits until this node has processed everything up to `index`, and has it on disk, so that it
     /// still has it after a crash.
-    pub(crate) async fn has_processed(&self, index: Index, deadline: Instant) -> bool {
+    pub(crate) async fn has_processed(&self, index: Index, deadline: Deadline<'_>) -> bool {
         self.wait_processed(index, deadline).await && self.log.barrier().await.is_ok()
     }
 
@@ -349,7 +399,7 @@ impl Inner {
     }
 
     /// Waits until this node has processed everything up to `index`.
-    async fn wait_processed(&self, index: Index, deadline: Instant) -> bool {
+    async fn wait_processed(&self, index: Index, deadline: Deadline<'_>) -> bool {
         if !self.wait_applied(index, deadline).await {
             return false;
         }
@@ -357,54 +407,14 @@ impl Inner {
         let last = self.feed.last_change(index);
         !self.tracks_processing || wait_for(self.processed.subscribe(), last, deadline).await
     }
-
-    pub(crate) fn metrics(&self) -> Metrics {
-        let raft = self.raft().metrics().borrow().clone();
-        let last = raft.last_log_index.unwrap_or_default();
-        let (applied, documents) = {
-            let state = self.state.read();
-            (state.applied(), state.documents().len() as u64)
-        };
-        let voters = self.voters();
-        let members: BTreeSet<_> = self.members().into_iter().map(|(node, _)| node).collect();
-        let presence =
-            |nodes: &BTreeSet<_>| Presence { members: nodes.len(), live: self.live_among(nodes) };
-        let others = raft.replication.into_iter().flatten().filter(|(node, _)| *node != raft.id);
-        let lag: Vec<_> = others
-            .map(|(node, matched)| (node, last.saturating_sub(matched.map_or(0, |id| id.index))))
-            .collect();
-        Metrics {
-            id: raft.id,
-            term: raft.current_term,
-            role: match raft.state {
-                ServerState::Leader => Role::Leader,
-                ServerState::Candidate => Role::Candidate,
-                ServerState::Learner => Role::Learner,
-                ServerState::Follower | ServerState::Shutdown => Role::Follower,
-            },
-            leader: raft.current_leader,
-            last,
-            // openraft applies committed entries without delay and does not report the two
-            // separately.
-            committed: applied.max(raft.last_applied.map_or(0, |id| id.index)),
-            applied,
-            snapshot: raft.snapshot.map(|id| id.index),
-            lag,
-            documents,
-            disk_bytes: self.disk.bytes(),
-            free_bytes: self.disk.free(),
-            voters: presence(&voters),
-            learners: presence(&(&members - &voters)),
-            has_leader: if raft.state == ServerState::Leader {
-                self.hears_majority_of(&voters)
-            } else {
-                self.is_led.load(Ordering::Acquire)
-            },
-        }
-    }
 }
 
-async fn wait_for(mut news: watch::Receiver<Index>, index: Index, deadline: Instant) -> bool {
+async fn wait_for(mut news: watch::Receiver<Index>, index: Index, deadline: Deadline<'_>) -> bool {
     let reached = news.wait_for(|known| *known >= index);
-    matches!(tokio::time::timeout_at(deadline, reached).await, Ok(Ok(_)))
+    matches!(deadline.limit(reached).await, Some(Ok(_)))
+}
+
+/// Whether some nodes are a majority of the voters in each configuration.
+pub(crate) fn is_majority(configurations: &[BTreeSet<NodeId>], nodes: &BTreeSet<NodeId>) -> bool {
+    configurations.iter().all(|voters| voters.intersection(nodes).count() > voters.len() / 2)
 }

@@ -18,7 +18,7 @@ use openraft::StorageHelper;
 use openraft::storage::RaftLogStorage;
 
 use crate::network::{AskAcknowledged, Peers, To};
-use crate::node::Inner;
+use crate::node::{Inner, MAX_MESH};
 use crate::raft::{Member, StorageError};
 use crate::start_error::StartError;
 use crate::store::Stores;
@@ -67,7 +67,7 @@ fn has_forgotten((term, last): Progress, (leaders_term, acknowledged): Progress)
     term < leaders_term || term == leaders_term && last < acknowledged
 }
 
-/// How far the stores reach, and the members that they name.
+/// How far the stores reach, and the members that may lead.
 async fn look(stores: &mut Stores) -> Result<(Progress, Vec<(NodeId, Member)>), StorageError> {
     let term = stores.log.read_vote().await?.map_or(0, |vote| vote.leader_id().term);
     let logged = stores.log.get_log_state().await?.last_log_id;
@@ -75,7 +75,11 @@ async fn look(stores: &mut Stores) -> Result<(Progress, Vec<(NodeId, Member)>), 
     let last = logged.max(stores.machine.applied()).map_or(0, |id| id.index);
     let mut stored = StorageHelper::new(&mut stores.log, &mut stores.machine);
     let membership = stored.get_membership().await?;
-    let nodes = membership.effective().membership().nodes();
+    let effective = membership.effective().membership();
+    let voters: Vec<_> = effective.voter_ids().collect();
+    let is_small = effective.nodes().count() <= MAX_MESH;
+    // In a large cluster a restart of all nodes would connect each one to every other one.
+    let nodes = effective.nodes().filter(|(node, _)| is_small || voters.contains(node));
     Ok(((term, last), nodes.map(|(node, member)| (*node, member.clone())).collect()))
 }
 

@@ -13,20 +13,19 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use crate::groups::Groups;
-use crate::network::{Propose, Proposed, To};
+use crate::network::{Deadline, NO_TIMEOUT, PART_SIZE, Propose, Proposed, To};
 use crate::node::{Inner, Proposal};
 use crate::raft::{Command, Outcome};
 use crate::space;
 use crate::transaction::NoSpace;
 
-/// Timeout for one attempt. After that the leader may be cut off, and another may have been
-/// elected.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval between attempts to find a leader.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Maximum number of proposals that wait to be written to the log.
 pub(crate) const MAX_PROPOSALS: usize = 4096;
+/// Maximum size of those proposals, in bytes.
+pub(crate) const MAX_PROPOSAL_BYTES: usize = 32 * 1024 * 1024;
 
 /// Why a proposal has no outcome.
 pub(crate) enum Failure {
@@ -47,17 +46,16 @@ pub(crate) async fn propose(
 ) -> Result<Outcome, Failure> {
     space::check_command(inner, &command).map_err(Failure::NoSpace)?;
     let begun = Instant::now();
-    let deadline = begun + within;
+    let (deadline, _waiting) = (inner.deadline(within), inner.start_waiting());
     let mut maybe = false;
     loop {
-        let left = deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() {
+        if deadline.has_expired() {
             return Err(if maybe { Failure::Unknown } else { Failure::Unavailable });
         }
         if inner.is_stopped() {
             return Err(Failure::Stopped);
         }
-        match propose_once(inner, &command, ATTEMPT_TIMEOUT.min(left)).await {
+        match propose_once(inner, &command, deadline).await {
             // Only one copy was ever sent, and it was rejected because this node was far behind. It
             // can be sent again as a new proposal.
             Proposed::Outcome(Outcome::Expired) if !maybe => {
@@ -68,7 +66,9 @@ pub(crate) async fn propose(
             Proposed::Outcome(Outcome::Expired) => return Err(Failure::Unknown),
             Proposed::Outcome(outcome) => return Ok(outcome),
             // A leader without disk space transfers leadership, if another voter has space.
-            Proposed::NoSpace(why) if !maybe && begun.elapsed() > space::HAND_OVER_TIME => {
+            Proposed::NoSpace(why)
+                if !maybe && begun.elapsed() > space::HAND_OVER_TIME + inner.allowance() =>
+            {
                 return Err(Failure::NoSpace(why));
             }
             Proposed::NotLeader | Proposed::NoSpace(_) => {}
@@ -78,34 +78,38 @@ pub(crate) async fn propose(
     }
 }
 
-/// Proposes a command to the current leader.
-async fn propose_once(inner: &Arc<Inner>, command: &Command, within: Duration) -> Proposed {
-    match inner.leader() {
-        Some((node, _)) if node == inner.id() => {
-            let proposed = tokio::time::timeout(within, propose_here(inner, command.clone())).await;
-            proposed.unwrap_or(Proposed::Lost)
+/// Proposes a command to the current leader. A slow attempt is not abandoned, because a second copy
+/// would only queue behind it: the attempt ends when the leader changes or the connection breaks.
+async fn propose_once(inner: &Arc<Inner>, command: &Command, deadline: Deadline<'_>) -> Proposed {
+    let Some((node, address)) = inner.leader() else { return Proposed::NotLeader };
+    let proposing = async {
+        if node == inner.id() {
+            return Some(propose_here(inner, command.clone()).await);
         }
-        Some((node, address)) => {
-            let proposal = Propose(command.clone());
-            let sent = inner.peers.send(To::node(node, &address), &proposal, within);
-            // A leader that hangs does not answer, and is replaced before the request times out.
-            match inner.while_led_by(node, sent).await {
-                Some(Ok(proposed)) => proposed,
-                Some(Err(error)) if error.is_undelivered() => Proposed::NotLeader,
-                Some(Err(_)) | None => Proposed::Lost,
-            }
+        let proposal = Propose(command.clone());
+        let sent = inner.peers.send(To::node(node, &address), &proposal, NO_TIMEOUT);
+        match inner.while_led_by(node, sent).await? {
+            Ok(proposed) => Some(proposed),
+            Err(error) => error.is_undelivered().then_some(Proposed::NotLeader),
         }
-        None => Proposed::NotLeader,
-    }
+    };
+    deadline.limit(proposing).await.flatten().unwrap_or(Proposed::Lost)
 }
 
-/// Proposes a command on this node, if it leads.
-pub(crate) async fn propose_here(inner: &Inner, command: Command) -> Proposed {
+/// Proposes another node's command on this node, if it leads.
+pub(crate) async fn propose_for_peer(inner: &Inner, command: Command) -> Proposed {
+    let (deadline, _waiting) = (inner.deadline(inner.timing.transact), inner.start_waiting());
+    deadline.limit(propose_here(inner, command)).await.unwrap_or(Proposed::Lost)
+}
+
+async fn propose_here(inner: &Inner, command: Command) -> Proposed {
     if inner.handing_over.load(Ordering::Acquire) {
         return Proposed::NotLeader;
     }
+    let size = command.size().min(MAX_PROPOSAL_BYTES) as u32;
+    let _budget = Arc::clone(&inner.proposal_budget).acquire_many_owned(size).await.ok();
     let (answer, answered) = oneshot::channel();
-    if inner.proposals.send(Proposal { command, answer }).await.is_err() {
+    if inner.proposals.send(Proposal { command, answer, _budget }).await.is_err() {
         return Proposed::NotLeader;
     }
     answered.await.unwrap_or(Proposed::Lost)
@@ -115,8 +119,10 @@ pub(crate) async fn propose_here(inner: &Inner, command: Command) -> Proposed {
 /// each follower, serves all of them. The next group gathers while one is being written.
 pub(crate) async fn run(inner: Weak<Inner>, queue: mpsc::Receiver<Proposal>) {
     let mut groups = Groups::new(queue);
-    while let Some(group) = groups.next().await {
+    while let Some(mut group) = groups.next().await {
         let Some(inner) = inner.upgrade() else { return };
+        // Proposers that have given up may have sent another copy since.
+        group.retain(|proposal| !proposal.answer.is_closed());
         let group = with_space(&inner, group);
         let (commands, answers): (Vec<_>, Vec<_>) =
             group.into_iter().map(|proposal| (proposal.command, proposal.answer)).unzip();
@@ -149,7 +155,8 @@ fn with_space(inner: &Inner, group: Vec<Proposal>) -> Vec<Proposal> {
 async fn write(inner: &Inner, mut commands: Vec<Command>) -> Vec<Proposed> {
     let count = commands.len();
     let entry = match commands.pop() {
-        Some(only) if commands.is_empty() => only,
+        // The replication to all members shares one copy of a group.
+        Some(only) if commands.is_empty() && only.size() <= PART_SIZE => only,
         Some(last) => {
             commands.push(last);
             Command::Group(commands.into())
@@ -162,6 +169,7 @@ async fn write(inner: &Inner, mut commands: Vec<Command>) -> Vec<Proposed> {
         return all(|| Proposed::NotLeader);
     }
     let Some((before, leads)) = inner.vote().await else { return all(|| Proposed::NotLeader) };
+    inner.writing_bytes.store(entry.size(), Ordering::Relaxed);
     match inner.while_vote_is(before, inner.raft().client_write(entry)).await {
         Some(Ok(written)) => match written.data {
             Outcome::Group(outcomes) => outcomes.into_iter().map(Proposed::Outcome).collect(),

@@ -45,18 +45,22 @@ pub(crate) async fn watch(inner: Weak<Inner>) {
         if inner.is_stopped() {
             return;
         }
-        let others: Vec<_> =
-            inner.members().into_iter().filter(|(node, _)| *node != inner.id()).collect();
+        let mut others = inner.member_ids();
+        // Asking other learners would connect every member to every other one in the end.
+        let monitors = inner.monitors();
+        let asks_monitors = monitors.iter().any(|node| inner.is_live(*node));
+        others.retain(|node| *node != inner.id() && (!asks_monitors || monitors.contains(node)));
         // A node that has not been admitted yet is no member, and was not removed either.
         let departing = inner.departing.load(Ordering::Acquire);
         if departing || inner.leads() || others.is_empty() || !inner.identity.read().member {
             continue;
         }
         turn += 1;
-        let (node, other) = &others[turn % others.len()];
+        let node = others[turn % others.len()];
+        let Some(address) = inner.address_of(node) else { continue };
         let question = AskStanding((inner.id(), inner.identity.read().instance));
         if let Ok(Some(Standing::Removed)) =
-            inner.peers.send(To::node(*node, &other.address), &question, ANSWER_TIMEOUT).await
+            inner.peers.send(To::node(node, &address), &question, ANSWER_TIMEOUT).await
         {
             tracing::error!(node = inner.id(), "this node was removed from its cluster, and stops");
             record(&inner);

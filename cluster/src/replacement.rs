@@ -94,7 +94,7 @@ async fn is_silent(inner: &Inner, node: NodeId, address: &str) -> bool {
     if node == inner.id() {
         return false;
     }
-    let deadline = Instant::now() + 2 * inner.timing.liveness;
+    let deadline = Instant::now() + 2 * (inner.timing.liveness + inner.allowance());
     loop {
         let ping = inner.peers.send(To::node(node, address), &Ping(), PING_TIMEOUT).await;
         if ping.is_ok() || Instant::now() >= deadline {

@@ -3,18 +3,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use openraft::error::{Fatal, RaftError};
 
 use crate::NodeId;
 use crate::clock::Clock;
 use crate::network::{
     Allot, Append, AskAcknowledged, AskLevel, AskMajority, AskPiece, AskRoom, AskRun, AskStanding,
-    ChangeMembership, Elect, HaveBlob, InstallSnapshot, Join, LetGo, Message, Ping, Propose,
-    Proposed, ReadIndex, Redeem, Refused, RequestVote, Settle, Tell, Told,
+    ChangeMembership, Elect, HaveBlob, Heartbeat, InstallSnapshot, Join, LetGo, Message, Observe,
+    Ping, PreVote, Probe, Propose, Proposed, ReadIndex, Redeem, Refused, RequestVote, Settle, Tell,
+    Told,
 };
 use crate::node::Inner;
 use crate::{
-    admission, blobs, leadership, membership, older_copy, proposal, read, removal_check, space,
+    admission, blobs, election, leadership, membership, older_copy, probes, proposal, read,
+    removal_check, space,
 };
 
 /// Registers the handlers of all messages between nodes.
@@ -58,40 +60,51 @@ fn nothing_applied() -> Told {
     Told { applied: 0 }
 }
 
+fn raft_stopped<T, E>() -> Result<T, RaftError<NodeId, E>> {
+    Err(RaftError::Fatal(Fatal::Stopped))
+}
+
 /// Raft's own requests.
-fn raft(inner: &Inner) {
-    let raft = inner.raft().clone();
-    inner.handlers.set(move |_, Append(request)| {
-        let raft = raft.clone();
-        async move { raft.append_entries(request).await }
+fn raft(inner: &Arc<Inner>) {
+    on(inner, raft_stopped, |inner, _, Append(request)| async move {
+        election::heard_from_leader(&inner, request.vote);
+        // Entries that end before the commit index show that this node is catching up.
+        if request.entries.last().is_some_and(|last| Some(last.log_id) < request.leader_commit) {
+            inner.peers.timeouts.transferred();
+        }
+        inner.raft().append_entries(request).await
     });
-    let raft = inner.raft().clone();
-    inner.handlers.set(move |_, RequestVote(request)| {
-        let raft = raft.clone();
-        async move { raft.vote(request).await }
+    on(inner, raft_stopped, |inner, _, InstallSnapshot(request)| async move {
+        election::heard_from_leader(&inner, request.vote);
+        inner.peers.timeouts.transferred();
+        inner.raft().install_snapshot(request).await
     });
-    let raft = inner.raft().clone();
-    inner.handlers.set(move |_, InstallSnapshot(request)| {
-        let raft = raft.clone();
-        async move { raft.install_snapshot(request).await }
+    on(inner, Default::default, |inner, _, Heartbeat(vote)| async move {
+        election::heard_from_leader(&inner, vote);
+    });
+    on(inner, Default::default, |inner, _, PreVote(last)| async move {
+        election::grants_pre_vote(&inner, last)
+    });
+    on(inner, raft_stopped, |inner, _, RequestVote(request)| async move {
+        inner.raft().vote(request).await
     });
 }
 
 /// Proposals to the leader, linearizable reads, and progress.
 fn log(inner: &Arc<Inner>) {
     on(inner, not_proposed, |inner, _, Propose(command)| async move {
-        proposal::propose_here(&inner, command).await
+        proposal::propose_for_peer(&inner, command).await
     });
     on(inner, Default::default, |inner, from, ReadIndex(vote)| async move {
         read::read_index_for(&inner, from, vote).await
     });
-    let last = Arc::new(read::LastRound::default());
-    on(inner, Default::default, move |inner, _, AskMajority()| {
-        read::has_majority(inner, Arc::clone(&last))
+    on(inner, Default::default, |inner, _, Observe()| async move { read::observe(&inner).await });
+    on(inner, Default::default, |inner, _, AskMajority()| async move {
+        inner.leads() && inner.has_leader()
     });
     on(inner, Default::default, |inner, _, Settle((index, millis))| async move {
-        let deadline = Instant::now() + Duration::from_millis(millis);
-        inner.has_processed(index, deadline).await
+        let processed = inner.has_processed(index, inner.deadline(inner.timing.transact));
+        tokio::time::timeout(Duration::from_millis(millis), processed).await.unwrap_or(false)
     });
     on(inner, nothing_applied, |inner, _, Tell()| async move { Told { applied: inner.applied() } });
     on(inner, Default::default, |inner, _, AskRoom()| async move { space::check(&inner).is_ok() });
@@ -99,7 +112,14 @@ fn log(inner: &Arc<Inner>) {
 
 /// Admission, membership changes, release levels, and whether a member is live.
 fn members(inner: &Arc<Inner>) {
-    on(inner, Default::default, |inner, from, Ping()| async move { inner.seen(from) });
+    on(
+        inner,
+        Default::default,
+        |inner, from, Ping()| async move { inner.peers.liveness.heard(from) },
+    );
+    on(inner, Default::default, |inner, from, Probe()| async move {
+        Some(probes::report(&inner, from))
+    });
     let level = inner.level;
     inner.handlers.set(move |_, AskLevel()| async move { level });
     let run = inner.run_id;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 
 use crate::network::{Settle, To};
 use crate::node::Inner;
@@ -22,11 +21,11 @@ pub struct Settled {
 
 /// Waits until every live member has processed everything up to `index`.
 pub(crate) async fn settled(inner: &Arc<Inner>, index: Index, within: Duration) -> Settled {
-    let deadline = Instant::now() + within;
+    let deadline = inner.deadline(within);
     let others = inner.members().into_iter().filter(|(node, _)| *node != inner.id());
     let asked: Vec<_> = others
         .map(|(node, member)| {
-            (node, tokio::spawn(ask_settled(Arc::clone(inner), node, member, index, deadline)))
+            (node, tokio::spawn(ask_settled(Arc::clone(inner), node, member, index, within)))
         })
         .collect();
     let mut settled = Settled::default();
@@ -56,10 +55,11 @@ async fn ask_settled(
     node: NodeId,
     member: Member,
     index: Index,
-    deadline: Instant,
+    within: Duration,
 ) -> Answer {
+    let deadline = inner.deadline(within);
     loop {
-        let left = deadline.saturating_duration_since(Instant::now());
+        let left = deadline.remaining();
         if left.is_zero() {
             return Answer::Lagging;
         }

@@ -28,7 +28,7 @@ const RECORD: Duration = Duration::from_secs(5);
 pub(crate) async fn watch(inner: Weak<Inner>) {
     loop {
         let Some(strong) = inner.upgrade().filter(|inner| !inner.is_stopped()) else { return };
-        let lowest = lowest(&strong).await;
+        let lowest = if strong.probes_all() { lowest(&strong).await } else { reported(&strong) };
         strong.lowest_level.store(lowest, Ordering::Release);
         let recorded = strong.state.read().level();
         if strong.leads() && lowest >= RECORDED && lowest > recorded {
@@ -58,6 +58,13 @@ async fn lowest(inner: &Arc<Inner>) -> Level {
     let before = inner.lowest_level.load(Ordering::Acquire);
     let levels = join_all(asked).await.into_iter().map(|level| level.unwrap_or(before));
     levels.fold(inner.level, Level::min)
+}
+
+/// The lowest level that the monitors have found among the members.
+fn reported(inner: &Inner) -> Level {
+    let reports = inner.monitors().into_iter().filter_map(|node| inner.report_of(node));
+    let lowest = reports.map(|report| report.lowest_level).min();
+    lowest.unwrap_or_else(|| inner.lowest_level.load(Ordering::Acquire)).min(inner.level)
 }
 
 /// The release level of a member, if it answers.

@@ -90,10 +90,10 @@ impl Cluster {
 /// node that has just joined may not know the other members yet, and those that have the blob may
 /// be unavailable for a moment.
 async fn get(inner: &Arc<Inner>, id: BlobId) -> Result<(), BlobError> {
-    let deadline = Instant::now() + FETCH_TIMEOUT;
+    let deadline = inner.deadline(FETCH_TIMEOUT);
     while let Err(error) = transfer::fetch_from_any(inner, id).await {
         let kept = read::catch_up(inner).await.is_none() || all(inner).contains(&id);
-        if !kept || Instant::now() >= deadline {
+        if !kept || deadline.has_expired() {
             return Err(error);
         }
         tokio::time::sleep(RETRY_INTERVAL).await;

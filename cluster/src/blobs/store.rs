@@ -60,6 +60,7 @@ pub enum BlobError {
 pub(crate) struct BlobStore {
     disk: Arc<dyn Disk>,
     notes: Mutex<Notes>,
+    fetching: Mutex<HashMap<BlobId, Weak<tokio::sync::Mutex<()>>>>,
 }
 
 /// What this node knows of its blobs beside their files.
@@ -75,7 +76,16 @@ struct Notes {
 
 impl BlobStore {
     pub(crate) fn new(disk: Arc<dyn Disk>) -> Self {
-        Self { disk, notes: Mutex::default() }
+        Self { disk, notes: Mutex::default(), fetching: Mutex::default() }
+    }
+
+    /// The lock to hold while fetching a blob, so that it crosses the network once.
+    pub(super) fn fetch_lock(&self, id: BlobId) -> Arc<tokio::sync::Mutex<()>> {
+        let mut fetching = self.fetching.lock();
+        fetching.retain(|_, lock| lock.strong_count() > 0);
+        let lock = fetching.get(&id).and_then(Weak::upgrade).unwrap_or_default();
+        fetching.insert(id, Arc::downgrade(&lock));
+        lock
     }
 
     /// Writes a blob to disk, and returns its id and size.

@@ -4,24 +4,31 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::{StreamExt, stream};
 use serde_bytes::ByteBuf;
 
 use super::{BlobError, BlobId, MAX_BLOB};
 use crate::NodeId;
 use crate::disk;
-use crate::network::{AskPiece, HaveBlob, Piece, To};
+use crate::network::{AskPiece, HaveBlob, NO_TIMEOUT, Piece, To, Window};
 use crate::node::Inner;
 use crate::space;
 
 /// Size of the pieces in which blobs are sent, in bytes.
 const PIECE_SIZE: u64 = 256 * 1024;
-/// Timeout for one piece.
+/// Maximum number of pieces of one blob that are in flight or wait to be written.
+const MAX_PIECES: usize = 8;
+/// Time without a new piece after which a transfer fails.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Timeout for a member to fetch a whole new blob.
+/// Timeout for a member to fetch a new blob, in addition to its transfer at [`MIN_SPEED`].
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(120);
+/// The lowest transfer speed that is waited for, in bytes per second.
+const MIN_SPEED: u64 = 600_000;
 
 /// Has the other members fetch a blob from this node; returns when a majority of voters has it.
 pub(crate) async fn spread(inner: &Arc<Inner>, id: BlobId) -> Result<(), BlobError> {
+    let size = inner.blobs.open(id)?.map_or(0, |(_, size)| size);
+    let within = SPREAD_TIMEOUT + Duration::from_secs(size / MIN_SPEED);
     let voters = inner.voters();
     let mut taken = usize::from(voters.contains(&inner.id()));
     let mut asked = tokio::task::JoinSet::new();
@@ -30,7 +37,7 @@ pub(crate) async fn spread(inner: &Arc<Inner>, id: BlobId) -> Result<(), BlobErr
         asked.spawn(async move {
             let has = inner
                 .peers
-                .send(To::node(node, &member.address), &HaveBlob(id), SPREAD_TIMEOUT)
+                .send(To::node(node, &member.address), &HaveBlob(id), within)
                 .await
                 .unwrap_or(false);
             has && votes
@@ -60,9 +67,13 @@ pub(crate) async fn have(inner: &Arc<Inner>, from: NodeId, id: BlobId) -> bool {
     fetched.is_ok()
 }
 
-/// Fetches a blob from any member that has it.
+/// Fetches a blob from the nearest member that has it.
 pub(super) async fn fetch_from_any(inner: &Arc<Inner>, id: BlobId) -> Result<(), BlobError> {
-    for (node, member) in inner.members().into_iter().filter(|(node, _)| *node != inner.id()) {
+    let mut members = inner.members();
+    members.sort_by_cached_key(|(node, _)| {
+        (!inner.is_live(*node), inner.peers.timeouts.round_trip(*node).unwrap_or(Duration::MAX))
+    });
+    for (node, member) in members.into_iter().filter(|(node, _)| *node != inner.id()) {
         if fetch(inner, To::node(node, &member.address), id).await.is_ok() {
             return Ok(());
         }
@@ -71,25 +82,32 @@ pub(super) async fn fetch_from_any(inner: &Arc<Inner>, id: BlobId) -> Result<(),
 }
 
 async fn fetch(inner: &Inner, from: To<'_>, id: BlobId) -> Result<(), BlobError> {
-    let mut file = inner.blobs.begin()?;
-    let mut offset = 0;
-    loop {
-        let asked = inner.peers.send(from, &AskPiece((id, offset)), PIECE_TIMEOUT).await;
-        let Ok(Some(Piece { size, bytes })) = asked else { return Err(BlobError::Unknown(id)) };
-        if size > MAX_BLOB || bytes.len() as u64 > PIECE_SIZE {
+    let lock = inner.blobs.fetch_lock(id);
+    let _fetching = lock.lock().await;
+    if inner.blobs.has(id) {
+        return Ok(());
+    }
+    let (window, within) = (&Window::default(), PIECE_TIMEOUT + inner.allowance());
+    let ask = |offset| async move {
+        let request = AskPiece((id, offset));
+        let asked = window.send(within, || inner.peers.send(from, &request, NO_TIMEOUT)).await;
+        let Some(Ok(Some(piece))) = asked else { return Err(BlobError::Unknown(id)) };
+        if piece.size > MAX_BLOB {
             return Err(BlobError::TooLarge);
         }
-        if offset == 0 {
-            space::check_file(inner, size).map_err(io::Error::from)?;
-        }
-        offset += bytes.len() as u64;
-        file.write_all(&bytes)?;
-        if offset >= size {
-            break;
-        }
-        if bytes.is_empty() {
+        if piece.bytes.len() as u64 != PIECE_SIZE.min(piece.size.saturating_sub(offset)) {
             return Err(disk::damaged("a blob on another node").into());
         }
+        Ok(piece)
+    };
+    let Piece { size, bytes } = ask(0).await?;
+    space::check_file(inner, size).map_err(io::Error::from)?;
+    let mut file = inner.blobs.begin()?;
+    file.write_all(&bytes)?;
+    let offsets = (PIECE_SIZE..size).step_by(PIECE_SIZE as usize);
+    let mut pieces = stream::iter(offsets).map(ask).buffered(MAX_PIECES);
+    while let Some(piece) = pieces.next().await {
+        file.write_all(&piece?.bytes)?;
     }
     Ok(inner.blobs.finish(file, id).await?)
 }

@@ -2,32 +2,38 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 use serde_bytes::ByteBuf;
 use tokio::net::TcpStream;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
+use tokio_util::io::InspectReader;
 
+use super::connection::HANDSHAKE_TIMEOUT;
 use super::credentials::Credentials;
-use super::frame::{self, Frame, Greeting, Hello};
-use super::{Calls, SendError, To, tls};
+use super::frame::{self, Frame, Greeting, Hello, Outbox};
+use super::{Calls, Message, Ping, SendError, To, tls};
 use crate::NodeId;
 
-/// Timeout for opening a connection, handshakes included.
+/// Timeout for opening a TCP connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay before the next attempt after a failed connection.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
-/// Maximum number of frames that wait to be written to one peer.
-const MAX_QUEUED_FRAMES: usize = 1024;
+/// Interval between checks that a connection still works.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// Number of checks without traffic after which an idle connection is pinged. That also keeps
+/// firewalls from dropping it.
+const IDLE_CHECKS: u32 = 60;
+/// Number of checks without a single byte after a ping, after which a connection is closed.
+const SILENT_CHECKS: u32 = 6;
 
 /// The connections to all peers, by address.
 pub(super) struct ConnectionPool {
@@ -49,14 +55,11 @@ struct Peer {
     state: tokio::sync::Mutex<State>,
 }
 
-/// Time without a frame after which a connection is closed when a request on it has timed out: it
-/// may be cut.
-const MAX_SILENCE: Duration = Duration::from_millis(1500);
-
 #[derive(Default)]
 struct State {
     connection: Option<Arc<Connection>>,
-    failed: Option<Instant>,
+    /// When the last attempt to connect failed, and how.
+    failed: Option<(Instant, io::ErrorKind)>,
     /// Whether it was logged that the peer refuses this node or is refused by it. It is logged
     /// once.
     logged: bool,
@@ -81,11 +84,10 @@ struct Connection {
     node: NodeId,
     /// Whether it was logged that this is not the node that was expected at this address.
     logged: AtomicBool,
-    frames: mpsc::Sender<Bytes>,
+    outbox: Outbox,
     waiting: Mutex<HashMap<u64, oneshot::Sender<Reply>>>,
     number: AtomicU64,
     down: AtomicBool,
-    heard: Mutex<Instant>,
     tasks: Mutex<Vec<AbortHandle>>,
 }
 
@@ -141,15 +143,8 @@ impl ConnectionPool {
                 // Nothing was sent. The connection is still being opened, for the next caller.
                 Err(_) => return Err(unreachable(io::ErrorKind::TimedOut.into())),
             };
-        match tokio::time::timeout_at(deadline, call(&connection, address, name, payload)).await {
-            Ok(result) => result,
-            Err(_) => {
-                if connection.heard.lock().elapsed() > MAX_SILENCE {
-                    connection.close();
-                }
-                Err(SendError::Timeout(address.to_owned()))
-            }
-        }
+        let response = tokio::time::timeout_at(deadline, call(&connection, address, name, payload));
+        response.await.unwrap_or_else(|_| Err(SendError::Timeout(address.to_owned())))
     }
 
     /// The connection to a node at whose address another one answered: members that have exchanged
@@ -202,19 +197,27 @@ impl ConnectionPool {
 
 impl Peer {
     async fn connected(&self, introduction: &Introduction) -> io::Result<Arc<Connection>> {
+        let asked = Instant::now();
         let mut state = self.state.lock().await;
         if let Some(connection) = state.connection() {
             return Ok(connection);
         }
-        if let Some(failed) = state.failed {
-            tokio::time::sleep_until(failed + RETRY_DELAY).await;
+        match state.failed {
+            // Callers share an attempt that timed out, or they would queue up without limit.
+            Some((failed, kind @ io::ErrorKind::TimedOut)) if failed >= asked => {
+                return Err(kind.into());
+            }
+            Some((failed, _)) => tokio::time::sleep_until(failed + RETRY_DELAY).await,
+            None => {}
         }
         let hello = introduction.hello.lock().clone();
         let credentials = (introduction.credentials)(&hello).map_err(io::Error::other)?;
-        let connecting =
-            tokio::time::timeout(CONNECT_TIMEOUT, connect(&self.address, &credentials)).await;
-        let result = connecting.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-        state.failed = result.is_err().then(Instant::now);
+        let connecting = async {
+            let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.address)).await??;
+            timeout(HANDSHAKE_TIMEOUT, handshake(stream, &credentials)).await?
+        };
+        let result: io::Result<_> = connecting.await;
+        state.failed = result.as_ref().err().map(|error| (Instant::now(), error.kind()));
         match &result {
             Ok(_) => state.logged = false,
             Err(error) if is_refusal(error) && !state.logged => {
@@ -247,8 +250,7 @@ async fn call(
     // Removes the entry also when the caller gives up.
     let _pending = PendingReply { connection, number };
     let broken = || SendError::Broken(address.to_owned());
-    connection.frames.send(bytes).await.map_err(|_| broken())?;
-    if connection.down.load(Ordering::Acquire) {
+    if !connection.outbox.send(bytes).await || connection.down.load(Ordering::Acquire) {
         return Err(broken());
     }
     answer.await.map_err(|_| broken())?.map_err(SendError::Failed)
@@ -276,9 +278,38 @@ impl Drop for PendingReply<'_> {
     }
 }
 
-async fn connect(address: &str, credentials: &Credentials) -> io::Result<Arc<Connection>> {
-    let stream = TcpStream::connect(address).await?;
+/// Closes a connection whose peer has stopped responding. Slow requests are no evidence of that, so
+/// a silent connection is pinged, and any byte from the peer keeps it open. Checks are counted rather
+/// than timed: a pause of this process is not the peer's silence.
+async fn watch(connection: Weak<Connection>, received: Arc<AtomicBool>) {
+    let (mut quiet, mut pinged, mut requests) = (0, None, 0);
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let Some(connection) = connection.upgrade() else { return };
+        let number = connection.number.load(Ordering::Relaxed);
+        let has_sent = std::mem::replace(&mut requests, number) != number;
+        if received.swap(false, Ordering::Relaxed) {
+            (quiet, pinged) = (0, None);
+            continue;
+        }
+        quiet += 1;
+        match pinged {
+            Some(pinged) if quiet >= pinged + SILENT_CHECKS => return connection.close(),
+            None if has_sent || quiet >= IDLE_CHECKS || !connection.waiting.lock().is_empty() => {
+                pinged = Some(quiet);
+                requests += 1;
+                tokio::spawn(async move { call(&connection, "", Ping::NAME, Vec::new()).await });
+            }
+            Some(_) | None => {}
+        }
+    }
+}
+
+async fn handshake(stream: TcpStream, credentials: &Credentials) -> io::Result<Arc<Connection>> {
     stream.set_nodelay(true)?;
+    let received = Arc::new(AtomicBool::new(false));
+    let flag = Arc::clone(&received);
+    let stream = InspectReader::new(stream, move |_: &[u8]| flag.store(true, Ordering::Relaxed));
     let connector = TlsConnector::from(Arc::clone(&credentials.client));
     let stream = connector.connect(credentials.server_name.clone(), stream).await?;
     let mut framed = frame::frames(stream);
@@ -290,21 +321,20 @@ async fn connect(address: &str, credentials: &Credentials) -> io::Result<Arc<Con
     };
     frame::enlarge(&mut framed);
     let (writing, mut reading) = framed.split();
-    let (frames, queue) = mpsc::channel::<Bytes>(MAX_QUEUED_FRAMES);
+    let (outbox, writer) = Outbox::new(writing);
     let connection = Arc::new(Connection {
         node,
         logged: AtomicBool::new(false),
-        frames,
+        outbox,
         waiting: Mutex::default(),
         number: AtomicU64::new(0),
         down: AtomicBool::new(false),
-        heard: Mutex::new(Instant::now()),
         tasks: Mutex::default(),
     });
     // Neither task outlives the other: a connection is only useful in both directions.
     let owner = Arc::downgrade(&connection);
     let writer = tokio::spawn(async move {
-        frame::write_all(queue, writing).await;
+        writer.await;
         if let Some(connection) = owner.upgrade() {
             connection.close();
         }
@@ -312,7 +342,6 @@ async fn connect(address: &str, credentials: &Credentials) -> io::Result<Arc<Con
     let reader = Arc::clone(&connection);
     let reading = tokio::spawn(async move {
         while let Some(Ok(bytes)) = reading.next().await {
-            *reader.heard.lock() = Instant::now();
             match frame::decode(&bytes) {
                 Ok(Frame::Reply { number, payload }) => {
                     if let Some(waiting) = reader.waiting.lock().remove(&number) {
@@ -324,6 +353,7 @@ async fn connect(address: &str, credentials: &Credentials) -> io::Result<Arc<Con
         }
         reader.close();
     });
-    connection.tasks.lock().extend([writer.abort_handle(), reading.abort_handle()]);
+    let watching = tokio::spawn(watch(Arc::downgrade(&connection), received));
+    connection.tasks.lock().extend([writer, reading, watching].map(|task| task.abort_handle()));
     Ok(connection)
 }

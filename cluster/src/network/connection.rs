@@ -5,30 +5,27 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use parking_lot::Mutex;
 use serde_bytes::ByteBuf;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::Semaphore;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_util::codec::{Framed, LengthDelimitedCodec};
 
-use super::frame::{self, Frame, Greeting, Hello, Ticket};
+use super::frame::{self, Frame, Greeting, Hello, Outbox, Ticket};
 use super::limits::{Handshake, Limits};
 use super::{Certificates, Handlers, Message, Redeem, Refused};
 use crate::{NodeId, codec};
 
 /// Timeout for a peer to authenticate itself.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for redeeming a join token.
 const REDEMPTION_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of concurrent requests on one connection.
 const MAX_REQUESTS: usize = 1024;
-/// Maximum number of replies on one connection that wait to be written.
-const MAX_QUEUED_REPLIES: usize = 1024;
 
 type Frames = Framed<TlsStream<TcpStream>, LengthDelimitedCodec>;
 
@@ -99,8 +96,8 @@ impl PortService {
     async fn answer(&self, mut frames: Frames, node: NodeId) -> io::Result<()> {
         frame::enlarge(&mut frames);
         let (writing, mut reading) = frames.split();
-        let (answers, queue) = mpsc::channel::<Bytes>(MAX_QUEUED_REPLIES);
-        let writer = tokio::spawn(frame::write_all(queue, writing));
+        let (answers, writer) = Outbox::new(writing);
+        let writer = tokio::spawn(writer);
         let permits = Arc::new(Semaphore::new(MAX_REQUESTS));
         while let Some(bytes) = reading.next().await {
             let Frame::Request { number, name, payload } = frame::decode(&bytes?)? else { break };
@@ -109,7 +106,7 @@ impl PortService {
             tokio::spawn(async move {
                 let payload = handlers.answer(node, &name, &payload).await.map(ByteBuf::from);
                 if let Ok(bytes) = frame::encode(&Frame::Reply { number, payload }) {
-                    let _ = answers.send(bytes).await;
+                    answers.send(bytes).await;
                 }
                 drop(permit);
             });

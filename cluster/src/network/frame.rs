@@ -2,13 +2,14 @@
 //! with its length in front.
 
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::{Sink, SinkExt, Stream, StreamExt};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::codec::{Framed, LengthDelimitedCodec};
 
 use crate::{NodeId, codec};
@@ -17,6 +18,9 @@ use crate::{NodeId, codec};
 pub(super) const MAX_FRAME: usize = 64 * 1024 * 1024;
 /// Maximum size of a frame before the other side has proved who it is, in bytes.
 pub(super) const MAX_FIRST: usize = 1024;
+/// Maximum size of the frames that wait to be written to one connection, in bytes. A larger frame
+/// waits alone.
+const MAX_QUEUED_BYTES: u32 = 1024 * 1024;
 /// Version of greetings and frames. Nodes refuse each other's connections when theirs differ, so
 /// neither changes while releases with this version are to be replaced one node at a time: messages
 /// change by their names instead, and by release levels ([`crate::level`]).
@@ -108,17 +112,43 @@ pub(super) async fn hear_greeting(
     Ok(codec::decode(&frame[6..])?)
 }
 
-/// Writes queued frames until the connection or the queue ends. Those that are waiting together are
-/// flushed together.
-pub(super) async fn write_all(
-    mut queue: mpsc::Receiver<Bytes>,
+/// The frames that wait to be written to one connection.
+#[derive(Clone)]
+pub(super) struct Outbox {
+    frames: mpsc::UnboundedSender<Queued>,
+    budget: Arc<Semaphore>,
+}
+
+type Queued = (Bytes, OwnedSemaphorePermit);
+
+impl Outbox {
+    /// Returns an outbox, and the task that writes its frames until the connection ends.
+    pub(super) fn new(
+        writing: impl Sink<Bytes, Error = io::Error> + Unpin,
+    ) -> (Self, impl Future<Output = ()>) {
+        let (frames, queue) = mpsc::unbounded_channel();
+        let budget = Arc::new(Semaphore::new(MAX_QUEUED_BYTES as usize));
+        (Self { frames, budget }, write_all(queue, writing))
+    }
+
+    /// Queues a frame once there is room for it; `false` if the connection has ended.
+    pub(super) async fn send(&self, frame: Bytes) -> bool {
+        let size = frame.len().min(MAX_QUEUED_BYTES as usize) as u32;
+        let permit = Arc::clone(&self.budget).acquire_many_owned(size).await;
+        permit.is_ok_and(|permit| self.frames.send((frame, permit)).is_ok())
+    }
+}
+
+/// Frames that are waiting together are flushed together.
+async fn write_all(
+    mut queue: mpsc::UnboundedReceiver<Queued>,
     mut writing: impl Sink<Bytes, Error = io::Error> + Unpin,
 ) {
-    while let Some(first) = queue.recv().await {
+    while let Some((first, _permit)) = queue.recv().await {
         let mut sent = writing.feed(first).await;
         // One entry of the log has many outcomes, each with a task that is about to queue a frame.
         tokio::task::yield_now().await;
-        while let (Ok(()), Ok(next)) = (&sent, queue.try_recv()) {
+        while let (Ok(()), Ok((next, _permit))) = (&sent, queue.try_recv()) {
             sent = writing.feed(next).await;
         }
         if sent.is_err() || writing.flush().await.is_err() {

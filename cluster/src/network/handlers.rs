@@ -8,6 +8,7 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 
 use super::frame::Ticket;
+use super::parts::{Inbox, LastPart, Part};
 use super::{Handed, Message, Redeem, Refused};
 use crate::{NodeId, codec};
 
@@ -26,6 +27,7 @@ type Redeemer = Arc<dyn Fn(Ticket, Redeem) -> Redemption + Send + Sync>;
 pub(crate) struct Handlers {
     by_name: RwLock<HashMap<&'static str, Handler>>,
     redeemer: RwLock<Option<Redeemer>>,
+    inbox: Inbox,
 }
 
 impl Handlers {
@@ -53,11 +55,26 @@ impl Handlers {
         name: &str,
         payload: &[u8],
     ) -> Result<Vec<u8>, String> {
-        let handler = self.by_name.read().get(name).cloned();
-        match handler {
-            Some(handler) => handler(from, payload).await,
-            None => Err(format!("{UNKNOWN}{name}")),
+        let invalid = |_| format!("the message {name} is invalid");
+        match name {
+            Part::NAME => {
+                self.inbox.store(from, codec::decode(payload).map_err(invalid)?)?;
+                Ok(Vec::new())
+            }
+            LastPart::NAME => {
+                let last = codec::decode(payload).map_err(invalid)?;
+                let (payload, _budget) = self.inbox.complete(from, &last)?;
+                let answer = self.dispatch(from, &last.name, &payload)?;
+                drop(payload);
+                answer.await
+            }
+            _ => self.dispatch(from, name, payload)?.await,
         }
+    }
+
+    fn dispatch(&self, from: NodeId, name: &str, payload: &[u8]) -> Result<Answer, String> {
+        let handler = self.by_name.read().get(name).cloned();
+        Ok(handler.ok_or_else(|| format!("{UNKNOWN}{name}"))?(from, payload))
     }
 
     pub(crate) fn set_redeemer<F, A>(&self, redeemer: F)

@@ -3,6 +3,9 @@
 //! Their names and encodings are read by other releases. Fields keep their order and types; a
 //! message with another form gets another name, and is sent to members that know it.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use openraft::error::{InstallSnapshotError, RaftError};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
@@ -14,7 +17,7 @@ use serde_bytes::ByteBuf;
 use super::Message;
 use crate::blobs::BlobId;
 use crate::level::Level;
-use crate::raft::{Command, Outcome, RaftTypes, SnapshotMeta, Vote};
+use crate::raft::{Command, LogId, Outcome, RaftTypes, SnapshotMeta, Vote};
 use crate::transaction::NoSpace;
 use crate::{Index, NodeId};
 
@@ -40,6 +43,16 @@ message!(
 message!(
     /// Raft: asks for a vote.
     RequestVote(VoteRequest<NodeId>) = "raft/vote" -> Result<VoteResponse<NodeId>, RaftError<NodeId>>
+);
+message!(
+    /// Asks whether the receiver would vote for a candidate with this last log entry. Nodes before
+    /// 0.3.0 do not know this message.
+    PreVote(Option<LogId>) = "raft/pre-vote" -> bool
+);
+message!(
+    /// Reports that the sender still leads with this vote, without waiting for Raft on either side.
+    /// Nodes before 0.3.0 do not know this message.
+    Heartbeat(Vote) = "raft/heartbeat" -> ()
 );
 /// Raft: transfers a piece of a snapshot.
 #[derive(Debug, Serialize, Deserialize)]
@@ -75,8 +88,11 @@ message!(
     ReadIndex(Vote) = "read-index" -> Option<Index>
 );
 message!(
-    /// Asks whether the receiver leads, as a majority has just confirmed. Nodes of level 1 don't
-    /// know this message.
+    /// Asks a voter for its part in a linearizable read. Nodes before 0.3.0 do not know this message.
+    Observe() = "observe" -> Option<Observation>
+);
+message!(
+    /// Asks whether the receiver leads a majority. Only nodes of 0.2.0 send this message.
     AskMajority() = "majority" -> bool
 );
 message!(
@@ -87,6 +103,11 @@ message!(
 message!(
     /// Checks that the receiver is alive.
     Ping() = "ping" -> ()
+);
+message!(
+    /// Measures the round trip and asks for the receiver's state. Nodes before 0.3.0 do not know this
+    /// message.
+    Probe() = "probe" -> Option<Report>
 );
 message!(
     /// Asks for the receiver's release level. Nodes of level 1 don't know this message.
@@ -149,6 +170,36 @@ message!(
     /// blob.
     AskPiece((BlobId, u64)) = "blob/piece" -> Option<Piece>
 );
+
+/// Whether commits wait while a message with this name is being transferred.
+pub(super) fn delays_commits(name: &str) -> bool {
+    [Append::NAME, InstallSnapshot::NAME, Propose::NAME].contains(&name)
+}
+
+/// A voter's part in a linearizable read.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Observation {
+    pub(crate) vote: Vote,
+    /// From a leader that knows its commit index: that index, and the voters of each configuration.
+    pub(crate) committed: Option<(Index, Vec<BTreeSet<NodeId>>)>,
+}
+
+/// The response to a probe.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Report {
+    /// Whether a majority of the voters responds to the node.
+    pub(crate) reaches_majority: bool,
+    /// The time that the node's disk takes for a sync.
+    pub(crate) sync: Duration,
+    /// The time for which changes have been waiting on the node without a commit.
+    pub(crate) stalled: Option<Duration>,
+    /// Whether the node is transferring a large log entry or a snapshot.
+    pub(crate) is_transferring: bool,
+    /// The lowest release level among the members, as far as the node knows.
+    pub(crate) lowest_level: Level,
+    /// From a monitor in a large cluster: the silent members, and the length of their silence.
+    pub(crate) silent: Option<Vec<(NodeId, Duration)>>,
+}
 
 /// A piece of a blob.
 #[derive(Debug, Serialize, Deserialize)]

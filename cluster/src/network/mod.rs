@@ -12,10 +12,15 @@ mod credentials;
 mod frame;
 mod handlers;
 mod limits;
+mod liveness;
 mod message;
+mod parts;
+mod peers;
 mod reachable;
 mod server;
+mod timeouts;
 mod tls;
+mod window;
 
 #[cfg(test)]
 mod tests;
@@ -30,20 +35,25 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::{NodeId, codec};
+use crate::NodeId;
 
 pub(crate) use credentials::{Certificates, Credentials};
 pub(crate) use frame::{Hello, Ticket};
 pub(crate) use handlers::Handlers;
+pub(crate) use liveness::Liveness;
 pub(crate) use message::{
     Allot, Append, AskAcknowledged, AskLevel, AskMajority, AskPiece, AskRoom, AskRun, AskStanding,
-    ChangeMembership, Elect, Handed, HaveBlob, InstallSnapshot, Join, Joined, LetGo,
-    MembershipChange, Piece, Ping, Propose, Proposed, ReadIndex, Redeem, Refused, RequestVote,
-    Settle, Standing, Tell, Told,
+    ChangeMembership, Elect, Handed, HaveBlob, Heartbeat, InstallSnapshot, Join, Joined, LetGo,
+    MembershipChange, Observation, Observe, Piece, Ping, PreVote, Probe, Propose, Proposed,
+    ReadIndex, Redeem, Refused, Report, RequestVote, Settle, Standing, Tell, Told,
 };
+pub(crate) use parts::PART_SIZE;
+pub(crate) use peers::{NO_TIMEOUT, Peers};
 pub(crate) use reachable::reachable;
 pub(crate) use server::TlsPort;
+pub(crate) use timeouts::{Deadline, Timeouts};
 pub(crate) use tls::{Authority, Error as TlsError, Leaf, SKEW, derive};
+pub(crate) use window::Window;
 
 /// A node's port: how it is reached, and how it reaches others. Tests have one that loses what it
 /// likes.
@@ -60,7 +70,8 @@ pub(crate) trait Port: Send + Sync + 'static {
 
 /// The calling side of a port.
 pub(crate) trait Calls: Send + Sync + 'static {
-    /// Carries a request to an address, and the answer back.
+    /// Carries a request to an address, and the response back. If the link stops working, the call
+    /// fails within a few seconds, however long its timeout is.
     fn call<'a>(
         &'a self,
         to: To<'a>,
@@ -97,49 +108,15 @@ impl<'a> To<'a> {
         self.address
     }
 
+    /// The node that is meant, if any.
+    #[cfg(test)]
+    pub(crate) fn meant(&self) -> Option<NodeId> {
+        self.node
+    }
+
     /// Whether a node is the one that is meant, or might be.
     pub(crate) fn is_for(&self, node: NodeId) -> bool {
         self.node.is_none_or(|meant| meant == node)
-    }
-}
-
-/// Sends typed messages.
-pub(crate) struct Peers {
-    calls: Arc<dyn Calls>,
-}
-
-impl Peers {
-    pub(crate) fn new(calls: Arc<dyn Calls>) -> Self {
-        Self { calls }
-    }
-
-    /// The way to members for the holder of a join token.
-    pub(crate) fn of_token(credentials: Credentials) -> Self {
-        let credentials = Arc::new(credentials);
-        let nobody = Hello { cluster: None, node: 0 };
-        Self::new(Arc::new(client::ConnectionPool::new(
-            Box::new(move |_| Ok(Arc::clone(&credentials))),
-            nobody,
-        )))
-    }
-
-    /// Sends a message and waits for the answer.
-    pub(crate) async fn send<M: Message>(
-        &self,
-        to: To<'_>,
-        message: &M,
-        within: Duration,
-    ) -> Result<M::Reply, SendError> {
-        let payload =
-            codec::encode(message).map_err(|error| SendError::Failed(error.to_string()))?;
-        let reply = self.calls.call(to, M::NAME, payload, within).await?;
-        codec::decode(&reply)
-            .map_err(|_| SendError::Failed("something that can't be read".to_owned()))
-    }
-
-    /// Says from now on who this node is.
-    pub(crate) fn introduce(&self, hello: Hello) {
-        self.calls.introduce(hello);
     }
 }
 
@@ -193,6 +170,11 @@ impl SendError {
     /// for them.
     pub(crate) fn is_unknown_message(&self) -> bool {
         matches!(self, Self::Failed(why) if why.starts_with(handlers::UNKNOWN))
+    }
+
+    /// Whether the other node has no handler for the message with this name.
+    fn is_unknown(&self, name: &str) -> bool {
+        matches!(self, Self::Failed(why) if why.strip_prefix(handlers::UNKNOWN) == Some(name))
     }
 
     /// Whether who answers there is certainly no node of the cluster that was spoken to.

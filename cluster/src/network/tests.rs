@@ -18,6 +18,7 @@ use super::frame::{self, Frame, Greeting};
 use super::tls::Purpose;
 use super::*;
 use crate::clock::Clock;
+use crate::codec;
 use crate::secret::Secret;
 
 const CLUSTER: u128 = 7;
@@ -74,8 +75,12 @@ async fn serving(hand: &Hand, hello: Hello) -> TlsPort {
     port
 }
 
+fn peers(calls: Arc<dyn Calls>) -> Peers {
+    Peers::new(calls, Timeouts::default())
+}
+
 async fn ping(from: &dyn Port, hello: Hello, to: &dyn Port) -> Result<(), SendError> {
-    Peers::new(from.calls(hello)).send(To::any(&to.address().to_string()), &Ping(), WITHIN).await
+    peers(from.calls(hello)).send(To::any(&to.address().to_string()), &Ping(), WITHIN).await
 }
 
 /// A connection after the TLS handshake, by a peer whose certificate has another name than its
@@ -118,7 +123,7 @@ const CURRENT: u16 = 2;
 async fn a_message_that_an_older_release_does_not_know_is_told_apart() {
     let hand = Hand::new();
     let (older, one) = (serving(&hand, hello(CLUSTER, 1)).await, port(&hand).await);
-    let (peers, address) = (Peers::new(one.calls(hello(CLUSTER, 2))), older.address().to_string());
+    let (peers, address) = (peers(one.calls(hello(CLUSTER, 2))), older.address().to_string());
     let error = peers.send(To::any(&address), &AskLevel(), WITHIN).await.expect_err("refused");
     // In the words of release e5a54ed.
     assert_eq!(
@@ -137,7 +142,7 @@ async fn a_node_is_who_its_certificate_says() {
     ping(&two, Hello { cluster: None, node: 0 }, &one)
         .await
         .expect("an answer to one that has no number yet");
-    let told = Peers::new(two.calls(hello(CLUSTER, 2)))
+    let told = peers(two.calls(hello(CLUSTER, 2)))
         .send(To::any(&one.address().to_string()), &Tell(), WITHIN)
         .await;
     assert_eq!(told.expect("an answer").applied, 2, "the answering side knows who asks");
@@ -171,7 +176,7 @@ async fn a_member_that_answers_is_who_its_certificate_says() {
         let _ = frame::greet(&mut frames, &Greeting::Node(hello(CLUSTER, 1))).await;
         let _ = frames.next().await;
     });
-    let peers = Peers::new(port(&hand).await.calls(hello(CLUSTER, 2)));
+    let peers = peers(port(&hand).await.calls(hello(CLUSTER, 2)));
     match peers.send(To::any(&address), &Ping(), WITHIN).await {
         Err(SendError::Unreachable { source, .. }) => {
             assert_eq!(source.kind(), io::ErrorKind::PermissionDenied, "{source}");
@@ -185,7 +190,7 @@ async fn what_is_for_one_node_no_other_one_at_its_address_gets() {
     let hand = Hand::new();
     let one = serving(&hand, hello(CLUSTER, 1)).await;
     let address = one.address().to_string();
-    let peers = Peers::new(port(&hand).await.calls(hello(CLUSTER, 2)));
+    let peers = peers(port(&hand).await.calls(hello(CLUSTER, 2)));
     for _ in 0..2 {
         peers.send(To::node(1, &address), &Ping(), WITHIN).await.expect("an answer");
         peers.send(To::any(&address), &Ping(), WITHIN).await.expect("an answer");
@@ -205,7 +210,7 @@ async fn a_node_knows_whether_it_has_come_to_another_cluster() {
     let other = TlsPort::bind("127.0.0.1:0", certificates).await.expect("a free port");
     let gone = one.address().port() ^ 1;
     for (to, foreign) in [(one.address().port(), true), (gone, false)] {
-        let peers = Peers::new(other.calls(Hello { cluster: None, node: 0 }));
+        let peers = peers(other.calls(Hello { cluster: None, node: 0 }));
         let asked = peers.send(To::any(&format!("127.0.0.1:{to}")), &Ping(), WITHIN).await;
         assert_eq!(asked.expect_err("no answer").is_foreign(), foreign);
     }
@@ -231,7 +236,7 @@ async fn certificates_are_renewed_while_connections_stay_and_old_ones_are_refuse
     let is_old =
         || Arc::ptr_eq(&old, &certificates.credentials(&hello(CLUSTER, 2)).expect("credentials"));
 
-    let lasting = Peers::new(two.calls(hello(CLUSTER, 2)));
+    let lasting = peers(two.calls(hello(CLUSTER, 2)));
     lasting.send(To::any(&address), &Ping(), WITHIN).await.expect("an answer");
     assert!(is_old());
     hand.forward(DAY);
@@ -322,7 +327,7 @@ async fn a_join_token_opens_nothing_but_the_one_question() {
         assert!(asked.is_err_and(|error| error.is_undelivered()), "{what}");
     }
     // A node may send any request; it only has no handler here.
-    let node = Peers::new(port(&hand).await.calls(hello(CLUSTER, 2)));
+    let node = self::peers(port(&hand).await.calls(hello(CLUSTER, 2)));
     assert!(matches!(
         node.send(To::any(&address), &Redeem(1), WITHIN).await,
         Err(SendError::Failed(_))

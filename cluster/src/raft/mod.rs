@@ -5,7 +5,6 @@ mod runtime;
 mod types;
 
 pub(crate) use network::Network;
-#[cfg(test)]
 pub(crate) use runtime::SeededRandom;
 pub(crate) use types::{
     Command, LogId, Member, Membership, Outcome, Raft, RaftTypes, SnapshotMeta, StorageError, Vote,

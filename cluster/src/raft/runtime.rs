@@ -1,12 +1,15 @@
-//! The runtime of openraft: tokio, with random numbers that tests can seed.
+//! The runtime of openraft: tokio, with random numbers that tests can seed, and without
+//! openraft's fixed timeouts.
 
 use std::cell::RefCell;
 use std::future::Future;
 use std::time::Duration;
 
 use openraft::{AsyncRuntime, OptionalSend, TokioInstant, TokioRuntime};
-use rand::RngCore;
 use rand::rngs::StdRng;
+use rand::{Rng, RngCore};
+
+use crate::network::NO_TIMEOUT;
 
 /// tokio, with [`SeededRandom`] for random numbers.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -27,6 +30,11 @@ impl SeededRandom {
         LOADED.with_borrow_mut(|loaded| {
             *loaded = Some(<StdRng as rand::SeedableRng>::seed_from_u64(seed))
         });
+    }
+
+    /// A random duration from `min` to `max`.
+    pub(crate) fn between(min: Duration, max: Duration) -> Duration {
+        Self::throw(|random| random.random_range(min..=max))
     }
 
     fn throw<T>(with: impl FnOnce(&mut dyn RngCore) -> T) -> T {
@@ -84,11 +92,13 @@ impl AsyncRuntime for Runtime {
         TokioRuntime::sleep_until(deadline)
     }
 
+    /// openraft gives each append one heartbeat interval, and each vote one election timeout,
+    /// with no setting. The [network](super::Network) applies its own timeouts instead.
     fn timeout<R, F: Future<Output = R> + OptionalSend>(
-        duration: Duration,
+        _: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(duration, future)
+        TokioRuntime::timeout(NO_TIMEOUT, future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(

@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
 
-use super::network::FaultRates;
+use super::network::{FaultRates, LAN, Link};
 use super::world::World;
 
 /// Injects faults until the task is aborted.
@@ -17,7 +17,7 @@ pub(super) async fn cause(world: Arc<World>, seed: u64) {
     let mut random = StdRng::seed_from_u64(seed);
     loop {
         tokio::time::sleep(Duration::from_millis(random.random_range(0..1500))).await;
-        match random.random_range(0..14) {
+        match random.random_range(0..17) {
             0 => one_loses_power(&world, &mut random).await,
             1 => all_lose_power(&world, &mut random).await,
             2 => leader_loses_power(&world, &mut random).await,
@@ -29,6 +29,8 @@ pub(super) async fn cause(world: Arc<World>, seed: u64) {
             8 => stop_and_start(&world, &mut random).await,
             9 => replaced(&world, &mut random).await,
             10 | 11 => one_loses_its_disk(&world, &mut random).await,
+            12 | 13 => other_links(&world, &mut random),
+            14 => slow_disk(&world, &mut random),
             _ => {
                 world.tell(|| "the network is well".to_owned());
                 world.net.heal();
@@ -144,6 +146,22 @@ fn lossy_network(world: &World, random: &mut StdRng) {
     };
     world.tell(|| format!("{rates:?}"));
     world.net.set_rates(rates);
+}
+
+/// Changes all links for the rest of the run, or until they change again.
+fn other_links(world: &World, random: &mut StdRng) {
+    let round_trip = Duration::from_millis(random.random_range(0..=300));
+    let jitter = round_trip.mul_f64(random.random_range(0.0..0.3));
+    let slow = Link { round_trip, jitter, megabits: random.random_range(1..=100) };
+    let link = if random.random_bool(0.7) { slow } else { LAN };
+    world.tell(|| format!("{link:?}"));
+    world.net.set_link(link);
+}
+
+fn slow_disk(world: &World, random: &mut StdRng) {
+    let (at, sync) = (some(world, random), Duration::from_millis(random.random_range(1..=200)));
+    world.tell(|| format!("the disk of node {} takes {sync:?}", at + 1));
+    world.set_delay(at, sync);
 }
 
 async fn stop_and_start(world: &Arc<World>, random: &mut StdRng) {

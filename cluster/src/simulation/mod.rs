@@ -2,12 +2,14 @@
 //! everything that happens follows from a seed. Thousands of runs take minutes, and a run that
 //! fails can be repeated.
 //!
-//! Disks lose what was not synced. Messages are lost, delayed and duplicated, and links fail in one
+//! Disks are slow and lose what was not synced. Links have latency, jitter and limited bandwidth.
+//! Messages are lost, delayed and duplicated, and links fail in one
 //! direction or both. Nodes lose their power one by one and all at once, lose their data, join and
 //! leave. Meanwhile
 //! clients write, swap and read. Afterwards the history of every key has to be that of one
 //! register, watches must have seen every change in order, and all nodes must hold the same
-//! documents, whether by replaying the log or by a snapshot.
+//! documents, whether by replaying the log or by a snapshot. Once a majority is connected, a change
+//! has to commit within a bounded time.
 //!
 //! `TURNPIKE_SIMULATION_SEEDS` sets the number of seeds to run, starting with
 //! `TURNPIKE_SIMULATION_FIRST`. `TURNPIKE_SIMULATION_SEED` runs a single one and prints what
@@ -17,6 +19,7 @@
 mod faults;
 mod history;
 mod network;
+mod slow;
 mod watching;
 mod workload;
 mod world;
@@ -32,7 +35,7 @@ use tokio::time::Instant;
 
 use crate::cluster::Cluster;
 use crate::level::LEVEL;
-use crate::node::Role;
+use crate::metrics::Role;
 use crate::raft::SeededRandom;
 use crate::read::ReadError;
 use crate::transaction::{TransactError, Transaction};
@@ -99,6 +102,14 @@ async fn simulate(seed: u64, tells: bool) -> Result<Report, String> {
     let _ = tokio::time::timeout(FAULTS, faults).await;
     world.tell(|| "the faults are over".to_owned());
     world.recover().await?;
+    // A bare majority is enough.
+    let away = world.wanted()[random.random_range(0..world.wanted().len())];
+    if world.is_whole() && world.wanted().len() >= 3 {
+        let rest: Vec<_> = world.wanted().into_iter().filter(|at| *at != away).collect();
+        world.isolate(away);
+        world.commits_within(&rest, world::LIVENESS).await?;
+        world.net.heal();
+    }
     tokio::time::sleep(Duration::from_secs(2)).await;
     world.end();
     for client in clients {

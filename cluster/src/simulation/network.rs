@@ -1,5 +1,9 @@
-//! A simulated network: messages are lost, delayed, reordered and duplicated, and links fail, as
-//! determined by a seed.
+//! A simulated network: links have latency, jitter and limited bandwidth, messages are lost,
+//! delayed, reordered and duplicated, and links fail, as determined by a seed.
+//!
+//! All connections between two nodes share one queue in each direction, which never drops anything:
+//! whatever a node sends delays its later messages, heartbeats included. A message stays in flight
+//! after its sender has given up.
 
 use std::collections::{HashMap, HashSet};
 use std::io;
@@ -12,9 +16,16 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::NodeId;
 use crate::network::{Calls, Handlers, Hello, Port, SendError, To};
+
+/// Bytes that TCP, TLS and the frame add to a message.
+const OVERHEAD: usize = 100;
+/// Maximum time until a real connection is found broken after it has lost a message.
+const DETECTION: Duration = Duration::from_secs(4);
 
 /// The probabilities of faults.
 #[derive(Clone, Copy, Debug)]
@@ -29,6 +40,30 @@ pub(super) struct FaultRates {
 
 pub(super) const NO_FAULTS: FaultRates = FaultRates { loss: 0.0, doubling: 0.0, lateness: 0.0 };
 
+/// The properties of a link.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Link {
+    pub(super) round_trip: Duration,
+    /// Maximum random delay in each direction.
+    pub(super) jitter: Duration,
+    pub(super) megabits: u32,
+}
+
+pub(super) const LAN: Link = Link {
+    round_trip: Duration::from_micros(200),
+    jitter: Duration::from_millis(3),
+    megabits: 10_000,
+};
+
+/// What the network has carried.
+#[derive(Clone, Default)]
+pub(super) struct Traffic {
+    pub(super) messages: u64,
+    pub(super) bytes: u64,
+    /// The links that were used, each in one direction.
+    pub(super) links: HashSet<(SocketAddr, SocketAddr)>,
+}
+
 /// The network between all nodes.
 #[derive(Clone)]
 pub(super) struct Net {
@@ -38,6 +73,12 @@ pub(super) struct Net {
 struct NetState {
     random: StdRng,
     rates: FaultRates,
+    link: Link,
+    /// Addresses whose links differ from the others.
+    remote: HashMap<SocketAddr, Link>,
+    /// When the queue of each link is empty again.
+    busy_until: HashMap<(SocketAddr, SocketAddr), Instant>,
+    traffic: Traffic,
     /// The node that answers at each address.
     answering: HashMap<SocketAddr, Answering>,
     /// Links that are cut, each in one direction.
@@ -46,24 +87,25 @@ struct NetState {
     uses: HashMap<SocketAddr, u64>,
 }
 
-#[derive(Clone)]
 struct Answering {
     hello: Arc<Mutex<Hello>>,
     handlers: Arc<Handlers>,
+    /// Dropped when the node is disconnected.
+    plugged: watch::Sender<()>,
 }
 
-/// What happens to a message.
-enum Fate {
-    Arrives(Duration),
-    ArrivesTwice(Duration, Duration),
-    Lost,
-}
+/// When a message arrives, and when its duplicate does.
+type Arrival = (Instant, Option<Instant>);
 
 impl Net {
     pub(super) fn new(seed: u64) -> Self {
         let state = NetState {
             random: StdRng::seed_from_u64(seed),
             rates: NO_FAULTS,
+            link: LAN,
+            remote: HashMap::new(),
+            busy_until: HashMap::new(),
+            traffic: Traffic::default(),
             answering: HashMap::new(),
             cut: HashSet::new(),
             uses: HashMap::new(),
@@ -75,11 +117,27 @@ impl Net {
         self.state.lock().rates = rates;
     }
 
+    /// Sets the properties of all links.
+    pub(super) fn set_link(&self, link: Link) {
+        self.state.lock().link = link;
+    }
+
+    /// Sets the properties of all links to and from one address.
+    pub(super) fn set_remote(&self, address: SocketAddr, link: Link) {
+        self.state.lock().remote.insert(address, link);
+    }
+
+    /// Returns what was carried since the last call.
+    pub(super) fn take_traffic(&self) -> Traffic {
+        std::mem::take(&mut self.state.lock().traffic)
+    }
+
     /// Cuts the link from one address to another, in this direction only.
     pub(super) fn cut(&self, from: SocketAddr, to: SocketAddr) {
         self.state.lock().cut.insert((from, to));
     }
 
+    /// Ends all faults. Slow links stay slow.
     pub(super) fn heal(&self) {
         let mut state = self.state.lock();
         state.cut.clear();
@@ -100,33 +158,35 @@ impl Net {
         *using
     }
 
-    fn fate(&self, from: SocketAddr, to: SocketAddr) -> Fate {
-        let mut state = self.state.lock();
-        if state.cut.contains(&(from, to)) {
-            return Fate::Lost;
-        }
+    /// Queues a message on a link; `None` if it is lost.
+    fn transmit(&self, from: SocketAddr, to: SocketAddr, bytes: usize) -> Option<Arrival> {
+        let state = &mut *self.state.lock();
         let FaultRates { loss, doubling, lateness } = state.rates;
-        let random = &mut state.random;
-        if random.random_bool(loss) {
-            return Fate::Lost;
+        if state.cut.contains(&(from, to)) || state.random.random_bool(loss) {
+            return None;
         }
+        state.traffic.messages += 1;
+        state.traffic.bytes += (bytes + OVERHEAD) as u64;
+        state.traffic.links.insert((from, to));
+        let link = *state.remote.get(&from).or(state.remote.get(&to)).unwrap_or(&state.link);
+        let busy_until = state.busy_until.entry((from, to)).or_insert_with(Instant::now);
+        let sending = Duration::from_micros(8 * (bytes + OVERHEAD) as u64) / link.megabits;
+        *busy_until = Instant::now().max(*busy_until) + sending;
+        let random = &mut state.random;
         let doubled = random.random_bool(doubling);
-        let mut delay = || {
-            let most = if random.random_bool(lateness) { 1_000_000 } else { 3_000 };
-            Duration::from_micros(random.random_range(100..most))
+        let mut arrival = || {
+            let is_late = random.random_bool(lateness);
+            let most = if is_late { Duration::from_secs(1) } else { link.jitter };
+            *busy_until + link.round_trip / 2 + random.random_range(Duration::ZERO..=most)
         };
-        let first = delay();
-        if doubled { Fate::ArrivesTwice(first, delay()) } else { Fate::Arrives(first) }
+        Some((arrival(), doubled.then(arrival)))
     }
 
-    fn is_answered(&self, address: SocketAddr) -> bool {
-        self.state.lock().answering.contains_key(&address)
-    }
-
-    fn node_at(&self, address: SocketAddr) -> Option<NodeId> {
-        let state = self.state.lock();
-        let node = state.answering.get(&address)?.hello.lock().node;
-        Some(node)
+    /// Waits until the sender of a lost message finds its connection broken.
+    async fn broken(&self, to: SocketAddr) -> SendError {
+        let detection = self.state.lock().random.random_range(Duration::ZERO..DETECTION);
+        sleep(detection).await;
+        SendError::Broken(to.to_string())
     }
 
     fn is_used(&self, address: SocketAddr, using: u64) -> bool {
@@ -147,7 +207,8 @@ impl Port for SimulatedPort {
 
     fn serve(&self, hello: Arc<Mutex<Hello>>, handlers: Arc<Handlers>) {
         if self.net.is_used(self.address, self.using) {
-            self.net.state.lock().answering.insert(self.address, Answering { hello, handlers });
+            let answering = Answering { hello, handlers, plugged: watch::Sender::new(()) };
+            self.net.state.lock().answering.insert(self.address, answering);
         }
     }
 
@@ -177,10 +238,21 @@ impl Calls for SimulatedCalls {
         payload: Vec<u8>,
         within: Duration,
     ) -> BoxFuture<'a, Result<Vec<u8>, SendError>> {
-        let call = self.carry(to, name, payload);
+        let request = Request {
+            net: self.net.clone(),
+            from: self.from,
+            using: self.using,
+            caller: self.hello.lock().clone(),
+            to: to.address().parse().expect("a simulated address"),
+            node: to.meant(),
+            name,
+            payload,
+        };
         async move {
-            let carried = tokio::time::timeout(within, call).await;
-            carried.unwrap_or_else(|_| Err(SendError::Timeout(to.address().to_owned())))
+            match tokio::time::timeout(within, tokio::spawn(request.carry())).await {
+                Ok(response) => response.expect("no handler panics"),
+                Err(_) => Err(SendError::Timeout(to.address().to_owned())),
+            }
         }
         .boxed()
     }
@@ -190,85 +262,72 @@ impl Calls for SimulatedCalls {
     }
 }
 
-impl SimulatedCalls {
-    /// Carries a request and its reply. The caller of a lost message waits until its timeout.
-    async fn carry(
-        &self,
-        meant: To<'_>,
-        name: &'static str,
-        payload: Vec<u8>,
-    ) -> Result<Vec<u8>, SendError> {
-        let unreachable = |kind: io::ErrorKind| SendError::Unreachable {
-            address: meant.address().to_owned(),
-            source: kind.into(),
-        };
-        let to: SocketAddr =
-            meant.address().parse().map_err(|_| unreachable(io::ErrorKind::InvalidInput))?;
-        let (delay, doubled) = match self.net.fate(self.from, to) {
-            Fate::Arrives(delay) => (delay, None),
-            Fate::ArrivesTwice(delay, again) => (delay, Some(again)),
-            Fate::Lost => return std::future::pending().await,
-        };
-        let caller = self.hello.lock().clone();
-        tokio::time::sleep(delay).await;
-        if !self.net.is_used(self.from, self.using) {
-            return std::future::pending().await;
-        }
-        if !self.net.is_answered(to) {
-            // No node at this address: the other machine refuses the connection.
-            return Err(unreachable(io::ErrorKind::ConnectionRefused));
-        }
-        if self.net.node_at(to).is_some_and(|node| !meant.is_for(node)) {
-            return Err(unreachable(io::ErrorKind::PermissionDenied));
-        }
-        if let Some(again) = doubled {
-            let (net, caller, payload) = (self.net.clone(), caller.clone(), payload.clone());
-            let (from, using) = (self.from, self.using);
-            tokio::spawn(async move {
-                tokio::time::sleep(again).await;
-                if net.is_used(from, using) {
-                    let _ = net.answer(to, &caller, name, &payload).await;
-                }
-            });
-        }
-        // The node may have been disconnected in this moment.
-        let answer = match self.net.answer(to, &caller, name, &payload).await {
-            Some(answer) => answer,
-            None => return Err(unreachable(io::ErrorKind::ConnectionRefused)),
-        };
-        match self.net.fate(to, self.from) {
-            Fate::Arrives(delay) | Fate::ArrivesTwice(delay, _) => tokio::time::sleep(delay).await,
-            Fate::Lost => return std::future::pending().await,
-        }
-        if !self.net.is_used(self.from, self.using) {
-            return std::future::pending().await;
-        }
-        answer.map_err(SendError::Failed)
-    }
+#[derive(Clone)]
+struct Request {
+    net: Net,
+    from: SocketAddr,
+    using: u64,
+    caller: Hello,
+    to: SocketAddr,
+    node: Option<NodeId>,
+    name: &'static str,
+    payload: Vec<u8>,
 }
 
-impl Net {
-    /// The reply from an address; `None` if no node is there.
-    async fn answer(
-        &self,
-        to: SocketAddr,
-        caller: &Hello,
-        name: &str,
-        payload: &[u8],
-    ) -> Option<Result<Vec<u8>, String>> {
-        let answering = self.state.lock().answering.get(&to).cloned()?;
-        let mine = answering.hello.lock().cluster;
-        if caller.cluster.is_some() && mine.is_some() && caller.cluster != mine {
+impl Request {
+    /// Carries the request and its response.
+    async fn carry(self) -> Result<Vec<u8>, SendError> {
+        match self.try_carry().await {
+            Some(response) => response,
+            None => Err(self.net.broken(self.to).await),
+        }
+    }
+
+    /// `None` if the request or its response is lost.
+    async fn try_carry(&self) -> Option<Result<Vec<u8>, SendError>> {
+        let is_plugged = || self.net.is_used(self.from, self.using).then_some(());
+        is_plugged()?;
+        let (arrival, again) = self.net.transmit(self.from, self.to, self.payload.len())?;
+        if let Some(again) = again {
+            let duplicate = self.clone();
+            tokio::spawn(async move { duplicate.deliver(again).await });
+        }
+        let response = self.deliver(arrival).await?;
+        let bytes = response.as_ref().map_or(0, Vec::len);
+        sleep_until(self.net.transmit(self.to, self.from, bytes)?.0).await;
+        is_plugged().map(|()| response)
+    }
+
+    /// Hands the request to its receiver; `None` if either node is disconnected before it responds.
+    async fn deliver(&self, arrival: Instant) -> Option<Result<Vec<u8>, SendError>> {
+        sleep_until(arrival).await;
+        if !self.net.is_used(self.from, self.using) {
             return None;
         }
-        let answer = answering.handlers.answer(caller.node, name, payload).await;
-        // A node that was disconnected meanwhile does not reply.
-        let still = self
-            .state
-            .lock()
-            .answering
-            .get(&to)
-            .is_some_and(|now| Arc::ptr_eq(&now.handlers, &answering.handlers));
-        if still { Some(answer) } else { std::future::pending().await }
+        let (handlers, mut plugged) = match self.connect() {
+            Ok(connected) => connected,
+            Err(kind) => {
+                let address = self.to.to_string();
+                return Some(Err(SendError::Unreachable { address, source: kind.into() }));
+            }
+        };
+        tokio::select! {
+            biased;
+            _ = plugged.changed() => None,
+            response = handlers.answer(self.caller.node, self.name, &self.payload) => {
+                Some(response.map_err(SendError::Failed))
+            }
+        }
+    }
+
+    fn connect(&self) -> Result<(Arc<Handlers>, watch::Receiver<()>), io::ErrorKind> {
+        let state = self.net.state.lock();
+        let answering = state.answering.get(&self.to).ok_or(io::ErrorKind::ConnectionRefused)?;
+        let Hello { cluster, node } = *answering.hello.lock();
+        let is_foreign = self.caller.cluster.zip(cluster).is_some_and(|(one, other)| one != other);
+        if is_foreign || self.node.is_some_and(|meant| meant != node) {
+            return Err(io::ErrorKind::PermissionDenied);
+        }
+        Ok((Arc::clone(&answering.handlers), answering.plugged.subscribe()))
     }
 }

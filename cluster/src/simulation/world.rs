@@ -22,17 +22,21 @@ use super::watching::{self, Changes};
 use crate::NodeId;
 use crate::cluster::Cluster;
 use crate::compaction::{Bounds, LogPolicy};
-use crate::config::{Config, RESERVE, Start, Timing};
+use crate::config::{Config, RESERVE, Start, Timing, Tuning};
 use crate::disk::Growth;
 use crate::disk::memory::Platter;
 use crate::level::{LEVEL, Level};
 use crate::membership::MembershipError;
-use crate::node::Role;
+use crate::metrics::Role;
 use crate::secret::Secret;
 use crate::start::{self, Platform};
+use crate::transaction::Transaction;
 
 /// Timeout for the cluster to recover after the last fault.
 const RECOVERY: Duration = Duration::from_secs(60);
+/// Time within which a change commits once a majority is connected, on the slowest links and disks
+/// that the faults bring about. It includes the start of the nodes.
+pub(super) const LIVENESS: Duration = Duration::from_secs(20);
 
 /// A machine. Its disk survives a power cut.
 struct Host {
@@ -246,6 +250,7 @@ impl World {
                     // Small enough for most stores to be rewritten at some start.
                     growth: Growth { least: 10_000, factor: 4 },
                     level,
+                    tuning: Tuning::default(),
                 };
                 match start::begin(config.clone(), platform, Handle::current()).await {
                     Ok(cluster) => {
@@ -364,19 +369,45 @@ impl World {
         let deadline = Instant::now() + RECOVERY;
         while !condition() {
             if Instant::now() > deadline {
-                let states: Vec<_> = self
-                    .nodes()
-                    .iter()
-                    .map(|node| {
-                        let metrics = node.metrics();
-                        format!("{metrics:?} voters {:?}", node.inner.voters())
-                    })
-                    .collect();
-                return Err(format!("waited too long: {what}\n{}", states.join("\n")));
+                return Err(format!("waited too long: {what}\n{}", self.states()));
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         Ok(())
+    }
+
+    fn states(&self) -> String {
+        let state = |node: Cluster| {
+            format!("{:?} voters {:?}\n", node.metrics(), node.inner.configurations())
+        };
+        self.nodes().into_iter().map(state).collect()
+    }
+
+    /// Cuts all links to and from a machine.
+    pub(super) fn isolate(&self, at: usize) {
+        let address = self.hosts.lock()[at].address;
+        for other in self.addresses() {
+            self.net.cut(address, other);
+            self.net.cut(other, address);
+        }
+    }
+
+    /// Checks liveness: a change commits within a bounded time on one of these machines.
+    pub(super) async fn commits_within(&self, on: &[usize], bound: Duration) -> Result<(), String> {
+        let committing = async {
+            for at in on.iter().cycle() {
+                if let Some(node) = self.node(*at)
+                    && node.transact(Transaction::new().put("liveness", "")).await.is_ok()
+                {
+                    return;
+                }
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        let committed = tokio::time::timeout(bound, committing).await;
+        committed.map_err(|_| {
+            format!("a connected majority made no commit for {bound:?}\n{}", self.states())
+        })
     }
 
     /// Records a node that may have been removed or not.
@@ -390,6 +421,7 @@ impl World {
         for at in self.wanted() {
             self.switch_on(at);
         }
+        self.commits_within(&self.wanted(), LIVENESS).await?;
         let leaving = std::mem::take(&mut *self.leaving.lock());
         for (at, node) in leaving {
             let deadline = Instant::now() + RECOVERY;

@@ -116,12 +116,10 @@ pub(super) async fn become_member(
     entry: Entry,
     address: String,
     hello: &Mutex<Hello>,
-    raft_peers: Arc<Peers>,
 ) -> Result<(), StartError> {
     let cluster = match entry {
         Entry::Resume => {
-            let (inner, raft_peers) = (Arc::downgrade(inner), Arc::clone(&raft_peers));
-            tokio::spawn(announce_address(inner, raft_peers, address));
+            tokio::spawn(announce_address(Arc::downgrade(inner), address));
             identity.cluster
         }
         Entry::Bootstrap => {
@@ -138,7 +136,7 @@ pub(super) async fn become_member(
         let introduction = super::introduction(&identity);
         *hello.lock() = introduction.clone();
         inner.peers.introduce(introduction.clone());
-        raft_peers.introduce(introduction);
+        inner.network.peers.introduce(introduction);
         *inner.identity.write() = identity;
     }
     if !learner {
@@ -198,7 +196,7 @@ async fn request_admission(
 }
 
 /// Tells the cluster this node's address, if it has changed.
-async fn announce_address(inner: Weak<Inner>, raft_peers: Arc<Peers>, address: String) {
+async fn announce_address(inner: Weak<Inner>, address: String) {
     loop {
         let Some(strong) = inner.upgrade() else { return };
         let id = strong.id();
@@ -213,7 +211,7 @@ async fn announce_address(inner: Weak<Inner>, raft_peers: Arc<Peers>, address: S
         if let Some((_, before)) = known {
             // Another member may have this node's former address now, and this node knows no other
             // address of it. The ping connects to it.
-            for peers in [&strong.peers, &raft_peers] {
+            for peers in [&strong.peers, &strong.network.peers] {
                 let _ = peers.send(To::any(&before.address), &Ping(), PING_TIMEOUT).await;
             }
             let instance = strong.identity.read().instance;

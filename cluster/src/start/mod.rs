@@ -4,7 +4,7 @@
 mod joining;
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 use openraft::error::Fatal;
 use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::Instant;
 
 use crate::NodeId;
@@ -20,19 +20,19 @@ use crate::blobs::{self, BlobStore};
 use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::compaction::{self, Bounds, LogPolicy};
-use crate::config::{Config, Start, Timing};
+use crate::config::{Config, Start, Timing, Tuning};
 use crate::disk::{self, Directory, Disk, Growth};
 use crate::identity::Identity;
 use crate::level::{FIRST, LEVEL, Level};
-use crate::network::{Certificates, Hello, Peers, Port, TlsPort, reachable};
+use crate::network::{Certificates, Hello, Peers, Port, Timeouts, TlsPort, reachable};
 use crate::node::{Inner, Proposal, Reader};
 use crate::raft::{Network, Raft};
 use crate::secret::Secret;
 use crate::start_error::StartError;
 use crate::store::{self, Stores};
 use crate::{
-    leadership, leaving, membership, older_copy, proposal, read, removal_check, repair,
-    rpc_handlers, space, upgrade,
+    election, leadership, leaving, membership, older_copy, probes, proposal, read, removal_check,
+    repair, rpc_handlers, space, upgrade,
 };
 
 const LOG_POLICY: LogPolicy = LogPolicy {
@@ -66,6 +66,7 @@ pub(crate) struct Platform {
     pub(crate) growth: Growth,
     /// The release level that the node has.
     pub(crate) level: Level,
+    pub(crate) tuning: Tuning,
 }
 
 impl Cluster {
@@ -76,6 +77,14 @@ impl Cluster {
     /// learner. A learner becomes a voter by itself once it has caught up, unless `config.learner`
     /// is set.
     pub fn start(config: Config) -> BoxFuture<'static, Result<Self, StartError>> {
+        Self::start_with(config, Tuning::default())
+    }
+
+    /// Starts a node like [`Cluster::start`], with optional settings.
+    pub fn start_with(
+        config: Config,
+        tuning: Tuning,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async move {
             let cores = std::thread::available_parallelism().map_or(MAX_THREADS, usize::from);
             let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -85,7 +94,7 @@ impl Cluster {
                 .build()
                 .map_err(|error| StartError::Internal(error.to_string()))?;
             let handle = runtime.handle().clone();
-            let starting = handle.spawn(start(config, handle.clone()));
+            let starting = handle.spawn(start(config, tuning, handle.clone()));
             let started = starting.await;
             match started.unwrap_or_else(|error| Err(StartError::Internal(error.to_string()))) {
                 Ok(cluster) => {
@@ -107,7 +116,7 @@ impl Cluster {
 }
 
 /// Starts a node in its data directory and on its port; `handle` is that of the node's own runtime.
-async fn start(config: Config, handle: Handle) -> Result<Cluster, StartError> {
+async fn start(config: Config, tuning: Tuning, handle: Handle) -> Result<Cluster, StartError> {
     let in_directory = |source| StartError::Directory { path: config.data.clone(), source };
     let directory = Directory::open(&config.data).map_err(in_directory)?;
     if let Start::Join(_) = config.start {
@@ -130,6 +139,7 @@ async fn start(config: Config, handle: Handle) -> Result<Cluster, StartError> {
             log: LOG_POLICY,
             growth: STORE_GROWTH,
             level: LEVEL,
+            tuning,
         },
         handle,
     )
@@ -151,7 +161,8 @@ pub(crate) async fn begin(
     let mut stores = open_stores(&config, &platform, known.is_some()).await?;
 
     let stranger = Hello { cluster: None, node: 0 };
-    let peers = Peers::new(platform.port.calls(known.as_ref().map_or(stranger, introduction)));
+    let calls = platform.port.calls(known.as_ref().map_or(stranger, introduction));
+    let peers = Peers::new(calls, Timeouts::new(platform.tuning.delay));
     let (identity, entry) = joining::identify(&config, known, disk, &peers).await?;
     let in_directory = |source| StartError::Directory { path: config.data.clone(), source };
     identity.write(disk).map_err(in_directory)?;
@@ -165,9 +176,7 @@ pub(crate) async fn begin(
     let (proposals, waiting_proposals) = mpsc::channel(proposal::MAX_PROPOSALS);
     let queues = (readers, proposals);
     let inner = assemble(&config, &platform, &stores, &identity, peers, queues, handle)?;
-    // Raft has connections of its own, so that other requests can't delay it.
-    let raft_peers = Arc::new(Peers::new(platform.port.calls(hello.clone())));
-    start_raft(&inner, stores, platform.log, Arc::clone(&raft_peers)).await?;
+    start_raft(&inner, stores, platform.log).await?;
     rpc_handlers::register(&inner);
     let hello = Arc::new(Mutex::new(hello));
     platform.port.serve(Arc::clone(&hello), Arc::clone(&inner.handlers));
@@ -175,7 +184,7 @@ pub(crate) async fn begin(
     tokio::spawn(proposal::run(Arc::downgrade(&inner), waiting_proposals));
     spawn_watchers(&inner, platform.log);
 
-    joining::become_member(&inner, identity, entry, advertised, &hello, raft_peers).await?;
+    joining::become_member(&inner, identity, entry, advertised, &hello).await?;
     Ok(Cluster { inner })
 }
 
@@ -207,6 +216,7 @@ fn assemble(
     (readers, proposals): (mpsc::Sender<Reader>, mpsc::Sender<Proposal>),
     handle: Handle,
 ) -> Result<Arc<Inner>, StartError> {
+    let network = Network::new(peers.with_calls(platform.port.calls(introduction(identity))));
     let led_until = stores.log.led_until(identity.node);
     Ok(Arc::new(Inner {
         identity: RwLock::new(identity.clone()),
@@ -227,12 +237,18 @@ fn assemble(
         feed: Arc::clone(&stores.feed),
         processed: watch::channel(0).0,
         peers,
+        network,
         handlers: Arc::default(),
         readers,
         proposals,
-        last_seen: Mutex::default(),
+        proposal_budget: Arc::new(Semaphore::new(proposal::MAX_PROPOSAL_BYTES)),
+        waiting: AtomicUsize::new(0),
+        waiting_since: Mutex::default(),
+        probed: Mutex::default(),
+        silent: Mutex::default(),
+        leader_heard: Mutex::new(Instant::now()),
+        has_lost_leader: AtomicBool::new(false),
         led_until: led_until.map_err(|source| StartError::of_store(&config.data, source))?,
-        started: Instant::now(),
         run_id: rand::random(),
         level: platform.level,
         // Until they have answered, members may have any level.
@@ -243,22 +259,17 @@ fn assemble(
         writing: tokio::sync::Mutex::default(),
         removed: watch::channel(false).0,
         departing: AtomicBool::new(false),
-        is_led: AtomicBool::new(false),
+        writing_bytes: AtomicUsize::new(0),
         handle,
         runtime: Mutex::new(None),
     }))
 }
 
 /// Starts Raft, which applies the log after the last snapshot.
-async fn start_raft(
-    inner: &Inner,
-    stores: Stores,
-    log: LogPolicy,
-    peers: Arc<Peers>,
-) -> Result<(), StartError> {
+async fn start_raft(inner: &Inner, stores: Stores, log: LogPolicy) -> Result<(), StartError> {
     let node = inner.id();
     let config = Arc::new(raft_config(&inner.timing, log)?);
-    let raft = Raft::new(node, config, Network::new(peers), stores.log, stores.machine);
+    let raft = Raft::new(node, config, inner.network.clone(), stores.log, stores.machine);
     let raft = raft.await.map_err(|error| match error {
         Fatal::StorageError(error) => StartError::of_store(&inner.data, io::Error::other(error)),
         error @ (Fatal::Panicked | Fatal::Stopped) => StartError::Internal(error.to_string()),
@@ -269,13 +280,15 @@ async fn start_raft(
 
 /// Starts the tasks that check something regularly, as long as the node runs.
 fn spawn_watchers(inner: &Arc<Inner>, log: LogPolicy) {
-    tokio::spawn(membership::watch_liveness(Arc::downgrade(inner)));
+    tokio::spawn(probes::run(Arc::downgrade(inner)));
+    tokio::spawn(election::run_timer(Arc::downgrade(inner)));
+    tokio::spawn(election::send_heartbeats(Arc::downgrade(inner)));
+    tokio::spawn(membership::finish_joint_changes(Arc::downgrade(inner)));
     tokio::spawn(watch_raft(Arc::downgrade(inner)));
     tokio::spawn(leadership::watch_leader(Arc::downgrade(inner)));
     tokio::spawn(compaction::run(Arc::downgrade(inner), in_turn(log, inner.id())));
     tokio::spawn(blobs::tidy(Arc::downgrade(inner)));
     tokio::spawn(removal_check::watch(Arc::downgrade(inner)));
-    tokio::spawn(read::watch_majority(Arc::downgrade(inner)));
     tokio::spawn(space::watch(Arc::downgrade(inner)));
     tokio::spawn(upgrade::watch(Arc::downgrade(inner)));
 }
@@ -368,7 +381,8 @@ fn raft_config(timing: &Timing, log: LogPolicy) -> Result<openraft::Config, Star
         heartbeat_interval: millis(timing.heartbeat),
         election_timeout_min: millis(timing.election_min),
         election_timeout_max: millis(timing.election_max),
-        install_snapshot_timeout: 20_000,
+        // `election` decides that.
+        enable_elect: false,
         max_payload_entries: MAX_APPEND_ENTRIES,
         // `compaction` decides that.
         snapshot_policy: openraft::SnapshotPolicy::Never,

@@ -4,11 +4,15 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
 
 use super::durable_index::DurableIndex;
 use crate::disk::{Disk, Engine};
+use crate::samples::Samples;
 
 /// Maximum number of waiting writers; further ones wait for a place in the queue.
 const QUEUE: usize = 4096;
@@ -20,6 +24,7 @@ type Waiter = Box<dyn FnOnce() + Send>;
 #[derive(Clone)]
 pub(super) struct Flusher {
     waiters: mpsc::Sender<Waiter>,
+    times: Arc<Mutex<Samples>>,
 }
 
 impl Flusher {
@@ -30,8 +35,14 @@ impl Flusher {
         durable_index: Arc<DurableIndex>,
     ) -> Self {
         let (waiters, queue) = mpsc::channel(QUEUE);
-        tokio::spawn(run(disk, engine, durable_index, queue));
-        Self { waiters }
+        let times = Arc::default();
+        tokio::spawn(run(disk, engine, durable_index, queue, Arc::clone(&times)));
+        Self { waiters, times }
+    }
+
+    /// The median time of the latest syncs.
+    pub(super) fn sync_time(&self) -> Option<Duration> {
+        self.times.lock().median()
     }
 
     /// Calls `then` once everything written so far is on disk.
@@ -59,6 +70,7 @@ async fn run(
     engine: Arc<dyn Engine>,
     durable_index: Arc<DurableIndex>,
     mut queue: mpsc::Receiver<Waiter>,
+    times: Arc<Mutex<Samples>>,
 ) {
     while let Some(first) = queue.recv().await {
         let mut group = vec![first];
@@ -73,10 +85,12 @@ async fn run(
             engine.sync()?;
             durable_index.synced(begun)
         };
+        let started = Instant::now();
         if let Err(error) = disk.work(Box::new(sync)).await {
             disk.fail(&error);
             return;
         }
+        times.lock().add(started.elapsed());
         for waiter in group {
             waiter();
         }

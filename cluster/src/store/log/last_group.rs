@@ -7,7 +7,8 @@ use parking_lot::Mutex;
 use crate::Index;
 use crate::raft::{Command, RaftTypes};
 
-/// Single commands are not kept: they may be large, and a copy costs as much as reading them.
+/// Single commands are not kept: a copy costs as much as reading them. A large command is proposed
+/// as a group of one.
 #[derive(Default)]
 pub(super) struct LastGroup(Mutex<Option<Entry<RaftTypes>>>);
 

@@ -8,6 +8,7 @@ use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
 use openraft::{
@@ -102,7 +103,12 @@ impl LogStore {
 
     /// The index of the last entry.
     pub(crate) fn last(&self) -> io::Result<Index> {
-        Ok(self.state()?.last_log_id.map_or(0, |id| id.index))
+        Ok(self.last_id()?.map_or(0, |id| id.index))
+    }
+
+    /// The id of the last entry.
+    pub(crate) fn last_id(&self) -> io::Result<Option<LogId>> {
+        Ok(self.state()?.last_log_id)
     }
 
     /// Whether anything was ever written to it.
@@ -189,6 +195,11 @@ impl LogStore {
     /// Waits until everything that was written to the store so far is on disk.
     pub(crate) async fn barrier(&self) -> io::Result<()> {
         self.flusher.barrier().await
+    }
+
+    /// The median time of the latest syncs.
+    pub(crate) fn sync_time(&self) -> Option<Duration> {
+        self.flusher.sync_time()
     }
 
     pub(super) fn purged(&self) -> io::Result<Option<LogId>> {

@@ -1,0 +1,159 @@
+//! Sends typed messages to other nodes, with timeouts that adapt to each link.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{TryStreamExt, stream};
+use parking_lot::Mutex;
+use serde::Serialize;
+use serde_bytes::ByteBuf;
+
+use super::frame::MAX_FRAME;
+use super::message::delays_commits;
+use super::parts::{LastPart, PART_SIZE, Part};
+use super::window::{MAX_WINDOW, Window};
+use super::{Calls, Credentials, Hello, Liveness, Message, SendError, Timeouts, To, client};
+use crate::codec;
+
+/// Time without progress after which the transfer of a large message fails.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// One connection to each other node.
+pub(crate) struct Peers {
+    calls: Arc<dyn Calls>,
+    pub(crate) timeouts: Arc<Timeouts>,
+    pub(crate) liveness: Arc<Liveness>,
+    /// The windows of recent large transfers, by address.
+    windows: Mutex<HashMap<String, Arc<Window>>>,
+}
+
+impl Peers {
+    pub(crate) fn new(calls: Arc<dyn Calls>, timeouts: Timeouts) -> Self {
+        let timeouts = Arc::new(timeouts);
+        Self { calls, timeouts, liveness: Arc::default(), windows: Mutex::default() }
+    }
+
+    /// Further connections to the same nodes, which share the measurements.
+    pub(crate) fn with_calls(&self, calls: Arc<dyn Calls>) -> Self {
+        let (timeouts, liveness) = (Arc::clone(&self.timeouts), Arc::clone(&self.liveness));
+        Self { calls, timeouts, liveness, windows: Mutex::default() }
+    }
+
+    /// The connections of a join token's holder.
+    pub(crate) fn of_token(credentials: Credentials) -> Self {
+        let credentials = Arc::new(credentials);
+        let issue = Box::new(move |_: &Hello| Ok(Arc::clone(&credentials)));
+        let pool = client::ConnectionPool::new(issue, Hello { cluster: None, node: 0 });
+        Self::new(Arc::new(pool), Timeouts::default())
+    }
+
+    /// Changes the identity that this node presents on new connections.
+    pub(crate) fn introduce(&self, hello: Hello) {
+        self.calls.introduce(hello);
+    }
+
+    /// Sends a message and waits for the response. `within` is the timeout on a local network: the
+    /// link's allowance is added to it, and so is the transfer time of a large message.
+    pub(crate) async fn send<M: Message>(
+        &self,
+        to: To<'_>,
+        message: &M,
+        within: Duration,
+    ) -> Result<M::Reply, SendError> {
+        let payload = encode(message)?;
+        let within = within.saturating_add(self.timeouts.allowance_for(to.node));
+        let response = if payload.len() <= PART_SIZE {
+            self.call(to, M::NAME, payload, within).await?
+        } else {
+            Box::pin(self.call_in_parts(to, M::NAME, payload, within)).await?
+        };
+        codec::decode(&response).map_err(|_| SendError::Failed("an invalid response".to_owned()))
+    }
+
+    async fn call(
+        &self,
+        to: To<'_>,
+        name: &'static str,
+        payload: Vec<u8>,
+        within: Duration,
+    ) -> Result<Vec<u8>, SendError> {
+        let response = self.calls.call(to, name, payload, within).await;
+        if let Some(node) = to.node {
+            self.liveness.requested(node, matches!(response, Ok(_) | Err(SendError::Failed(_))));
+        }
+        response
+    }
+
+    async fn call_in_parts(
+        &self,
+        to: To<'_>,
+        name: &'static str,
+        payload: Vec<u8>,
+        within: Duration,
+    ) -> Result<Vec<u8>, SendError> {
+        let size = payload.len();
+        if size > MAX_FRAME {
+            return Err(SendError::Failed(format!("the message exceeds {MAX_FRAME} bytes")));
+        }
+        let compressed = lz4_flex::compress(&{ payload });
+        match self.send_parts(to, name, &compressed, size, within).await {
+            // A node before 0.3.0 needs the message in one frame.
+            Err(error) if error.is_unknown(Part::NAME) || error.is_unknown(LastPart::NAME) => {
+                let payload = lz4_flex::decompress(&compressed, size)
+                    .map_err(|error| SendError::Failed(error.to_string()))?;
+                self.call(to, name, payload, within).await
+            }
+            response => response,
+        }
+    }
+
+    async fn send_parts(
+        &self,
+        to: To<'_>,
+        name: &'static str,
+        compressed: &[u8],
+        size: usize,
+        within: Duration,
+    ) -> Result<Vec<u8>, SendError> {
+        let (transfer, last) = (rand::random(), (compressed.len() - 1) / PART_SIZE);
+        let part = |position: usize| {
+            let bytes = compressed.chunks(PART_SIZE).nth(position).unwrap_or_default();
+            Part { transfer, position, bytes: ByteBuf::from(bytes) }
+        };
+        let window = self.window(to.address());
+        let patience = within.min(TRANSFER_TIMEOUT + self.timeouts.allowance_for(to.node));
+        let send_part = |position| {
+            let (window, part) = (&window, &part);
+            async move {
+                // The window has the timeout, which restarts with every response.
+                let request = || async {
+                    self.call(to, Part::NAME, encode(&part(position))?, NO_TIMEOUT).await
+                };
+                let sent = window.send(patience, request).await;
+                sent.ok_or_else(|| SendError::Timeout(to.address().to_owned()))??;
+                if delays_commits(name) {
+                    self.timeouts.transferred();
+                }
+                Ok(())
+            }
+        };
+        let positions = stream::iter((0..last).map(Ok::<_, SendError>));
+        positions.try_for_each_concurrent(MAX_WINDOW, send_part).await?;
+        let last = encode(&LastPart { part: part(last), name: name.to_owned(), size })?;
+        self.call(to, LastPart::NAME, last, within).await
+    }
+
+    fn window(&self, address: &str) -> Arc<Window> {
+        let mut windows = self.windows.lock();
+        windows.retain(|_, window| Arc::strong_count(window) > 1 || !window.is_idle());
+        Arc::clone(windows.entry(address.to_owned()).or_default())
+    }
+}
+
+/// The timeout of a request whose caller has its own deadline.
+pub(crate) const NO_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+
+fn encode(message: &impl Serialize) -> Result<Vec<u8>, SendError> {
+    codec::encode(message).map_err(|error| SendError::Failed(error.to_string()))
+}
