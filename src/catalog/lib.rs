@@ -19,7 +19,8 @@ mod test_catalog;
 mod witness;
 
 use std::collections::HashSet;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use turnpike_cluster::{Cluster, NoSpace, Settled, TransactError, View, Watch};
@@ -48,6 +49,7 @@ pub struct Catalog {
     keyring: Arc<Keyring>,
     /// Decides about guarded values that edits change; without one every change is made.
     guard: Option<Guard>,
+    caught_up: Weak<AtomicBool>,
 }
 
 /// Why the catalog could not be read or changed.
@@ -114,7 +116,7 @@ pub struct Documents<'a> {
 impl Catalog {
     /// Opens the catalog of a cluster.
     pub fn new(cluster: Cluster) -> Self {
-        Self { cluster, keyring: Arc::default(), guard: None }
+        Self { cluster, keyring: Arc::default(), guard: None, caught_up: Weak::new() }
     }
 
     /// The same catalog, whose edits change guarded values only if `guard` agrees.
@@ -122,8 +124,18 @@ impl Catalog {
         Self { guard: Some(guard), ..self.clone() }
     }
 
+    /// The same catalog for a call that has just waited for [`fresh`](Self::fresh). While the
+    /// returned flag exists, the next `fresh` returns at once, which saves the call a round trip.
+    pub fn caught_up(&self) -> (Self, Arc<AtomicBool>) {
+        let flag = Arc::new(AtomicBool::new(true));
+        (Self { caught_up: Arc::downgrade(&flag), ..self.clone() }, flag)
+    }
+
     /// Waits until local reads see everything that was committed, on any node, before this call.
     pub async fn fresh(&self) -> Result<(), Error> {
+        if self.caught_up.upgrade().is_some_and(|flag| flag.swap(false, Ordering::Relaxed)) {
+            return Ok(());
+        }
         self.cluster.fresh().await.map(|_| ()).map_err(|error| Error::Unavailable(Arc::new(error)))
     }
 
@@ -141,6 +153,11 @@ impl Catalog {
         let committed = self.cluster.transact(transaction).await.map_err(Error::of)?;
         witness::committed();
         Ok(committed.index)
+    }
+
+    /// The time to add to a timeout that covers a commit or a fresh read, for slow links and disks.
+    pub fn allowance(&self) -> Duration {
+        self.cluster.allowance()
     }
 
     /// Waits until every live node has processed all changes up to `index`.

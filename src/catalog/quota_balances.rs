@@ -81,10 +81,10 @@ impl Catalog {
     /// Has all nodes return what they have leased of a key's quota. The leases of a node that does
     /// not answer in time stay counted as used.
     pub async fn reclaim_leases(&self, plan: &UsagePlanId, key: &ApiKeyId) -> Result<(), Error> {
-        let members = self.cluster.members().await;
+        let members = self.cluster.member_ids();
         let asked = members.iter().map(|member| {
             let message = AskReturn { plan: plan.to_string(), key: key.to_string() };
-            self.cluster.send(member.id, message, ANSWER_TIMEOUT)
+            self.cluster.send(*member, message, ANSWER_TIMEOUT)
         });
         join_all(asked).await;
         self.fresh().await
@@ -97,14 +97,10 @@ impl Catalog {
         plan: &UsagePlanId,
         keys: &[ApiKeyId],
     ) -> BTreeMap<(String, u32), i64> {
-        let members = self.cluster.members().await;
+        let members = self.cluster.member_ids();
         let asked = members.iter().map(|member| {
             let keys = keys.iter().map(ApiKeyId::to_string).collect();
-            self.cluster.send(
-                member.id,
-                AskBalances { plan: plan.to_string(), keys },
-                ANSWER_TIMEOUT,
-            )
+            self.cluster.send(*member, AskBalances { plan: plan.to_string(), keys }, ANSWER_TIMEOUT)
         });
         let mut all = BTreeMap::new();
         for balance in join_all(asked).await.into_iter().flatten().flatten() {

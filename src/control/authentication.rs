@@ -18,7 +18,7 @@ impl Control {
         Ok(())
     }
 
-    fn needs_identities(&self, call: &Call) -> bool {
+    pub(super) fn needs_identities(&self, call: &Call) -> bool {
         if matches!(self.settings.authentication, Authentication::Off) {
             return false;
         }

@@ -230,7 +230,11 @@ impl Control {
         }
         self.catch_up(call).await?;
         let caller = self.authenticate(call)?;
-        self.run(call, caller).await
+        if !self.needs_identities(call) {
+            return self.run(call, caller).await;
+        }
+        let (catalog, _flag) = self.catalog.caught_up();
+        Box::pin(Self { catalog, ..self.clone() }.run(call, caller)).await
     }
 
     async fn run(&self, call: &Call, caller: Caller) -> Result<Answer, Error> {

@@ -44,7 +44,8 @@ async fn answer(control: &Control, call: &Call, caller: &Caller) -> Result<Answe
     let members = repeated(async || {
         if operation.ends_with("LogEvents") {
             // Events are needed most when the cluster has no majority.
-            let _ = tokio::time::timeout(CATCH_UP, control.catalog.fresh()).await;
+            let within = CATCH_UP + control.catalog.allowance();
+            let _ = tokio::time::timeout(within, control.catalog.fresh()).await;
         } else {
             control.catalog.fresh().await?;
         }

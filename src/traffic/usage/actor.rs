@@ -148,9 +148,12 @@ impl PlanActor {
         self.rounds += 1;
         let today = store.calendar.open_day();
         let requests = self.leases.requests(today);
-        let plan = self.plan.clone();
+        let (plan, allowance) = (self.plan.clone(), store.cluster.allowance());
         let renewal = async move { round::renew(&*store, &plan, requests, today).await };
-        context.spawn(renewal.into_actor(self).map(|is_available, actor, context| {
+        context.spawn(renewal.into_actor(self).map(move |is_available, actor, context| {
+            // Nodes whose leases conflicted with this one need the time to try again. Otherwise the
+            // node with the fastest commits would always win.
+            actor.pacing.pause(allowance / 2);
             actor.cut_off.set(!is_available);
             actor.leases.renewed();
             actor.is_renewing = false;
@@ -163,7 +166,9 @@ impl PlanActor {
     fn review(&mut self, context: &mut Context<Self>) {
         self.read_inbox(context);
         let Some(store) = self.store.upgrade() else { return context.stop() };
-        if self.is_renewing && self.renewing_since.elapsed() > CUT_OFF_AFTER {
+        let allowance = store.cluster.allowance();
+        self.leases.set_allowance(allowance);
+        if self.is_renewing && self.renewing_since.elapsed() > CUT_OFF_AFTER + 2 * allowance {
             self.cut_off.set(true);
         } else if !self.is_renewing && self.cut_off.is_set() {
             self.check_availability(store.clone(), context);

@@ -13,7 +13,7 @@ pub(super) type Offset = i64;
 pub(super) struct ClockReplies {
     /// How far each clock is ahead of this node's, and the day by that node's calendar.
     pub(super) answers: Vec<(Offset, Day)>,
-    /// Number of members, whether they answered or not.
+    /// Number of nodes that were asked, whether they answered or not, and the node that asked.
     pub(super) members: usize,
 }
 

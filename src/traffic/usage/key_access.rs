@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -21,8 +21,12 @@ use super::waiters::Waiter;
 use turnpike_model::id::{ApiId, StageName, UsagePlanId};
 use turnpike_model::rest::Verb;
 
-/// Maximum time that a request waits for a token that its quota may still have.
+/// Maximum time that a request waits for a token that its quota may still have, on a local
+/// network.
 const TOKEN_TIMEOUT: Duration = Duration::from_secs(2);
+/// Number of commits that a request may have to wait for on a slow network: a recall of tokens, and
+/// the leases of other nodes that conflict with its own.
+const TOKEN_COMMITS: u32 = 8;
 /// Time for which requests of a plan that prefers to serve don't wait for tokens, after one has
 /// waited in vain. In nanoseconds.
 const SKIP_WAIT: u64 = 1_000_000_000;
@@ -32,7 +36,6 @@ const MAX_WAITING: usize = 10_000;
 /// A key in a plan, for as long as it is in use on this node.
 pub(super) struct PlanKey {
     pub(super) quota: Arc<LocalQuota>,
-    waiting: AtomicUsize,
     is_deleted: AtomicBool,
     /// When requests wait for tokens again, by the calendar.
     skip_wait_until: AtomicU64,
@@ -97,7 +100,6 @@ impl PlanKey {
     ) -> Self {
         Self {
             quota: Arc::new(quota),
-            waiting: AtomicUsize::new(0),
             is_deleted: AtomicBool::new(false),
             skip_wait_until: AtomicU64::new(0),
             rates: Mutex::default(),
@@ -207,8 +209,8 @@ impl PlanKey {
     }
 
     async fn wait_for_token(&self) -> Result<(), Denied> {
-        let _waiter = Waiter::join(&self.waiting, MAX_WAITING).ok_or(Denied::Unknown)?;
-        let deadline = Instant::now() + TOKEN_TIMEOUT;
+        let _waiter = Waiter::join(&self.quota.waiting, MAX_WAITING).ok_or(Denied::Unknown)?;
+        let deadline = Instant::now() + TOKEN_TIMEOUT + TOKEN_COMMITS * self.limiter.allowance();
         loop {
             let settled = self.quota.settled.notified();
             tokio::pin!(settled);

@@ -45,6 +45,12 @@ impl LeaseSizing {
         hold.saturating_sub(self.held).min(share).min(self.remaining)
     }
 
+    /// How many tokens to lease while requests are waiting: at least one for each. They are spent at
+    /// once, and a small quota would otherwise serve one request per commit.
+    pub(super) fn tokens_for(&self, waiting: u64) -> u64 {
+        self.tokens().max(waiting.saturating_sub(self.held).min(self.remaining))
+    }
+
     /// The highest threshold that is reached with a lease of this size, in percent.
     pub(super) fn threshold(&self, lease: u64) -> Option<u64> {
         let used = u128::from(self.limit.saturating_sub(self.remaining.saturating_sub(lease)));
@@ -90,6 +96,16 @@ mod tests {
         ] {
             let sizing = LeaseSizing { limit, remaining, held, demand, nodes };
             assert_eq!(sizing.tokens(), expected, "{sizing:?}");
+        }
+    }
+
+    #[test]
+    fn a_lease_covers_the_waiting_requests() {
+        for (remaining, held, waiting, expected) in
+            [(150, 0, 0, 1), (150, 0, 10, 10), (150, 1, 10, 9), (4, 0, 10, 4), (0, 0, 10, 0)]
+        {
+            let sizing = LeaseSizing { limit: 150, remaining, held, demand: None, nodes: 3 };
+            assert_eq!(sizing.tokens_for(waiting), expected, "{sizing:?}, {waiting}");
         }
     }
 

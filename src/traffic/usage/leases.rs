@@ -43,6 +43,8 @@ pub(super) struct Leases {
     pending: Vec<UsageChange>,
     is_renewing: bool,
     is_closing: bool,
+    /// The cluster's allowance for slow links and disks.
+    allowance: Duration,
 }
 
 /// A key, and what the last review found.
@@ -64,6 +66,16 @@ impl Leases {
         let last_used = Instant::now();
         let tracked = TrackedKey { quota, spent, demand: None, last_used, paused_until: None };
         self.keys.insert(key, tracked);
+    }
+
+    pub(super) fn set_allowance(&mut self, allowance: Duration) {
+        self.allowance = allowance;
+    }
+
+    /// Factor by which leases last longer where commits are slow. The nodes' commits for one key
+    /// would otherwise overlap and conflict most of the time.
+    fn stretch(&self) -> f64 {
+        1.0 + 2.0 * self.allowance.as_secs_f64()
     }
 
     /// Notes that a key wants tokens.
@@ -103,7 +115,7 @@ impl Leases {
                 .map(|demand| demand.max(latest))
                 .or((since > 0.0).then_some(latest.max(f64::from(INITIAL_DEMAND))))
         });
-        Some(LeaseRequest { quota, demand })
+        Some(LeaseRequest { quota, demand: demand.map(|demand| demand * self.stretch()) })
     }
 
     /// Notes that the leases that were asked for have been granted or refused.
@@ -114,10 +126,10 @@ impl Leases {
     /// Reviews all keys. Returns changes to record now, if nothing else is being recorded: idle
     /// tokens to give back, and requests that were served without a token.
     pub(super) fn review(&mut self, today: Day) -> Vec<UsageChange> {
-        let can_record = self.can_record();
+        let (can_record, stretch) = (self.can_record(), self.stretch());
         let mut changes = Vec::new();
         for tracked in self.keys.values_mut() {
-            let keep = tracked.review(today);
+            let keep = tracked.review(today, stretch);
             if can_record {
                 let quota = &tracked.quota;
                 if quota.tokens.unspent().1 > keep {
@@ -147,7 +159,7 @@ impl Leases {
     /// the withdrawal has that time to decide what is left.
     pub(super) fn withdraw(&mut self, key: &ApiKeyId) {
         let Some(tracked) = self.keys.get_mut(key) else { return };
-        tracked.paused_until = Some(Instant::now() + WITHDRAWAL_PAUSE);
+        tracked.paused_until = Some(Instant::now() + WITHDRAWAL_PAUSE + 2 * self.allowance);
         self.pending.extend(give_back(&tracked.quota, 0));
         self.pending.extend(give_back_stale(&tracked.quota));
     }
@@ -244,7 +256,7 @@ impl Leases {
 
 impl TrackedKey {
     /// Updates demand and last use. Returns how many tokens to keep.
-    fn review(&mut self, today: Day) -> u64 {
+    fn review(&mut self, today: Day, stretch: f64) -> u64 {
         let before = std::mem::replace(&mut self.spent, self.quota.tokens.spent());
         let spent = self.spent - before;
         let latest = spent as f64 / REVIEW_INTERVAL.as_secs_f64();
@@ -255,7 +267,7 @@ impl TrackedKey {
             self.last_used = Instant::now();
         }
         let is_of_today = self.quota.tokens.unspent().0 == today;
-        if spent > 0 && is_of_today { (demand * KEPT_SECONDS).ceil() as u64 } else { 0 }
+        if spent > 0 && is_of_today { (demand * stretch * KEPT_SECONDS).ceil() as u64 } else { 0 }
     }
 }
 

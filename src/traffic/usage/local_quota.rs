@@ -2,7 +2,7 @@
 //! were served without a token.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -26,6 +26,8 @@ pub(super) struct LocalQuota {
     pub(super) has_leased: AtomicBool,
     /// The day on which the quota was found used up, plus one; zero if it was not.
     exhausted: AtomicU64,
+    /// Number of requests that wait for a token.
+    pub(super) waiting: AtomicUsize,
     /// Notifies waiting requests that there are tokens, or that there will be none.
     pub(super) settled: Notify,
     generation: Mutex<Generation>,
@@ -49,6 +51,7 @@ impl LocalQuota {
             is_wanting: AtomicBool::new(false),
             has_leased: AtomicBool::new(false),
             exhausted: AtomicU64::new(0),
+            waiting: AtomicUsize::new(0),
             settled: Notify::new(),
             generation: Mutex::default(),
         }

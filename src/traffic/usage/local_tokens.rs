@@ -23,6 +23,8 @@ pub(super) struct LocalTokens {
     pub(super) tokens: AtomicU64,
     /// When the tokens were drawn.
     pub(super) drawn: AtomicU64,
+    /// How long the last draw took.
+    pub(super) round_trip: AtomicU64,
     /// When there may be more tokens: it is of no use to ask before.
     pub(super) empty_until: AtomicU64,
     /// How many tokens were asked for last.
@@ -43,6 +45,7 @@ impl LocalTokens {
             prefers_serving: AtomicBool::new(false),
             tokens: AtomicU64::new(0),
             drawn: AtomicU64::new(0),
+            round_trip: AtomicU64::new(0),
             empty_until: AtomicU64::new(0),
             wanted: AtomicU64::new(1),
             last_level: Mutex::default(),
@@ -64,18 +67,21 @@ impl LocalTokens {
         self.tokens.fetch_update(Ordering::AcqRel, Ordering::Acquire, fewer).is_ok()
     }
 
-    /// How many tokens to ask for, given the time that the last ones lasted: twice as many, half as
-    /// many, or the same number again.
-    pub(super) fn next_draw(&self, lasted: Duration) -> u64 {
+    /// How many tokens to ask for, given the time since the last ones were requested: twice as many,
+    /// half as many, or the same number again, and at least one for each waiting request.
+    pub(super) fn next_draw(&self, since: Duration) -> u64 {
         let before = self.wanted.load(Ordering::Relaxed);
-        let wanted = match lasted.as_secs_f64() {
+        let round_trip = Duration::from_nanos(self.round_trip.load(Ordering::Relaxed));
+        let wanted = match since.saturating_sub(round_trip).as_secs_f64() {
             short if short < DRAW_AHEAD / 2.0 => before.saturating_mul(2),
             long if long > DRAW_AHEAD * 2.0 => before / 2,
             _ => before,
         };
         let burst = u64::try_from(self.rate.burst).unwrap_or(1).max(1);
-        let most = ((self.rate.per_second * DRAW_AHEAD) as u64).clamp(1, burst);
-        let wanted = wanted.clamp(1, most);
+        // A draw also serves the requests that arrive during its round trip.
+        let ahead = DRAW_AHEAD + round_trip.as_secs_f64();
+        let most = ((self.rate.per_second * ahead) as u64).clamp(1, burst);
+        let wanted = wanted.max(self.waiting.load(Ordering::Relaxed) as u64).clamp(1, most);
         self.wanted.store(wanted, Ordering::Relaxed);
         wanted
     }
@@ -111,5 +117,16 @@ mod tests {
         assert_eq!(draws, [2, 4, 8, 16, 20, 20, 10, 5]);
         let slow = LocalTokens::new(String::new(), Rate { per_second: 0.1, burst: 1 });
         assert_eq!(slow.next_draw(Duration::ZERO), 1);
+    }
+
+    #[test]
+    fn draws_from_a_distant_owner_grow_until_they_cover_a_round_trip() {
+        let local = LocalTokens::new(String::new(), Rate { per_second: 100.0, burst: 500 });
+        local.round_trip.store(300_000_000, Ordering::Relaxed);
+        let draws = [0, 30, 0, 0].map(|waiting| {
+            local.waiting.store(waiting, Ordering::Relaxed);
+            local.next_draw(Duration::from_millis(310))
+        });
+        assert_eq!(draws, [2, 30, 50, 50]);
     }
 }

@@ -12,18 +12,24 @@ const BURST: u32 = 4;
 pub(super) struct Pacing {
     /// When the next commit may be made if all are spaced evenly.
     due: Instant,
+    paused_until: Instant,
 }
 
 impl Pacing {
     pub(super) fn new() -> Self {
-        Self { due: Instant::now() }
+        Self { due: Instant::now(), paused_until: Instant::now() }
+    }
+
+    /// Allows no commit for a while.
+    pub(super) fn pause(&mut self, duration: Duration) {
+        self.paused_until = Instant::now() + duration;
     }
 
     /// Reserves the next commit. Returns the delay after which it may be made.
     pub(super) fn reserve(&mut self, interval: Duration) -> Duration {
         let now = Instant::now();
         self.due = self.due.max(now) + interval;
-        (self.due - interval * BURST).saturating_duration_since(now)
+        (self.due - interval * BURST).max(self.paused_until).saturating_duration_since(now)
     }
 }
 

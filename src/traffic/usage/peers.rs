@@ -40,11 +40,11 @@ impl Message for AskClock {
     type Reply = (u64, Day);
 }
 
-/// Asks all other nodes for their time.
+/// Asks the cluster's monitors for their time. In a small cluster those are all other nodes.
 pub(super) async fn ask_clocks(cluster: &Cluster, reading: Reading) -> ClockReplies {
-    let members = cluster.member_ids();
-    let others = members.iter().copied().filter(|node| *node != cluster.id());
-    let asked = others.map(|node| async move {
+    let mut others = cluster.monitor_ids();
+    others.retain(|node| *node != cluster.id());
+    let asked = others.iter().map(|&node| async move {
         let (theirs, day) = cluster.send(node, AskClock, REPLY_TIMEOUT).await.ok()?;
         // As in NTP, the other clock is taken to have been read halfway between call and answer.
         let own = reading.midpoint();
@@ -52,7 +52,7 @@ pub(super) async fn ask_clocks(cluster: &Cluster, reading: Reading) -> ClockRepl
         Some((ahead.unwrap_or(if own < theirs { Offset::MAX } else { Offset::MIN }), day))
     });
     let answers = join_all(asked.collect::<Vec<_>>()).await.into_iter().flatten().collect();
-    ClockReplies { answers, members: members.len().max(1) }
+    ClockReplies { answers, members: others.len() + 1 }
 }
 
 /// Asks all other nodes to give back tokens that they can spare. Returns whether one did.

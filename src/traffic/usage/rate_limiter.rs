@@ -117,6 +117,11 @@ impl RateLimiter {
         self.0.membership.load().size() as u64
     }
 
+    /// The time to add to a timeout for slow links and disks.
+    pub(super) fn allowance(&self) -> Duration {
+        self.0.cluster.allowance()
+    }
+
     /// Takes a token, and draws more where none is left. Returns whether the request may pass.
     ///
     /// Waits for a while where the bucket's owner can't be reached.
@@ -125,7 +130,7 @@ impl RateLimiter {
             return true;
         }
         let Some(_waiter) = Waiter::join(&local.waiting, MAX_WAITING) else { return false };
-        let deadline = Instant::now() + REQUEST_TIMEOUT;
+        let deadline = Instant::now() + REQUEST_TIMEOUT + self.allowance();
         loop {
             if local.take(self.0.now()) {
                 return true;
@@ -177,6 +182,7 @@ impl RateLimiter {
                 .ok()?,
         };
         local.drawn.store(before, Ordering::Release);
+        local.round_trip.store(inner.now().saturating_sub(before), Ordering::Relaxed);
         local.tokens.fetch_add(drawn.tokens, Ordering::AcqRel);
         let delay = u64::try_from(drawn.retry_after.as_nanos()).unwrap_or(u64::MAX);
         local.empty_until.store(inner.now().saturating_add(delay), Ordering::Release);

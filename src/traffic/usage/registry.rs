@@ -223,7 +223,7 @@ impl PlanRegistry {
     async fn withdraw(&self, plan: UsagePlanId, key: ApiKeyId) -> bool {
         // Without an actor the plan is not in use here, so there are no tokens.
         let Some(actor) = self.shared.actor(&plan) else { return true };
-        let deadline = Instant::now() + WITHDRAWAL_TIMEOUT;
+        let deadline = Instant::now() + WITHDRAWAL_TIMEOUT + self.shared.store.cluster.allowance();
         while Instant::now() < deadline {
             if actor.send(Withdraw(key.clone())).await.unwrap_or(true) {
                 return true;
@@ -248,8 +248,9 @@ impl PlanRegistry {
         let closing =
             self.shared.actors().into_iter().map(|actor| async move { actor.send(Close).await });
         let closing = join_all(closing.collect::<Vec<_>>());
-        if tokio::time::timeout(CLOSE_TIMEOUT, closing).await.is_err() {
-            tracing::warn!("not all tokens of quotas could be given back within {CLOSE_TIMEOUT:?}");
+        let within = CLOSE_TIMEOUT + self.shared.store.cluster.allowance();
+        if tokio::time::timeout(within, closing).await.is_err() {
+            tracing::warn!("not all tokens of quotas could be given back within {within:?}");
         }
     }
 }

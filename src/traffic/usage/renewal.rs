@@ -201,7 +201,7 @@ impl<S: LeaseStore> Ledger<'_, S> {
             demand: *demand,
             nodes: self.store.nodes(),
         };
-        let tokens = sizing.tokens();
+        let tokens = sizing.tokens_for(local.waiting.load(Ordering::Relaxed) as u64);
         if tokens == 0 {
             return Ok(Some((edit, Lease::default())));
         }

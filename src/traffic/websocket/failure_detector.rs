@@ -1,7 +1,7 @@
 //! Finds out which nodes are dead and which are only cut off from this one.
 //!
 //! A node that this one has not heard from for [`SILENT_AFTER`] is *silent*. It is *dead*, and its
-//! connections are gone with it, when no other node has heard from it either and this node reaches
+//! connections are gone with it, when none of the cluster's monitors has heard from it either and this node reaches
 //! a majority of the cluster: a node that is cut off itself must not take others for dead.
 
 use std::collections::HashMap;
@@ -94,10 +94,13 @@ impl FailureDetector {
         }
         let Inner { catalog, cluster, .. } = &*self.inner;
         // A fresh read succeeds only with a majority of the cluster.
-        if !matches!(timeout(ANSWER_TIMEOUT, catalog.fresh()).await, Ok(Ok(()))) {
+        if !matches!(
+            timeout(ANSWER_TIMEOUT + cluster.allowance(), catalog.fresh()).await,
+            Ok(Ok(()))
+        ) {
             return false;
         }
-        let others = cluster.member_ids().into_iter();
+        let others = cluster.monitor_ids().into_iter();
         let others = others.filter(|other| *other != node && *other != cluster.id());
         let others = others.filter(|other| !self.is_silent(*other));
         let asked = others.map(|other| cluster.send(other, HasHeardFrom(node), ANSWER_TIMEOUT));
