@@ -12,6 +12,13 @@ groups:
         annotations:
           summary: "Nothing can be changed in {{ $labels.namespace }}/{{ $labels.job }}: no node leads a majority"
           runbook: docs/alerts.md#turnpikenoleader
+      - alert: TurnpikeCommitsStalled
+        expr: max by (namespace, job) (turnpike_cluster_stalled_seconds) > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.job }}: no commit for {{ $value | printf \"%.0f\" }} seconds although changes are waiting"
+          runbook: docs/alerts.md#turnpikecommitsstalled
       - alert: TurnpikeQuorumAtRisk
         expr: |
           max by (namespace, job) (turnpike_cluster_live_members{kind="voter"})

@@ -9,7 +9,7 @@ use turnpike_cluster::{MAX_VALIDITY, Repaired};
 use super::endpoint::Admin;
 use super::output::{self, Output};
 use super::remote::{Remote, STATUS};
-use super::{backup, block_on, drain, encryption, members};
+use super::{backup, block_on, cluster_status, drain, encryption, members};
 use turnpike_identity::sigv4;
 
 /// Show and change the members of a cluster; back up and restore its documents.
@@ -26,8 +26,14 @@ pub(super) struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Show each member's role, the last log entry that it has applied, and its release level.
-    Status,
+    /// Show whether the cluster can commit changes, and each member's role, last applied log entry,
+    /// release level and round-trip time.
+    Status {
+        /// Exit with status 1 if the node has no majority, changes are stalled, or a member does
+        /// not respond.
+        #[arg(long)]
+        check: bool,
+    },
     /// Print a token with which one node can join, once, without the cluster's secret: start the
     /// node with --join and with the token in TURNPIKE_JOIN_TOKEN. Keep the token secret until
     /// then.
@@ -130,7 +136,7 @@ async fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
     }
     let remote = || arguments.admin.remote();
     let answer = match &arguments.command {
-        Command::Status => remote()?.call("GET", STATUS, None).await?,
+        Command::Status { .. } => remote()?.call("GET", STATUS, None).await?,
         Command::Token { valid_minutes } => {
             let asked = json!({"validSeconds": valid_minutes * 60});
             remote()?.call("POST", "/_turnpike/cluster/token", Some(asked)).await?
@@ -154,7 +160,7 @@ async fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
     };
     match (arguments.output, &arguments.command) {
         (Output::Json, _) => output::say(serde_json::to_string_pretty(&answer)?),
-        (Output::Table, Command::Status) => output::say(table(&answer)),
+        (Output::Table, Command::Status { .. }) => output::say(cluster_status::table(&answer)),
         (Output::Table, Command::Token { .. }) => {
             output::say(answer["token"].as_str().unwrap_or_default())
         }
@@ -173,7 +179,10 @@ async fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
         (Output::Table, Command::Restore { .. }) => output::say(backup::restored(&answer)),
         (Output::Table, Command::Repair { .. }) => {}
     }
-    Ok(())
+    match arguments.command {
+        Command::Status { check: true } => cluster_status::check(&answer),
+        _ => Ok(()),
+    }
 }
 
 /// Needs no other node: the one that is repaired is down, and the others need not be up.
@@ -230,79 +239,5 @@ fn left(answer: &Value) -> String {
         Some("stays") => format!("node {node} stays in the cluster when it is told to stop"),
         Some("when-stopped") => format!("node {node} leaves the cluster when it is told to stop"),
         _ => format!("node {node} has left the cluster, and ends"),
-    }
-}
-
-fn table(answer: &Value) -> String {
-    let text = |value: &Value| match value {
-        Value::Null => "-".to_owned(),
-        Value::String(text) => text.clone(),
-        Value::Bool(true) => "yes".to_owned(),
-        Value::Bool(false) => "NO".to_owned(),
-        other => other.to_string(),
-    };
-    let members = answer["members"].as_array().into_iter().flatten();
-    let furthest =
-        members.clone().filter_map(|member| member["applied"].as_u64()).max().unwrap_or_default();
-    let rows: Vec<Vec<String>> = members
-        .map(|member| {
-            let behind = member["applied"].as_u64().map(|applied| (furthest - applied).to_string());
-            let mut row: Vec<String> =
-                ["id", "role", "live", "applied"].iter().map(|name| text(&member[name])).collect();
-            row.push(behind.unwrap_or_else(|| "-".to_owned()));
-            row.push(text(&member["level"]));
-            row.push(text(&member["address"]));
-            row
-        })
-        .collect();
-    let head = ["NODE", "ROLE", "LIVE", "APPLIED", "BEHIND", "LEVEL", "ADDRESS"];
-    let restoring = match answer["restoring"]["documents"].as_u64() {
-        Some(documents) => format!(
-            "\na backup of {documents} documents is being restored; if nobody does, it was cut short: run the restore again"
-        ),
-        None => String::new(),
-    };
-    let drained = answer["drained"].as_array().into_iter().flatten();
-    let drained: String =
-        drained.map(|node| format!("\nnode {node} is drained, until it starts again")).collect();
-    let encryption = encryption::state(&answer["encryption"]);
-    let encryption = encryption.map(|state| format!("\n{state}")).unwrap_or_default();
-    format!(
-        "{}\n\nterm {}, as node {} sees it{drained}{restoring}{encryption}",
-        output::table(&head, &rows),
-        answer["node"]["term"],
-        answer["node"]["id"]
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_table_has_a_line_for_each_member() {
-        let member = |id: u64, role: &str| json!({"id": id, "role": role, "address": "here:1"});
-        let with = |mut member: Value, more: Value| {
-            let more = more.as_object().cloned().unwrap_or_default();
-            member.as_object_mut().expect("an object").extend(more);
-            member
-        };
-        let answer = json!({"node": {"id": 1, "term": 3}, "members": [
-            with(member(1, "leader"), json!({"live": true, "applied": 9, "level": 2})),
-            with(member(2, "follower"), json!({"live": false, "applied": null, "level": null})),
-            // As a node of release e5a54ed answers, which has no levels.
-            with(member(3, "follower"), json!({"live": true, "applied": 7})),
-        ]});
-        let table = table(&answer);
-        let words: Vec<Vec<&str>> =
-            table.lines().map(|line| line.split_whitespace().collect()).collect();
-        for (line, expected) in [
-            (0, "NODE ROLE LIVE APPLIED BEHIND LEVEL ADDRESS"),
-            (1, "1 leader yes 9 0 2 here:1"),
-            (2, "2 follower NO - - - here:1"),
-            (3, "3 follower yes 7 2 - here:1"),
-        ] {
-            assert_eq!(words[line].join(" "), expected);
-        }
     }
 }

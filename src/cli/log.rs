@@ -8,8 +8,9 @@ use tracing_subscriber::EnvFilter;
 /// `default` does.
 pub(super) fn start(default: &str) {
     let asked = std::env::var(EnvFilter::DEFAULT_ENV).ok();
-    let filter = asked.and_then(|asked| EnvFilter::try_new(with_crates(&asked)).ok());
-    let filter = filter.unwrap_or_else(|| EnvFilter::new(default));
+    let filter =
+        asked.and_then(|asked| EnvFilter::try_new(without_raft(&with_crates(&asked))).ok());
+    let filter = filter.unwrap_or_else(|| EnvFilter::new(without_raft(default)));
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
     let started = if std::io::stderr().is_terminal() {
         builder.try_init()
@@ -49,6 +50,12 @@ fn with_crates(filter: &str) -> String {
     CRATES.iter().fold(filter.to_owned(), |filter, name| {
         filter.replace(&format!("turnpike::{name}"), &format!("turnpike_{name}"))
     })
+}
+
+/// Turns openraft's log off unless the filter names it. openraft logs every failed request, several
+/// times a second for a dead member; the node logs such a member once, and also when Raft stops.
+fn without_raft(filter: &str) -> String {
+    if filter.contains("openraft") { filter.to_owned() } else { format!("{filter},openraft=off") }
 }
 
 #[cfg(test)]

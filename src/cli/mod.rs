@@ -8,6 +8,7 @@ mod backup;
 mod canary;
 mod canary_view;
 mod cluster;
+mod cluster_status;
 mod completions;
 mod config;
 mod connections;

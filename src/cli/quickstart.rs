@@ -73,7 +73,7 @@ const API_NAME: &str = "Pet store";
 const STAGE: &str = "dev";
 
 pub(super) fn run(arguments: Arguments) -> anyhow::Result<()> {
-    log::start("warn,openraft=error,access=info");
+    log::start("warn,access=info");
     actix_web::rt::System::new().block_on(serve(arguments))
 }
 
@@ -128,6 +128,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         connections: Connections::default(),
         longest_integration: Duration::from_secs(29),
         settle_within: Duration::from_secs(10),
+        cluster_delay: None,
         reserve: RESERVE,
         drain: Duration::from_secs(5),
         websocket_drain: Duration::from_secs(1),

@@ -123,6 +123,10 @@ pub(super) struct Arguments {
     /// Maximum time that a deployment waits until all live nodes serve it, in seconds.
     #[arg(long, env = "TURNPIKE_SETTLE_SECONDS", default_value_t = 10)]
     settle_seconds: u64,
+    /// Round-trip time between nodes plus disk sync time, in milliseconds. Timeouts between nodes
+    /// are extended by four times this value. By default each node measures it.
+    #[arg(long, env = "TURNPIKE_CLUSTER_DELAY_MS", value_parser = clap::value_parser!(u64).range(..=10_000))]
+    cluster_delay_ms: Option<u64>,
     /// MiB that stay free on the disk of the data directory: while there is less, changes are
     /// refused.
     #[arg(long, env = "TURNPIKE_DISK_RESERVE_MIB", default_value_t = RESERVE >> 20, value_parser = clap::value_parser!(u64).range(..1 << 40))]
@@ -196,7 +200,7 @@ pub(super) struct Arguments {
 pub(super) struct Unplaced(PathBuf);
 
 pub(super) fn run(arguments: Arguments, file: Option<&SettingsFile>) -> anyhow::Result<()> {
-    log::start("info,openraft=warn,sled=warn,actix_server=warn");
+    log::start("info,sled=warn,actix_server=warn");
     if let Some(warning) = file.and_then(SettingsFile::warning) {
         tracing::warn!("{warning}");
     }
@@ -348,6 +352,7 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
         connections,
         longest_integration: Duration::from_millis(arguments.max_integration_timeout_ms),
         settle_within: Duration::from_secs(arguments.settle_seconds),
+        cluster_delay: arguments.cluster_delay_ms.map(Duration::from_millis),
         reserve: arguments.disk_reserve_mib << 20,
         drain: Duration::from_secs(arguments.drain_seconds),
         websocket_drain: Duration::from_secs(arguments.websocket_drain_seconds),

@@ -13,8 +13,8 @@ use turnpike_cluster::NodeId;
 use super::service::Order;
 use super::shared::Shared;
 use super::{
-    activity, audit, backups, clocks, drains, functions, permissions, request_traces, rollouts,
-    stacks,
+    activity, audit, backups, clocks, drains, functions, health, permissions, request_traces,
+    rollouts, stacks,
 };
 use turnpike_catalog::Edit;
 use turnpike_cloudformation::SIGNAL_PATH;
@@ -35,8 +35,8 @@ pub(super) async fn handle(
     shared: &Shared,
 ) -> Result<HttpResponse, Payload> {
     match request.uri().path() {
-        "/health/live" => Ok(health(true)),
-        "/health/ready" => Ok(health(shared.service.is_ready())),
+        "/health/live" => Ok(health::live()),
+        "/health/ready" => Ok(health::ready(shared.service.is_ready(), &shared.cluster)),
         path if path.starts_with("/_turnpike/") => Ok(own(request, payload, shared).await),
         path if path.starts_with(SIGNAL_PATH) => {
             Ok(stacks::signal(request, payload, &shared.stacks).await)
@@ -80,12 +80,6 @@ struct TokenRequest {
     valid_seconds: NonZeroU64,
 }
 
-fn health(well: bool) -> HttpResponse {
-    let status = if well { "ok" } else { "starting, drained or stopping" };
-    let mut response = if well { HttpResponse::Ok() } else { HttpResponse::ServiceUnavailable() };
-    response.json(json!({"status": status}))
-}
-
 async fn answer(call: &Call, shared: &Shared) -> Result<HttpResponse, Error> {
     // What state the cluster is in can be asked while it agrees on nothing.
     if !permissions::shows_state(&call.method, &call.path) {
@@ -98,8 +92,8 @@ async fn answer(call: &Call, shared: &Shared) -> Result<HttpResponse, Error> {
     }
     // A node that is no member any more can record nothing, so an empty edit does it beforehand.
     if call.path.ends_with("/leave") || call.path.ends_with("/remove") {
-        let _ =
-            tokio::time::timeout(RECORD_TIMEOUT, shared.control.catalog.commit(Edit::new())).await;
+        let within = RECORD_TIMEOUT + shared.cluster.allowance();
+        let _ = tokio::time::timeout(within, shared.control.catalog.commit(Edit::new())).await;
     }
     members(call, shared).await.map(listener::respond)
 }
@@ -228,12 +222,14 @@ async fn members(call: &Call, shared: &Shared) -> Result<Answer, Error> {
 async fn status(shared: &Shared) -> Result<Answer, Error> {
     let members = shared.cluster.members().await;
     let drained = drains::drained(&shared.cluster, &shared.service, &members).await;
+    let state = shared.cluster.health();
     Ok(Answer::json(
         200,
         json!({
             "cluster": backups::number(shared.cluster.cluster()),
             "node": shared.cluster.metrics(),
-            "members": members,
+            "members": health::members(&members, &state),
+            "health": health::summary(&state),
             "restoring": backups::restoring(&shared.cluster),
             "drained": drained,
             "publicUrl": shared.control.settings.public_url.as_ref().map(ToString::to_string),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::acme::Authority;
 use super::encryption::KeySource;
-use turnpike_cluster::{JoinToken, Secret, Start, Timing};
+use turnpike_cluster::{JoinToken, Secret, Start, Timing, Tuning};
 use turnpike_control::{AwsCallers, PublicUrl};
 use turnpike_exporters::{LogDestination, TraceDestination};
 use turnpike_identity::sigv4::Credentials;
@@ -65,6 +65,8 @@ pub struct Config {
     pub longest_integration: Duration,
     /// How long a deployment waits for all live nodes.
     pub settle_within: Duration,
+    /// The delay that timeouts between nodes allow for, instead of the measured one.
+    pub cluster_delay: Option<Duration>,
     /// Bytes that stay free on the disk.
     pub reserve: u64,
     /// How long requests may go on after the node was told to stop.
@@ -197,5 +199,11 @@ impl Config {
             reserve: self.reserve,
             timing: Timing::default(),
         }
+    }
+
+    pub(super) fn tuning(&self) -> Tuning {
+        let mut tuning = Tuning::default();
+        tuning.delay = self.cluster_delay;
+        tuning
     }
 }

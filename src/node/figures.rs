@@ -37,7 +37,7 @@ impl Figures {
     pub(super) async fn upkeep(self) {
         loop {
             for _ in 0..REFRESHES_PER_REMOVAL {
-                record(&self.cluster.metrics());
+                record(&self.cluster);
                 record_certificates(&self.catalog);
                 tokio::time::sleep(REFRESH).await;
             }
@@ -48,7 +48,7 @@ impl Figures {
     /// The page that Prometheus collects.
     pub(super) fn page(&self, format: Format) -> impl MessageBody + use<> {
         process::record();
-        record(&self.cluster.metrics());
+        record(&self.cluster);
         let pieces = self.recorder.pieces(format, process::cpu_seconds());
         // Afterwards, so that the last counts are collected once more.
         self.remove_deleted();
@@ -58,7 +58,7 @@ impl Figures {
     /// Removes the series of what was deleted some time ago.
     fn remove_deleted(&self) {
         self.connections.remove_stages(|api, stage| self.directory.find(api, stage).is_some());
-        let lag = lag(&self.cluster.metrics());
+        let (lag, health) = (lag(&self.cluster.metrics()), self.cluster.health());
         let exists = |subject: Subject<'_>| match subject {
             Subject::Method { .. } | Subject::Route { .. } | Subject::Stage { .. } => {
                 self.directory.serves(subject)
@@ -72,13 +72,15 @@ impl Figures {
                 self.catalog.read(|documents| documents.exists(&key))
             }
             Subject::Node(id) => lag.iter().any(|(node, _)| node.to_string() == id),
+            Subject::Peer(id) => health.round_trips.iter().any(|(node, _)| node.to_string() == id),
         };
         self.recorder.remove_deleted(self.clock.since_epoch(), exists);
     }
 }
 
 /// Shows the figures of the cluster as metrics.
-pub(super) fn record(figures: &Metrics) {
+pub(super) fn record(cluster: &Cluster) {
+    let (figures, health) = (&cluster.metrics(), cluster.health());
     let set = |metric, value: u64| metrics::gauge_of(metric).set(value as f64);
     set(metrics::TERM, figures.term);
     set(metrics::COMMITTED, figures.committed);
@@ -87,6 +89,11 @@ pub(super) fn record(figures: &Metrics) {
     set(metrics::DISK, figures.disk_bytes);
     set(metrics::FREE, figures.free_bytes);
     set(metrics::HAS_LEADER, figures.has_leader.into());
+    metrics::gauge_of(metrics::STALLED).set(health.stalled.unwrap_or_default().as_secs_f64());
+    metrics::gauge_of(metrics::SYNC).set(health.sync.unwrap_or_default().as_secs_f64());
+    for (node, time) in health.round_trips {
+        metrics::gauge_with_label(metrics::ROUND_TRIP, node.to_string()).set(time.as_secs_f64());
+    }
     for (kind, presence) in [("voter", figures.voters), ("learner", figures.learners)] {
         let set = |metric, count: usize| {
             metrics::gauge_with_label(metric, kind.to_owned()).set(count as f64);

@@ -19,6 +19,7 @@ mod figures;
 mod files;
 mod functions;
 mod handlers;
+mod health;
 mod listeners;
 mod permissions;
 mod request_traces;
@@ -76,9 +77,6 @@ pub use turnpike_traffic::websocket::Limits as Connections;
 
 /// Maximum number of threads that compile stages.
 const MAX_COMPILING: usize = 4;
-/// Timeout at a node's start for catching up with what the cluster has committed meanwhile; then it
-/// serves what it has.
-const CATCH_UP: Duration = Duration::from_secs(15);
 
 /// A node that serves.
 pub struct Node {
@@ -270,14 +268,16 @@ impl Node {
 async fn join(config: &Config) -> Result<(Cluster, Catalog, systemd::Reports), Error> {
     files::raise();
     let reports = systemd::Reports::of_start();
-    let cluster = Cluster::start(config.cluster()).await?;
+    let cluster = Cluster::start_with(config.cluster(), config.tuning()).await?;
     // Callers with a quota are served while there is too little space for changes of APIs.
     cluster.exempt_from_reserve(keys::WRITTEN_BY_QUOTAS);
     let catalog = Catalog::new(cluster.clone());
-    if !matches!(tokio::time::timeout(CATCH_UP, catalog.fresh()).await, Ok(Ok(()))) {
-        tracing::warn!(
-            "no majority of the cluster within {CATCH_UP:?}; serving what was last known here"
-        );
+    while let Err(error) = catalog.fresh().await {
+        if !cluster.health().is_transferring {
+            tracing::warn!(%error, "could not catch up with the cluster; serving this node's copy");
+            break;
+        }
+        tracing::info!("still receiving the cluster's data");
     }
     Ok((cluster, catalog, reports))
 }

@@ -1,12 +1,16 @@
 //! The start of what compiles and serves stages.
 
+use std::time::Duration;
+
 use actix::Arbiter;
 use tokio::sync::watch;
 
-use super::CATCH_UP;
 use turnpike_catalog::{Catalog, ChangeListener};
 use turnpike_traffic::integration::Upstream;
 use turnpike_traffic::stage::{Directory, StageSupervisor};
+
+/// Timeout for compiling all stages when a node starts.
+const COMPILE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Starts the supervisor of the stages and waits until it has published all that was committed
 /// until now.
@@ -28,9 +32,12 @@ pub(super) async fn wait_until_served(
     );
     let index = catalog.read(|documents| documents.index());
     first.spawn(supervisor.run());
-    if tokio::time::timeout(CATCH_UP, reached.wait_for(|known| *known >= index)).await.is_err() {
+    if tokio::time::timeout(COMPILE_TIMEOUT, reached.wait_for(|known| *known >= index))
+        .await
+        .is_err()
+    {
         tracing::warn!(
-            "stages are still being compiled after {CATCH_UP:?}; those that are ready are served"
+            "stages are still being compiled after {COMPILE_TIMEOUT:?}; those that are ready are served"
         );
     }
 }

@@ -344,6 +344,27 @@ pub const HAS_LEADER: Metric = metric(
     &[],
     "1 if this node knows a leader that hears from a majority of the voters, else 0: then nothing can be changed through this node.",
 );
+/// Time without a commit.
+pub const STALLED: Metric = metric(
+    "turnpike_cluster_stalled_seconds",
+    Kind::Gauge,
+    &[],
+    "Time for which changes have been waiting without any commit, on this node or on the leader; 0 while it is less than five seconds.",
+);
+/// Round-trip time to other members.
+pub const ROUND_TRIP: Metric = metric(
+    "turnpike_cluster_round_trip_seconds",
+    Kind::Gauge,
+    &["peer"],
+    "Median round-trip time of the latest probes from this node to another member.",
+);
+/// Time of a disk sync.
+pub const SYNC: Metric = metric(
+    "turnpike_store_sync_seconds",
+    Kind::Gauge,
+    &[],
+    "Median time of the latest syncs of the node's store to disk.",
+);
 /// Expiry of client certificates.
 pub const CERTIFICATE_EXPIRY: Metric = metric(
     "turnpike_client_certificate_expiry_timestamp_seconds",
@@ -451,6 +472,9 @@ pub const ALL: &[Metric] = &[
     TERM,
     ROLE,
     HAS_LEADER,
+    STALLED,
+    ROUND_TRIP,
+    SYNC,
     MEMBERS,
     LIVE_MEMBERS,
     CERTIFICATE_EXPIRY,

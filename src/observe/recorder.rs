@@ -106,6 +106,8 @@ pub enum Subject<'a> {
     Function(&'a str),
     /// A node, by its id.
     Node(&'a str),
+    /// Another member that this node has a link to, by its id.
+    Peer(&'a str),
 }
 
 impl<'a> Subject<'a> {
@@ -115,7 +117,8 @@ impl<'a> Subject<'a> {
             let of = |name, subject: fn(&'a str) -> Self| label(name).map(subject);
             return of("plan", Self::Plan)
                 .or_else(|| of("function", Self::Function))
-                .or_else(|| of("node", Self::Node));
+                .or_else(|| of("node", Self::Node))
+                .or_else(|| of("peer", Self::Peer));
         };
         let stage = label("stage")?;
         Some(match (label("method"), label("resource"), label("route")) {

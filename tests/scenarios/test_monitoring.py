@@ -74,6 +74,8 @@ CASES = [
     ("TurnpikeNoLeader critical", False, cluster(3, 1, 2, 2)),
     ("TurnpikeNoLeader critical", True, cluster(3, 1, 1, 1)),
     ("TurnpikeNoLeader critical", True, {"turnpike_raft_term": 3, "until": MINUTES - 20}),
+    ("TurnpikeCommitsStalled critical", False, each("turnpike_cluster_stalled_seconds", 0, 12)),
+    ("TurnpikeCommitsStalled critical", True, each("turnpike_cluster_stalled_seconds", 0, "0+60")),
     ("TurnpikeQuorumAtRisk warning", False, HEALTHY),
     ("TurnpikeQuorumAtRisk warning", True, cluster(3, 2, 2)),
     ("TurnpikeQuorumAtRisk warning", False, cluster(5, 4, 4, 4, 4)),

@@ -8,6 +8,7 @@ use turnpike_cluster::RELEASE_LEVEL;
 use turnpike_identity::sigv4::Credentials;
 
 use super::Finding;
+use crate::cli::cluster_status;
 use crate::cli::remote::{Remote, STATUS};
 use crate::node::Config;
 
@@ -24,7 +25,8 @@ pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
     }
     match ask(config).await {
         Ok((status, clocks)) => {
-            let mut findings = members(&status);
+            let mut findings = commits(&status);
+            findings.extend(members(&status));
             findings.extend(clocks["clocks"].as_array().into_iter().flatten().filter_map(clock));
             findings
         }
@@ -60,6 +62,15 @@ fn from_here(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(ip, address.port())
 }
 
+fn commits(status: &Value) -> Vec<Finding> {
+    let problems = cluster_status::problems(status);
+    if problems.is_empty() {
+        return vec![Finding::ok("commits", "the cluster has a majority and accepts changes")];
+    }
+    let advice = "start the voters that do not respond, and check the network and their disks";
+    problems.into_iter().map(|problem| Finding::error("commits", problem, advice)).collect()
+}
+
 fn members(status: &Value) -> Vec<Finding> {
     let members = status["members"].as_array().into_iter().flatten();
     members
@@ -74,7 +85,9 @@ fn members(status: &Value) -> Vec<Finding> {
                     "start it, or remove it with `turnpike cluster remove`",
                 ),
                 level if level == u64::from(RELEASE_LEVEL) => {
-                    Finding::ok(check, format!("it answers at {address}, with level {level}"))
+                    let time = cluster_status::round_trip(member);
+                    let time = time.map(|time| format!("; round trip {time}")).unwrap_or_default();
+                    Finding::ok(check, format!("it answers at {address}, with level {level}{time}"))
                 }
                 level => Finding::warning(
                     check,

@@ -1,0 +1,108 @@
+//! `turnpike cluster status`: the table, and the verdict of `--check`.
+
+use serde_json::Value;
+
+use super::{encryption, output};
+
+pub(super) fn table(answer: &Value) -> String {
+    let text = |value: &Value| match value {
+        Value::Null => "-".to_owned(),
+        Value::String(text) => text.clone(),
+        Value::Bool(true) => "yes".to_owned(),
+        Value::Bool(false) => "NO".to_owned(),
+        other => other.to_string(),
+    };
+    let members = answer["members"].as_array().into_iter().flatten();
+    let furthest =
+        members.clone().filter_map(|member| member["applied"].as_u64()).max().unwrap_or_default();
+    let rows: Vec<Vec<String>> = members
+        .map(|member| {
+            let behind = member["applied"].as_u64().map(|applied| (furthest - applied).to_string());
+            let mut row: Vec<String> =
+                ["id", "role", "live", "applied"].iter().map(|name| text(&member[name])).collect();
+            row.push(behind.unwrap_or_else(|| "-".to_owned()));
+            row.push(text(&member["level"]));
+            row.push(text(&member["address"]));
+            row.push(round_trip(member).unwrap_or_else(|| "-".to_owned()));
+            row
+        })
+        .collect();
+    let head = ["NODE", "ROLE", "LIVE", "APPLIED", "BEHIND", "LEVEL", "ADDRESS", "RTT"];
+    let restoring = match answer["restoring"]["documents"].as_u64() {
+        Some(documents) => format!(
+            "\na backup of {documents} documents is being restored; if nobody does, it was cut short: run the restore again"
+        ),
+        None => String::new(),
+    };
+    let drained = answer["drained"].as_array().into_iter().flatten();
+    let drained: String =
+        drained.map(|node| format!("\nnode {node} is drained, until it starts again")).collect();
+    let encryption = encryption::state(&answer["encryption"]);
+    let encryption = encryption.map(|state| format!("\n{state}")).unwrap_or_default();
+    let problems: String = problems(answer).iter().map(|it| format!("\nWARNING: {it}")).collect();
+    format!(
+        "{}\n\nterm {}, as node {} sees it{drained}{restoring}{encryption}{problems}",
+        output::table(&head, &rows),
+        answer["node"]["term"],
+        answer["node"]["id"]
+    )
+}
+
+/// The round-trip time to a member, if the node has measured it.
+pub(super) fn round_trip(member: &Value) -> Option<String> {
+    Some(format!("{:.1} ms", member["roundTripMilliseconds"].as_f64()?))
+}
+
+/// The reasons why the node cannot commit changes.
+pub(super) fn problems(status: &Value) -> Vec<String> {
+    match status["health"]["problems"].as_array() {
+        Some(problems) => problems.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+        // A node before 0.3.0 reports only this.
+        None if status["node"]["has_leader"] == false => vec!["this node has no majority".into()],
+        None => Vec::new(),
+    }
+}
+
+/// Fails if the cluster is unhealthy.
+pub(super) fn check(status: &Value) -> anyhow::Result<()> {
+    let members = status["members"].as_array().into_iter().flatten();
+    let silent = members.filter(|member| member["live"] != true);
+    let mut problems = problems(status);
+    problems.extend(silent.map(|member| format!("node {} does not respond", member["id"])));
+    anyhow::ensure!(problems.is_empty(), "the cluster is unhealthy: {}", problems.join("; "));
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_table_has_a_line_for_each_member() {
+        let member = |id: u64, role: &str| json!({"id": id, "role": role, "address": "here:1"});
+        let with = |mut member: Value, more: Value| {
+            let more = more.as_object().cloned().unwrap_or_default();
+            member.as_object_mut().expect("an object").extend(more);
+            member
+        };
+        let answer = json!({"node": {"id": 1, "term": 3}, "members": [
+            with(member(1, "leader"), json!({"live": true, "applied": 9, "level": 2, "roundTripMilliseconds": 80.0})),
+            with(member(2, "follower"), json!({"live": false, "applied": null, "level": null})),
+            // As a node of release e5a54ed answers, which has no levels.
+            with(member(3, "follower"), json!({"live": true, "applied": 7})),
+        ]});
+        let table = table(&answer);
+        let words: Vec<Vec<&str>> =
+            table.lines().map(|line| line.split_whitespace().collect()).collect();
+        for (line, expected) in [
+            (0, "NODE ROLE LIVE APPLIED BEHIND LEVEL ADDRESS RTT"),
+            (1, "1 leader yes 9 0 2 here:1 80.0 ms"),
+            (2, "2 follower NO - - - here:1 -"),
+            (3, "3 follower yes 7 2 - here:1 -"),
+        ] {
+            assert_eq!(words[line].join(" "), expected);
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! The health endpoints, and the cluster's health as part of its status.
+
+use std::time::Duration;
+
+use actix_web::HttpResponse;
+use serde_json::{Value, json};
+use turnpike_cluster::{Cluster, Health, MemberStatus};
+
+/// The response of `/health/live`.
+pub(super) fn live() -> HttpResponse {
+    HttpResponse::Ok().json(json!({"status": "ok"}))
+}
+
+/// The response of `/health/ready`. A node that cannot commit still serves APIs, so it stays ready
+/// and reports the problem in the body.
+pub(super) fn ready(is_ready: bool, cluster: &Cluster) -> HttpResponse {
+    let (mut response, status) = if is_ready {
+        (HttpResponse::Ok(), "ok")
+    } else {
+        (HttpResponse::ServiceUnavailable(), "starting, drained or stopping")
+    };
+    let (mut body, health) = (json!({"status": status}), cluster.health());
+    let problems = problems(&health);
+    if !problems.is_empty() {
+        body["majority"] = health.has_majority.into();
+        body["problems"] = problems.into();
+    }
+    response.json(body)
+}
+
+/// The field `health` of the cluster's status.
+pub(super) fn summary(health: &Health) -> Value {
+    json!({
+        "majority": health.has_majority,
+        "stalledSeconds": health.stalled.map(|stalled| stalled.as_secs()),
+        "syncMilliseconds": health.sync.map(milliseconds),
+        "problems": problems(health),
+    })
+}
+
+/// The field `members` of the cluster's status, with the round-trip time to each member.
+pub(super) fn members(members: &[MemberStatus], health: &Health) -> Vec<Value> {
+    let with_round_trip = |member: &MemberStatus| {
+        let measured = health.round_trips.iter().find(|(node, _)| *node == member.id);
+        let mut value = json!(member);
+        value["roundTripMilliseconds"] = json!(measured.map(|(_, time)| milliseconds(*time)));
+        value
+    };
+    members.iter().map(with_round_trip).collect()
+}
+
+fn problems(health: &Health) -> Vec<String> {
+    let no_majority = (!health.has_majority).then(|| {
+        "this node has no majority: it serves the deployed APIs and rejects changes".to_owned()
+    });
+    let stalled = health.stalled.map(|stalled| {
+        let cause = if health.is_transferring { ": a large transfer is in progress" } else { "" };
+        format!("no commit for {} seconds although changes are waiting{cause}", stalled.as_secs())
+    });
+    no_majority.into_iter().chain(stalled).collect()
+}
+
+/// Milliseconds, with one decimal.
+fn milliseconds(duration: Duration) -> f64 {
+    (duration.as_secs_f64() * 10_000.0).round() / 10.0
+}
