@@ -16,6 +16,7 @@ mod failover;
 mod functions;
 mod idle;
 mod instructions;
+mod links;
 mod logs;
 mod phases;
 mod proxy;
@@ -31,6 +32,7 @@ mod jobs;
 mod kv;
 mod load;
 mod node;
+mod relay;
 mod upstream;
 
 mod cores;
@@ -99,6 +101,8 @@ enum Command {
     Churn(churn::Options),
     /// Time without writes after the leader of three nodes is killed
     Failover(failover::Options),
+    /// Time of changes, deployments and a large import on three nodes with slow links or disks
+    Links(links::Options),
     /// Commits and linearizable reads per second of three nodes of the cluster crate, compared with
     /// etcd
     Commits(commits::Options),
@@ -120,6 +124,8 @@ enum Command {
     /// A node of the cluster crate alone, without a gateway
     #[command(hide = true)]
     Node(node::Options),
+    /// A TCP relay on loopback that adds delay and limits bandwidth
+    Relay(relay::Options),
     /// Sends requests to one address of this machine and measures the responses
     Load(load::Options),
     /// The backend of every measurement: responds with 1 KB to every request
@@ -159,6 +165,8 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Functions(options) => Box::pin(functions::run(options)).await,
         Command::Churn(options) => Box::pin(churn::run(options)).await,
         Command::Failover(options) => Box::pin(failover::run(options)).await,
+        Command::Links(options) => Box::pin(links::run(options)).await,
+        Command::Relay(options) => relay::run(options).await,
         Command::Commits(options) => Box::pin(commits::run(options)).await,
         Command::Documents(options) => Box::pin(documents::run(options)).await,
         Command::Websocket(options) => Box::pin(websocket::run(options)).await,
