@@ -16,10 +16,13 @@
 //! store-whole/    the new copy when it is complete, until it has replaced the old store
 //! store-old/      the old store, until it is removed
 //! ```
+//!
+//! All of these are accessible to their owner only. The directory itself is not restricted: the
+//! application may keep files there that other users need.
 
-use std::fs::{self, OpenOptions};
+use std::fs::{self, DirBuilder, OpenOptions, Permissions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -34,6 +37,11 @@ use super::{Contents, Disk, Engine, File, InPlaceFile, Work, sync_directory};
 const TEMPORARY: &str = ".new";
 /// The program's logs and metrics: no part of the store, and too many files to count each time.
 const FOREIGN: [&str; 2] = ["logs", "cloudwatch"];
+/// The files of the layout above that have fixed names.
+const FILES: [&str; 8] =
+    ["identity", "vote", "reach", "snapshot", "cluster.secret", "lock", "left", "repaired"];
+/// The prefixes of the other entries of the layout.
+const PREFIXES: [&str; 2] = ["blob-", "damaged-"];
 
 pub(super) const STORE: &str = "store";
 pub(super) const FRESH: &str = "store-fresh";
@@ -54,9 +62,11 @@ pub(crate) struct Directory {
 impl Directory {
     /// Locks the directory for this process, and creates it if it does not exist.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
-        fs::create_dir_all(path)?;
-        let lock =
-            OpenOptions::new().create(true).truncate(false).write(true).open(path.join("lock"))?;
+        DirBuilder::new().recursive(true).mode(0o755).create(path)?;
+        // Any user who can open the file can lock it, and keep the node from starting.
+        let mut options = OpenOptions::new();
+        options.create(true).truncate(false).write(true).mode(0o600);
+        let lock = options.open(path.join("lock"))?;
         lock.try_lock().map_err(|error| match error {
             fs::TryLockError::WouldBlock => io::Error::new(
                 io::ErrorKind::ResourceBusy,
@@ -66,9 +76,15 @@ impl Directory {
         })?;
         for entry in fs::read_dir(path)? {
             let entry = entry?;
+            let name = entry.file_name().to_string_lossy().into_owned();
             // A temporary file that a crash has left behind.
-            if entry.file_name().to_string_lossy().ends_with(TEMPORARY) {
+            if name.ends_with(TEMPORARY) {
                 fs::remove_file(entry.path())?;
+            } else if is_private(&name)
+                && let Err(error) = restrict_to_owner(&entry.path())
+            {
+                // Not fatal: a volume may have another owner, or no file modes at all.
+                tracing::warn!(%error, path = %entry.path().display(), "failed to restrict access to the owner; other users may be able to read the node's data");
             }
         }
         Ok(Self { path: path.to_owned(), _lock: lock, begun: AtomicU64::new(0) })
@@ -79,7 +95,7 @@ impl Directory {
         let mut numbers = 1_u64..;
         let aside = loop {
             let name = format!("damaged-{}", numbers.next().unwrap_or_default());
-            match fs::create_dir(self.path.join(&name)) {
+            match DirBuilder::new().mode(0o700).create(self.path.join(&name)) {
                 Ok(()) => break name,
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 Err(error) => return Err(error),
@@ -192,7 +208,7 @@ impl Disk for Directory {
 
     fn engine(&self) -> io::Result<Arc<dyn Engine>> {
         self.settle_store()?;
-        let engine = Sled::open(&self.path.join(STORE))?;
+        let engine = open_store(&self.path.join(STORE))?;
         // The new directory must also survive a power cut.
         sync_directory(&self.path)?;
         Ok(Arc::new(engine))
@@ -205,7 +221,7 @@ impl Disk for Directory {
     fn fresh_engine(&self) -> io::Result<Arc<dyn Engine>> {
         let fresh = self.path.join(FRESH);
         remove_directory(&fresh)?;
-        Ok(Arc::new(Sled::open(&fresh)?))
+        Ok(Arc::new(open_store(&fresh)?))
     }
 
     fn replace_engine(&self) -> io::Result<()> {
@@ -282,6 +298,27 @@ impl Seek for OnDisk {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         self.0.seek(to)
     }
+}
+
+/// Opens a store. sled creates its files with default modes, so their directory protects them.
+fn open_store(path: &Path) -> io::Result<Sled> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path)?;
+    Sled::open(path)
+}
+
+/// Returns `true` if an entry of the data directory must be accessible to its owner only.
+fn is_private(name: &str) -> bool {
+    FILES.iter().chain(&STORES).chain(&FOREIGN).any(|known| *known == name)
+        || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+}
+
+/// Removes the permissions for group and others that an earlier release or a copy has left.
+fn restrict_to_owner(path: &Path) -> io::Result<()> {
+    let mode = fs::metadata(path)?.permissions().mode();
+    if mode & 0o077 == 0 {
+        return Ok(());
+    }
+    fs::set_permissions(path, Permissions::from_mode(mode & !0o077))
 }
 
 /// Removes a directory, if it exists.

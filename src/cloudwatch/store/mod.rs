@@ -16,7 +16,9 @@ mod sources;
 mod tests;
 
 use std::collections::{BTreeMap, HashMap};
+use std::fs::DirBuilder;
 use std::io;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -185,7 +187,7 @@ impl Store {
         if disk.f_bavail.saturating_mul(disk.f_frsize) < *reserve {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        std::fs::create_dir_all(directory.join(DIRECTORY))?;
+        DirBuilder::new().recursive(true).mode(0o700).create(directory.join(DIRECTORY))?;
         self.sources.save(now, size / 8)?;
         let pending: Vec<_> = self.pending.iter().map(|(&(n, time), it)| (n, time, it)).collect();
         let sources = pending.chunk_by(|a, b| a.0 == b.0).map(|minutes| {
