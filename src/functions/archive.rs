@@ -12,6 +12,8 @@ use std::path::{Component, Path, PathBuf};
 use zip::ZipArchive;
 use zip::read::ZipFile;
 
+use super::directory::create_all;
+
 /// Maximum size of an unpacked package, in bytes: AWS's 250 MB.
 pub const MAX_UNPACKED: u64 = 262_144_000;
 /// Maximum number of entries in a package.
@@ -86,12 +88,12 @@ fn walk(package: impl Read + Seek, packed: u64, into: Option<&Path>) -> Result<(
         let place = into.map(|into| into.join(&path));
         if entry.is_dir() {
             if let Some(place) = place {
-                fs::create_dir_all(place)?;
+                create_all(&place)?;
             }
             continue;
         }
         if let Some(parent) = place.as_deref().and_then(Path::parent) {
-            fs::create_dir_all(parent)?;
+            create_all(parent)?;
         }
         if entry.is_symlink() {
             let target = link_target(entry, &name, &path)?;
@@ -123,8 +125,9 @@ fn link_target(link: ZipFile<'_, impl Read>, name: &str, path: &Path) -> Result<
 
 /// Inflates at most `limit` bytes of a file, into `place` or into nothing; returns how many it had.
 fn copy(entry: ZipFile<'_, impl Read>, place: Option<&Path>, limit: u64) -> Result<u64, Error> {
-    // Archives made on other systems carry no mode: then everybody may execute the file.
-    let mode = entry.unix_mode().map_or(0o755, |mode| (mode & 0o777) | 0o444);
+    // Archives made on other systems carry no mode: then everybody may execute the file. Only
+    // the owner may write it, or one function could change the code of another.
+    let mode = entry.unix_mode().map_or(0o755, |mode| (mode & 0o755) | 0o444);
     let mut out: Box<dyn Write> = match place {
         Some(place) => Box::new(create(place, mode)?),
         None => Box::new(io::sink()),

@@ -145,10 +145,8 @@ impl Running {
         let mut log = Writer::new(spec.logs.clone(), spec.name.clone(), stream.clone());
         log.copy_to(spec.log_queue.clone(), spec.version.log_group(&spec.name));
         log.begin_tail();
-        let process = Process::start(
-            &spec.process(&directory),
-            &spec.variables(&runtime_api.address, &stream, &directory),
-        )?;
+        let program = spec.program(&runtime_api.address, &stream, &directory);
+        let process = Process::start(&spec.confinement(), &program).await?;
         let usage_poll = interval(BUSY_POLL);
         let mut running = Self { process, runtime_api, log, directory, usage_poll };
         if let Some(version) = spec.runtime_version() {

@@ -19,6 +19,7 @@
 
 pub mod archive;
 mod credentials;
+mod directory;
 mod environment;
 mod error;
 mod fault;
@@ -47,7 +48,6 @@ mod spec;
 pub mod supervisor;
 
 use std::fs::File;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -137,18 +137,9 @@ impl Functions {
         credentials: Option<CredentialsSource>,
     ) -> Result<Self, StartError> {
         let set_up = || {
-            std::fs::create_dir_all(&settings.directory)?;
-            // Absolute, because programs run in other directories.
-            let directory = settings.directory.canonicalize()?;
-            if let Some(user) = settings.user {
-                check_user(user, &directory)?;
-            }
-            let lock = File::create(directory.join("lock"))?;
-            lock.try_lock()
-                .map_err(|_| std::io::Error::other("another node's functions work in it"))?;
-            create_empty(&directory.join("run"))?;
-            let packages = Packages::new(catalog.clone(), directory.join("code"))?;
-            let runtimes = Runtimes::prepare(&directory.join("runtime"))?;
+            let (directory, lock) = directory::prepare(&settings.directory, settings.user)?;
+            let packages = Packages::new(catalog.clone(), directory.join(directory::CODE))?;
+            let runtimes = Runtimes::prepare(&directory.join(directory::RUNTIME))?;
             let threads = Builder::new_multi_thread()
                 .worker_threads(THREADS)
                 .thread_name("functions")
@@ -383,7 +374,7 @@ impl Inner {
             launch,
             package,
             runtimes: self.runtimes.directory().to_owned(),
-            run: self.settings.directory.join("run"),
+            run: self.settings.directory.join(directory::RUN),
             user: self.settings.user,
             region: self.arn_scope.region.clone(),
             function_variables: self.variables(target)?,
@@ -425,32 +416,5 @@ impl Inner {
             &root[..24],
             &parent[..16]
         )
-    }
-}
-
-/// Checks that functions can run as the configured user.
-fn check_user(user: User, directory: &Path) -> std::io::Result<()> {
-    if !rustix::process::geteuid().is_root() {
-        return Err(std::io::Error::other(
-            "only a node that is root can run functions as another user",
-        ));
-    }
-    match user.first_inaccessible(directory)? {
-        Some(place) => {
-            let place = place.display();
-            let why = format!(
-                "the functions' user may not enter {place}; choose another directory, or chmod o+x it"
-            );
-            Err(std::io::Error::other(why))
-        }
-        None => Ok(()),
-    }
-}
-
-/// Creates an empty directory, removing what was there.
-fn create_empty(directory: &Path) -> std::io::Result<()> {
-    match std::fs::remove_dir_all(directory) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
-        _ => std::fs::create_dir_all(directory),
     }
 }

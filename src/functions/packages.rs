@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use turnpike_cluster::BlobId;
 
 use super::archive;
+use super::directory::create_all;
 use super::error::InvokeError;
 use turnpike_catalog::Catalog;
 
@@ -25,7 +26,6 @@ pub(super) struct Packages {
 
 impl Packages {
     pub(super) fn new(catalog: Catalog, directory: PathBuf) -> std::io::Result<Self> {
-        fs::create_dir_all(&directory)?;
         // Directories of unpacking runs that were interrupted.
         for entry in fs::read_dir(&directory)?.flatten() {
             if entry.file_name().to_string_lossy().ends_with(".part") {
@@ -63,7 +63,7 @@ impl Packages {
             if part.exists() {
                 fs::remove_dir_all(&part)?;
             }
-            fs::create_dir_all(&part)?;
+            create_all(&part)?;
             // A ZIP archive needs random access, so the blob is copied into a file.
             let size = blob.size();
             let mut file = tempfile_in(&part)?;

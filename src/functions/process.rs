@@ -4,21 +4,23 @@
 //! holds. When the node closes it or dies, the kernel ends the pipe, and the supervisor kills
 //! everything below it.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
+use tokio::io::AsyncWriteExt;
 use tokio::net::unix::pipe;
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::Instant;
 
 use super::procfs::{self, ResourceUsage};
-use super::supervisor::{self, ProcessSpec};
+use super::supervisor::{self, Confinement, Program};
 
 /// This binary, even after its file was replaced by an upgrade.
 const SELF: &str = "/proc/self/exe";
+/// Timeout for a supervisor to read a program that does not fit into the pipe's buffer.
+const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a supervisor to end after its leash was closed; then it is killed.
 const END_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of bytes of output per read.
@@ -50,23 +52,27 @@ struct Output {
 }
 
 impl Process {
-    /// Starts a process with these environment variables, and none of the node's.
-    pub(super) fn start(
-        spec: &ProcessSpec,
-        environment: &BTreeMap<String, String>,
-    ) -> io::Result<Self> {
+    /// Starts a program below a supervisor. The supervisor may start as root, so the program is sent
+    /// over the leash: in the environment, the dynamic loader would act on its variables.
+    pub(super) async fn start(confinement: &Confinement, program: &Program) -> io::Result<Self> {
+        let mut line = serde_json::to_vec(program)?;
+        line.push(b'\n');
         let (reader, writer) = io::pipe()?;
+        let Confinement { memory, file, user } = confinement;
         let mut command = Command::new(SELF);
         command.arg0("turnpike").arg(supervisor::COMMAND);
-        command.args(["--memory", &spec.memory.to_string(), "--file", &spec.file.to_string()]);
-        if let Some((uid, gid)) = spec.user {
+        command.args(["--memory", &memory.to_string(), "--file", &file.to_string()]);
+        if let Some((uid, gid)) = user {
             command.args(["--user", &format!("{uid}:{gid}")]);
         }
-        command.arg("--directory").arg(&spec.directory).arg("--").args(&spec.program);
-        command.env_clear().envs(environment);
+        command.env_clear().envs(supervisor::ENVIRONMENT);
         command.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer);
         let mut child = command.spawn()?;
-        let leash = child.stdin.take();
+        let mut leash = child.stdin.take();
+        if let Some(leash) = &mut leash {
+            // A write fails only if the supervisor has exited. Its output then has the reason.
+            let _ = tokio::time::timeout(START_TIMEOUT, leash.write_all(&line)).await?;
+        }
         let pipe = pipe::Receiver::from_owned_fd(OwnedFd::from(reader))?;
         let output = Output {
             pipe,

@@ -38,7 +38,8 @@ fn children(pid: u32) -> Vec<u32> {
     found
 }
 
-fn tasks(pid: u32) -> Vec<u32> {
+/// The threads of a process.
+pub(super) fn tasks(pid: u32) -> Vec<u32> {
     let Ok(entries) = fs::read_dir(format!("/proc/{pid}/task")) else { return Vec::new() };
     entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
 }

@@ -8,6 +8,8 @@ use std::time::Duration;
 use tokio::process::Command;
 use tokio::sync::Mutex;
 
+use super::directory::restrict;
+
 /// The runtime identifiers that AWS knows, including deprecated ones, which existing functions may
 /// still have.
 pub const ALL: &[&str] = &[
@@ -117,9 +119,10 @@ fn family(runtime: &str) -> Option<Family<'_>> {
 impl Runtimes {
     /// Writes our runtime interface clients into a directory.
     pub(super) fn prepare(directory: &Path) -> std::io::Result<Self> {
-        std::fs::create_dir_all(directory)?;
-        std::fs::write(directory.join("python.py"), PYTHON)?;
-        std::fs::write(directory.join("node.mjs"), NODE)?;
+        for (name, text) in [("python.py", PYTHON), ("node.mjs", NODE)] {
+            std::fs::write(directory.join(name), text)?;
+            restrict(&directory.join(name), 0o644);
+        }
         Ok(Self { directory: directory.to_owned(), found: Mutex::default() })
     }
 

@@ -16,7 +16,7 @@ use super::credentials::Credentials;
 use super::log::Logs;
 use super::runtimes::Launch;
 use super::settings::User;
-use super::supervisor::ProcessSpec;
+use super::supervisor::{Confinement, Program};
 use turnpike_model::function::{FunctionName, Version};
 use turnpike_model::rest::Strings;
 use turnpike_observe::clock::Clock;
@@ -163,9 +163,23 @@ impl EnvironmentSpec {
         }
     }
 
-    pub(super) fn process(&self, directory: &Path) -> ProcessSpec {
+    pub(super) fn confinement(&self) -> Confinement {
+        Confinement {
+            memory: self.version.memory,
+            file: self.version.ephemeral_storage,
+            user: self.user.map(|user| (user.uid, user.gid)),
+        }
+    }
+
+    /// The process of the environment with this Runtime API, log stream and directory.
+    pub(super) fn program(
+        &self,
+        runtime_api: &SocketAddr,
+        stream: &str,
+        directory: &Path,
+    ) -> Program {
         let text = |path: &Path| path.to_string_lossy().into_owned();
-        let program = match &self.launch {
+        let command = match &self.launch {
             Launch::Bootstrap => vec![text(&self.package.join("bootstrap"))],
             Launch::Interpreter { program, script, .. } => {
                 vec![text(program), text(script), self.version.handler.clone()]
@@ -175,17 +189,12 @@ impl EnvironmentSpec {
         // true of the node's own.
         let working_directory =
             if self.package.is_dir() { self.package.clone() } else { directory.to_owned() };
-        ProcessSpec {
-            memory: self.version.memory,
-            file: self.version.ephemeral_storage,
-            user: self.user.map(|user| (user.uid, user.gid)),
-            directory: working_directory,
-            program,
-        }
+        let variables = self.variables(runtime_api, stream, directory);
+        Program { command, directory: working_directory, variables }
     }
 
     /// The complete set of environment variables for a process: none is inherited from the node.
-    pub(super) fn variables(
+    fn variables(
         &self,
         runtime_api: &SocketAddr,
         stream: &str,

@@ -1,8 +1,10 @@
 //! The supervisor of a function's process: a small process of this binary, between the node and the
 //! function.
 //!
-//! It sets the resource limits that the function's process inherits, starts that process, and waits
-//! for one of two events:
+//! It may start as root, so its environment and its arguments contain nothing of the function but
+//! two numbers. It sets the resource limits and changes its user ([`Confinement`]). Only then does it
+//! read what to run from its standard input (`Program`). It starts that process, and waits for one of
+//! two events:
 //!
 //! - The function's process ends. The supervisor kills whatever it left behind, and exits with the
 //!   same status.
@@ -13,7 +15,8 @@
 //! The supervisor is a subreaper: orphaned descendants become its children, so that none escapes,
 //! not even one that starts a session of its own.
 
-use std::io::Read;
+use std::collections::BTreeMap;
+use std::io::{BufRead, Read};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
@@ -24,11 +27,17 @@ use rustix::process::{
     kill_process_group, prlimit, set_child_subreaper, setrlimit, setsid, wait,
 };
 use rustix::thread::{set_thread_gid, set_thread_groups, set_thread_uid};
+use serde::{Deserialize, Serialize};
 
 use super::procfs;
 
 /// Name of the subcommand that runs the supervisor.
 pub const COMMAND: &str = "function-process";
+/// The supervisor's whole environment. The allocator's background thread would remain root.
+pub(super) const ENVIRONMENT: [(&str, &str); 1] =
+    [("_RJEM_MALLOC_CONF", "background_thread:false")];
+/// Maximum size of a [`Program`] in JSON, in bytes. A function's own variables have at most 4 KiB.
+const MAX_PROGRAM: u64 = 1024 * 1024;
 /// Maximum number of open files: AWS's limit.
 const MAX_FILES: u64 = 1024;
 /// Address space beyond the function's memory that a process may reserve, in bytes: interpreters
@@ -39,37 +48,45 @@ const KILL_ATTEMPTS: u32 = 500;
 /// Interval between kill attempts.
 const KILL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// What to run, and within which limits.
+/// The limits and the user of a function's process.
 #[derive(Debug)]
-pub struct ProcessSpec {
+pub struct Confinement {
     /// Memory limit of the function, in MB.
     pub memory: u32,
     /// Maximum size of a file that the function may write, in MB.
     pub file: u32,
     /// User and group IDs to run as.
     pub user: Option<(u32, u32)>,
+}
+
+/// The process to start. The node sends it over the leash as one line of JSON.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Program {
+    /// The executable and its arguments.
+    pub(super) command: Vec<String>,
     /// Working directory.
-    pub directory: PathBuf,
-    /// The program and its arguments.
-    pub program: Vec<String>,
+    pub(super) directory: PathBuf,
+    /// All environment variables, which may be secrets.
+    pub(super) variables: BTreeMap<String, String>,
 }
 
 /// Runs a process until it ends, or until the node closes the leash.
-pub fn run(spec: ProcessSpec) -> ExitCode {
-    match prepare(&spec).and_then(|()| start(&spec)) {
+pub fn run(confinement: &Confinement) -> ExitCode {
+    let program = prepare(confinement).and_then(|()| read_program());
+    match program.and_then(|program| start(&program, confinement.memory)) {
         Ok(status) => exit_like(status),
         Err(error) => {
             // Standard error is the function's log.
             let _ = std::io::Write::write_all(
                 &mut std::io::stderr(),
-                format!("can't start {}: {error}\n", spec.program.join(" ")).as_bytes(),
+                format!("can't start the function's process: {error}\n").as_bytes(),
             );
             ExitCode::from(127)
         }
     }
 }
 
-fn prepare(spec: &ProcessSpec) -> std::io::Result<()> {
+fn prepare(confinement: &Confinement) -> std::io::Result<()> {
     // A session of its own, so that signals from the node's terminal don't reach functions.
     let _ = setsid();
     set_child_subreaper(Some(getpid()))?;
@@ -81,9 +98,14 @@ fn prepare(spec: &ProcessSpec) -> std::io::Result<()> {
     };
     limit(Resource::Core, 0)?;
     limit(Resource::Nofile, MAX_FILES)?;
-    limit(Resource::Fsize, u64::from(spec.file) << 20)?;
-    if let Some((uid, gid)) = spec.user {
-        // These calls affect the calling thread only, and this process has no other.
+    limit(Resource::Fsize, u64::from(confinement.file) << 20)?;
+    if let Some((uid, gid)) = confinement.user {
+        // The calls below affect the calling thread only.
+        if procfs::tasks(std::process::id()).len() > 1 {
+            return Err(std::io::Error::other(
+                "the supervisor has a thread that would remain root",
+            ));
+        }
         set_thread_groups(&[])?;
         set_thread_gid(rustix::process::Gid::from_raw(gid))?;
         set_thread_uid(rustix::process::Uid::from_raw(uid))?;
@@ -91,21 +113,31 @@ fn prepare(spec: &ProcessSpec) -> std::io::Result<()> {
     Ok(())
 }
 
-fn start(spec: &ProcessSpec) -> std::io::Result<WaitStatus> {
-    let [program, arguments @ ..] = spec.program.as_slice() else {
+fn read_program() -> std::io::Result<Program> {
+    let mut line = Vec::new();
+    std::io::stdin().lock().take(MAX_PROGRAM).read_until(b'\n', &mut line)?;
+    Ok(serde_json::from_slice(&line)?)
+}
+
+/// Runs a program with a memory limit in MB, and returns how it ended.
+fn start(program: &Program, memory: u32) -> std::io::Result<WaitStatus> {
+    let [executable, arguments @ ..] = program.command.as_slice() else {
         return Err(std::io::Error::other("there is nothing to start"));
     };
-    let child = Command::new(program)
+    let child = Command::new(executable)
         .args(arguments)
-        .current_dir(&spec.directory)
+        .env_clear()
+        .envs(&program.variables)
+        .current_dir(&program.directory)
         .stdin(Stdio::null())
         .process_group(0)
-        .spawn()?;
+        .spawn()
+        .map_err(|error| std::io::Error::other(format!("{executable}: {error}")))?;
     let group = Pid::from_child(&child);
     // A second line of defence: the node polls memory usage, and this limit stops a process that
     // grows faster than that. It is set from outside, because the supervisor's own allocator
     // reserves more than a function may.
-    let most = Some((u64::from(spec.memory) << 21) + EXTRA_ADDRESS_SPACE);
+    let most = Some((u64::from(memory) << 21) + EXTRA_ADDRESS_SPACE);
     let _ = prlimit(Some(group), Resource::Data, Rlimit { current: most, maximum: most });
     std::thread::spawn(move || {
         let mut leash = std::io::stdin();
