@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use turnpike_cluster as cluster;
 
-use super::{DataKeyId, Error, Guarded, Sealed};
+use super::{Backend, DataKeyId, Error, Guarded, Sealed};
 use turnpike_model::certificate::{
     AcmeChallenge, CertificateRequest, ImportedCertificate, TrustStore,
 };
@@ -57,7 +57,6 @@ impl Document for Resource {}
 impl Document for ResourceId {}
 impl Document for Model {}
 impl Document for Deployment {}
-impl Document for Stage {}
 impl Document for Sealed {}
 impl Document for DataKeyId {}
 impl Document for RequestValidator {}
@@ -102,7 +101,6 @@ impl Document for http::RouteResponse {}
 impl Document for http::IntegrationResponse {}
 impl Document for http::Model {}
 impl Document for http::Deployment {}
-impl Document for http::Stage {}
 impl Document for http::VpcLink {}
 impl Document for portal::Portal {}
 impl Document for portal::Product {}
@@ -118,13 +116,26 @@ impl Document for RestApi {
 impl Document for Method {
     fn guarded(&self) -> Vec<Guarded> {
         let integration = self.integration.as_ref();
-        Guarded::role_of_gateway(integration.and_then(|it| it.credentials.as_ref()))
+        let role = integration.and_then(|it| it.credentials.as_ref());
+        Guarded::of_backend(role, integration.and_then(Backend::of_integration))
     }
 }
 
 impl Document for Authorizer {
     fn guarded(&self) -> Vec<Guarded> {
-        Guarded::role_of_gateway(self.credentials.as_ref())
+        Guarded::of_backend(self.credentials.as_ref(), Backend::of_authorizer(self))
+    }
+}
+
+impl Document for Stage {
+    fn guarded(&self) -> Vec<Guarded> {
+        Guarded::of_stage(&self.served())
+    }
+}
+
+impl Document for http::Stage {
+    fn guarded(&self) -> Vec<Guarded> {
+        Guarded::of_stage(&self.served())
     }
 }
 
@@ -155,13 +166,13 @@ impl Document for Function {
 
 impl Document for http::Integration {
     fn guarded(&self) -> Vec<Guarded> {
-        Guarded::role_of_gateway(self.credentials.as_ref())
+        Guarded::of_backend(self.credentials.as_ref(), Backend::of_v2_integration(self))
     }
 }
 
 impl Document for http::Authorizer {
     fn guarded(&self) -> Vec<Guarded> {
-        Guarded::role_of_gateway(self.credentials.as_ref())
+        Guarded::of_backend(self.credentials.as_ref(), Backend::of_authorizer(&self.as_rest()))
     }
 }
 

@@ -18,8 +18,8 @@ impl FromIterator<Edit> for Edit {
 #[derive(Default)]
 pub struct Edit {
     transaction: Transaction,
-    /// What it changes that needs a permission of its own.
-    pub(super) guarded: Vec<GuardedChange>,
+    /// The changes that need a permission of their own, each with the key of its document.
+    pub(super) guarded: Vec<(String, GuardedChange)>,
     failure: Option<Error>,
 }
 
@@ -52,7 +52,7 @@ impl Edit {
     }
 
     fn write<T: Document>(mut self, key: &Key<T>, value: &T, changes: Vec<GuardedChange>) -> Self {
-        self.guarded.extend(changes);
+        self.guarded.extend(changes.into_iter().map(|change| (key.as_str().to_owned(), change)));
         match value.encode() {
             Ok(bytes) => self.transaction = self.transaction.put(key.as_str(), bytes),
             Err(error) => {

@@ -6,6 +6,10 @@
 
 use std::sync::Arc;
 
+use super::{Edit, Error};
+use turnpike_model::http;
+use turnpike_model::rest::{self, IntegrationType, Served, Strings};
+
 /// What stands for the caller's own credentials where there could be a role.
 const CALLERS_OWN: &str = "arn:aws:iam::*:user/*";
 
@@ -19,6 +23,10 @@ pub enum Guarded {
         /// The service, such as `apigateway.amazonaws.com`.
         service: &'static str,
     },
+    /// The target of an integration or an authorizer, which may be a function.
+    Backend(Backend),
+    /// The variables of a stage or its canary, which may select a backend's function or role.
+    StageVariables(Strings),
     /// The resource policy of a REST API.
     ApiPolicy(String),
     /// The policy for calling a private domain name.
@@ -29,7 +37,62 @@ pub enum Guarded {
     TrustStore(String),
 }
 
+/// The settings of an integration or an authorizer that select a function, and the role that
+/// invokes it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Backend {
+    /// The URI, which may contain stage variables and placeholders.
+    pub uri: String,
+    /// The credentials, which may contain stage variables. Empty if there are none.
+    pub credentials: String,
+    /// The mappings and templates, if the URI has placeholders for them to fill.
+    mappings: Option<(Strings, Option<rest::Templates>)>,
+}
+
+impl Backend {
+    /// The backend of an integration, if it calls a service of AWS.
+    pub fn of_integration(integration: &rest::Integration) -> Option<Self> {
+        if !matches!(integration.kind, IntegrationType::Aws | IntegrationType::AwsProxy) {
+            return None;
+        }
+        let uri = integration.uri.clone()?;
+        let has_placeholders = uri.matches('{').count() > uri.matches("${").count();
+        let mappings = has_placeholders.then(|| {
+            (integration.request_parameters.clone(), integration.request_templates.clone())
+        });
+        Some(Self {
+            uri,
+            credentials: integration.credentials.clone().unwrap_or_default(),
+            mappings,
+        })
+    }
+
+    /// The backend of an HTTP or WebSocket API's integration, if it calls a service of AWS.
+    pub fn of_v2_integration(integration: &http::Integration) -> Option<Self> {
+        let templates = integration.request_templates.clone().into_iter().flatten();
+        let request_templates = Some(templates.map(|(key, text)| (key, Some(text))).collect());
+        Self::of_integration(&rest::Integration { request_templates, ..integration.as_rest() })
+    }
+
+    /// The backend of an authorizer, if it invokes a function.
+    pub fn of_authorizer(authorizer: &rest::Authorizer) -> Option<Self> {
+        let uri = authorizer.uri.clone().filter(|_| authorizer.kind.has_function())?;
+        let credentials = authorizer.credentials.clone().unwrap_or_default();
+        Some(Self { uri, credentials, mappings: None })
+    }
+}
+
 impl Guarded {
+    /// The role and the backend of an integration or an authorizer.
+    pub(super) fn of_backend(role: Option<&String>, backend: Option<Backend>) -> Vec<Self> {
+        Self::role_of_gateway(role).into_iter().chain(backend.map(Self::Backend)).collect()
+    }
+
+    /// The variables of both sides of a stage.
+    pub(super) fn of_stage(served: &Served) -> Vec<Self> {
+        served.variable_sets().into_iter().map(Self::StageVariables).collect()
+    }
+
     /// The role that API Gateway assumes, if a document names one.
     pub(super) fn role_of_gateway(arn: Option<&String>) -> Vec<Self> {
         let arn = arn.filter(|arn| !arn.is_empty() && *arn != CALLERS_OWN);
@@ -58,23 +121,28 @@ impl GuardedChange {
     }
 }
 
-/// Decides about each change of a guarded value; an error says why it may not be made.
-pub type Guard = Arc<dyn Fn(&GuardedChange) -> Result<(), String> + Send + Sync>;
+/// Decides about the change of a guarded value in the document with a key. Returns further changes
+/// to commit with it, or the reason why it is rejected.
+pub type Guard = Arc<dyn Fn(&str, &GuardedChange) -> Result<Edit, Error> + Send + Sync>;
 
-/// Asks the guard about all changes of an edit.
-pub(super) fn check(guard: Option<&Guard>, changes: &[GuardedChange]) -> Result<(), super::Error> {
-    let Some(guard) = guard else { return Ok(()) };
-    changes.iter().try_for_each(|change| guard(change)).map_err(super::Error::Denied)
+/// Passes all changes of an edit to the guard, and returns the changes that the guard adds.
+pub(super) fn check(guard: Option<&Guard>, edit: &Edit) -> Result<Edit, Error> {
+    let Some(guard) = guard else { return Ok(Edit::new()) };
+    edit.guarded.iter().map(|(key, change)| guard(key, change)).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Edit, Stored, keys};
+    use crate::{Stored, keys};
     use turnpike_model::rest::Account;
 
     fn account(role: Option<&str>) -> Account {
         Account { cloudwatch_role_arn: role.map(str::to_owned) }
+    }
+
+    fn changes(edit: Edit) -> Vec<GuardedChange> {
+        edit.guarded.into_iter().map(|(_, change)| change).collect()
     }
 
     #[test]
@@ -95,18 +163,18 @@ mod tests {
         ] {
             let found = Stored { revision: 1, value: account(before) };
             let edit = Edit::new().update(&keys::account(), &found, &account(after));
-            assert_eq!(edit.guarded, expected, "{before:?} {after:?}");
+            assert_eq!(changes(edit), expected, "{before:?} {after:?}");
         }
         let both = Edit::new().and(Edit::new().create(&keys::account(), &account(Some("r"))));
-        assert_eq!(both.guarded, [GuardedChange::Set(role("r"))]);
+        assert_eq!(changes(both), [GuardedChange::Set(role("r"))]);
     }
 
     #[test]
     fn a_guard_stops_an_edit() {
-        let guard: Guard = Arc::new(|change| Err(format!("not {change:?}")));
+        let guard: Guard = Arc::new(|_, change| Err(Error::Denied(format!("not {change:?}"))));
         let edit = || Edit::new().create(&keys::account(), &account(Some("r")));
-        let refused = check(Some(&guard), &edit().guarded).expect_err("refused").to_string();
+        let refused = check(Some(&guard), &edit()).err().expect("refused").to_string();
         assert!(refused.starts_with("not Set(Role"), "{refused}");
-        assert!(check(None, &edit().guarded).is_ok() && check(Some(&guard), &[]).is_ok());
+        assert!(check(None, &edit()).is_ok() && check(Some(&guard), &Edit::new()).is_ok());
     }
 }

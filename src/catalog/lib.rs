@@ -28,7 +28,7 @@ use turnpike_cluster::{Cluster, NoSpace, Settled, TransactError, View, Watch};
 pub use change_listener::ChangeListener;
 pub use document::{Document, EncodedDocument, Stored};
 pub use edit::Edit;
-pub use guarded::{Guard, Guarded, GuardedChange};
+pub use guarded::{Backend, Guard, Guarded, GuardedChange};
 pub use keyring::{OperatorKeyError, OperatorKeys, Protection};
 pub use keys::{Key, Prefix};
 pub use outdated::{OutdatedSecret, SecretWalk};
@@ -79,6 +79,9 @@ pub enum Error {
     /// The edit changes a guarded value, and the guard says why it may not. Nothing was changed.
     #[error("{0}")]
     Denied(String),
+    /// The edit sets a guarded value that is invalid for every caller. Nothing was changed.
+    #[error("{0}")]
+    Invalid(String),
     /// A document can't be decoded: a bug, or a damaged disk.
     #[error("the document {key} can't be read")]
     Corrupt {
@@ -147,8 +150,8 @@ impl Catalog {
 
     /// Commits an edit, with what its [`Witness`] adds; returns the index of the commit.
     pub async fn commit(&self, edit: Edit) -> Result<u64, Error> {
-        guarded::check(self.guard.as_ref(), &edit.guarded)?;
-        let transaction = witness::with_record(edit).into_transaction()?;
+        let added = guarded::check(self.guard.as_ref(), &edit)?;
+        let transaction = witness::with_record(edit).and(added).into_transaction()?;
         self.check_secrets(&transaction)?;
         let committed = self.cluster.transact(transaction).await.map_err(Error::of)?;
         witness::committed();

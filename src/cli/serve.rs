@@ -96,7 +96,7 @@ pub(super) struct Arguments {
     /// The account's twelve digits, as they appear in ARNs.
     #[arg(long, env = "TURNPIKE_ACCOUNT", default_value = "000000000000")]
     account: String,
-    /// Region for calls whose signature names none.
+    /// The cluster's region, as in its ARNs and endpoints. Calls may be signed for any region.
     #[arg(long, env = "TURNPIKE_REGION", default_value = "us-east-1")]
     region: String,
     /// Number of threads that serve APIs; without it, one for each processor.

@@ -57,9 +57,11 @@ fn check(caller: &Caller, request: &AccessRequest<'_>, ruling: &Ruling) -> Resul
     if ruling.is_allowed() {
         return Ok(());
     }
-    let AccessRequest { action, resource, .. } = request;
+    Err(Error::access_denied(denial(caller, request.action, request.resource, ruling)))
+}
+
+/// AWS's message for an action that a caller's policies do not allow.
+pub(crate) fn denial(caller: &Caller, action: &str, resource: &str, ruling: &Ruling) -> String {
     let (user, reason) = (&caller.principal.arn, ruling.reason(action));
-    Err(Error::access_denied(format!(
-        "User: {user} is not authorized to perform: {action} on resource: {resource}{reason}"
-    )))
+    format!("User: {user} is not authorized to perform: {action} on resource: {resource}{reason}")
 }

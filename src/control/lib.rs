@@ -8,6 +8,7 @@ mod access;
 mod acm;
 pub mod apigateway;
 mod apigatewayv2;
+mod arns;
 mod audit;
 mod authentication;
 mod blobs;
@@ -120,7 +121,7 @@ pub struct Stores {
 pub struct Settings {
     /// The account's twelve digits.
     pub account: String,
-    /// The region of those who don't say theirs.
+    /// The cluster's region.
     pub region: String,
     /// Who may call.
     pub authentication: Authentication,
@@ -350,6 +351,7 @@ impl From<turnpike_catalog::Error> for Error {
                     .to_owned(),
             ),
             turnpike_catalog::Error::Denied(why) => Self::access_denied(why.clone()),
+            turnpike_catalog::Error::Invalid(why) => Self::bad_request(why.clone()),
             turnpike_catalog::Error::TooLarge(_) => Self::bad_request("The request is too large."),
             turnpike_catalog::Error::Corrupt { .. } => {
                 let cause = std::error::Error::source(&error).map(ToString::to_string);

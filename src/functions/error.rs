@@ -42,6 +42,13 @@ impl InvokeError {
         Self::new(404, "ResourceNotFoundException", format!("Function not found: {arn}"))
     }
 
+    /// The function's ARN has another region than the one that was called.
+    pub(super) fn other_region(region: &str, called: &str) -> Self {
+        let message =
+            format!("Functions from '{region}' are not reachable in this region ('{called}')");
+        Self::new(404, "ResourceNotFoundException", message)
+    }
+
     /// An invalid parameter.
     pub(super) fn invalid(message: impl Into<String>) -> Self {
         Self::new(400, "InvalidParameterValueException", message)

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use quick_cache::sync::Cache;
 use serde_json::{Value, json};
 
-use super::Caller;
-use turnpike_catalog::EncodedDocument;
-use turnpike_identity::policy::{AccessRequest, Asker, Decision, ResourcePolicy};
+use super::{Caller, Reference};
+use turnpike_catalog::{Catalog, EncodedDocument, keys};
+use turnpike_identity::policy::{AccessRequest, Asker, Decision, ResourcePolicy, Ruling};
 use turnpike_model::arn;
-use turnpike_model::function::{Policy, Statement};
+use turnpike_model::function::{LATEST, Policy, Statement};
 
 /// The action that an invocation requires.
-const ACTION: &str = "lambda:InvokeFunction";
+pub const ACTION: &str = "lambda:InvokeFunction";
 /// Maximum number of parsed policies that a node keeps.
 const MAX_PARSED: usize = 1000;
 
@@ -56,6 +56,32 @@ fn permits(policy: &ResourcePolicy, resource: &str, caller: &Caller) -> bool {
     };
     let request = AccessRequest { action: ACTION, resource, context: &context };
     policy.decide_for(Asker::Service(&caller.principal), &request) == Decision::Allowed
+}
+
+/// Decides whether a user or role may invoke the function with this ARN. `evaluate` applies the
+/// identity's own policies to a request, together with the function's policy if it is given one.
+pub fn decide(
+    catalog: &Catalog,
+    (named, arn): (&Reference, &str),
+    evaluate: impl Fn(&AccessRequest<'_>, Option<&ResourcePolicy>) -> Ruling,
+) -> Ruling {
+    let context = |key: &str| {
+        let Some(wanted) = key.strip_prefix("aws:resourcetag/") else { return Vec::new() };
+        let found = catalog.read(|documents| documents.get(&keys::function(&named.name)));
+        let tags = found.ok().flatten().into_iter().flat_map(|found| found.value.tags);
+        tags.filter(|(name, _)| name.eq_ignore_ascii_case(wanted)).map(|(_, value)| value).collect()
+    };
+    let request = AccessRequest { action: ACTION, resource: arn, context: &context };
+    let ruling = evaluate(&request, None);
+    // A function's policy has no statements that deny, so it can only change this outcome.
+    if ruling.decision != Decision::ImplicitDeny {
+        return ruling;
+    }
+    let qualifier = named.qualifier.as_deref().filter(|qualifier| *qualifier != LATEST);
+    let key = keys::function_policy(&named.name, qualifier);
+    let stored = catalog.read(|documents| documents.get(&key)).ok().flatten();
+    let policy = stored.and_then(|it| ResourcePolicy::parse(&document(&it.value, arn)).ok());
+    policy.map_or(ruling, |policy| evaluate(&request, Some(&policy)))
 }
 
 /// The policy of the function, version or alias with this ARN, as `GetPolicy` shows it.

@@ -1,6 +1,7 @@
 //! Function references: a name, a partial ARN or an ARN, each with or without a qualifier.
 
 use super::error::InvokeError;
+use turnpike_model::arn;
 use turnpike_model::function::FunctionName;
 
 /// Maximum length of a function's name, in characters.
@@ -36,7 +37,36 @@ impl ArnScope {
         }
     }
 
-    /// Parses a function reference, and the qualifier that was given separately.
+    /// The ARN of all functions whose reference starts with a prefix, ending with `*`. Returns `None`
+    /// if the prefix names another account.
+    pub fn pattern(&self, prefix: &str) -> Option<String> {
+        let start = match prefix.split(':').collect::<Vec<_>>()[..] {
+            ["arn", _, _, _, account, _, ..] if account != self.account => return None,
+            ["arn", _, _, _, _, "function", ref rest @ ..] => rest.join(":"),
+            // The rest can turn a bare name into an ARN.
+            _ => String::new(),
+        };
+        Some(self.arn(&FunctionName::new(format!("{start}*")), None))
+    }
+
+    /// Rejects an ARN whose region is neither the one that is `called` nor the functions' own. Names
+    /// and partial ARNs have no region.
+    pub fn check_region(&self, text: &str, called: &str) -> Result<(), InvokeError> {
+        let ["arn", partition, "lambda", region, ..] = text.split(':').collect::<Vec<_>>()[..]
+        else {
+            return Ok(());
+        };
+        if region != called && region != self.region {
+            return Err(InvokeError::other_region(region, called));
+        }
+        if !arn::is_partition_of(partition, region) {
+            return Err(InvokeError::not_found(text));
+        }
+        Ok(())
+    }
+
+    /// Parses a function reference, and the qualifier that was given separately. The region is
+    /// checked by [`Self::check_region`].
     pub fn parse(&self, text: &str, qualifier: Option<&str>) -> Result<Reference, InvokeError> {
         let malformed = || {
             InvokeError::invalid(format!(

@@ -1,5 +1,6 @@
 //! Looks up callers: their credentials, who they are, and their policies.
 
+use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;
 
@@ -7,7 +8,9 @@ use super::Iam;
 use super::managed;
 use turnpike_catalog::{Documents, Sealed, keys};
 use turnpike_identity::circumstances::Circumstances;
-use turnpike_identity::policy::{AccessRequest, Grants, Named, Policy, ResourcePolicy, Ruling};
+use turnpike_identity::policy::{
+    AccessRequest, Decision, Grants, Layer, Named, Policy, ResourcePolicy, Ruling,
+};
 use turnpike_identity::principal::{Kind, Principal};
 use turnpike_identity::sigv4::{Credentials, Refusal};
 use turnpike_model::iam::{AccessKey, Policies, Role, User};
@@ -86,11 +89,25 @@ impl Caller {
     }
 
     /// What its policies say about a request on a resource whose name is not known yet, such as
-    /// `role/${stageVariables.name}`: a denial that may concern it counts.
+    /// `role/${stageVariables.name}`: a denial that may concern it counts, also one that depends on
+    /// the resource's tags.
     pub fn decide_unnamed(&self, request: &AccessRequest<'_>) -> Ruling {
         self.with_conditions(request, |request| {
-            let exception = self.grants.exception(request);
-            exception.unwrap_or_else(|| self.grants.decide(&self.principal, request, None))
+            let needs_tags = Cell::new(false);
+            let context = |key: &str| {
+                needs_tags.set(needs_tags.get() || key.starts_with("aws:resourcetag/"));
+                (request.context)(key)
+            };
+            match self.grants.exception(&AccessRequest { context: &context, ..*request }) {
+                Some(denial) => denial,
+                None if needs_tags.get() => Ruling {
+                    decision: Decision::ExplicitDeny,
+                    layer: Layer::Identity,
+                    policy: None,
+                    statement: None,
+                },
+                None => self.grants.decide(&self.principal, request, None),
+            }
         })
     }
 

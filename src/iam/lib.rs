@@ -7,6 +7,7 @@
 mod caller;
 mod caller_cache;
 mod credentials;
+mod deleted_roles;
 pub mod managed;
 mod passwords;
 mod service_role;
@@ -133,7 +134,8 @@ impl Iam {
         self.0.partition
     }
 
-    fn now(&self) -> i64 {
+    /// The current time, in seconds since 1970.
+    pub fn now(&self) -> i64 {
         self.0.clock.seconds()
     }
 }

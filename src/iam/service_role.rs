@@ -34,6 +34,14 @@ pub fn trust_policy(role: &Role) -> Result<ResourcePolicy, UnreadableTrust> {
 }
 
 impl Iam {
+    /// The account's role with exactly this ARN.
+    pub fn role(&self, arn: &str) -> Result<Option<Role>, turnpike_catalog::Error> {
+        let name = arn.rsplit('/').next().unwrap_or_default();
+        let found = self.0.catalog.read(|documents| documents.get(&keys::role(name)))?;
+        let is_meant = |role: &Role| self.arn("role", &role.path, &role.name) == arn;
+        Ok(found.map(|found| found.value).filter(is_meant))
+    }
+
     /// Has a service assume the role with this ARN, for some seconds. The maximum that the role sets
     /// is for other callers. None if the account has no such role.
     pub fn assume_for(
@@ -43,17 +51,15 @@ impl Iam {
         session: &str,
         duration: i64,
     ) -> Result<Option<Issued>, Untrusted> {
-        let name = role_arn.rsplit('/').next().unwrap_or_default();
-        let found = self.0.catalog.read(|documents| documents.get(&keys::role(name)));
-        let role = found.inspect_err(|error| drop(unreadable(error))).ok().flatten();
-        let role = role.map(|found| found.value);
-        let is_meant = |role: &Role| self.arn("role", &role.path, &role.name) == role_arn;
-        let Some(role) = role.filter(is_meant) else { return Ok(None) };
-        let request = AccessRequest {
-            action: "sts:AssumeRole",
-            resource: role_arn,
-            context: &|_| Vec::new(),
+        let found = self.role(role_arn).inspect_err(|error| drop(unreadable(error)));
+        let Ok(Some(role)) = found else { return Ok(None) };
+        // The service acts for a resource of this account.
+        let context = |key: &str| match key {
+            "aws:sourceaccount" => vec![self.0.account.clone()],
+            _ => Vec::new(),
         };
+        let request =
+            AccessRequest { action: "sts:AssumeRole", resource: role_arn, context: &context };
         let trusts = |policy: ResourcePolicy| {
             policy.decide_for(Asker::Service(service), &request) == Decision::Allowed
         };

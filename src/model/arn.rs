@@ -70,6 +70,12 @@ pub fn partition(region: &str) -> &'static str {
     }
 }
 
+/// Returns `true` if an ARN of a region may have this partition. Some ARNs that Turnpike returns have
+/// `aws` in every region.
+pub fn is_partition_of(text: &str, region: &str) -> bool {
+    text == "aws" || text == partition(region)
+}
+
 /// Whether `text` has the form of an ARN: `arn:partition:service:region:account:resource`.
 pub fn well_formed(text: &str) -> bool {
     let mut parts = text.splitn(6, ':');

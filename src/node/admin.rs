@@ -20,6 +20,7 @@ use turnpike_catalog::Edit;
 use turnpike_cloudformation::SIGNAL_PATH;
 use turnpike_control::wire::{Answer, Call, Error};
 use turnpike_control::{listener, request_id};
+use turnpike_iam::Caller;
 use turnpike_mapping::template_test::{self, TestInput};
 use turnpike_model::id::{ApiId, StageName};
 
@@ -95,7 +96,7 @@ async fn answer(call: &Call, shared: &Shared) -> Result<HttpResponse, Error> {
         let within = RECORD_TIMEOUT + shared.cluster.allowance();
         let _ = tokio::time::timeout(within, shared.control.catalog.commit(Edit::new())).await;
     }
-    members(call, shared).await.map(listener::respond)
+    members(call, shared, &caller).await.map(listener::respond)
 }
 
 /// The documentation of a stage, `/docs/{api}/{stage}`. A browser can't sign: it follows a
@@ -158,7 +159,7 @@ fn try_template(body: &[u8]) -> Result<Answer, Error> {
     Ok(Answer::json(200, answer))
 }
 
-async fn members(call: &Call, shared: &Shared) -> Result<Answer, Error> {
+async fn members(call: &Call, shared: &Shared, caller: &Caller) -> Result<Answer, Error> {
     let segments = call.segments();
     let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
     match (call.method.as_str(), &segments[1..]) {
@@ -190,7 +191,7 @@ async fn members(call: &Call, shared: &Shared) -> Result<Answer, Error> {
         ("GET", ["conversions", api]) => shared.control.conversion(call, api).await,
         ("POST", ["templates", "eval"]) => try_template(&call.body),
         (_, ["rollouts", place @ ..]) => {
-            rollouts::answer(call, place, &shared.rollouts, &shared.control).await
+            rollouts::answer(call, place, &shared.rollouts, &shared.control, caller).await
         }
         (_, ["deployments", place @ ..]) => {
             rollouts::deployments(call, place, &shared.rollouts, &shared.control).await

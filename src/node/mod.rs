@@ -50,7 +50,7 @@ use turnpike_traffic::execute::invoke::Invoker;
 use turnpike_traffic::execute::{BodyMemory, Owner, Reach};
 use turnpike_traffic::integration::Upstream;
 use turnpike_traffic::integration::issuers::Issuers;
-use turnpike_traffic::integration::lambda::Lambda;
+use turnpike_traffic::integration::lambda::{Lambda, Roles};
 use turnpike_traffic::stage::Directory;
 use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings};
 use turnpike_traffic::websocket::{
@@ -477,7 +477,8 @@ fn backends(
     };
     let functions = telemetry.functions(config).map(start).transpose()?;
     functions::tell(cluster, functions.as_ref());
-    let lambda = Lambda::new(aws.clone(), functions.clone());
+    let own = functions.clone().map(|it| (it, Roles::new(iam.clone(), catalog.clone())));
+    let lambda = Lambda::new(aws.clone(), own);
     let issuers = Issuers::new(Arc::clone(tls.plain()), clock.clone(), config.user_pools.clone());
     let memory = BodyMemory::new(config.limits.bodies);
     Ok((Reach { tls: Arc::clone(tls.plain()), aws, lambda, issuers, memory }, functions))

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde_json::{Map, Value, json};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Call, Error};
+use turnpike_iam::Caller;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_rollouts::{Counted, Order, Rollouts, read_start, shown};
 use turnpike_traffic::stage::Directory;
@@ -15,6 +16,7 @@ pub(super) async fn answer(
     segments: &[&str],
     rollouts: &Rollouts,
     control: &Control,
+    caller: &Caller,
 ) -> Result<Answer, Error> {
     let ([api, stage] | [api, stage, _]) = segments else { return Err(unknown(call)) };
     let (api, stage) = (ApiId::new(*api), StageName::new(*stage));
@@ -27,6 +29,7 @@ pub(super) async fn answer(
         ("POST", None) => {
             let start = read_start(&body(call)?, by()).map_err(refused)?;
             control.check_stage_variables(&start.variables)?;
+            control.authorize_stage_variables(caller, (&api, &stage), &start.variables).await?;
             rollouts.start(&api, &stage, start).await
         }
         ("POST", Some(action)) => {

@@ -50,6 +50,21 @@ pub fn role(name: &str) -> Key<Role> {
     key("roles", name)
 }
 
+/// The records of all deleted roles.
+pub fn deleted_roles<T>() -> Prefix<T> {
+    prefix("deletedroles")
+}
+
+/// The record that a role was deleted, by the hash of its ARN.
+pub fn deleted_role<T>(hash: &str) -> Key<T> {
+    key("deletedroles", hash)
+}
+
+/// The functions that were granted to a deleted role after its deletion.
+pub fn deleted_role_grants<T>(hash: &str) -> Prefix<T> {
+    prefix(&format!("deletedroles/{}", part(hash)))
+}
+
 /// All managed policies of the account's own.
 pub fn managed_policies() -> Prefix<ManagedPolicy> {
     prefix("policies")

@@ -27,6 +27,8 @@
 //! | `encryption/keys/{id}` | a data key, sealed with the operator's key |
 //! | `identity/accesskeys/{id}` | an access key of a user |
 //! | `identity/accesskeys/{id}/secret` | its secret, sealed |
+//! | `identity/deletedroles/{hash}` | the record that a role was deleted, by the hash of its ARN |
+//! | `identity/deletedroles/{hash}/{hash}` | a function that was granted to that role afterwards |
 //! | `identity/groups/{name}` | a group of users |
 //! | `identity/oidcproviders/{name}` | an OpenID Connect provider, by its URL without the scheme |
 //! | `identity/policies/{name}` | a managed policy of the account's own, with its versions |

@@ -1,7 +1,7 @@
 //! Keys of what secrets are encrypted with, and which documents have secrets.
 
 use super::monitoring::{audit_signer, is_audit_event};
-use super::{Key, Prefix, Sealed, parse_api_key, part, root_credentials, sign_outs};
+use super::{Key, Prefix, Sealed, deleted_roles, parse_api_key, part, root_credentials, sign_outs};
 use crate::DataKeyId;
 
 /// Prefix of the keys of data keys.
@@ -66,13 +66,14 @@ pub fn is_own(key: &str) -> bool {
 }
 
 /// Whether a cluster may hold a document before a backup is restored into it. The data keys of the
-/// backup come beside its own, so that the secrets of both can be read, and so do its events and
-/// the sign-outs of its console.
+/// backup come beside its own, so that the secrets of both can be read, and so do its events,
+/// the sign-outs of its console, and its records of deleted roles.
 pub fn is_kept(key: &str) -> bool {
     is_own(key)
         || key.starts_with(DATA_KEYS)
         || is_audit_event(key)
         || key.starts_with(sign_outs::<()>().as_str())
+        || key.starts_with(deleted_roles::<()>().as_str())
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ impl Target<'_> {
         violations.one_of(&kind, position, &["VPCE"]);
         violations.check()?;
         let domain = self.body.required("domainNameArn", "Domain name ARN must be specified")?;
-        let label = private_label(&domain)?;
+        let label = self.private_label(&domain)?;
         let source = self
             .body
             .required("accessAssociationSource", "Access association source must be specified")?;
@@ -104,7 +104,7 @@ impl Target<'_> {
             "Domain name access association ARN must be specified",
         )?;
         let domain = required("domainNameArn", "Domain name ARN must be specified")?;
-        let label = private_label(&domain)?;
+        let label = self.private_label(&domain)?;
         let found = self.control.catalog.read(|documents| {
             domain_name_lookup::find(documents, &label)?;
             find(documents, &arn)
@@ -117,6 +117,15 @@ impl Target<'_> {
             .commit(Edit::new().delete(&keys::access_association(&arn), &found))
             .await?;
         Ok(Answer::empty(202))
+    }
+
+    /// The label of the private domain name of this cluster that an ARN names.
+    fn private_label(&self, text: &str) -> Result<String, Error> {
+        let label = label_in(text)?;
+        if !self.control.is_local(self.call, text) {
+            return Err(Error::not_found("Invalid domain name identifier specified"));
+        }
+        Ok(label)
     }
 }
 
@@ -140,7 +149,7 @@ fn is_of(association: &AccessAssociation, label: &str) -> bool {
 }
 
 /// The label of the private domain name that an ARN names.
-fn private_label(text: &str) -> Result<String, Error> {
+fn label_in(text: &str) -> Result<String, Error> {
     match Taggable::parse(text) {
         Some(Taggable::DomainName(label)) if label.contains('+') => Ok(label),
         Some(Taggable::DomainName(_)) => Err(Error::bad_request(

@@ -105,6 +105,7 @@ pub(super) async fn perform(
     control.catalog.fresh().await?;
     permissions.check()?;
     let target = Target { control, call, body: &body };
+    target.authorize_test(route, &permissions.caller)?;
     target.carry_out(route).await
 }
 

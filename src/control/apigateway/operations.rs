@@ -15,7 +15,7 @@ impl Route {
         ResourceId::new(self.second())
     }
 
-    fn place(&self) -> Place {
+    pub(super) fn place(&self) -> Place {
         Place { api: self.api(), resource: self.resource(), verb: self.third().to_owned() }
     }
 }

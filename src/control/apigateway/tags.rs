@@ -36,7 +36,7 @@ impl Target<'_> {
 
     /// All tags, unless a page of them is asked for.
     pub(crate) fn get_tags(&self, resource_arn: &str) -> Result<Answer, Error> {
-        let thing = read(resource_arn)?;
+        let thing = self.taggable(resource_arn)?;
         let tags = self.control.catalog.read(|documents| self.find_tagged(documents, &thing))?.tags;
         let is_page = ["limit", "position"].iter().any(|name| self.call.parameter(name).is_some());
         let (tags, position) = match is_page {
@@ -58,7 +58,7 @@ impl Target<'_> {
         resource_arn: &str,
         change: impl FnOnce(&mut Strings),
     ) -> Result<Answer, Error> {
-        let thing = read(resource_arn)?;
+        let thing = self.taggable(resource_arn)?;
         let found = self.control.catalog.read(|documents| self.find_tagged(documents, &thing))?;
         let mut tags = found.tags.clone();
         change(&mut tags);
@@ -83,6 +83,17 @@ impl Target<'_> {
             }
         }
         Ok(Answer::empty(204))
+    }
+
+    /// The resource of this cluster that an ARN names.
+    fn taggable(&self, text: &str) -> Result<Taggable, Error> {
+        let thing = read(text)?;
+        if !self.control.is_local(self.call, text) {
+            return Err(Error::not_found(format!(
+                "The resource {text} is in another partition, region or account"
+            )));
+        }
+        Ok(thing)
     }
 
     /// Where each kind of thing keeps its tags: a line for each.

@@ -7,18 +7,43 @@
 use serde_json::{Map, Value};
 
 use super::api::Tree;
+use super::operations::{Operation, Route};
 use super::stage_variables;
 use super::{Place, Target, client_certificates, deployments, find_resource};
 use crate::wire::{Answer, Error, Members};
-use turnpike_catalog::{Documents, keys};
+use turnpike_catalog::{Backend, Documents, keys};
+use turnpike_iam::Caller;
 use turnpike_model::id::{ApiId, AuthorizerId, ClientCertificateId};
-use turnpike_model::rest::{Snapshot, SnapshotResource, Strings, Verb};
+use turnpike_model::rest::{Method, Snapshot, SnapshotResource, Strings, Verb};
 use turnpike_traffic::execute::invoke::{Asked, Invoked, Malformed, Sample, Trial};
 
 /// Maximum number of header fields of a test invocation's request.
 const MAX_HEADERS: usize = 100;
 
 impl Target<'_> {
+    /// Rejects a test invocation whose stage variables select a function that the caller may not
+    /// invoke. Other operations pass.
+    pub(super) fn authorize_test(&self, route: &Route, caller: &Caller) -> Result<(), Error> {
+        let catalog = &self.control.catalog;
+        let backend = match route.operation {
+            Operation::TestInvokeAuthorizer => {
+                let key = keys::authorizer(&route.api(), &AuthorizerId::new(route.second()));
+                let found = catalog.read(|documents| documents.get(&key))?;
+                found.and_then(|found| Backend::of_authorizer(&found.value))
+            }
+            Operation::TestInvokeMethod => {
+                // The operation reports a missing method, in its own order of errors.
+                let method =
+                    catalog.read(|documents| tested_method(documents, &route.place())).ok();
+                method.and_then(|method| Backend::of_integration(&method.integration?))
+            }
+            _ => None,
+        };
+        let Some(backend) = backend else { return Ok(()) };
+        let (api, variables) = (route.api(), self.sample()?.variables);
+        Ok(self.control.invocations().use_variables(caller, &api, vec![backend], &variables)?)
+    }
+
     /// Asks the authorizer as it is now, deployed or not. The call succeeds even if the authorizer
     /// refuses.
     pub(super) async fn test_invoke_authorizer(
@@ -84,17 +109,10 @@ impl Target<'_> {
         Ok(headers)
     }
 
-    /// Takes the API as it is at this commit, with the one method that is tested: that of the verb,
-    /// or else of `ANY`.
+    /// Takes the API as it is at this commit, with the one method that is tested.
     fn take(&self, documents: &Documents<'_>, place: &Place) -> Result<Snapshot, Error> {
         let resource = find_resource(documents, &place.api, &place.resource)?.value;
-        let method = |verb| documents.get(&keys::method(&place.api, &place.resource, verb));
-        let found = match method(place.verb()?)? {
-            Some(found) => Some(found),
-            None => method(Verb::Any)?,
-        };
-        let method =
-            found.ok_or_else(|| Error::not_found("Invalid Method identifier specified"))?.value;
+        let method = tested_method(documents, place)?;
         if method.integration.is_none() {
             return Err(Error::bad_request("No integration defined for method"));
         }
@@ -114,6 +132,16 @@ impl Target<'_> {
             _ => Ok(()),
         }
     }
+}
+
+/// The method of the tested verb, or else of `ANY`.
+fn tested_method(documents: &Documents<'_>, place: &Place) -> Result<Method, Error> {
+    let method = |verb| documents.get(&keys::method(&place.api, &place.resource, verb));
+    let found = match method(place.verb()?)? {
+        Some(found) => Some(found),
+        None => method(Verb::Any)?,
+    };
+    Ok(found.ok_or_else(|| Error::not_found("Invalid Method identifier specified"))?.value)
 }
 
 impl From<Malformed> for Error {

@@ -36,7 +36,7 @@ async fn answer(control: &Control, call: &Call, caller: &Caller) -> Result<Answe
     let members: Map<String, Value> = serde_json::from_slice(&call.body)
         .map_err(|error| Error::serialization(error.to_string()))?;
     let operation = operation(call).unwrap_or_default();
-    let target = Target { control, caller, operation, input: Typed(members.into()) };
+    let target = Target { control, call, caller, operation, input: Typed(members.into()) };
     let output = repeated(async || {
         control.catalog.fresh().await?;
         match operation {
@@ -63,6 +63,7 @@ async fn answer(control: &Control, call: &Call, caller: &Caller) -> Result<Answe
 /// A call that has found its operation.
 struct Target<'a> {
     control: &'a Control,
+    call: &'a Call,
     caller: &'a Caller,
     operation: &'a str,
     input: Typed,

@@ -28,11 +28,6 @@ const FLAGS: [(&str, &str, bool); 4] = [
 /// Members whose effect a caller would rely on, and that have none here.
 const UNSUPPORTED: [&str; 3] = ["SnsTopicName", "CloudWatchLogsLogGroupArn", "KmsKeyId"];
 
-/// The name of a trail that is given by name or by ARN.
-fn name_of(text: &str) -> &str {
-    text.split_once(":trail/").map_or(text, |(_, name)| name)
-}
-
 fn missing(name: &str) -> Error {
     told("TrailNotFoundException", format!("Unknown trail: {name}"))
 }
@@ -41,6 +36,13 @@ impl Target<'_> {
     fn arn(&self, name: &str) -> String {
         let (region, account) = (&self.control.settings.region, &self.control.settings.account);
         format!("arn:{}:cloudtrail:{region}:{account}:trail/{name}", arn::partition(region))
+    }
+
+    /// The name of a trail that is given by name or by ARN. An ARN of another region or account is
+    /// returned unchanged, and no trail has such a name.
+    fn name_of<'t>(&self, text: &'t str) -> &'t str {
+        let name = text.split_once(":trail/").filter(|_| self.control.is_local(self.call, text));
+        name.map_or(text, |(_, name)| name)
     }
 
     /// The trail with a name, for a caller who may do the operation on it.
@@ -75,13 +77,13 @@ impl Target<'_> {
             "GetEventSelectors" | "GetInsightSelectors" => "TrailName",
             _ => "Name",
         })?;
-        self.allowed(name_of(&name))?.ok_or_else(|| missing(&name))
+        self.allowed(self.name_of(&name))?.ok_or_else(|| missing(&name))
     }
 
     pub(super) async fn put_trail(&self) -> Result<Value, Error> {
         let (given, all, catalog) =
             (self.input.required::<String>("Name")?, keys::trails(), &self.control.catalog);
-        let name = name_of(&given);
+        let name = self.name_of(&given);
         let found = self.allowed(name)?;
         let mut trail = match (&found, self.operation) {
             (Some(_), "CreateTrail") => {
@@ -211,7 +213,8 @@ impl Target<'_> {
         let all =
             self.control.catalog.read(|documents| documents.list(&keys::trails::<Trail>()))?;
         let is_wanted = |trail: &&Trail| {
-            names.is_empty() || names.iter().any(|name| name_of(name) == trail.destination.trail)
+            names.is_empty()
+                || names.iter().any(|name| self.name_of(name) == trail.destination.trail)
         };
         let shown: Value = all
             .iter()
@@ -226,7 +229,7 @@ impl Target<'_> {
 
     pub(super) fn list_tags(&self) -> Result<Value, Error> {
         let of = |arn: String| {
-            let found = self.allowed(name_of(&arn))?.ok_or_else(|| missing(&arn))?;
+            let found = self.allowed(self.name_of(&arn))?.ok_or_else(|| missing(&arn))?;
             Ok(json!({"ResourceId": arn, "TagsList": tag_list(&found.value.tags)}))
         };
         let all: Value = self

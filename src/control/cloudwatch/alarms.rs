@@ -86,6 +86,11 @@ impl Target<'_> {
                 Action::Webhook(_) => {
                     self.control.authorize_own(self.caller, "CallWebhook", "/webhooks")
                 }
+                Action::RollBack(..) if !self.control.is_local(self.call, action) => {
+                    Err(Error::validation(format!(
+                        "The stage {action} is in another partition or region."
+                    )))
+                }
                 Action::RollBack(api, stage) => self.control.authorize_own(
                     self.caller,
                     "ManageDeployments",
@@ -143,6 +148,7 @@ impl Target<'_> {
     fn tagged(&self) -> Result<Stored<Alarm>, Error> {
         let arn: String = self.input.required("ResourceARN")?;
         self.allowed(arn.split_once(":alarm:").unwrap_or_default().1)?
+            .filter(|_| self.control.is_local(self.call, &arn))
             .ok_or_else(|| missing("ResourceNotFoundException"))
     }
 

@@ -36,7 +36,7 @@ pub(super) fn members(call: &Call) -> Option<Value> {
 async fn answer(control: &Control, call: &Call, caller: &Caller) -> Result<Answer, Error> {
     let protocol = Protocol::of(call).unwrap_or(Protocol::Json);
     let operation = &protocol.operation(call).unwrap_or_default();
-    let target = Target { control, caller, operation, input: Typed(protocol.input(call)?) };
+    let target = Target { control, call, caller, operation, input: Typed(protocol.input(call)?) };
     // Metrics need no majority of the cluster.
     let output = match operation.as_str() {
         "ListMetrics" => target.list_metrics().await,
@@ -51,6 +51,7 @@ async fn answer(control: &Control, call: &Call, caller: &Caller) -> Result<Answe
 /// A call that has found its operation.
 struct Target<'a> {
     control: &'a Control,
+    call: &'a Call,
     caller: &'a Caller,
     operation: &'a str,
     input: Typed,

@@ -8,7 +8,7 @@ use super::entities::Entity;
 use super::{Target, errors, limits};
 use crate::wire::Members;
 use crate::wire::query::{Form, Output};
-use turnpike_catalog::{Edit, keys};
+use turnpike_catalog::keys;
 use turnpike_iam::new_id;
 use turnpike_model::iam::Role;
 
@@ -79,7 +79,8 @@ impl Target<'_> {
                     return Err(errors::no_such("service-linked role", &role.name));
                 }
                 let task = format!("task{}{}/{}", role.path, role.name, Uuid::new_v4());
-                Ok((Edit::new().delete(&keys::role(&role.name), &found), task))
+                let record = self.control.iam.record_deletion(role);
+                Ok((record.delete(&keys::role(&role.name), &found), task))
             })
             .await?;
         Ok(Some(Members::new().set("DeletionTaskId", task)))

@@ -106,7 +106,10 @@ impl Target<'_> {
             let left = match () {
                 () if !role.policies.attached.is_empty() => "must detach all policies first",
                 () if !role.policies.inline.is_empty() => "must delete policies first",
-                () => return Ok(Edit::new().delete(&keys::role(&role.name), &found)),
+                () => {
+ let record = self.control.iam.record_deletion(role);
+ return Ok(record.delete(&keys::role(&role.name), &found));
+}
             };
             Err(errors::in_use(&format!("Cannot delete entity, {left}.")))
         })

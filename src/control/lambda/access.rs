@@ -29,10 +29,14 @@ impl Target<'_> {
         let named = match route.operation {
             Operation::GetAccountSettings | Operation::ListFunctions => None,
             Operation::CreateFunction => match self.body.text("FunctionName")? {
-                Some(name) => Some(self.functions.arn_scope().parse(&name, None)?),
+                Some(name) => {
+                    self.check_region(route.operation, &name)?;
+                    Some(self.functions.arn_scope().parse(&name, None)?)
+                }
                 None => None,
             },
             operation => {
+                self.check_region(operation, route.first())?;
                 let named = self.read(route.first())?;
                 let qualifier = named.qualifier.filter(|_| operation.is_of_qualifier());
                 Some(Reference { qualifier, ..named })
@@ -50,6 +54,17 @@ impl Target<'_> {
         };
         let context = self.context(named, route.operation);
         Ok(Arc::new(Permissions { caller, resource, needed, of_resource, context }))
+    }
+
+    /// Rejects the ARN of a function in another region than the call's. Responses have ARNs of the
+    /// cluster's region, so clients of all regions may use those, except to delete a function.
+    fn check_region(&self, operation: Operation, function: &str) -> Result<(), Error> {
+        let called = self.control.region_of(self.call);
+        let mut scope = self.functions.arn_scope().clone();
+        if operation == Operation::DeleteFunction {
+            scope.region.clone_from(&called);
+        }
+        Ok(scope.check_region(function, &called)?)
     }
 
     /// The policy of a function, or of its version or alias.

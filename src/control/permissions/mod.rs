@@ -2,6 +2,7 @@
 //! edits change (docs/aws-behaviour/control-plane.md#permissions).
 
 pub(crate) mod gateway;
+mod invocations;
 mod members;
 mod portals;
 
@@ -9,7 +10,7 @@ use std::sync::Arc;
 
 use super::wire::Error;
 use super::{Control, access};
-use turnpike_catalog::{Guarded, GuardedChange};
+use turnpike_catalog::{Edit, Guarded, GuardedChange, keys};
 use turnpike_iam::Caller;
 use turnpike_identity::policy::{AccessRequest, ResourcePolicy};
 
@@ -56,7 +57,11 @@ impl Permissions {
                     AccessRequest { action: "iam:PassRole", resource: arn, context: &context };
                 return access::authorize_role(&self.caller, &request);
             }
-            GuardedChange::Removed(Guarded::Role { .. }) => return Ok(()),
+            // `invocations` checks backends and variables that are set.
+            GuardedChange::Set(Guarded::Backend(_) | Guarded::StageVariables(_))
+            | GuardedChange::Removed(
+                Guarded::Role { .. } | Guarded::Backend(_) | Guarded::StageVariables(_),
+            ) => return Ok(()),
             GuardedChange::Set(Guarded::TrustStore(_)) => "apigateway:AddCertificateToDomain",
             GuardedChange::Removed(Guarded::TrustStore(_)) => {
                 "apigateway:RemoveCertificateFromDomain"
@@ -74,9 +79,23 @@ impl Permissions {
 impl Control {
     /// The same control plane, whose edits change guarded values only as a caller may.
     pub(crate) fn limited_by(&self, permissions: &Arc<Permissions>) -> Self {
-        let permissions = Arc::clone(permissions);
-        let guard = move |change: &GuardedChange| {
-            permissions.require_for(change).map_err(|error| error.to_string())
+        let (permissions, invocations) = (Arc::clone(permissions), self.invocations());
+        let guard = move |key: &str, change: &GuardedChange| {
+            let denied = |error: Error| turnpike_catalog::Error::Denied(error.to_string());
+            permissions.require_for(change).map_err(denied)?;
+            let caller = &permissions.caller;
+            match change {
+                GuardedChange::Set(Guarded::Backend(backend)) => {
+                    return invocations.set_backend(caller, backend);
+                }
+                GuardedChange::Set(Guarded::StageVariables(variables)) => {
+                    if let Some((api, _)) = keys::parse_stage(key).or(keys::parse_api_stage(key)) {
+                        invocations.set_variables(caller, &api, variables)?;
+                    }
+                }
+                _ => {}
+            }
+            Ok(Edit::new())
         };
         Self { catalog: self.catalog.guarded_by(Arc::new(guard)), ..self.clone() }
     }

@@ -56,6 +56,13 @@ impl Served {
         self.deployment.iter().chain(self.canary.as_ref().map(|canary| &canary.deployment))
     }
 
+    /// The stage's variables, followed by the canary's if it overrides any.
+    pub fn variable_sets(&self) -> Vec<Strings> {
+        let overrides = self.canary.as_ref().and_then(|it| it.stage_variable_overrides.clone());
+        let of_canary = overrides.map(|it| self.variables.clone().into_iter().chain(it).collect());
+        std::iter::once(self.variables.clone()).chain(of_canary).collect()
+    }
+
     /// The same as clients of AWS see it: a deployment that a tag has rolled out is the stage's
     /// from the moment when they set it, and so are its variables.
     pub fn shown(&self) -> Self {

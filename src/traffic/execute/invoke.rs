@@ -37,6 +37,7 @@ use turnpike_observe::execution_log::ExecutionLog;
 
 pub use crate::integration::aws::{AwsCaller, Unproved};
 pub use crate::integration::issuers::check_url;
+pub use crate::integration::lambda::Reachable;
 
 /// Timeout for a test: the longest timeout of an integration, and a second for the rest of its
 /// response.

@@ -47,6 +47,7 @@ pub(crate) fn refused(error: lambda::Error) -> Refusal {
             ..Refusal::bad_request(StatusCode::PAYLOAD_TOO_LARGE, "Request Too Long").into_details()
         }),
         lambda::Error::Aws(error) => Refusal::configuration(error),
+        lambda::Error::Denied(_) => Refusal::configuration(error),
         lambda::Error::Call(error) => refuse(error),
     }
 }

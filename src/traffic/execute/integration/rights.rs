@@ -9,9 +9,7 @@ use crate::execute::context::Context;
 use crate::integration::aws::As;
 use crate::message::Refusal;
 use crate::stage::Rights;
-
-/// The permission to invoke a function.
-const INVOKE: &str = "lambda:InvokeFunction";
+use turnpike_functions::policy::ACTION as INVOKE;
 
 /// The identity that invokes a function. If it is the caller's, the function must run on this node,
 /// and the caller's policies allow its invocation.

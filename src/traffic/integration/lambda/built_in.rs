@@ -13,13 +13,13 @@ use turnpike_functions::{
     Caller, Functions, InvocationKind, InvokeError, Invoked, Response, ResponseStream,
 };
 
-/// The principal that invokes functions without a role, as their permissions name it.
-const PRINCIPAL: &str = "apigateway.amazonaws.com";
+/// API Gateway's name in the policies of functions and the trust policies of roles.
+pub(super) const PRINCIPAL: &str = "apigateway.amazonaws.com";
 const CLIENT_CONTEXT: HeaderName = HeaderName::from_static("x-amz-client-context");
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-amzn-requestid");
 const EXECUTED_VERSION: HeaderName = HeaderName::from_static("x-amz-executed-version");
 
-/// Invokes a function. Its permissions are checked, unless a role invokes it.
+/// Invokes a function. Its policy must allow API Gateway, unless a role invokes it (see `roles`).
 pub(super) async fn invoke(
     functions: &Functions,
     invocation: Invocation,

@@ -6,6 +6,8 @@
 
 mod built_in;
 mod eventstream;
+mod reachable;
+mod roles;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +23,9 @@ use super::http1;
 use crate::message::{Body, Headers, Known};
 use turnpike_functions::Functions;
 use turnpike_model::rest::Strings;
+
+pub use reachable::Reachable;
+pub use roles::Roles;
 
 /// Maximum length of an event, and of a function's response, in bytes: Lambda's 6 MiB and 100
 /// bytes.
@@ -81,7 +86,8 @@ pub struct Invocation {
     pub function: String,
     /// The region to call.
     pub region: String,
-    /// The role that invokes the function, if it is not the gateway itself.
+    /// The role that invokes the function, if it is not the gateway itself; or the API's caller, whose
+    /// policies were already checked.
     pub role: Option<String>,
 }
 
@@ -94,6 +100,9 @@ pub enum Error {
     /// The call failed.
     #[error(transparent)]
     Call(#[from] http1::Error),
+    /// The role's policies do not allow the invocation.
+    #[error("Invalid permissions on Lambda function: {0}")]
+    Denied(String),
     /// The event exceeds Lambda's limit.
     #[error("the event has {0} bytes, and Lambda takes at most {MAX_PAYLOAD}")]
     TooLong(u64),
@@ -103,7 +112,8 @@ pub enum Error {
 #[derive(Clone)]
 pub struct Lambda {
     aws: Aws,
-    functions: Option<Functions>,
+    /// The node's own functions, and the roles that may invoke them.
+    functions: Option<(Functions, Arc<Roles>)>,
 }
 
 impl Function {
@@ -128,8 +138,8 @@ impl Function {
 
 impl Lambda {
     /// Invokes the node's own functions, if it has any, or Lambda at the endpoint in `aws`.
-    pub fn new(aws: Aws, functions: Option<Functions>) -> Self {
-        Self { aws, functions }
+    pub fn new(aws: Aws, functions: Option<(Functions, Roles)>) -> Self {
+        Self { aws, functions: functions.map(|(functions, roles)| (functions, Arc::new(roles))) }
     }
 
     /// The endpoint that invocations go to. AWS's is also that of the node's own functions, for
@@ -143,7 +153,7 @@ impl Lambda {
 
     /// The ARN of a function, if the node runs it itself.
     pub fn own(&self, function: &str, region: &str) -> Result<Option<String>, aws::Error> {
-        let Some(functions) = &self.functions else { return Ok(None) };
+        let Some((functions, _)) = &self.functions else { return Ok(None) };
         if !self.endpoint(region)?.is_aws {
             return Ok(None);
         }
@@ -207,7 +217,10 @@ impl Lambda {
         sending: impl FnOnce(&http1::Call),
     ) -> Result<http1::Answer, Error> {
         let is_aws = self.endpoint(&invocation.region)?.is_aws;
-        if let (Some(functions), true) = (&self.functions, is_aws) {
+        if let (Some((functions, roles)), true) = (&self.functions, is_aws) {
+            if let Some(role) = &invocation.role {
+                roles.check(role, functions.arn_scope(), &invocation.function)?;
+            }
             sending(&invocation.call);
             return Ok(built_in::invoke(functions, invocation).await?);
         }
