@@ -7,6 +7,10 @@ use turnpike_cluster::{Condition, Transaction};
 
 use super::{Document, Documents, Error, GuardedChange, Key, Prefix, Stored};
 
+/// Decides about the change of a guarded value in the document with a key. Returns further changes
+/// to commit with it, or the reason why it is rejected.
+pub type Guard = Arc<dyn Fn(&str, &GuardedChange) -> Result<Edit, Error> + Send + Sync>;
+
 /// Combines any number of edits into one.
 impl FromIterator<Edit> for Edit {
     fn from_iter<I: IntoIterator<Item = Self>>(edits: I) -> Self {
@@ -110,6 +114,12 @@ impl Edit {
     /// The keys and prefixes of what it changes.
     pub fn keys(&self) -> impl Iterator<Item = &str> {
         self.transaction.changes.iter().map(|change| change.key())
+    }
+
+    /// Passes all guarded changes to a guard, and returns the changes that the guard adds.
+    pub(super) fn check(&self, guard: Option<&Guard>) -> Result<Self, Error> {
+        let Some(guard) = guard else { return Ok(Self::new()) };
+        self.guarded.iter().map(|(key, change)| guard(key, change)).collect()
     }
 
     fn when(mut self, condition: Condition) -> Self {

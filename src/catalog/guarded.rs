@@ -4,9 +4,6 @@
 //! An [`Edit`](super::Edit) knows which of them it changes, whether it comes from a single call, a
 //! patch or an import. [`Catalog::guarded_by`](super::Catalog::guarded_by) has a guard decide.
 
-use std::sync::Arc;
-
-use super::{Edit, Error};
 use turnpike_model::http;
 use turnpike_model::rest::{self, IntegrationType, Served, Strings};
 
@@ -121,20 +118,12 @@ impl GuardedChange {
     }
 }
 
-/// Decides about the change of a guarded value in the document with a key. Returns further changes
-/// to commit with it, or the reason why it is rejected.
-pub type Guard = Arc<dyn Fn(&str, &GuardedChange) -> Result<Edit, Error> + Send + Sync>;
-
-/// Passes all changes of an edit to the guard, and returns the changes that the guard adds.
-pub(super) fn check(guard: Option<&Guard>, edit: &Edit) -> Result<Edit, Error> {
-    let Some(guard) = guard else { return Ok(Edit::new()) };
-    edit.guarded.iter().map(|(key, change)| guard(key, change)).collect()
-}
-
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
-    use crate::{Stored, keys};
+    use crate::{Edit, Error, Guard, Stored, keys};
     use turnpike_model::rest::Account;
 
     fn account(role: Option<&str>) -> Account {
@@ -173,8 +162,8 @@ mod tests {
     fn a_guard_stops_an_edit() {
         let guard: Guard = Arc::new(|_, change| Err(Error::Denied(format!("not {change:?}"))));
         let edit = || Edit::new().create(&keys::account(), &account(Some("r")));
-        let refused = check(Some(&guard), &edit()).err().expect("refused").to_string();
+        let refused = edit().check(Some(&guard)).err().expect("refused").to_string();
         assert!(refused.starts_with("not Set(Role"), "{refused}");
-        assert!(check(None, &edit()).is_ok() && check(Some(&guard), &Edit::new()).is_ok());
+        assert!(edit().check(None).is_ok() && Edit::new().check(Some(&guard)).is_ok());
     }
 }

@@ -27,8 +27,8 @@ use turnpike_cluster::{Cluster, NoSpace, Settled, TransactError, View, Watch};
 
 pub use change_listener::ChangeListener;
 pub use document::{Document, EncodedDocument, Stored};
-pub use edit::Edit;
-pub use guarded::{Backend, Guard, Guarded, GuardedChange};
+pub use edit::{Edit, Guard};
+pub use guarded::{Backend, Guarded, GuardedChange};
 pub use keyring::{OperatorKeyError, OperatorKeys, Protection};
 pub use keys::{Key, Prefix};
 pub use outdated::{OutdatedSecret, SecretWalk};
@@ -150,7 +150,7 @@ impl Catalog {
 
     /// Commits an edit, with what its [`Witness`] adds; returns the index of the commit.
     pub async fn commit(&self, edit: Edit) -> Result<u64, Error> {
-        let added = guarded::check(self.guard.as_ref(), &edit)?;
+        let added = edit.check(self.guard.as_ref())?;
         let transaction = witness::with_record(edit).and(added).into_transaction()?;
         self.check_secrets(&transaction)?;
         let committed = self.cluster.transact(transaction).await.map_err(Error::of)?;
