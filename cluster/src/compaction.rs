@@ -67,6 +67,9 @@ pub(crate) async fn run(inner: Weak<Inner>, policy: LogPolicy) {
         if let Some(last) = log.last_followed_by(policy.bounds.kept) {
             let _ = trigger.purge_log(last).await;
         }
+        if let Some(last) = log.last_followed_by(policy.bounds.behind + policy.bounds.kept) {
+            inner.network.abandon_appends(last);
+        }
     }
 }
 

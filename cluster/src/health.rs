@@ -62,7 +62,12 @@ impl Watcher {
     pub(crate) fn check(&mut self, inner: &Inner) {
         let (has_majority, applied) = (inner.has_leader(), inner.applied());
         let last = inner.raft().metrics().borrow().last_log_index.unwrap_or_default();
-        let is_waiting = last > applied || inner.waiting.load(Ordering::Relaxed) > 0;
+        // No commit waits for a node that is catching up without a vote.
+        let voters = inner.voters();
+        let is_joining = voters.is_empty()
+            || !voters.contains(&inner.id()) && inner.peers.timeouts.is_transferring();
+        let is_waiting =
+            !is_joining && (last > applied || inner.waiting.load(Ordering::Relaxed) > 0);
         {
             let mut since = inner.waiting_since.lock();
             // A change that has failed for lack of a majority still counts: its caller will retry.
@@ -99,7 +104,7 @@ impl Watcher {
         if !*is_logged && since.elapsed() >= LOGGED_AFTER + inner.allowance() {
             *is_logged = true;
             tracing::error!(
-                live_voters = inner.live_among(&voters),
+                responding = inner.responding_voters(inner.timing.liveness),
                 voters = voters.len(),
                 "this node has no majority and rejects changes; start the missing voters or \
                  restore the network between them"

@@ -32,6 +32,8 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_NODE_ID: NodeId = 1 << 53;
 /// Maximum number of log entries that a learner may be behind when it becomes a voter.
 const MAX_LEARNER_LAG: u64 = 100;
+/// Maximum size of those entries, in bytes. Commits may have to wait until the new voter has them.
+const MAX_LEARNER_LAG_BYTES: u64 = 1024 * 1024;
 
 /// The status of a member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -195,7 +197,7 @@ async fn explain(inner: &Arc<Inner>, change: &MembershipChange) -> MembershipErr
             ));
         };
         let behind = last.saturating_sub(applied);
-        if behind > MAX_LEARNER_LAG {
+        if behind > MAX_LEARNER_LAG || inner.log.behind(applied).1 > MAX_LEARNER_LAG_BYTES {
             return MembershipError::Refused(format!(
                 "node {node} has not caught up yet: it is {behind} log entries behind the leader; \
                  try again when it is closer"
@@ -279,7 +281,7 @@ pub(crate) async fn change_here(inner: &Inner, change: &MembershipChange) -> Res
             if inner.voters().contains(node) {
                 return Ok(());
             }
-            if inner.lag_of(*node).is_none_or(|lag| lag > MAX_LEARNER_LAG) {
+            if !has_caught_up(inner, *node) {
                 // Not final: the learner may catch up while the caller retries.
                 return if inner.members().iter().any(|(known, _)| known == node) {
                     Err(Refused::NotLeader)
@@ -295,6 +297,13 @@ pub(crate) async fn change_here(inner: &Inner, change: &MembershipChange) -> Res
         }
         MembershipChange::Remove(node) => remove(inner, *node).await,
     }
+}
+
+fn has_caught_up(inner: &Inner, node: NodeId) -> bool {
+    let Some(replicated @ 1..) = inner.has_log(node) else { return false };
+    let last = inner.raft().metrics().borrow().last_log_index.unwrap_or_default();
+    last.saturating_sub(replicated) <= MAX_LEARNER_LAG
+        && inner.log.behind(replicated).1 <= MAX_LEARNER_LAG_BYTES
 }
 
 /// Removes a member as the leader.

@@ -54,6 +54,9 @@ pub(crate) struct Inner {
     pub(crate) position: Arc<RwLock<Position>>,
     pub(crate) feed: Arc<Feed>,
     pub(crate) processed: watch::Sender<Index>,
+    /// Until this node has caught up for the first time: the highest index that it has reported as
+    /// settled without having applied it.
+    pub(crate) promised: Mutex<Option<Index>>,
     pub(crate) peers: Peers,
     pub(crate) network: Network,
     pub(crate) handlers: Arc<Handlers>,
@@ -286,7 +289,11 @@ impl Inner {
     pub(crate) fn probes_all(&self) -> bool {
         let (id, monitors) = (self.id(), self.monitors());
         let probed = self.probed.lock();
-        monitors.iter().any(|node| *node == id || matches!(probed.get(node), Some(Probed::Legacy)))
+        // A joining node knows no members yet.
+        monitors.is_empty()
+            || monitors
+                .iter()
+                .any(|node| *node == id || matches!(probed.get(node), Some(Probed::Legacy)))
     }
 
     /// A member's latest report, if that is recent.
@@ -324,12 +331,6 @@ impl Inner {
         Some(matched.map_or(0, |id| id.index))
     }
 
-    /// How many log entries a member is behind, as the leader knows it.
-    pub(crate) fn lag_of(&self, node: NodeId) -> Option<u64> {
-        let last = self.raft().metrics().borrow().last_log_index.unwrap_or_default();
-        Some(last.saturating_sub(self.has_log(node)?))
-    }
-
     /// The time to add to a timeout for a commit, a linearizable read or an election.
     pub(crate) fn allowance(&self) -> Duration {
         self.peers.timeouts.allowance()
@@ -349,11 +350,16 @@ impl Inner {
         nodes.iter().filter(|node| **node == self.id() || self.is_live(**node)).count()
     }
 
+    /// Number of voters that have responded to this node `recently`, itself included.
+    pub(crate) fn responding_voters(&self, recently: Duration) -> usize {
+        let (id, recently) = (self.id(), recently + self.allowance());
+        let responds = |node| node == id || self.peers.liveness.unresponsive_for(node) < recently;
+        self.voters().into_iter().filter(|node| responds(*node)).count()
+    }
+
     /// Whether a majority of the voters has responded to this node `recently`.
     pub(crate) fn reaches_majority(&self, recently: Duration) -> bool {
-        let (id, recently, voters) = (self.id(), recently + self.allowance(), self.voters());
-        let responds = |node| node == id || self.peers.liveness.unresponsive_for(node) < recently;
-        voters.iter().filter(|node| responds(**node)).count() > voters.len() / 2
+        self.responding_voters(recently) > self.voters().len() / 2
     }
 
     /// Whether this node knows a leader that reaches a majority of the voters.

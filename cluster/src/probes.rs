@@ -47,7 +47,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         let has_list = monitors.contains(&inner.id()) && monitors.len() < members.len();
         let silent = others.filter(|node| inner.silence(*node) >= LISTED_AFTER);
         *inner.silent.lock() = has_list.then(|| silent.collect());
-        timeouts.set_voter_delay(voter_delay(&inner));
+        timeouts.set_voters(inner.voters(), voter_delay(&inner));
         watcher.check(&inner);
         drop(inner);
         tokio::time::sleep(INTERVAL).await;

@@ -86,7 +86,14 @@ pub(crate) async fn catch_up(inner: &Arc<Inner>) -> Option<Index> {
         };
         tokio::time::sleep(RETRY_INTERVAL).await;
     };
-    inner.wait_applied(index, deadline).await.then_some(index)
+    let mut needed = index;
+    loop {
+        inner.wait_applied(needed, deadline).await.then_some(())?;
+        let mut promised = inner.promised.lock();
+        promised.take_if(|promised| *promised <= needed);
+        let Some(later) = *promised else { return Some(needed) };
+        needed = later;
+    }
 }
 
 /// Asks the leader for the read index. The request carries this node's vote as it is now, after the

@@ -16,7 +16,7 @@ use crate::network::{
 use crate::node::Inner;
 use crate::{
     admission, blobs, election, leadership, membership, older_copy, probes, proposal, read,
-    removal_check, space,
+    removal_check, settled, space,
 };
 
 /// Registers the handlers of all messages between nodes.
@@ -103,8 +103,7 @@ fn log(inner: &Arc<Inner>) {
         inner.leads() && inner.has_leader()
     });
     on(inner, Default::default, |inner, _, Settle((index, millis))| async move {
-        let processed = inner.has_processed(index, inner.deadline(inner.timing.transact));
-        tokio::time::timeout(Duration::from_millis(millis), processed).await.unwrap_or(false)
+        settled::confirm(&inner, index, Duration::from_millis(millis)).await
     });
     on(inner, nothing_applied, |inner, _, Tell()| async move { Told { applied: inner.applied() } });
     on(inner, Default::default, |inner, _, AskRoom()| async move { space::check(&inner).is_ok() });

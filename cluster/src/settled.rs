@@ -4,11 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use crate::network::{Settle, To};
 use crate::node::Inner;
 use crate::raft::Member;
 use crate::{Index, NodeId};
+
+/// Maximum time by which a member's transfer extends the wait for it. Clients commonly give up after
+/// a minute, and then repeat their call.
+const MAX_EXTENSION: Duration = Duration::from_secs(40);
 
 /// Which members have not processed a commit. The commit is settled when no live member lags.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +47,23 @@ pub(crate) async fn settled(inner: &Arc<Inner>, index: Index, within: Duration) 
     settled
 }
 
+/// Waits until this node has processed everything up to `index`, for another node.
+///
+/// A node that is still receiving its first copy serves nothing yet, and may take minutes. It promises
+/// to apply the index before its first linearizable read returns.
+pub(crate) async fn confirm(inner: &Inner, index: Index, within: Duration) -> bool {
+    let is_starting = inner.tracks_processing && *inner.processed.borrow() == 0;
+    if is_starting
+        && inner.peers.timeouts.is_transferring()
+        && let Some(promised) = inner.promised.lock().as_mut()
+    {
+        *promised = index.max(*promised);
+        return true;
+    }
+    let processed = inner.has_processed(index, inner.deadline(inner.timing.transact));
+    tokio::time::timeout(within, processed).await.unwrap_or(false)
+}
+
 enum Answer {
     There,
     Lagging,
@@ -57,9 +79,14 @@ async fn ask_settled(
     index: Index,
     within: Duration,
 ) -> Answer {
-    let deadline = inner.deadline(within);
+    let started = Instant::now();
+    let mut restarted = started;
     loop {
-        let left = deadline.remaining();
+        if inner.report_of(node).is_some_and(|report| report.is_transferring) {
+            restarted = Instant::now().min(started + MAX_EXTENSION);
+        }
+        let deadline = restarted + within + inner.allowance();
+        let left = deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {
             return Answer::Lagging;
         }

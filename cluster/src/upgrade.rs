@@ -19,6 +19,8 @@ use crate::raft::Command;
 
 /// Interval between two questions to each member.
 const INTERVAL: Duration = Duration::from_secs(2);
+/// Interval between checks of the monitors' reports, which send nothing.
+const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 /// Timeout for an answer.
 const ANSWER: Duration = Duration::from_secs(1);
 /// Timeout for recording a level. The next round tries again.
@@ -28,7 +30,8 @@ const RECORD: Duration = Duration::from_secs(5);
 pub(crate) async fn watch(inner: Weak<Inner>) {
     loop {
         let Some(strong) = inner.upgrade().filter(|inner| !inner.is_stopped()) else { return };
-        let lowest = if strong.probes_all() { lowest(&strong).await } else { reported(&strong) };
+        let asks = strong.probes_all();
+        let lowest = if asks { lowest(&strong).await } else { reported(&strong) };
         strong.lowest_level.store(lowest, Ordering::Release);
         let recorded = strong.state.read().level();
         if strong.leads() && lowest >= RECORDED && lowest > recorded {
@@ -36,7 +39,7 @@ pub(crate) async fn watch(inner: Weak<Inner>) {
             let _ = proposal::propose(&strong, record, RECORD).await;
         }
         drop(strong);
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(if asks { INTERVAL } else { REPORT_INTERVAL }).await;
     }
 }
 

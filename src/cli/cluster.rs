@@ -30,7 +30,7 @@ enum Command {
     /// release level and round-trip time.
     Status {
         /// Exit with status 1 if the node has no majority, changes are stalled, or a member does
-        /// not respond.
+        /// not respond or is far behind.
         #[arg(long)]
         check: bool,
     },

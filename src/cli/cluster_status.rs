@@ -53,6 +53,9 @@ pub(super) fn round_trip(member: &Value) -> Option<String> {
     Some(format!("{:.1} ms", member["roundTripMilliseconds"].as_f64()?))
 }
 
+/// Number of log entries that a member of a healthy cluster may be behind.
+const MAX_BEHIND: u64 = 1000;
+
 /// The reasons why the node cannot commit changes.
 pub(super) fn problems(status: &Value) -> Vec<String> {
     match status["health"]["problems"].as_array() {
@@ -66,9 +69,15 @@ pub(super) fn problems(status: &Value) -> Vec<String> {
 /// Fails if the cluster is unhealthy.
 pub(super) fn check(status: &Value) -> anyhow::Result<()> {
     let members = status["members"].as_array().into_iter().flatten();
-    let silent = members.filter(|member| member["live"] != true);
+    let furthest = members.clone().filter_map(|member| member["applied"].as_u64()).max();
     let mut problems = problems(status);
-    problems.extend(silent.map(|member| format!("node {} does not respond", member["id"])));
+    problems.extend(members.filter_map(|member| match member["applied"].as_u64() {
+        None => Some(format!("node {} does not respond", member["id"])),
+        Some(applied) if applied == 0 || Some(applied + MAX_BEHIND) < furthest => {
+            Some(format!("node {} has not caught up", member["id"]))
+        }
+        Some(_) => None,
+    }));
     anyhow::ensure!(problems.is_empty(), "the cluster is unhealthy: {}", problems.join("; "));
     Ok(())
 }
@@ -78,6 +87,20 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn the_check_fails_for_a_problem_and_for_a_member_that_is_silent_or_far_behind() {
+        for (applied, problems, is_healthy) in [
+            (json!(4000), json!([]), true),
+            (json!(4000), json!(["stalled"]), false),
+            (json!(3999), json!([]), false),
+            (json!(null), json!([]), false),
+        ] {
+            let members = json!([{"id": 1, "applied": 5000}, {"id": 2, "applied": applied}]);
+            let status = json!({"members": members, "health": {"problems": problems}});
+            assert_eq!(check(&status).is_ok(), is_healthy, "{status}");
+        }
+    }
 
     #[test]
     fn the_table_has_a_line_for_each_member() {

@@ -273,11 +273,12 @@ async fn join(config: &Config) -> Result<(Cluster, Catalog, systemd::Reports), E
     cluster.exempt_from_reserve(keys::WRITTEN_BY_QUOTAS);
     let catalog = Catalog::new(cluster.clone());
     while let Err(error) = catalog.fresh().await {
-        if !cluster.health().is_transferring {
+        // A node that has just joined has no copy of its own to serve.
+        if !cluster.was_new() && !cluster.health().is_transferring {
             tracing::warn!(%error, "could not catch up with the cluster; serving this node's copy");
             break;
         }
-        tracing::info!("still receiving the cluster's data");
+        tracing::info!("still catching up with the cluster");
     }
     Ok((cluster, catalog, reports))
 }

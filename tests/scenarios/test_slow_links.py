@@ -9,10 +9,23 @@ import subprocess
 
 import pytest
 
-from conftest import BINARY, Node, eventually, fetch, free_port, nodes, refused
+from conftest import (
+    BINARY,
+    Node,
+    build,
+    eventually,
+    fetch,
+    free_port,
+    nodes,
+    refused,
+    replace,
+    serve,
+)
+from integrations import mock
 from plans import ask, day, keyed_api, make_key, make_plan
 from sockets import ME, Socket, make, management
 from test_doctor import examine
+from workload import incompressible
 
 BENCH = pathlib.Path(BINARY).with_name("turnpike-bench")
 ROUND_TRIP_MS = 300
@@ -29,6 +42,19 @@ def test_no_change_fails_during_a_large_import_and_memory_stays_bounded(case):
     assert measured["peak_mib"] < 300
 
 
+def relay_to(node, stack, round_trip_ms, megabits):
+    """Starts a relay to a node's cluster port, and returns its address."""
+    port = free_port()
+    link = ["--round-trip-ms", str(round_trip_ms), "--megabits", str(megabits)]
+    ports = ["--port", str(port), "--to", str(node.ports["cluster"])]
+    relay = stack.enter_context(
+        subprocess.Popen([BENCH, "relay", *ports, *link], stdout=subprocess.PIPE)
+    )
+    stack.callback(relay.kill)
+    assert relay.stdout.readline() == b"ready\n"
+    return f"127.0.0.1:{port}"
+
+
 @pytest.fixture(scope="module")
 def distant(tmp_path_factory):
     """Three voters with long round trips between them."""
@@ -36,14 +62,7 @@ def distant(tmp_path_factory):
     with contextlib.ExitStack() as stack:
         for number in (1, 2, 3):
             node = Node(directory, number, join=started[0].address("cluster") if started else None)
-            port = free_port()
-            link = ["--round-trip-ms", str(ROUND_TRIP_MS), "--megabits", "10"]
-            ports = ["--port", str(port), "--to", str(node.ports["cluster"])]
-            relay = subprocess.Popen([BENCH, "relay", *ports, *link], stdout=subprocess.PIPE)
-            stack.enter_context(relay)
-            stack.callback(relay.kill)
-            assert relay.stdout.readline() == b"ready\n"
-            node.start("--advertise", f"127.0.0.1:{port}")
+            node.start("--advertise", relay_to(node, stack, ROUND_TRIP_MS, 10))
             stack.callback(node.kill)
             started.append(node.wait_ready())
         roles = lambda: [member["role"] for member in started[0].status()["members"]]
@@ -94,6 +113,29 @@ def test_a_backup_is_made_and_a_stopping_leader_hands_over(distant, tmp_path):
     for node in distant:
         if node is not leader:
             node.client().create_api_key(name="after the stop")
+
+
+def test_a_node_that_joins_slowly_fails_no_deployment_and_then_serves_the_last(tmp_path):
+    with nodes(tmp_path, 1) as (first,), contextlib.ExitStack() as stack:
+        client = first.client()
+        api, resource = build(client, None, integration={"type": "MOCK"})
+        place = {"restApiId": api, "resourceId": resource, "httpMethod": "GET", "type": "MOCK"}
+        for _ in range(6):
+            templates = {"application/json": incompressible(400_000)}
+            client.put_integration(**place, requestTemplates=templates)
+        url = serve(first, {"/": {"GET": (mock(response="$stageVariables.v"), {})}})("/")
+        api = url.split("/")[-3]
+        second = Node(tmp_path, 2, join=first.address("cluster"))
+        second.start("--advertise", relay_to(second, stack, 20, 1))
+        stack.callback(second.kill)
+        eventually(lambda: len(first.status()["members"]) == 2)
+        client.update_stage(
+            restApiId=api, stageName="prod", patchOperations=replace("/variables/v", "new")
+        )
+        assert first.status()["members"][1]["role"] == "learner"
+        second.wait_ready(120)
+        assert fetch(second.url(api, "prod", "/")).text == "new"
+        assert not logged(second, "WARN")
 
 
 def logged(node, text):

@@ -10,14 +10,16 @@ use serde_bytes::ByteBuf;
 use super::{BlobError, BlobId, MAX_BLOB};
 use crate::NodeId;
 use crate::disk;
-use crate::network::{AskPiece, HaveBlob, NO_TIMEOUT, Piece, To, Window};
+use crate::network::{AskPiece, HaveBlob, NO_TIMEOUT, PART_SIZE, Piece, To, Window};
 use crate::node::Inner;
 use crate::space;
 
 /// Size of the pieces in which blobs are sent, in bytes.
-const PIECE_SIZE: u64 = 256 * 1024;
+const PIECE_SIZE: u64 = PART_SIZE as u64;
+/// Size of the pieces that nodes before 0.3.0 send, in bytes.
+const MAX_PIECE_SIZE: u64 = 256 * 1024;
 /// Maximum number of pieces of one blob that are in flight or wait to be written.
-const MAX_PIECES: usize = 8;
+const MAX_PIECES: usize = 32;
 /// Time without a new piece after which a transfer fails.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for a member to fetch a new blob, in addition to its transfer at [`MIN_SPEED`].
@@ -25,31 +27,30 @@ const SPREAD_TIMEOUT: Duration = Duration::from_secs(120);
 /// The lowest transfer speed that is waited for, in bytes per second.
 const MIN_SPEED: u64 = 600_000;
 
-/// Has the other members fetch a blob from this node; returns when a majority of voters has it.
+/// Has the other voters fetch a blob from this node; returns when a majority of voters has it.
 pub(crate) async fn spread(inner: &Arc<Inner>, id: BlobId) -> Result<(), BlobError> {
     let size = inner.blobs.open(id)?.map_or(0, |(_, size)| size);
     let within = SPREAD_TIMEOUT + Duration::from_secs(size / MIN_SPEED);
     let voters = inner.voters();
     let mut taken = usize::from(voters.contains(&inner.id()));
-    let mut asked = tokio::task::JoinSet::new();
-    for (node, member) in inner.members().into_iter().filter(|(node, _)| *node != inner.id()) {
-        let (inner, votes) = (Arc::clone(inner), voters.contains(&node));
-        asked.spawn(async move {
-            let has = inner
-                .peers
-                .send(To::node(node, &member.address), &HaveBlob(id), within)
-                .await
-                .unwrap_or(false);
-            has && votes
-        });
-    }
+    let offer = |node| {
+        let inner = Arc::clone(inner);
+        async move {
+            let Some(address) = inner.address_of(node) else { return false };
+            let sent = inner.peers.send(To::node(node, &address), &HaveBlob(id), within).await;
+            sent.unwrap_or(false)
+        }
+    };
+    // Learners fetch the blob once it is registered, so they take no bandwidth from the voters.
+    let others = voters.iter().copied().filter(|node| *node != inner.id());
+    let mut asked: tokio::task::JoinSet<_> = others.map(offer).collect();
     while taken <= voters.len() / 2 {
         match asked.join_next().await {
             Some(has) => taken += usize::from(has.unwrap_or(false)),
             None => return Err(BlobError::NoMajority { taken, voters: voters.len() }),
         }
     }
-    // The other members continue to fetch it: they need it too.
+    // The other voters continue to fetch it: they need it too.
     asked.detach_all();
     Ok(())
 }
@@ -92,10 +93,10 @@ async fn fetch(inner: &Inner, from: To<'_>, id: BlobId) -> Result<(), BlobError>
         let request = AskPiece((id, offset));
         let asked = window.send(within, || inner.peers.send(from, &request, NO_TIMEOUT)).await;
         let Some(Ok(Some(piece))) = asked else { return Err(BlobError::Unknown(id)) };
-        if piece.size > MAX_BLOB {
+        if piece.size > MAX_BLOB || piece.bytes.len() as u64 > MAX_PIECE_SIZE {
             return Err(BlobError::TooLarge);
         }
-        if piece.bytes.len() as u64 != PIECE_SIZE.min(piece.size.saturating_sub(offset)) {
+        if piece.bytes.is_empty() && piece.size > 0 {
             return Err(disk::damaged("a blob on another node").into());
         }
         Ok(piece)
@@ -104,7 +105,8 @@ async fn fetch(inner: &Inner, from: To<'_>, id: BlobId) -> Result<(), BlobError>
     space::check_file(inner, size).map_err(io::Error::from)?;
     let mut file = inner.blobs.begin()?;
     file.write_all(&bytes)?;
-    let offsets = (PIECE_SIZE..size).step_by(PIECE_SIZE as usize);
+    // All pieces but the last have the same size. The blob's hash shows if one had not.
+    let offsets = (bytes.len() as u64..size).step_by(bytes.len().max(1));
     let mut pieces = stream::iter(offsets).map(ask).buffered(MAX_PIECES);
     while let Some(piece) = pieces.next().await {
         file.write_all(&piece?.bytes)?;

@@ -9,7 +9,7 @@ use parking_lot::RwLock;
 
 use super::frame::Ticket;
 use super::parts::{Inbox, LastPart, Part};
-use super::{Handed, Message, Redeem, Refused};
+use super::{Handed, Message, Redeem, Refused, Timeouts};
 use crate::{NodeId, codec};
 
 /// How the answer to a message begins for which there is no handler. Nodes of other releases
@@ -28,9 +28,14 @@ pub(crate) struct Handlers {
     by_name: RwLock<HashMap<&'static str, Handler>>,
     redeemer: RwLock<Option<Redeemer>>,
     inbox: Inbox,
+    timeouts: Arc<Timeouts>,
 }
 
 impl Handlers {
+    pub(crate) fn new(timeouts: Arc<Timeouts>) -> Self {
+        Self { timeouts, ..Self::default() }
+    }
+
     pub(crate) fn set<M, F, A>(&self, handler: F)
     where
         M: Message,
@@ -58,7 +63,11 @@ impl Handlers {
         let invalid = |_| format!("the message {name} is invalid");
         match name {
             Part::NAME => {
-                self.inbox.store(from, codec::decode(payload).map_err(invalid)?)?;
+                let part: Part = codec::decode(payload).map_err(invalid)?;
+                if part.is_replication {
+                    self.timeouts.transferred();
+                }
+                self.inbox.store(from, part)?;
                 Ok(Vec::new())
             }
             LastPart::NAME => {

@@ -171,8 +171,8 @@ message!(
     AskPiece((BlobId, u64)) = "blob/piece" -> Option<Piece>
 );
 
-/// Whether commits wait while a message with this name is being transferred.
-pub(super) fn delays_commits(name: &str) -> bool {
+/// Whether messages with this name carry log entries or a snapshot.
+pub(super) fn is_replication(name: &str) -> bool {
     [Append::NAME, InstallSnapshot::NAME, Propose::NAME].contains(&name)
 }
 

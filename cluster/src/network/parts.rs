@@ -30,6 +30,8 @@ pub(super) struct Part {
     /// A random number that identifies the message.
     pub(super) transfer: u64,
     pub(super) position: usize,
+    /// Whether the message is a part of replication, which reads and commits wait for.
+    pub(super) is_replication: bool,
     pub(super) bytes: ByteBuf,
 }
 
@@ -126,7 +128,7 @@ mod tests {
     use super::*;
 
     fn part(transfer: u64, position: usize, bytes: &[u8]) -> Part {
-        Part { transfer, position, bytes: ByteBuf::from(bytes) }
+        Part { transfer, position, is_replication: false, bytes: ByteBuf::from(bytes) }
     }
 
     #[tokio::test]

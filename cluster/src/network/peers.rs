@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde_bytes::ByteBuf;
 
 use super::frame::MAX_FRAME;
-use super::message::delays_commits;
+use super::message::is_replication;
 use super::parts::{LastPart, PART_SIZE, Part};
 use super::window::{MAX_WINDOW, Window};
 use super::{Calls, Credentials, Hello, Liveness, Message, SendError, Timeouts, To, client};
@@ -117,9 +117,10 @@ impl Peers {
         within: Duration,
     ) -> Result<Vec<u8>, SendError> {
         let (transfer, last) = (rand::random(), (compressed.len() - 1) / PART_SIZE);
+        let is_replication = is_replication(name);
         let part = |position: usize| {
             let bytes = compressed.chunks(PART_SIZE).nth(position).unwrap_or_default();
-            Part { transfer, position, bytes: ByteBuf::from(bytes) }
+            Part { transfer, position, is_replication, bytes: ByteBuf::from(bytes) }
         };
         let window = self.window(to.address());
         let patience = within.min(TRANSFER_TIMEOUT + self.timeouts.allowance_for(to.node));
@@ -132,8 +133,8 @@ impl Peers {
                 };
                 let sent = window.send(patience, request).await;
                 sent.ok_or_else(|| SendError::Timeout(to.address().to_owned()))??;
-                if delays_commits(name) {
-                    self.timeouts.transferred();
+                if let Some(node) = to.node.filter(|_| is_replication) {
+                    self.timeouts.transferred_to(node);
                 }
                 Ok(())
             }

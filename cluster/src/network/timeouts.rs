@@ -4,7 +4,7 @@
 //! *allowance* is a multiple of the measured round-trip and sync times. And a [`Deadline`] restarts
 //! while a large log entry or a snapshot is being transferred, because commits wait behind it.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::pin::pin;
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ const ASSUMED_ROUND_TRIP: Duration = Duration::from_millis(250);
 /// Maximum delay that timeouts adapt to.
 const MAX_DELAY: Duration = Duration::from_secs(5);
 /// Maximum time by which transfers postpone a deadline.
-pub(crate) const MAX_POSTPONEMENT: Duration = Duration::from_secs(120);
+const MAX_POSTPONEMENT: Duration = Duration::from_secs(120);
 /// Time after its last progress for which a transfer counts as running.
 const TRANSFER_PAUSE: Duration = Duration::from_secs(2);
 
@@ -32,6 +32,7 @@ pub(crate) struct Timeouts {
     /// The operator's value, which replaces all measurements.
     fixed: Option<Duration>,
     round_trips: Mutex<HashMap<NodeId, Samples>>,
+    voters: Mutex<BTreeSet<NodeId>>,
     /// Round-trip time plus sync time of the slowest live voter.
     voter_delay: Mutex<Duration>,
     /// When a transfer that commits wait for last made progress.
@@ -57,7 +58,8 @@ impl Timeouts {
         self.round_trips.lock().retain(|node, _| is_member(*node));
     }
 
-    pub(crate) fn set_voter_delay(&self, delay: Duration) {
+    pub(crate) fn set_voters(&self, voters: BTreeSet<NodeId>, delay: Duration) {
+        *self.voters.lock() = voters;
         *self.voter_delay.lock() = delay.min(MAX_DELAY);
     }
 
@@ -78,6 +80,13 @@ impl Timeouts {
     /// Records progress of a transfer that commits wait for.
     pub(crate) fn transferred(&self) {
         *self.transferred.lock() = Some(Instant::now());
+    }
+
+    /// Records progress of a transfer to a node. Commits do not wait for learners.
+    pub(super) fn transferred_to(&self, node: NodeId) {
+        if self.voters.lock().contains(&node) {
+            self.transferred();
+        }
     }
 
     pub(crate) fn is_transferring(&self) -> bool {
@@ -106,12 +115,7 @@ impl Deadline<'_> {
     }
 
     pub(crate) fn has_expired(&self) -> bool {
-        self.remaining().is_zero()
-    }
-
-    /// The time that is left, unless a transfer postpones the deadline.
-    pub(crate) fn remaining(&self) -> Duration {
-        self.expires().saturating_duration_since(Instant::now())
+        Instant::now() >= self.expires()
     }
 
     /// Runs a future; `None` if the deadline expires first.
@@ -148,7 +152,7 @@ mod tests {
         {
             let timeouts = Timeouts::new(fixed);
             timeouts.add_round_trip(1, SECOND);
-            timeouts.set_voter_delay(2 * SECOND);
+            timeouts.set_voters(BTreeSet::new(), 2 * SECOND);
             assert_eq!(timeouts.allowance_for(Some(node)), expected * SECOND, "{fixed:?}, {node}");
         }
     }

@@ -20,14 +20,14 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 use parking_lot::Mutex;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::Instant;
 
 use super::types::{LogId, Member, RaftTypes};
-use crate::NodeId;
 use crate::network::{
     Append, InstallSnapshot, Message, PART_SIZE, Peers, Ping, RequestVote, SendError, To,
 };
+use crate::{Index, NodeId};
 
 /// Timeout for a member to store entries or a snapshot that it has received.
 const STORE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -47,6 +47,7 @@ pub(crate) struct Network {
     pub(crate) peers: Arc<Peers>,
     voters: Arc<Mutex<Voters>>,
     learner_budget: Arc<Semaphore>,
+    abandoned: watch::Sender<Option<Index>>,
 }
 
 #[derive(Default)]
@@ -66,6 +67,8 @@ pub(crate) struct MemberClient {
     confirmed: Arc<Mutex<Option<LogId>>>,
     heartbeats: Arc<Semaphore>,
     has_failed: bool,
+    /// Whether it was logged that the member rejects requests.
+    is_rejecting: bool,
     /// A share of the learners' budget, which was acquired for the next append.
     reserved: Option<OwnedSemaphorePermit>,
 }
@@ -73,7 +76,15 @@ pub(crate) struct MemberClient {
 impl Network {
     pub(crate) fn new(peers: Peers) -> Self {
         let learner_budget = Arc::new(Semaphore::new(MAX_LEARNER_BYTES));
-        Self { peers: Arc::new(peers), voters: Arc::default(), learner_budget }
+        let abandoned = watch::Sender::new(None);
+        Self { peers: Arc::new(peers), voters: Arc::default(), learner_budget, abandoned }
+    }
+
+    /// Abandons the appends that start at or before an index. openraft does not purge entries that
+    /// are in flight, so a slow member would let the log grow without limit. That member gets a
+    /// snapshot instead.
+    pub(crate) fn abandon_appends(&self, up_to: Index) {
+        self.abandoned.send_replace(Some(up_to));
     }
 
     /// Updates the voters. While they are muted, no appends are sent to them.
@@ -104,6 +115,7 @@ impl RaftNetworkFactory<RaftTypes> for Network {
             confirmed: Arc::default(),
             heartbeats: Arc::new(Semaphore::new(MAX_HEARTBEATS)),
             has_failed: false,
+            is_rejecting: false,
             reserved: None,
         }
     }
@@ -114,12 +126,22 @@ impl MemberClient {
         To::node(self.node, &self.address)
     }
 
-    async fn send<M, R, E>(&self, message: M, within: Duration) -> Result<R, Error<E>>
+    async fn send<M, R, E>(&mut self, message: M, within: Duration) -> Result<R, Error<E>>
     where
         M: Message<Reply = Result<R, E>>,
         E: std::error::Error,
     {
         let response = self.network.peers.send(self.to(), &message, within).await;
+        // Probes report a member that does not respond, but not one that responds with errors.
+        let rejection = match &response {
+            Ok(Err(error)) => Some(error.to_string()),
+            Err(SendError::Failed(error)) => Some(error.clone()),
+            Ok(Ok(_)) | Err(_) => None,
+        };
+        let was_rejecting = std::mem::replace(&mut self.is_rejecting, rejection.is_some());
+        if let Some(error) = rejection.filter(|_| !was_rejecting) {
+            tracing::warn!(node = self.node, request = M::NAME, error, "a member rejects requests");
+        }
         response.map_err(failed)?.map_err(|error| RemoteError::new(self.node, error).into())
     }
 
@@ -142,6 +164,41 @@ impl MemberClient {
             drop(permit);
         });
         true
+    }
+
+    async fn append(
+        &mut self,
+        request: AppendEntriesRequest<RaftTypes>,
+    ) -> Result<AppendEntriesResponse<NodeId>, Error> {
+        let (size, mut reserved) = (size_of(&request), self.reserved.take());
+        let is_voter = self.admit(size)?;
+        if self.send_unawaited(&request) {
+            return Ok(AppendEntriesResponse::Success);
+        }
+        let previous = request.prev_log_id;
+        if size > PART_SIZE && (self.has_failed || !is_voter && reserved.is_none()) {
+            let budget = Arc::clone(&self.network.learner_budget);
+            let permits = if is_voter { 0 } else { size.min(MAX_LEARNER_BYTES) as u32 };
+            reserved = Arc::clone(&budget).try_acquire_many_owned(permits).ok();
+            if self.has_failed || reserved.is_none() {
+                // Nothing large is held or encoded until the member responds and the budget has
+                // room. Raft reads the entries again for its next attempt.
+                drop((request, reserved));
+                let pinged = self.network.peers.send(self.to(), &Ping(), RESPONSE_TIMEOUT).await;
+                self.has_failed = pinged.is_err();
+                pinged.map_err(failed)?;
+                self.reserved = budget.acquire_many_owned(permits).await.ok();
+                return Err(NetworkError::new(&io::Error::other("the append was deferred")).into());
+            }
+        }
+        let last = request.entries.last().map(|entry| entry.log_id);
+        let within = if last.is_some() { STORE_TIMEOUT } else { RESPONSE_TIMEOUT };
+        let response = self.send(Append(request), within).await;
+        drop(reserved);
+        self.has_failed = response.is_err();
+        let is_stored = matches!(response, Ok(AppendEntriesResponse::Success));
+        *self.confirmed.lock() = last.or(previous).filter(|_| is_stored);
+        response
     }
 
     /// Returns whether the member is a voter, or an error if voters are muted.
@@ -179,35 +236,15 @@ impl RaftNetwork<RaftTypes> for MemberClient {
         request: AppendEntriesRequest<RaftTypes>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<NodeId>, Error> {
-        let (size, mut reserved) = (size_of(&request), self.reserved.take());
-        let is_voter = self.admit(size)?;
-        if self.send_unawaited(&request) {
-            return Ok(AppendEntriesResponse::Success);
-        }
-        let previous = request.prev_log_id;
-        if size > PART_SIZE && (self.has_failed || !is_voter && reserved.is_none()) {
-            let budget = Arc::clone(&self.network.learner_budget);
-            let permits = if is_voter { 0 } else { size.min(MAX_LEARNER_BYTES) as u32 };
-            reserved = Arc::clone(&budget).try_acquire_many_owned(permits).ok();
-            if self.has_failed || reserved.is_none() {
-                // Nothing large is held or encoded until the member responds and the budget has
-                // room. Raft reads the entries again for its next attempt.
-                drop((request, reserved));
-                let pinged = self.network.peers.send(self.to(), &Ping(), RESPONSE_TIMEOUT).await;
-                self.has_failed = pinged.is_err();
-                pinged.map_err(failed)?;
-                self.reserved = budget.acquire_many_owned(permits).await.ok();
-                return Err(NetworkError::new(&io::Error::other("the append was deferred")).into());
+        let first = request.entries.first().map(|entry| entry.log_id.index);
+        let mut abandoned = self.network.abandoned.subscribe();
+        tokio::select! {
+            biased;
+            _ = abandoned.wait_for(|up_to| first.is_some() && first <= *up_to) => {
+                Err(Unreachable::new(&io::Error::other("the member is too far behind")).into())
             }
+            response = self.append(request) => response,
         }
-        let last = request.entries.last().map(|entry| entry.log_id);
-        let within = if last.is_some() { STORE_TIMEOUT } else { RESPONSE_TIMEOUT };
-        let response = self.send(Append(request), within).await;
-        drop(reserved);
-        self.has_failed = response.is_err();
-        let is_stored = matches!(response, Ok(AppendEntriesResponse::Success));
-        *self.confirmed.lock() = last.or(previous).filter(|_| is_stored);
-        response
     }
 
     async fn install_snapshot(

@@ -104,7 +104,8 @@ async fn simulate(seed: u64, tells: bool) -> Result<Report, String> {
     world.recover().await?;
     // A bare majority is enough.
     let away = world.wanted()[random.random_range(0..world.wanted().len())];
-    if world.is_whole() && world.wanted().len() >= 3 {
+    if world.wanted().len() >= 3 {
+        world.wait("the end of a joint change", || !world.is_joint()).await?;
         let rest: Vec<_> = world.wanted().into_iter().filter(|at| *at != away).collect();
         world.isolate(away);
         world.commits_within(&rest, world::LIVENESS).await?;

@@ -147,6 +147,31 @@ fn a_snapshot_and_a_blob_cross_a_slow_link_without_an_election() {
 }
 
 #[test]
+fn a_node_that_joins_over_a_slow_link_delays_no_change() {
+    let run = async {
+        let world = World::new(1, 1, false);
+        world.found().await?;
+        let first = node(&world, 0);
+        write(&first, 4 * MIB).await?;
+        world.net.set_link(link(20, 1));
+        let at = world.add_host();
+        world.switch_on(at);
+        world.wait("the node", || world.node(at).is_some()).await?;
+        let joining = node(&world, at);
+        let caught_up = tokio::spawn(async move { joining.fresh().await });
+        while !caught_up.is_finished() {
+            world.commits_within(&[0], millis(500)).await?;
+            assert!(!first.health().is_transferring);
+            assert_eq!(node(&world, at).health().stalled, None);
+            sleep(millis(500)).await;
+        }
+        caught_up.await.expect("no panic").map_err(|error| error.to_string())?;
+        world.wait("two voters", || world.all_vote()).await
+    };
+    in_counted_time(1, run).expect("the node joins");
+}
+
+#[test]
 fn a_read_takes_one_round_trip_and_a_write_two_from_any_node() {
     let run = async |voters| {
         let round_trip = millis(200);

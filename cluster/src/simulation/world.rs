@@ -305,21 +305,15 @@ impl World {
     /// another one may be one too many.
     pub(super) fn is_whole(&self) -> bool {
         // Until a joint change ends, a replaced voter still counts for one majority.
-        let is_joint = |node: &Cluster| {
-            node.inner
-                .raft()
-                .metrics()
-                .borrow()
-                .membership_config
-                .membership()
-                .get_joint_config()
-                .len()
-                > 1
-        };
-        if self.all_vote() && !self.nodes().iter().any(is_joint) {
+        if self.all_vote() && !self.is_joint() {
             self.lacks_one.store(false, Ordering::Relaxed);
         }
         !self.lacks_one.load(Ordering::Relaxed) && self.leaving.lock().is_empty()
+    }
+
+    /// Whether any node is in a joint membership change.
+    pub(super) fn is_joint(&self) -> bool {
+        self.nodes().iter().any(|node| node.inner.configurations().len() > 1)
     }
 
     /// Stops a node as an operator would.

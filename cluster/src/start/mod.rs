@@ -24,7 +24,7 @@ use crate::config::{Config, Start, Timing, Tuning};
 use crate::disk::{self, Directory, Disk, Growth};
 use crate::identity::Identity;
 use crate::level::{FIRST, LEVEL, Level};
-use crate::network::{Certificates, Hello, Peers, Port, Timeouts, TlsPort, reachable};
+use crate::network::{Certificates, Handlers, Hello, Peers, Port, Timeouts, TlsPort, reachable};
 use crate::node::{Inner, Proposal, Reader};
 use crate::raft::{Network, Raft};
 use crate::secret::Secret;
@@ -236,9 +236,10 @@ fn assemble(
         position: Arc::clone(&stores.position),
         feed: Arc::clone(&stores.feed),
         processed: watch::channel(0).0,
+        promised: Mutex::new(Some(0)),
+        handlers: Arc::new(Handlers::new(Arc::clone(&peers.timeouts))),
         peers,
         network,
-        handlers: Arc::default(),
         readers,
         proposals,
         proposal_budget: Arc::new(Semaphore::new(proposal::MAX_PROPOSAL_BYTES)),

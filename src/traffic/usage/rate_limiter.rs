@@ -17,7 +17,7 @@ use turnpike_cluster::{Cluster, Message, SendError};
 use super::limits::Rate;
 use super::local_tokens::{Drawing, LocalTokens};
 use super::membership::Membership;
-use super::shared_bucket::{Draw, LastLevel, SharedBucket};
+use super::shared_bucket::{Draw, LastLevel, SharedBucket, TOKEN_LIFETIME};
 use super::waiters::Waiter;
 
 /// Silence after which a node is taken for dead. Nodes hear of each other twice a second.
@@ -135,7 +135,8 @@ impl RateLimiter {
             if local.take(self.0.now()) {
                 return true;
             }
-            if self.0.now() < local.empty_until.load(Ordering::Acquire) {
+            if self.0.now() < local.empty_until.load(Ordering::Acquire) || Instant::now() > deadline
+            {
                 return false;
             }
             let ended = local.drawing_ended.notified();
@@ -181,7 +182,9 @@ impl RateLimiter {
                 .inspect_err(|error| inner.owner_failed(other, error))
                 .ok()?,
         };
-        local.drawn.store(before, Ordering::Release);
+        // Tokens count from the request, but must not have expired on a very slow way back.
+        let usable = inner.now().saturating_sub(TOKEN_LIFETIME.as_nanos() as u64 / 2);
+        local.drawn.store(before.max(usable), Ordering::Release);
         local.round_trip.store(inner.now().saturating_sub(before), Ordering::Relaxed);
         local.tokens.fetch_add(drawn.tokens, Ordering::AcqRel);
         let delay = u64::try_from(drawn.retry_after.as_nanos()).unwrap_or(u64::MAX);

@@ -128,7 +128,12 @@ impl LogStore {
 
     /// The number of entries after the last snapshot, and their size in bytes.
     pub(crate) fn behind_snapshot(&self) -> (u64, u64) {
-        self.entry_sizes.behind(self.snapshots.saved().map_or(0, |id| id.index))
+        self.behind(self.snapshots.saved().map_or(0, |id| id.index))
+    }
+
+    /// The number of stored entries after an index, and their size in bytes.
+    pub(crate) fn behind(&self, index: Index) -> (u64, u64) {
+        self.entry_sizes.behind(index)
     }
 
     /// The last entry that is followed by more than `bytes` and included in the snapshot.
