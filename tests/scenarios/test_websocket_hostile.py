@@ -4,7 +4,9 @@ What RFC 6455 calls wrong of a frame is in `websocket_cases.py`.
 """
 
 import contextlib
+import pathlib
 import random
+import re
 import socket
 import struct
 import threading
@@ -101,15 +103,33 @@ def test_who_pings_and_never_reads_is_not_read_from_any_more(place):
         assert sent < 1 << 28
 
 
-def test_frames_that_never_end_cost_what_came_of_them(node, place):
-    resident = lambda: float(node.figures()["process_resident_memory_bytes"])
-    before = resident()
-    with contextlib.ExitStack() as stack:
-        for _ in range(30):
+def test_frames_that_never_end_cost_what_came_of_them(tmp_path):
+    clients, announced = 30, 64 << 20
+    limits = {
+        f"TURNPIKE_WEBSOCKET_{name}_KIB": str(announced >> 10) for name in ("FRAME", "MESSAGE")
+    }
+    with (
+        nodes(tmp_path, 1, lambda _: {"environment": limits}) as (node,),
+        contextlib.ExitStack() as stack,
+    ):
+        place = at(node, make(node, {"$default": ECHO}))
+        before = memory(node)
+        for _ in range(clients):
             client = stack.enter_context(Client(*place))
-            client.raw(frame(TEXT, length=32_768, size=2) + b"x")
-            client.send("ping", PING)
-    assert resident() - before < 16 << 20
+            # One write, so the pong shows that the node has received the frame's header as well.
+            client.raw(frame(PING) + frame(TEXT, b"x", length=announced))
+            assert client.message() == (PONG, b"")
+        eventually(lambda: connections(node) == clients, what="all connections to be open")
+        grown = {name: size - before[name] for name, size in memory(node).items()}
+        assert grown["VmRSS"] < announced
+        # A buffer that is reserved and not yet written is not resident.
+        assert grown["VmData"] < clients * announced / 8
+
+
+def memory(node):
+    """The resident and the allocated memory of a node, in bytes."""
+    status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
+    return {name: int(kib) << 10 for name, kib in re.findall(r"(VmRSS|VmData):\s+(\d+) kB", status)}
 
 
 def test_bytes_at_random_end_the_connection_and_nothing_else(place):
