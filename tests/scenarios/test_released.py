@@ -1,6 +1,7 @@
 """What a release left behind: its data opens and serves as before; its flags and metrics stay."""
 
 import ast
+import contextlib
 import datetime
 import json
 import pathlib
@@ -8,30 +9,56 @@ import re
 import subprocess
 import tarfile
 
+import botocore.response
 import pytest
 
-from conftest import BINARY, Node, fetch, plain
+from conftest import BINARY, Node, fetch, plain, refused
+from stacks import Stack
 
 ROOT = pathlib.Path(__file__).parents[2]
 RELEASES = sorted(path for path in (ROOT / "tests/released").iterdir() if path.is_dir())
 RELEASED = [pytest.param(path, id=path.name) for path in RELEASES]
+WITH_READS = [release for release in RELEASED if (release.values[0] / "reads.json").exists()]
 # Where today's answer differs from a release's because that was wrong: the path of the value in
-# `seen.json`, as `rest/1wh2v7asyp/api/version`, with what it is now and why.
+# `seen.json`, as `rest/1wh2v7asyp/api/version`, or in `reads.json`, as `iam/get_user/User/Path`,
+# with what it is now and why.
 CORRECTED = {}
 
 
-@pytest.fixture(scope="module", params=RELEASED)
-def released(request, tmp_path_factory):
-    """A node of today on a copy of a release's data, and what clients saw of that."""
-    directory = tmp_path_factory.mktemp("released")
-    with tarfile.open(request.param / "data.tar.gz") as archive:
+@contextlib.contextmanager
+def opened(release, directory):
+    """Today's node on a copy of a release's data."""
+    with tarfile.open(release / "data.tar.gz") as archive:
         archive.extractall(directory, filter="data")
     environment = {"TURNPIKE_CLUSTER_SECRET": "a-secret-of-the-cluster"}
     node = Node(directory, 1, environment=environment)
     (directory / "data").rename(node.data)
-    node.start("--functions", "on").wait_ready()
-    yield node, json.loads((request.param / "seen.json").read_text())
-    assert node.stop() == 0
+    try:
+        # The release's log events must not expire.
+        yield node.start("--functions", "on", "--logs-days", "36500").wait_ready()
+    finally:
+        status = node.stop()
+    assert status == 0
+
+
+def recorded(release, name):
+    file = release / name
+    return json.loads(file.read_text()) if file.exists() else {}
+
+
+@pytest.fixture(scope="module", params=RELEASED)
+def released(request, tmp_path_factory):
+    """A node on a release's data, its `seen.json`, and the APIs that `reads.json` has instead."""
+    requests = recorded(request.param, "reads.json").get("requests", [])
+    with opened(request.param, tmp_path_factory.mktemp("released")) as node:
+        yield node, recorded(request.param, "seen.json"), {one["api"] for one in requests}
+
+
+@pytest.fixture(params=WITH_READS)
+def services(request, tmp_path):
+    """A node on a release's data that a scenario may change, and the release's `reads.json`."""
+    with opened(request.param, tmp_path) as node:
+        yield node, recorded(request.param, "reads.json")
 
 
 def in_order(answers, *names):
@@ -102,7 +129,7 @@ def read_function(client, function):
     }
 
 
-def read(node):
+def read(node, other_apis):
     """What `seen.json` holds, as this node tells it."""
     rest, websocket = node.client(), node.client("apigatewayv2")
     functions = node.client("lambda")
@@ -130,9 +157,15 @@ def read(node):
             }
             for plan in plans
         },
-        "rest": {api["id"]: read_rest(rest, api) for api in rest.get_rest_apis()["items"]},
+        "rest": {
+            api["id"]: read_rest(rest, api)
+            for api in rest.get_rest_apis()["items"]
+            if api["id"] not in other_apis
+        },
         "websocket": {
-            api["ApiId"]: read_websocket(websocket, api) for api in websocket.get_apis()["Items"]
+            api["ApiId"]: read_websocket(websocket, api)
+            for api in websocket.get_apis()["Items"]
+            if api["ApiId"] not in other_apis
         },
     }
 
@@ -143,6 +176,8 @@ def written(value):
     def other(value):
         if isinstance(value, datetime.datetime):
             return str(value.astimezone(datetime.UTC))
+        if isinstance(value, botocore.response.StreamingBody):
+            return value.read().decode()
         raise TypeError(type(value))
 
     return json.loads(json.dumps(value, default=other))
@@ -161,20 +196,23 @@ def differences(before, now, path=""):
         yield path, before, now
 
 
-def test_clients_read_what_they_read_of_the_release(released):
-    node, seen = released
-    before = {name: value for name, value in seen.items() if name != "calls"}
-    now = written(read(node))
-    found = [
+def uncorrected(before, now, path=""):
+    """The differences that `CORRECTED` does not explain."""
+    return [
         (path, was, is_now)
-        for path, was, is_now in differences(before, now)
+        for path, was, is_now in differences(before, written(now), path)
         if path not in CORRECTED or is_now != CORRECTED[path][0]
     ]
-    assert not found
+
+
+def test_clients_read_what_they_read_of_the_release(released):
+    node, seen, other_apis = released
+    before = {name: value for name, value in seen.items() if name != "calls"}
+    assert not uncorrected(before, read(node, other_apis))
 
 
 def test_apis_answer_as_they_did_at_the_release(released):
-    node, seen = released
+    node, seen, _ = released
     [api] = seen["rest"]
     for call, (status, body) in seen["calls"].items():
         method, path, rest = call.split(" ", 2)
@@ -187,6 +225,58 @@ def test_apis_answer_as_they_did_at_the_release(released):
             None if sent == "None" else sent.encode(),
         )
         assert (answer.status, answer.text) == (status, body), call
+
+
+def test_recorded_calls_and_requests_get_the_same_responses(services):
+    node, reads = services
+    clients = {name: node.client(name) for name in {call["service"] for call in reads["reads"]}}
+    found = []
+    for call in reads["reads"]:
+        service, operation = call["service"], call["operation"]
+        now = plain(getattr(clients[service], operation)(**call["input"]))
+        # The record leaves out this deprecated member, which is always empty.
+        assert not now.pop("searchedLogStreams", None)
+        found += uncorrected(call["output"], now, f"{service}/{operation}")
+    assert clients and not found
+    for sent in reads["requests"]:
+        answer = fetch(node.url(sent["api"], sent["stage"], sent["path"]), headers=sent["headers"])
+        assert (answer.status, answer.text) == (sent["status"], sent["body"]), sent
+    assert len(node.client("cloudwatch").describe_alarms()["MetricAlarms"]) == 1
+
+
+def test_the_reader_can_still_read_and_not_write(services):
+    node, reads = services
+    key = reads["access key of the user reader"]
+    client = node.client(key=key["AccessKeyId"], secret=key["SecretAccessKey"])
+    assert "library" in [api["name"] for api in client.get_rest_apis()["items"]]
+    refused(lambda: client.create_rest_api(name="forbidden"), "AccessDeniedException", 403)
+
+
+def test_the_rollout_is_still_paused_and_can_be_resumed(services):
+    node, reads = services
+
+    def state(action):
+        done = node.command("canary", action, reads["paused rollout"], "live", "--output", "json")
+        assert done.returncode == 0, done.stderr
+        return json.loads(done.stdout)["rollout"]["state"]
+
+    assert state("status") == "paused"
+    assert state("resume") == "running"
+
+
+def test_the_stack_still_accepts_an_update(services):
+    node, _ = services
+    stack = Stack(node)
+    stack.id = "books"
+    before = stack.ids()
+    parameters = [
+        {"ParameterKey": "Word", "ParameterValue": "second"},
+        {"ParameterKey": "Secret", "UsePreviousValue": True},
+    ]
+    stack.call("update_stack", UsePreviousTemplate=True, Parameters=parameters)
+    assert stack.wait("UPDATE_COMPLETE").ids() == before
+    assert node.client().get_rest_api(restApiId=before["Api"])["description"] == "second"
+    assert fetch(node.url(before["Api"], "live", "/")).json() == ["from a stack"]
 
 
 @pytest.mark.parametrize("release", RELEASED)
