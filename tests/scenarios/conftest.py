@@ -28,6 +28,9 @@ from lambda_api import Lambda
 from networks import Network, mounts
 
 BINARY = os.environ.get("TURNPIKE_BINARY", "target/debug/turnpike")
+# Filled by tests/fetch-tools. A program that is installed takes precedence.
+TOOLS = pathlib.Path(__file__).resolve().parents[2] / "target/tools"
+os.environ["PATH"] += f"{os.pathsep}{TOOLS / 'bin'}"
 KEY, SECRET = "AKIATESTTESTTESTTEST", "test-secret-of-the-scenarios"
 CLUSTER_SECRET = "the scenarios' cluster secret"
 # Inherited by every process of the tests: on a machine at AWS, or on one where nothing answers at
@@ -50,6 +53,7 @@ LONGEST = (
     "test_terraform_http",
     "test_power_cut",
     "test_bench",
+    "test_websocket_conformance",
     "test_control",
     "test_docs",
     "test_crashes",
@@ -67,6 +71,26 @@ LONGEST = (
     "test_stacks",
     "test_stack_crashes",
 )
+
+
+def pytest_addoption(parser):
+    parser.addoption("--skips-file", help="append a line to this file for each skipped scenario")
+
+
+def pytest_terminal_summary(terminalreporter, config):
+    """Records skips for tests/run. These reports include collection, fixtures and xdist workers."""
+    path = config.getoption("--skips-file")
+    if not path or hasattr(config, "workerinput"):
+        return
+    stats = terminalreporter.stats
+    skips = [(report, report.longrepr[2]) for report in stats.get("skipped", [])]
+    skips += [
+        (report, f"expected to fail: {report.wasxfail}") for report in stats.get("xfailed", [])
+    ]
+    with open(path, "a", encoding="utf-8") as file:
+        for report, reason in skips:
+            name = report.nodeid.partition("[")[0].rpartition("/")[2]
+            print(f"skipped {name}:", *reason.removeprefix("Skipped: ").split(), file=file)
 
 
 def pytest_configure(config):

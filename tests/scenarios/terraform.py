@@ -1,4 +1,4 @@
-"""Terraform with the AWS provider, which a machine may have on its disk."""
+"""Terraform with the AWS provider, from this machine or from tests/fetch-tools."""
 
 import atexit
 import functools
@@ -12,10 +12,11 @@ import sys
 
 import pytest
 
-from conftest import KEY, SECRET
+from conftest import KEY, SECRET, TOOLS
 
 # Where providers lie on a disk: Terraform's own places, and those that images are prepared with.
 MIRRORS = [
+    TOOLS / "terraform-aws/plugins",
     *filter(None, [os.environ.get("TF_PLUGIN_CACHE_DIR")]),
     pathlib.Path.home() / ".terraform.d" / "plugins",
     "/usr/local/share/terraform/plugins",
@@ -132,7 +133,7 @@ def configurations(tmp_path, node, backend):
     """Makes folders with configurations, for the provider to apply at a node."""
     program, plugin = shutil.which("terraform"), provider()
     if not program or not plugin:
-        pytest.skip("terraform, or its AWS provider on disk, is not on this machine")
+        pytest.skip("Terraform or its AWS provider is missing; run tests/fetch-tools")
     environment = {
         **os.environ,
         "TF_REATTACH_PROVIDERS": attachment(plugin),

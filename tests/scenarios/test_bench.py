@@ -77,9 +77,12 @@ def test_nodes_replicate_each_others_connections():
 
 
 def test_turnpike_and_nginx_answer_every_request():
-    nginx = [] if shutil.which("nginx") else ["--nginx", "/nowhere"]
-    report = measure("proxy", "--modes", "alternating", "--rounds", "1", "--seconds", "1", *nginx)
+    nginx = shutil.which("nginx") or shutil.which("nginx", path="/usr/sbin")
+    words = ["--modes", "alternating", "--rounds", "1", "--seconds", "1"]
+    report = measure("proxy", *words, "--nginx", nginx or "/nowhere")
     assert report
+    if not nginx:
+        pytest.skip("nginx is not installed, so Turnpike was measured alone")
 
 
 def test_nodes_of_the_cluster_crate_commit_and_read():

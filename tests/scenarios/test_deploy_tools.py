@@ -11,10 +11,10 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from conftest import BINARY, KEY, SECRET, Node, fetch, nodes
+from conftest import BINARY, KEY, SECRET, TOOLS, Node, fetch, nodes
 
 ROOT = Path(__file__).resolve().parents[2]
-PROJECTS, TOOLS = ROOT / "tests/stacks/tools", ROOT / "target/tools"
+PROJECTS = ROOT / "tests/stacks/tools"
 SETTINGS = {
     "AWS_ACCESS_KEY_ID": KEY,
     "AWS_SECRET_ACCESS_KEY": SECRET,
@@ -38,7 +38,7 @@ SETTINGS = {
 
 def needs(tools: str) -> pytest.MarkDecorator:
     is_there = (TOOLS / tools / "installed").exists()
-    return pytest.mark.skipif(not is_there, reason="tests/deploy-tools has not brought the tool")
+    return pytest.mark.skipif(not is_there, reason="tests/fetch-tools has not installed the tool")
 
 
 @pytest.fixture

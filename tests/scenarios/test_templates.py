@@ -10,12 +10,16 @@ import botocore.awsrequest
 import botocore.credentials
 import pytest
 
-from conftest import BINARY, KEY, SECRET, fetch
+from conftest import BINARY, KEY, SECRET, TOOLS, fetch
 
 TESTS = pathlib.Path(__file__).parent.parent
 TEMPLATES = TESTS / "templates"
+# Dependencies of Velocity that the system has are not fetched.
+JAR_FOLDERS = [pathlib.Path("/usr/share/java"), TOOLS / "velocity/usr/share/java"]
 JARS = [
-    pathlib.Path("/usr/share/java") / name
+    next(
+        (folder / name for folder in JAR_FOLDERS if (folder / name).exists()), JAR_FOLDERS[0] / name
+    )
     for name in ("velocity.jar", "commons-lang.jar", "commons-collections3.jar")
 ]
 

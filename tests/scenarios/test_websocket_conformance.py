@@ -17,8 +17,7 @@ from raw_sockets import CLOSE, Client, at, frame
 from sockets import http_proxy, make
 from websocket_cases import BEYOND, CASES
 
-# Python 2's alone, so never among our own packages: `pip install autobahntestsuite` elsewhere, and
-# its `wstest` here.
+# The suite runs only on Python 2, so tests/fetch-tools gives it an environment of its own.
 WSTEST = os.environ.get("TURNPIKE_WSTEST") or shutil.which("wstest")
 
 # AWS's limits and its refusal of binary messages, switched off.
