@@ -3,7 +3,6 @@ cluster."""
 
 import hashlib
 import json
-import os
 import re
 import stat
 
@@ -16,9 +15,9 @@ from conftest import KEY, SECRET, Node, build, fetch, nodes, plain, refused, ser
 from functions import make, package, permit
 from lambda_api import proxy
 from operations import CERTIFICATE, FUNCTION
+from releases import FIRST, PREVIOUS, needs_first, needs_previous
 from workload import Workload
 
-PREVIOUS = os.environ.get("TURNPIKE_PREVIOUS_BINARY")
 FUNCTIONS = {"environment": {"TURNPIKE_FUNCTIONS": "on"}}
 PETS = {"app.py": "def handler(event, context):\n    return {'statusCode': 200, 'body': 'a cat'}\n"}
 
@@ -321,30 +320,44 @@ def test_a_function_whose_package_is_lost_is_named(tmp_path):
         assert "functions: pets." in refusal(turnpike(node, "backup", tmp_path / "backup"))
 
 
-@pytest.mark.skipif(not PREVIOUS, reason="no binary of the previous release")
-def test_backups_of_the_previous_release_are_restored_without_packages(tmp_path):
-    files = {"previous": tmp_path / "previous.backup", "present": tmp_path / "present.backup"}
+@needs_previous
+def test_backups_of_the_previous_release_are_restored_with_their_packages(tmp_path):
+    file = tmp_path / "backup"
+    for name in ("previous", "present"):
+        (tmp_path / name).mkdir()
+    with nodes(tmp_path / "previous", 1, lambda _: FUNCTIONS | {"binary": PREVIOUS}) as (node,):
+        api = serve_function(node)
+        made = answer(turnpike(node, "backup", file, "--output", "json"))
+        assert (made["packages"], made["absent_packages"]) == (1, 0)
+    with nodes(tmp_path / "present", 1, lambda _: FUNCTIONS) as (node,):
+        answer(turnpike(node, "restore", file, "--output", "json"))
+        assert fetch(node.url(api, "prod", "/pets")).text == "a cat"
+
+
+@needs_first
+def test_backups_of_the_first_release_are_restored_without_packages(tmp_path):
+    files = {"first": tmp_path / "first.backup", "present": tmp_path / "present.backup"}
     place = {
-        "previous": FUNCTIONS | {"binary": PREVIOUS},
+        "first": FUNCTIONS | {"binary": FIRST},
         "present": FUNCTIONS,
-        "previous again": FUNCTIONS | {"binary": PREVIOUS},
+        "first again": FUNCTIONS | {"binary": FIRST},
     }
     for name in place:
         (tmp_path / name).mkdir()
-    with nodes(tmp_path / "previous", 1, lambda _: place["previous"]) as (node,):
+    with nodes(tmp_path / "first", 1, lambda _: place["first"]) as (node,):
         api = serve_function(node)
-        made = answer(turnpike(node, "backup", files["previous"], "--output", "json"))
+        made = answer(turnpike(node, "backup", files["first"], "--output", "json"))
         assert (made["packages"], made["absent_packages"]) == (0, 1)
     with nodes(tmp_path / "present", 1, lambda _: place["present"]) as (node,):
-        done = turnpike(node, "restore", files["previous"])
+        done = turnpike(node, "restore", files["first"])
         assert done.returncode == 0 and "upload their code again" in done.stdout, done
         assert fetch(node.url(api, "prod", "/pets")).status == 500
         client = node.client("lambda")
         client.update_function_code(FunctionName="pets", ZipFile=package(PETS))
         assert fetch(node.url(api, "prod", "/pets")).text == "a cat"
-        # Without functions, what is made today can be read by the previous release.
+        # Without functions, what is made today can be read by the first release.
         client.delete_function(FunctionName="pets")
         answer(turnpike(node, "backup", files["present"], "--output", "json"))
-    with nodes(tmp_path / "previous again", 1, lambda _: place["previous again"]) as (node,):
+    with nodes(tmp_path / "first again", 1, lambda _: place["first again"]) as (node,):
         answer(turnpike(node, "restore", files["present"], "--output", "json"))
         assert [found["id"] for found in node.client().get_rest_apis()["items"]] == [api]

@@ -1,18 +1,16 @@
 """Secrets at rest: protected by a key of the operator's, which is set, changed and missed while a
 cluster works."""
 
-import os
-
 import pytest
 
 from conftest import Node, eventually, nodes, refused
 from functions import call
 from functions import make as make_function
 from plans import Load, ask, keyed_api, make_key, make_plan
+from releases import FIRST, needs_first
 from workload import leader_of
 
 ONE, TWO = (f"the operator's key number {number}, 32 characters long" for number in (1, 2))
-PREVIOUS = os.environ.get("TURNPIKE_PREVIOUS_BINARY")
 TELL = {"app.py": "import os\ndef handler(event, context):\n    return os.environ['TOLD']\n"}
 # Of one import, which takes at most a thousand.
 KEYS_IN_A_FILE = 1000
@@ -208,9 +206,9 @@ def test_another_node_goes_on_when_the_leader_dies(tmp_path):
         assert wait_until_complete(leader)["unreadable"] == 0
 
 
-@pytest.mark.skipif(not PREVIOUS, reason="no binary of the previous release")
-def test_the_key_waits_for_nodes_of_the_previous_release(tmp_path):
-    place = lambda number: {"binary": PREVIOUS} if number == 3 else {}
+@needs_first
+def test_the_key_waits_for_nodes_of_the_first_release(tmp_path):
+    place = lambda number: {"binary": FIRST} if number == 3 else {}
     with nodes(tmp_path, 3, place) as cluster:
         key, value = make_key(cluster[0].client())
         for node in cluster[:2]:
@@ -218,11 +216,11 @@ def test_the_key_waits_for_nodes_of_the_previous_release(tmp_path):
         expected = {cluster[2].number: "it is only just starting, or of an earlier release"}
         eventually(lambda: lacking(cluster[0]) == expected, what="the node that lacks the key")
         assert value_of(cluster[2], key) == value
-        previous, cluster[2].binary = cluster[2].binary, cluster[1].binary
+        cluster[2].binary = cluster[1].binary
         restart(cluster[2], ONE)
         wait_until_complete(cluster[0])
         assert value_of(cluster[2], key) == value
         # It could not read the secrets any more.
         assert cluster[2].stop() == 0
-        cluster[2].binary = previous
+        cluster[2].binary = FIRST
         assert cluster[2].start().process.wait(60) != 0

@@ -14,11 +14,11 @@ import pytest
 
 from conftest import KEY, SECRET, Turns, eventually, fetch, nodes, plain, refused
 from identities import ACCOUNT, adding, arn, credentials, policy, role, statement, trust, user
+from releases import FIRST, needs_first
 from terraform import configurations
 from workload import leader_of
 
 OPERATIONS = pathlib.Path(__file__).parents[2] / "src/control/iam/operations.rs"
-PREVIOUS = os.environ.get("TURNPIKE_PREVIOUS_BINARY")
 ALL = statement("*")
 ADMINISTRATOR = "arn:aws:iam::aws:policy/AdministratorAccess"
 
@@ -417,9 +417,9 @@ def test_parameters_that_an_operation_ignores_allow_nothing(three, iam):
             refused(lambda: getattr(client, name)(**members), "AccessDenied", 403)
 
 
-@pytest.mark.skipif(not PREVIOUS, reason="no binary of the previous release")
-def test_identities_and_http_apis_wait_for_nodes_of_the_previous_release(tmp_path):
-    place = lambda number: {"binary": PREVIOUS} if number == 1 else {}
+@needs_first
+def test_identities_and_http_apis_wait_for_nodes_of_the_first_release(tmp_path):
+    place = lambda number: {"binary": FIRST} if number == 1 else {}
     with nodes(tmp_path, 3, place) as cluster:
         client, numbers = cluster[1].client("iam"), itertools.count()
 

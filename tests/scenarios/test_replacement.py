@@ -1,16 +1,12 @@
-"""A cluster of the previous release becomes one of today's, node by node, while clients call it.
-
-`tests/run` names the previous release's binary in TURNPIKE_PREVIOUS_BINARY.
-"""
+"""A cluster of the previous release becomes one of today's, node by node, under load."""
 
 import collections
+import contextlib
 import itertools
-import os
 import shutil
 import subprocess
 import threading
 import time
-import urllib.error
 
 import pytest
 from websockets.exceptions import ConnectionClosed
@@ -20,14 +16,11 @@ from functions import call
 from functions import make as make_function
 from integrations import mock
 from plans import COMPONENTS, KEYED, ask, day, make_key, make_plan, used
+from releases import PREVIOUS, needs_previous
 from sockets import ME, Socket, make, management
-from workload import Threads
+from workload import UNCERTAIN, Threads
 
-PREVIOUS = os.environ.get("TURNPIKE_PREVIOUS_BINARY")
-pytestmark = pytest.mark.skipif(
-    not PREVIOUS,
-    reason="no binary of the previous release: name one in TURNPIKE_PREVIOUS_BINARY",
-)
+pytestmark = needs_previous
 
 CLIENTS = 3
 LIMIT = 150
@@ -46,25 +39,21 @@ class Balancer:
         self.calls = collections.Counter()
         self.lock = threading.Lock()
 
-    def choose(self):
-        """The next node, which has one call more now."""
+    @contextlib.contextmanager
+    def next(self):
+        """Yields the next node, which is not stopped before the block ends."""
         with self.lock:
             node = self.inside[next(self.turns) % len(self.inside)]
             self.calls[node.number] += 1
-            return node
+        try:
+            yield node
+        finally:
+            with self.lock:
+                self.calls[node.number] -= 1
 
     def get(self, url, key):
-        """Calls the next node; another one if that refuses the connection."""
-        while True:
-            node = self.choose()
-            try:
-                return ask(url.replace("NODE", node.address("gateway")), key)
-            except urllib.error.URLError as error:
-                if not isinstance(error.reason, ConnectionRefusedError):
-                    raise
-            finally:
-                with self.lock:
-                    self.calls[node.number] -= 1
+        with self.next() as node:
+            return ask(url.replace("NODE", node.address("gateway")), key)
 
     def replace(self, node, binary):
         """Replaces a node by another release's, on its data, as an operator would."""
@@ -107,6 +96,39 @@ class Load(Threads):
                 self.answers[name, status] += 1
             # Often enough to meet every moment of a replacement, and no more: nodes have to start.
             time.sleep(0.02)
+
+
+class Changes(Threads):
+    """An operator who creates, deploys and deletes continuously, and never retries a call."""
+
+    def __init__(self, balancer, api):
+        self.balancer, self.api = balancer, api
+        self.clients = {node.number: node.client() for node in balancer.cluster}
+        self.rounds = 0
+        self.failures = []
+        self.over = threading.Event()
+        self.threads = [threading.Thread(target=self.run)]
+
+    def call(self, operation, **members):
+        with self.balancer.next() as node:
+            return getattr(self.clients[node.number], operation)(**members)
+
+    def change(self, number):
+        made = self.call("create_rest_api", name=number)["id"]
+        assert self.call("get_rest_api", restApiId=made)["name"] == number
+        stage = {"restApiId": self.api, "stageName": "prod"}
+        self.call("create_deployment", **stage, variables={"round": number})
+        with self.balancer.next() as node:
+            assert fetch(node.url(self.api, "prod", "/round")).text == f"round {number}"
+        self.call("delete_rest_api", restApiId=made)
+
+    def run(self):
+        while not self.over.wait(0.02):
+            try:
+                self.change(str(self.rounds))
+            except (*UNCERTAIN, OSError, AssertionError) as error:
+                self.failures.append((self.rounds, repr(error)))
+            self.rounds += 1
 
 
 @pytest.fixture(scope="module")
@@ -179,19 +201,21 @@ def test_nodes_are_replaced_one_by_one_and_no_call_fails(cluster):
     checks = Checks(cluster, api, make(first, {"me": ME}))
     balancer = Balancer(cluster)
     anywhere = url.replace(first.address("gateway"), "NODE")
-    with Load(balancer, anywhere, {name: value for name, (_, value) in keys.items()}) as load:
+    changed = serve(first, {"/round": said})("/round").split("/")[-3]
+    # The second step is the way back, which stays open until the last node is replaced.
+    steps = [(cluster[1], BINARY), (cluster[1], PREVIOUS), *((node, BINARY) for node in cluster)]
+    values = {name: value for name, (_, value) in keys.items()}
+    with Load(balancer, anywhere, values) as load, Changes(balancer, changed) as changes:
         checks.all()
-        balancer.replace(cluster[1], BINARY)
-        checks.all()
-        # Half-way there is a way back.
-        balancer.replace(cluster[1], PREVIOUS)
-        checks.all()
-        for node in cluster:
-            balancer.replace(node, BINARY)
+        for node, binary in steps:
+            balancer.replace(node, binary)
+            before = changes.rounds
             checks.all()
+            eventually(lambda: changes.rounds > before, what="another change")
         eventually(lambda: load.answers["limited", 429], what="the end of a quota")
 
     assert not load.failures
+    assert not changes.failures
     counted = load.answers.pop(("counted", 200))
     assert load.answers.pop(("limited", 200)) == LIMIT
     assert set(load.answers) == {("limited", 429)}
@@ -203,7 +227,9 @@ def test_nodes_are_replaced_one_by_one_and_no_call_fails(cluster):
     eventually(is_counted, what="the use of both keys, to the call")
 
 
-@pytest.mark.parametrize(("others", "joins"), [(PREVIOUS, BINARY), (BINARY, PREVIOUS)])
+@pytest.mark.parametrize(
+    ("others", "joins"), [(PREVIOUS, BINARY), (BINARY, PREVIOUS)], ids=["newer", "older"]
+)
 def test_a_node_that_has_lost_its_data_joins_nodes_of_the_other_release(tmp_path, others, joins):
     with nodes(tmp_path, 3, lambda _: {"binary": others}) as (first, _, lost):
         before = lost.number
@@ -216,6 +242,5 @@ def test_a_node_that_has_lost_its_data_joins_nodes_of_the_other_release(tmp_path
             return {member["id"]: member["role"] for member in first.status()["members"]}
 
         eventually(lambda: roles().get(lost.number) in ("leader", "follower"), what="its vote")
-        # Nodes of the first release leave it to people to remove the one that it was.
-        assert (before in roles()) is (others == PREVIOUS)
+        assert before not in roles()
         assert lost.client().create_rest_api(name="with-the-new-one")["id"]

@@ -1,0 +1,22 @@
+"""Binaries of earlier releases, from tests/fetch-tools or from an environment variable."""
+
+import os
+
+import pytest
+
+from conftest import TOOLS
+
+
+def release(tool: str, variable: str) -> tuple[str, pytest.MarkDecorator]:
+    """Returns the path of a release's binary, and a mark that skips a scenario without it."""
+    fetched = TOOLS / tool / "turnpike"
+    named = os.environ.get(variable)
+    reason = f"run `tests/fetch-tools --build {tool}`, or set {variable} to that release's binary"
+    is_missing = not named and not fetched.exists()
+    return named or str(fetched), pytest.mark.skipif(is_missing, reason=reason)
+
+
+# 0.1.0, which has no release levels, no identities, and no packages in its backups.
+FIRST, needs_first = release("first-release", "TURNPIKE_FIRST_BINARY")
+# The latest release. Its nodes must work in one cluster with today's.
+PREVIOUS, needs_previous = release("previous-release", "TURNPIKE_PREVIOUS_BINARY")
