@@ -161,8 +161,11 @@ impl Client {
 
     async fn exchange(&self, call: &mut Call, started: Instant) -> Result<Answer, Error> {
         let idle = self.pool.of(Place { origin: Arc::clone(&call.origin), tls: call.tls.clone() });
+        // Only the first attempt takes an idle connection, so a request is sent at most twice
+        // (RFC 9110, 9.2.2): it may be the request itself that crashes the endpoint.
+        let mut pooled = idle.take(started);
         loop {
-            let (mut connection, reused) = match idle.take(started) {
+            let (mut connection, reused) = match pooled.take() {
                 Some(connection) => (connection, true),
                 None => {
                     let opening = Connection::open(&call.origin, call.tls.as_deref(), &self.tls);
