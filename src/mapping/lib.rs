@@ -23,8 +23,5 @@ pub mod uri;
 pub mod util;
 pub mod vtl;
 
-/// Maximum size of a compiled regular expression from a template or path, in bytes.
-const MAX_PATTERN_SIZE: usize = 1 << 20;
-
 #[cfg(test)]
 mod fuzz;

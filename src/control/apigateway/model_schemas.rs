@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use crate::wire::Error;
 use turnpike_catalog::{Documents, Edit, keys};
+use turnpike_mapping::schema::check_patterns;
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::Model;
 use turnpike_model::rest::schema::{Reference, references};
@@ -35,6 +36,8 @@ pub(crate) fn check(content_type: &str, text: Option<&str>) -> Result<Option<Val
             "Invalid model schema specified. It may be at most {MAX_DEPTH} levels deep"
         )));
     }
+    check_patterns(&schema)
+        .map_err(|error| invalid(&format!("Invalid model schema specified: {error}")))?;
     if !jsonschema::draft4::meta::is_valid(&schema) {
         return Err(invalid("Invalid model schema specified"));
     }

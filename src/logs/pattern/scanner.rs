@@ -7,7 +7,7 @@ use regex::{Regex, RegexBuilder};
 /// Maximum number of regular expressions in a pattern, as at AWS.
 const MAX_REGEXES: usize = 2;
 /// Maximum size of a compiled regular expression, in bytes.
-const MAX_REGEX_SIZE: usize = 1 << 20;
+const MAX_REGEX_SIZE: usize = 10 << 20;
 /// Characters that no word has.
 const PUNCTUATION: &str = "\"%{}[]()";
 
@@ -98,9 +98,14 @@ impl<'a> Scanner<'a> {
         }
         let source = inside.split_once('%').map(|(source, _)| source);
         let source = source.filter(|source| source.is_ascii() && !source.contains(['(', ')']));
-        let regex = source
-            .and_then(|source| RegexBuilder::new(source).size_limit(MAX_REGEX_SIZE).build().ok())
-            .ok_or_else(|| self.expected("a regular expression in ASCII without parentheses"))?;
+        let built = source.map(|it| RegexBuilder::new(it).size_limit(MAX_REGEX_SIZE).build());
+        let regex = match built {
+            Some(Ok(regex)) => regex,
+            Some(Err(regex::Error::CompiledTooBig(_))) => {
+                return Err(self.expected("a regular expression with smaller repetition counts"));
+            }
+            _ => return Err(self.expected("a regular expression in ASCII without parentheses")),
+        };
         self.advance(regex.as_str().len() + 2);
         Ok(Some(regex))
     }

@@ -10,7 +10,7 @@ impl Parser {
     /// Parses a character class behind its `[`.
     pub(super) fn class(&mut self) -> Result<ClassUnicode, Error> {
         let negated = self.eat('^');
-        let mut class = self.union(true)?;
+        let mut class = self.union(!self.flags.ecma)?;
         while !self.eat(']') {
             // The only other end of a union is `&&`.
             self.eat('&');
@@ -23,7 +23,8 @@ impl Parser {
         Ok(class)
     }
 
-    /// Parses the members of a class up to `]` or `&&`. A `]` that comes first is a member.
+    /// Parses the members of a class up to `]` or `&&`. In Java, a `]` that comes first is a
+    /// member. ECMA 262 has neither intersections nor nested classes.
     fn union(&mut self, begins: bool) -> Result<ClassUnicode, Error> {
         let mut class = ClassUnicode::empty();
         let mut is_first = begins;
@@ -31,6 +32,7 @@ impl Parser {
             match self.peek() {
                 None => return Err(self.error("`]` is missing")),
                 Some(Sign::Open(']')) if !is_first => break,
+                Some(_) if self.flags.ecma => class.union(&self.member()?),
                 Some(Sign::Open('&')) if self.follows(1, '&') => break,
                 Some(Sign::Open('[')) => {
                     self.eat('[');
@@ -56,8 +58,9 @@ impl Parser {
             Some(Sign::Open(sign) | Sign::Quoted(sign)) => sign,
             None => return Err(self.error("`]` is missing")),
         };
-        let is_range =
-            self.peek() == Some(Sign::Open('-')) && !self.follows(1, ']') && !self.follows(1, '[');
+        let is_range = self.peek() == Some(Sign::Open('-'))
+            && !self.follows(1, ']')
+            && (self.flags.ecma || !self.follows(1, '['));
         if !is_range {
             return Ok(folded(set(&[(first, first)]), self.flags));
         }
@@ -91,7 +94,7 @@ impl Parser {
                 }
             }
         }
-        let found = property(&name);
+        let found = property(&name, self.flags);
         let mut class = found.ok_or_else(|| self.error("this property is not available"))?;
         if letter == 'P' {
             class.negate();
@@ -108,13 +111,17 @@ impl Parser {
             'f' => '\u{c}',
             'a' => '\u{7}',
             'e' => '\u{1b}',
+            'b' if self.flags.ecma => '\u{8}',
+            'v' if self.flags.ecma => '\u{b}',
+            '0' if self.flags.ecma => self.octal().unwrap_or('\0'),
             '0' => self.octal()?,
             'c' => {
                 let sign = self.escaped()?;
+                let sign = if self.flags.ecma { sign.to_ascii_uppercase() } else { sign };
                 char::from_u32(u32::from(sign) ^ 64)
                     .ok_or_else(|| self.error("there is no such character"))?
             }
-            'x' if self.eat('{') => {
+            'x' | 'u' if (sign == 'x' || self.flags.ecma) && self.eat('{') => {
                 let mut code = 0_u32;
                 loop {
                     match self.escaped()? {

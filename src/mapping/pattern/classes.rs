@@ -12,11 +12,16 @@ pub(super) struct Flags {
     pub(super) unicode_case: bool,
     pub(super) comments: bool,
     pub(super) unicode_classes: bool,
+    /// Whether the syntax is ECMA 262's instead of Java's. No expression can change this.
+    pub(super) ecma: bool,
 }
 
 /// The characters that end a line; `\r\n` counts as one terminator.
 pub(super) const LINE_ENDS: [(char, char); 4] =
     [('\n', '\n'), ('\r', '\r'), ('\u{85}', '\u{85}'), ('\u{2028}', '\u{2029}')];
+
+/// The characters that end a line in ECMA 262.
+const ECMA_LINE_ENDS: [(char, char); 3] = [('\n', '\n'), ('\r', '\r'), ('\u{2028}', '\u{2029}')];
 
 /// A set of ranges, which include their ends.
 pub(super) fn set(ranges: &[(char, char)]) -> ClassUnicode {
@@ -28,6 +33,7 @@ pub(super) fn dot(flags: Flags) -> ClassUnicode {
     let mut excluded = match (flags.dot_all, flags.unix_lines) {
         (true, _) => ClassUnicode::empty(),
         (false, true) => set(&[('\n', '\n')]),
+        (false, false) if flags.ecma => set(&ECMA_LINE_ENDS),
         (false, false) => set(&LINE_ENDS),
     };
     excluded.negate();
@@ -38,6 +44,8 @@ pub(super) fn dot(flags: Flags) -> ClassUnicode {
 pub(super) fn predefined(letter: char, flags: Flags) -> Option<ClassUnicode> {
     let mut class = match (letter.to_ascii_lowercase(), flags.unicode_classes) {
         ('d', false) => set(&[('0', '9')]),
+        ('s', _) if flags.ecma => parsed(r"[\t-\r\p{Zs}\u2028\u2029\uFEFF]")?,
+        ('v', _) if flags.ecma => set(&[('\u{b}', '\u{b}')]),
         ('s', false) => set(&[('\t', '\r'), (' ', ' ')]),
         ('w', false) => set(&[('0', '9'), ('A', 'Z'), ('_', '_'), ('a', 'z')]),
         (letter @ ('d' | 's' | 'w'), true) => parsed(&format!("\\{letter}"))?,
@@ -63,7 +71,13 @@ pub(super) fn predefined(letter: char, flags: Flags) -> Option<ClassUnicode> {
 
 /// The characters with a property of Unicode or POSIX, by Java's names. Blocks (`InGreek`) are not
 /// known.
-pub(super) fn property(name: &str) -> Option<ClassUnicode> {
+pub(super) fn property(name: &str, flags: Flags) -> Option<ClassUnicode> {
+    // In ECMA 262, names such as `Alpha` are Unicode's and not limited to ASCII.
+    if flags.ecma
+        && let Some(class) = parsed(&format!("\\p{{{name}}}"))
+    {
+        return Some(class);
+    }
     let posix = [
         "Lower", "Upper", "ASCII", "Alpha", "Digit", "Alnum", "Punct", "Graph", "Print", "Blank",
         "Cntrl", "XDigit", "Space",
@@ -94,6 +108,11 @@ pub(super) fn property(name: &str) -> Option<ClassUnicode> {
 fn parsed(pattern: &str) -> Option<ClassUnicode> {
     match regex_syntax::parse(pattern).ok()?.into_kind() {
         HirKind::Class(Class::Unicode(class)) => Some(class),
+        // A property of a single character, such as `Zl`.
+        HirKind::Literal(literal) => {
+            let sign = str::from_utf8(&literal.0).ok()?.chars().next()?;
+            Some(set(&[(sign, sign)]))
+        }
         _ => None,
     }
 }

@@ -78,11 +78,12 @@ fn grammar(dice: &mut Dice) -> Vec<u8> {
 fn check(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     let (pattern, text) = text.split_once('\n').unwrap_or((&text, ""));
-    let Ok(parser::Parsed { node, groups, .. }) = parser::parse(pattern) else { return };
-    let Ok(program) = Program::new(&node, groups) else { return };
+    let Ok(Parsed { node, groups, .. }) = parser::parse(pattern) else { return };
+    let program = Program::new(&node, groups);
     let mut matcher = Matcher::new(&program, text);
     let Ok(found) = matcher.find(0, &mut { 100_000 }) else { return };
-    let Some(linear) = Linear::new(&node).filter(|linear| linear.is_exact_for(text)) else {
+    let linear = Linear::new(&node, &mut { usize::MAX });
+    let Some(linear) = linear.filter(|linear| linear.is_exact_for(text)) else {
         return;
     };
     let expected = linear.regex.find(text).map(|found| (found.start(), found.end()));

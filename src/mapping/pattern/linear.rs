@@ -7,24 +7,39 @@ use regex_syntax::hir::{Capture, Class, Hir, Look, Repetition};
 
 use super::classes::LINE_ENDS;
 use super::node::{Greed, Node, Place};
-use crate::MAX_PATTERN_SIZE;
+
+/// Maximum size of a compiled expression, in bytes. The crate unrolls counted repetitions.
+const MAX_SIZE: usize = 1 << 20;
+/// An expression whose estimated size is above this is not worth an attempt to compile it.
+const MAX_ESTIMATE: usize = 4 * MAX_SIZE;
+/// Approximate compiled sizes, in bytes: of any node, of a class with characters outside ASCII,
+/// and of each range of such a class.
+const NODE_SIZE: usize = 24;
+const UNICODE_SIZE: usize = 700;
+const RANGE_SIZE: usize = 60;
 
 /// An expression for the crate `regex`.
 pub(super) struct Linear {
     pub(super) regex: Regex,
+    /// The largest number of copies that unrolling makes of any part. In the worst case, each
+    /// byte of a text is examined that often.
+    pub(super) expansion: u64,
     /// Whether the expression has a `$`, which here stands for the very end of the text.
     ends_at_line_end: bool,
 }
 
 impl Linear {
     /// Compiles an expression; `None` if it needs backtracking, or more memory than it may have.
-    pub(super) fn new(node: &Node) -> Option<Self> {
+    /// The estimated size is deducted from `memory`.
+    pub(super) fn new(node: &Node, memory: &mut usize) -> Option<Self> {
+        let size = Some(estimated_size(node)).filter(|size| *size <= MAX_ESTIMATE)?;
         let mut ends_at_line_end = false;
         let hir = convert(node, &mut ends_at_line_end)?;
+        *memory = memory.checked_sub(size.min(MAX_SIZE))?;
         let mut pattern = String::new();
         Printer::new().print(&hir, &mut pattern).ok()?;
-        let regex = RegexBuilder::new(&pattern).size_limit(MAX_PATTERN_SIZE).build().ok()?;
-        Some(Self { regex, ends_at_line_end })
+        let regex = RegexBuilder::new(&pattern).size_limit(MAX_SIZE).build().ok()?;
+        Some(Self { regex, expansion: expansion(node), ends_at_line_end })
     }
 
     /// Whether the expression means the same in every text.
@@ -38,6 +53,31 @@ impl Linear {
         let ends_line =
             |last: char| LINE_ENDS.iter().any(|(from, to)| (*from..=*to).contains(&last));
         !self.ends_at_line_end || !text.ends_with(ends_line)
+    }
+}
+
+/// The number of copies that unrolling makes of a node's children.
+fn copies(node: &Node) -> u32 {
+    match node {
+        Node::Repeat { least, most, .. } => most.unwrap_or(*least).max(1),
+        _ => 1,
+    }
+}
+
+fn expansion(node: &Node) -> u64 {
+    let inside = node.children().iter().map(expansion).max();
+    inside.unwrap_or(1).saturating_mul(copies(node).into())
+}
+
+fn estimated_size(node: &Node) -> usize {
+    match node {
+        Node::One(class) if !class.is_ascii() && class.literal().is_none() => {
+            UNICODE_SIZE + RANGE_SIZE * class.ranges().len()
+        }
+        _ => {
+            let inside = node.children().iter().map(estimated_size).fold(0, usize::saturating_add);
+            inside.saturating_mul(copies(node) as usize).max(NODE_SIZE)
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::Error;
 use super::node::Place;
-use super::program::{Inner, Program, Set, Step};
+use super::program::{Inner, Loop, Program, Set, Step};
 
 /// Maximum number of choices that are kept for backtracking: 24 MB.
 const MAX_CHOICES: usize = 1_000_000;
@@ -29,7 +29,7 @@ enum Choice {
     Step { step: u32, at: usize },
     /// Go on with this step after one character less, down to a position.
     Shorter { step: u32, at: usize, least: usize },
-    /// Put an older position back.
+    /// Restore the earlier value of a slot.
     Undo { slot: u32, old: usize },
 }
 
@@ -48,8 +48,12 @@ impl<'p, 't> Matcher<'p, 't> {
 
     /// The text of a group in the latest match, as its start and end.
     pub(super) fn group(&self, number: usize) -> Option<(usize, usize)> {
-        let (start, end) = (*self.slots.get(2 * number)?, *self.slots.get(2 * number + 1)?);
-        (start != UNSET && end != UNSET).then_some((start, end))
+        // A back-reference may name a group that does not exist, or one that has started again.
+        if number > self.program.groups {
+            return None;
+        }
+        let (start, end) = (self.slots[2 * number], self.slots[2 * number + 1]);
+        (start <= end && end != UNSET).then_some((start, end))
     }
 
     /// Looks for the first match from a position on. `work` is the number of steps that are left.
@@ -61,10 +65,17 @@ impl<'p, 't> Matcher<'p, 't> {
     }
 
     fn first(&mut self, from: usize) -> Result<bool, Error> {
-        let mut start = from;
+        // Without this, `.{1,4096}$` would take thousands of steps at each position of a long text.
+        let reach = self.program.reach.filter(|_| !self.program.is_anchored);
+        let too_early = reach.and_then(|reach| self.text[from..].char_indices().nth_back(reach));
+        let mut start = too_early.map_or(from, |(at, sign)| from + at + sign.len_utf8());
+        // An attempt that fails undoes its changes, so one reset is enough.
+        self.slots.fill(UNSET);
+        self.choices.clear();
         loop {
-            self.slots.fill(UNSET);
-            self.choices.clear();
+            if self.text.len() - start < self.program.shortest {
+                return Ok(false);
+            }
             if let Some(end) = self.run(0, start, None)? {
                 (self.slots[0], self.slots[1], self.last) = (start, end, end);
                 return Ok(true);
@@ -99,6 +110,12 @@ impl<'p, 't> Matcher<'p, 't> {
         }
         self.choices.push(choice);
         Ok(())
+    }
+
+    /// Sets a slot until the matcher backtracks.
+    fn save(&mut self, slot: usize, value: usize) -> Result<(), Error> {
+        let old = std::mem::replace(&mut self.slots[slot], value);
+        self.choose(Choice::Undo { slot: slot as u32, old })
     }
 
     /// Matches from a step on, and returns where the match ends; it must be `end`, if there is one.
@@ -174,13 +191,10 @@ impl<'p, 't> Matcher<'p, 't> {
                 Next::Go(*first, at)
             }
             Step::Jump(to) => Next::Go(*to, at),
-            Step::Save(slot) => {
-                let old = std::mem::replace(&mut self.slots[*slot], at);
-                self.choose(Choice::Undo { slot: *slot as u32, old })?;
-                Next::Go(next, at)
-            }
-            Step::Leave { slot, out } if self.slots[*slot] == at => Next::Go(*out, at),
-            Step::Leave { .. } => Next::Go(next, at),
+            Step::Save(slot) => self.save(*slot, at).map(|()| Next::Go(next, at))?,
+            Step::Enter(slot) => self.save(*slot, 0).map(|()| Next::Go(next, at))?,
+            Step::Repeat(of) => Next::Go(self.repeat(of, next, at)?, at),
+            Step::Iterated { head, of } => Next::Go(self.iterated(of, *head, at)?, at),
             Step::Back { group, folds } => match self.repeated(*group, *folds, at)? {
                 Some(behind) => Next::Go(next, behind),
                 None => Next::Fail,
@@ -203,6 +217,34 @@ impl<'p, 't> Matcher<'p, 't> {
             }
             Step::Done => Next::Done,
         })
+    }
+
+    /// Chooses between the `body` of a loop and the step after the loop.
+    fn repeat(&mut self, of: &Loop, body: usize, at: usize) -> Result<usize, Error> {
+        let count = self.slots[of.slot];
+        if count < of.least as usize {
+            return Ok(body);
+        }
+        if of.most.is_some_and(|most| count == most as usize) {
+            return Ok(of.out);
+        }
+        let (first, second) = if of.is_lazy { (of.out, body) } else { (body, of.out) };
+        self.choose(Choice::Step { step: second as u32, at })?;
+        Ok(first)
+    }
+
+    /// Counts an iteration, and returns the next step. As in Java, an optional iteration that
+    /// consumed nothing ends the loop.
+    fn iterated(&mut self, of: &Loop, head: usize, at: usize) -> Result<usize, Error> {
+        let count = self.slots[of.slot];
+        let is_optional = count >= of.least as usize;
+        if is_optional && self.slots[of.slot + 1] == at {
+            return Ok(of.out);
+        }
+        if !is_optional || of.most.is_some() {
+            self.save(of.slot, count + 1)?;
+        }
+        Ok(head)
     }
 
     /// Takes as many characters of a set as there are.

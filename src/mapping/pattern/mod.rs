@@ -1,9 +1,10 @@
-//! Regular expressions in Java's syntax, which API Gateway takes in integration responses,
-//! authorizers and templates (docs/aws-behaviour/patterns.md#patterns).
+//! Regular expressions: in Java's syntax for integration responses, authorizers and templates, and
+//! in that of ECMA 262 for models (docs/aws-behaviour/patterns.md#patterns).
 //!
 //! Most are matched by the crate `regex`, in linear time. The others run in a matcher of our own
 //! that counts its steps, because callers send the texts: the crates that backtrack count only
-//! choices that failed, so that a look-ahead in a loop can read a long text again and again.
+//! choices that failed, so that a look-ahead in a loop can read a long text again and again. That
+//! matcher also counts repetitions, which the crates unroll.
 
 mod brackets;
 mod classes;
@@ -21,12 +22,22 @@ use regex::{CaptureLocations, Regex};
 use linear::Linear;
 use matcher::Matcher;
 use node::{Node, Place};
+use parser::{MAX_LENGTH, MAX_RANGES, Parsed};
 use program::Program;
 pub(crate) use replacement::{Piece, Replacement};
 
 /// Maximum number of steps of a match, unless a template's own limit is smaller: less than a tenth
 /// of a second.
 pub const MAX_WORK: u64 = 10_000_000;
+/// Largest repetition count, or product of nested counts, at which the linear engine's time is not
+/// charged as steps.
+pub(crate) const MAX_FREE_EXPANSION: u64 = 256;
+/// Steps that are enough for a match with little backtracking: for any text, and for each byte.
+const ORDINARY_WORK: u64 = 256;
+const ORDINARY_WORK_PER_BYTE: u64 = 16;
+/// Examinations of a byte by the linear engine that count as one step. Its lazy DFA usually avoids
+/// nearly all of them.
+const EXAMINED_PER_STEP: u64 = 16;
 
 /// Why an expression can't be used, or not with a certain text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -39,8 +50,11 @@ pub enum Error {
         /// The position, starting at 1.
         at: usize,
     },
-    /// The expression takes too much memory.
-    #[error("the expression is too large")]
+    /// The expression has too many characters.
+    #[error("the expression is longer than {MAX_LENGTH} characters")]
+    TooLong,
+    /// The character classes take too much memory.
+    #[error("the character classes of the expression have more than {MAX_RANGES} ranges")]
     TooLarge,
     /// The match takes more steps than are allowed.
     #[error("matching takes too many steps")]
@@ -59,39 +73,51 @@ pub struct Pattern {
 enum Engines {
     Linear(Linear),
     Backtracking(Program),
-    /// The first for texts in which it is exact, the other for the rest.
+    /// The linear engine is not exact for all texts, or has large counts and can be slow.
     Either(Linear, Program),
 }
 
 /// What matches an expression in a certain text.
 enum Engine<'p> {
     Linear(&'p Regex),
-    Backtracking(&'p Program),
+    /// With the linear engine as a fallback for texts that cause much backtracking.
+    Backtracking(&'p Program, Option<&'p Linear>),
 }
 
 impl Pattern {
     /// Compiles an expression that has to match whole texts.
     pub fn whole(source: &str) -> Result<Self, Error> {
-        Self::new(source, |node| {
-            Node::All(vec![Node::At(Place::Start), node, Node::At(Place::End)])
-        })
+        let parsed = parser::parse(source)?;
+        let node = Node::All(vec![Node::At(Place::Start), parsed.node, Node::At(Place::End)]);
+        Ok(Self::new(source, Parsed { node, ..parsed }, &mut { usize::MAX }))
     }
 
     /// Compiles an expression that is looked for in texts.
     pub(crate) fn part(source: &str) -> Result<Self, Error> {
-        Self::new(source, |node| node)
+        Ok(Self::new(source, parser::parse(source)?, &mut { usize::MAX }))
     }
 
-    fn new(source: &str, frame: impl FnOnce(Node) -> Node) -> Result<Self, Error> {
-        let parser::Parsed { node, groups, names } = parser::parse(source)?;
-        let node = frame(node);
-        let program = || Program::new(&node, groups);
-        let engines = match Linear::new(&node) {
-            Some(linear) if linear.is_exact() => Engines::Linear(linear),
-            Some(linear) => Engines::Either(linear, program()?),
-            None => Engines::Backtracking(program()?),
+    /// Compiles an expression of ECMA 262 that is looked for in texts. The size of its linear engine
+    /// is deducted from `memory`; if too little is left, the expression only backtracks.
+    pub(crate) fn ecma(source: &str, memory: &mut usize) -> Result<Self, Error> {
+        Ok(Self::new(source, parser::parse_ecma(source)?, memory))
+    }
+
+    /// Checks that [`Pattern::ecma`] accepts an expression, and returns the number of ranges in its
+    /// character classes.
+    pub(crate) fn check_ecma(source: &str) -> Result<usize, Error> {
+        Ok(parser::parse_ecma(source)?.ranges)
+    }
+
+    fn new(source: &str, Parsed { node, groups, names, .. }: Parsed, memory: &mut usize) -> Self {
+        let engines = match Linear::new(&node, memory) {
+            Some(linear) if linear.is_exact() && linear.expansion <= MAX_FREE_EXPANSION => {
+                Engines::Linear(linear)
+            }
+            Some(linear) => Engines::Either(linear, Program::new(&node, groups)),
+            None => Engines::Backtracking(Program::new(&node, groups)),
         };
-        Ok(Self { source: source.to_owned(), engines, names, groups })
+        Self { source: source.to_owned(), engines, names, groups }
     }
 
     /// The expression as it was written.
@@ -108,30 +134,54 @@ impl Pattern {
     pub(crate) fn is_match_within(&self, text: &str, work: &mut u64) -> Result<bool, Error> {
         match self.engine(text) {
             Engine::Linear(regex) => Ok(regex.is_match(text)),
-            Engine::Backtracking(program) => Matcher::new(program, text).find(0, work),
+            Engine::Backtracking(..) => Ok(self.matches(text).find(work)?.is_some()),
         }
+    }
+
+    /// Whether the expression matches a text within a number of steps proportional to its length.
+    pub(crate) fn matches_quickly(&self, text: &str) -> bool {
+        self.is_match_within(text, &mut ordinary_work(text)) == Ok(true)
     }
 
     /// All matches in a text, one after the other.
     pub(crate) fn matches<'p, 't>(&'p self, text: &'t str) -> Matches<'p, 't> {
         let state = match self.engine(text) {
             Engine::Linear(regex) => State::Linear(regex, regex.capture_locations()),
-            Engine::Backtracking(program) => State::Backtracking(Matcher::new(program, text)),
+            Engine::Backtracking(program, fallback) => {
+                State::Backtracking(Matcher::new(program, text), fallback)
+            }
         };
         Matches { state, text, next: Some(0) }
     }
 
     fn engine(&self, text: &str) -> Engine<'_> {
         match &self.engines {
-            Engines::Either(linear, _) if linear.is_exact_for(text) => {
-                Engine::Linear(&linear.regex)
-            }
             Engines::Linear(linear) => Engine::Linear(&linear.regex),
+            Engines::Either(linear, program) if linear.is_exact_for(text) => {
+                match linear.expansion {
+                    ..=MAX_FREE_EXPANSION => Engine::Linear(&linear.regex),
+                    _ => Engine::Backtracking(program, Some(linear)),
+                }
+            }
             Engines::Backtracking(program) | Engines::Either(_, program) => {
-                Engine::Backtracking(program)
+                Engine::Backtracking(program, None)
             }
         }
     }
+}
+
+/// The steps that are enough to match a text with little backtracking.
+pub(crate) fn ordinary_work(text: &str) -> u64 {
+    ORDINARY_WORK + ORDINARY_WORK_PER_BYTE * text.len() as u64
+}
+
+/// Runs `attempt` with at most `most` of the steps in `work`, and deducts those that it used.
+pub(crate) fn with_at_most<T>(most: u64, work: &mut u64, attempt: impl FnOnce(&mut u64) -> T) -> T {
+    let granted = most.min(*work);
+    let mut left = granted;
+    let result = attempt(&mut left);
+    *work -= granted - left;
+    result
 }
 
 impl fmt::Debug for Pattern {
@@ -150,7 +200,7 @@ pub(crate) struct Matches<'p, 't> {
 
 enum State<'p, 't> {
     Linear(&'p Regex, CaptureLocations),
-    Backtracking(Matcher<'p, 't>),
+    Backtracking(Matcher<'p, 't>, Option<&'p Linear>),
 }
 
 impl<'t> Matches<'_, 't> {
@@ -158,12 +208,7 @@ impl<'t> Matches<'_, 't> {
     /// left for it.
     pub(crate) fn find(&mut self, work: &mut u64) -> Result<Option<(usize, usize)>, Error> {
         let Some(from) = self.next else { return Ok(None) };
-        let is_found = match &mut self.state {
-            State::Linear(regex, places) => {
-                regex.captures_read_at(places, self.text, from).is_some()
-            }
-            State::Backtracking(matcher) => matcher.find(from, work)?,
-        };
+        let is_found = self.search(from, work)?;
         let found = self.place(0).filter(|_| is_found);
         // An empty match is not found twice. One directly behind another match is found, unlike by
         // the crate `regex`.
@@ -175,10 +220,32 @@ impl<'t> Matches<'_, 't> {
         Ok(found)
     }
 
+    fn search(&mut self, from: usize, work: &mut u64) -> Result<bool, Error> {
+        let (matcher, linear) = match &mut self.state {
+            State::Linear(regex, places) => {
+                return Ok(regex.captures_read_at(places, self.text, from).is_some());
+            }
+            State::Backtracking(matcher, None) => return matcher.find(from, work),
+            State::Backtracking(matcher, Some(linear)) => (matcher, *linear),
+        };
+        let attempt = with_at_most(ordinary_work(self.text), work, |work| matcher.find(from, work));
+        if attempt.is_ok() {
+            return attempt;
+        }
+        let length = self.text.len() as u64;
+        let examined = length.saturating_mul(linear.expansion);
+        let Some(left) = work.checked_sub(examined / EXAMINED_PER_STEP) else {
+            return matcher.find(from, work);
+        };
+        *work = left;
+        self.state = State::Linear(&linear.regex, linear.regex.capture_locations());
+        self.search(from, work)
+    }
+
     fn place(&self, group: usize) -> Option<(usize, usize)> {
         match &self.state {
             State::Linear(_, places) => places.get(group),
-            State::Backtracking(matcher) => matcher.group(group),
+            State::Backtracking(matcher, _) => matcher.group(group),
         }
     }
 

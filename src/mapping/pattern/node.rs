@@ -60,6 +60,18 @@ pub(super) enum Place {
 }
 
 impl Node {
+    /// The nodes directly inside this one.
+    pub(super) fn children(&self) -> &[Self] {
+        match self {
+            Self::Empty | Self::One(_) | Self::At(_) | Self::Back { .. } => &[],
+            Self::All(nodes) | Self::Any(nodes) => nodes,
+            Self::Repeat { node, .. }
+            | Self::Group(_, node)
+            | Self::Atomic(node)
+            | Self::Around { node, .. } => std::slice::from_ref(node),
+        }
+    }
+
     /// The least and the greatest number of characters that the node matches; `None` if there is no
     /// greatest one.
     pub(super) fn width(&self) -> (usize, Option<usize>) {

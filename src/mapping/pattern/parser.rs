@@ -1,4 +1,4 @@
-//! The parser of Java's regular expressions.
+//! The parser of Java's regular expressions, and of ECMA 262's, which differ in a few places.
 
 use regex_syntax::hir::ClassUnicode;
 
@@ -7,7 +7,9 @@ use super::classes::{self, Flags, folded, set};
 use super::node::{Greed, Node, Place};
 
 /// Maximum length of a regular expression, in characters.
-const MAX_LENGTH: usize = 32_768;
+pub(super) const MAX_LENGTH: usize = 65_536;
+/// Maximum number of ranges in all character classes of an expression: 2 MB. `\p{L}` has about 700.
+pub(super) const MAX_RANGES: usize = 250_000;
 /// Maximum nesting depth of groups and character classes.
 const MAX_NESTING: usize = 100;
 
@@ -18,6 +20,8 @@ pub(super) struct Parsed {
     pub(super) groups: usize,
     /// The names of groups, and their numbers.
     pub(super) names: Vec<(String, usize)>,
+    /// Number of ranges in all character classes.
+    pub(super) ranges: usize,
 }
 
 /// A character of an expression.
@@ -36,21 +40,31 @@ pub(super) struct Parser {
     pub(super) flags: Flags,
     groups: usize,
     names: Vec<(String, usize)>,
+    ranges: usize,
 }
 
-/// Parses an expression.
+/// Parses an expression in Java's syntax.
 pub(super) fn parse(pattern: &str) -> Result<Parsed, Error> {
+    parse_with(pattern, Flags::default())
+}
+
+/// Parses an expression in the syntax of ECMA 262.
+pub(super) fn parse_ecma(pattern: &str) -> Result<Parsed, Error> {
+    parse_with(pattern, Flags { ecma: true, unicode_case: true, ..Flags::default() })
+}
+
+fn parse_with(pattern: &str, flags: Flags) -> Result<Parsed, Error> {
+    if pattern.chars().nth(MAX_LENGTH).is_some() {
+        return Err(Error::TooLong);
+    }
     let signs = unquoted(pattern);
     let mut parser =
-        Parser { signs, at: 0, nesting: 0, flags: Flags::default(), groups: 0, names: Vec::new() };
-    if parser.signs.len() > MAX_LENGTH {
-        return Err(Error::TooLarge);
-    }
+        Parser { signs, at: 0, nesting: 0, flags, groups: 0, names: Vec::new(), ranges: 0 };
     let node = parser.alternatives()?;
     if parser.peek().is_some() {
         return Err(parser.error("this `)` closes nothing"));
     }
-    Ok(Parsed { node, groups: parser.groups, names: parser.names })
+    Ok(Parsed { node, groups: parser.groups, names: parser.names, ranges: parser.ranges })
 }
 
 /// Resolves `\Q` and `\E`.
@@ -147,6 +161,12 @@ impl Parser {
         let mut nodes = Vec::new();
         while self.peek().is_some_and(|sign| !matches!(sign, Sign::Open('|' | ')'))) {
             let node = self.atom()?;
+            if let Node::One(class) = &node {
+                self.ranges += class.ranges().len();
+                if self.ranges > MAX_RANGES {
+                    return Err(Error::TooLarge);
+                }
+            }
             nodes.push(self.repeated(node)?);
         }
         Ok(Node::All(nodes))
@@ -164,6 +184,7 @@ impl Parser {
             Some(Sign::Open('^')) if multi_line => Node::At(Place::LineStart { unix }),
             Some(Sign::Open('^')) => Node::At(Place::Start),
             Some(Sign::Open('$')) if multi_line => Node::At(Place::LineEnd { unix }),
+            Some(Sign::Open('$')) if self.flags.ecma => Node::At(Place::End),
             Some(Sign::Open('$')) => Node::At(Place::LastLineEnd { unix }),
             Some(Sign::Open('*' | '+' | '?' | '{')) => {
                 self.at -= 1;
@@ -234,6 +255,8 @@ impl Parser {
             let number = self.groups;
             return Ok(Node::Group(number, Box::new(self.inside()?)));
         }
+        // `(?P<name>…)`, which earlier releases accepted in `patternProperties`.
+        self.at += usize::from(self.flags.ecma && self.follows(0, 'P') && self.follows(1, '<'));
         let around = |ahead, holds, node| Node::Around { ahead, holds, node: Box::new(node) };
         match self.take() {
             Some(Sign::Open(':')) => self.inside(),
@@ -314,7 +337,12 @@ impl Parser {
                 {
                     name.push(sign);
                 }
-                _ => return Err(self.error("a group's name has letters and digits")),
+                Some(Sign::Open(sign))
+                    if self.flags.ecma && (sign.is_alphabetic() || "_$".contains(sign)) =>
+                {
+                    name.push(sign);
+                }
+                _ => return Err(self.error("a group's name must consist of letters and digits")),
             }
         }
     }

@@ -2,19 +2,23 @@
 
 use regex_syntax::hir::ClassUnicode;
 
-use super::Error;
 use super::node::{Greed, Node, Place};
 
-/// Maximum number of steps of a program. Repetitions of groups are written out.
-const MAX_PROGRAM: usize = 20_000;
-
-/// The steps of an expression.
+/// The steps of an expression. Repetitions are counted, not unrolled, so the number of steps is
+/// proportional to the length of the expression.
 pub(super) struct Program {
     pub(super) steps: Vec<Step>,
-    /// Number of positions that a match remembers: the ends of groups, and the starts of loops.
+    /// Number of capturing groups.
+    pub(super) groups: usize,
+    /// Number of values that a match remembers: two for each group, and two for each loop.
     pub(super) slots: usize,
     /// Whether only the beginning of a text can match.
     pub(super) is_anchored: bool,
+    /// Minimum length of a match, in characters.
+    pub(super) shortest: usize,
+    /// Maximum number of characters from the start of a match to the end of the text, if there is
+    /// one.
+    pub(super) reach: Option<usize>,
 }
 
 /// What the matcher does at a position. Positions of steps are indexes.
@@ -31,14 +35,31 @@ pub(super) enum Step {
     Jump(usize),
     /// Remembers the position.
     Save(usize),
-    /// Leaves a loop whose latest iteration took nothing.
-    Leave { slot: usize, out: usize },
+    /// Resets the count of a loop.
+    Enter(usize),
+    /// Starts another iteration of a loop, or leaves it.
+    Repeat(Loop),
+    /// Ends an iteration of the loop whose `Repeat` is at `head`.
+    Iterated { head: usize, of: Loop },
     /// Takes the text of a group.
     Back { group: usize, folds: bool },
     /// Matches the steps up to the next `Done` by themselves, then goes on.
     Inner { kind: Inner, then: usize },
     /// The end of the expression, or of an inner one.
     Done,
+}
+
+/// A repetition of an expression.
+#[derive(Clone, Copy)]
+pub(super) struct Loop {
+    /// The slot with the number of finished iterations. The next slot has the position at which
+    /// the current iteration started.
+    pub(super) slot: usize,
+    pub(super) least: u32,
+    pub(super) most: Option<u32>,
+    pub(super) is_lazy: bool,
+    /// The first step after the loop.
+    pub(super) out: usize,
 }
 
 /// What an inner expression is for.
@@ -82,140 +103,101 @@ impl Set {
 
 impl Program {
     /// Writes the steps of an expression. `groups` is the number of its groups.
-    pub(super) fn new(node: &Node, groups: usize) -> Result<Self, Error> {
-        let mut program =
-            Self { steps: Vec::new(), slots: 2 * (groups + 1), is_anchored: begins_at_start(node) };
-        program.write(node)?;
-        program.push(Step::Done)?;
-        Ok(program)
+    pub(super) fn new(node: &Node, groups: usize) -> Self {
+        let (shortest, longest) = node.width();
+        let mut program = Self {
+            steps: Vec::new(),
+            groups,
+            slots: 2 * (groups + 1),
+            is_anchored: begins_at_start(node),
+            shortest,
+            reach: longest.zip(distance_to_end(node)).map(|(a, b)| a.saturating_add(b)),
+        };
+        program.write(node);
+        program.steps.push(Step::Done);
+        program
     }
 
-    /// Adds a step and returns its position.
-    fn push(&mut self, step: Step) -> Result<usize, Error> {
-        if self.steps.len() == MAX_PROGRAM {
-            return Err(Error::TooLarge);
-        }
-        self.steps.push(step);
-        Ok(self.steps.len() - 1)
+    /// Adds a step that is filled in once its targets are known, and returns its position.
+    fn placeholder(&mut self) -> usize {
+        self.steps.push(Step::Done);
+        self.steps.len() - 1
     }
 
-    fn write(&mut self, node: &Node) -> Result<(), Error> {
+    fn write(&mut self, node: &Node) {
         match node {
             Node::Empty => {}
-            Node::One(class) => {
-                self.push(Step::One(Set::new(class)))?;
-            }
-            Node::At(place) => {
-                self.push(Step::At(*place))?;
-            }
-            Node::All(nodes) => nodes.iter().try_for_each(|node| self.write(node))?,
-            Node::Any(nodes) => self.alternatives(nodes)?,
+            Node::One(class) => self.steps.push(Step::One(Set::new(class))),
+            Node::At(place) => self.steps.push(Step::At(*place)),
+            Node::All(nodes) => nodes.iter().for_each(|node| self.write(node)),
+            Node::Any(nodes) => self.alternatives(nodes),
             Node::Repeat { node, least, most, greed } => {
-                self.repetition(node, (*least, *most), *greed)?;
+                self.repetition(node, (*least, *most), *greed);
             }
             Node::Group(number, node) => {
-                self.push(Step::Save(2 * number))?;
-                self.write(node)?;
-                self.push(Step::Save(2 * number + 1))?;
+                self.steps.push(Step::Save(2 * number));
+                self.write(node);
+                self.steps.push(Step::Save(2 * number + 1));
             }
-            Node::Atomic(node) => self.inner(Inner::Atomic, node)?,
+            Node::Atomic(node) => self.inner(Inner::Atomic, |program| program.write(node)),
             Node::Around { ahead: true, holds, node } => {
-                self.inner(Inner::Ahead { holds: *holds }, node)?;
+                self.inner(Inner::Ahead { holds: *holds }, |program| program.write(node));
             }
             Node::Around { ahead: false, holds, node } => {
                 let (least, most) = node.width();
-                let most = most.unwrap_or(usize::MAX);
-                self.inner(Inner::Behind { holds: *holds, least, most }, node)?;
+                let kind = Inner::Behind { holds: *holds, least, most: most.unwrap_or(usize::MAX) };
+                self.inner(kind, |program| program.write(node));
             }
             Node::Back { group, folds } => {
-                self.push(Step::Back { group: *group, folds: *folds })?;
+                self.steps.push(Step::Back { group: *group, folds: *folds });
             }
         }
-        Ok(())
     }
 
-    fn alternatives(&mut self, nodes: &[Node]) -> Result<(), Error> {
-        let mut ends = Vec::with_capacity(nodes.len());
-        for (at, node) in nodes.iter().enumerate() {
-            let is_last = at + 1 == nodes.len();
-            let split = if is_last { None } else { Some(self.push(Step::Split(0, 0))?) };
-            self.write(node)?;
-            if let Some(split) = split {
-                ends.push(self.push(Step::Jump(0))?);
-                self.steps[split] = Step::Split(split + 1, self.steps.len());
-            }
+    fn alternatives(&mut self, nodes: &[Node]) {
+        let Some((last, others)) = nodes.split_last() else { return };
+        let mut ends = Vec::with_capacity(others.len());
+        for node in others {
+            let split = self.placeholder();
+            self.write(node);
+            ends.push(self.placeholder());
+            self.steps[split] = Step::Split(split + 1, self.steps.len());
         }
+        self.write(last);
         for end in ends {
             self.steps[end] = Step::Jump(self.steps.len());
         }
-        Ok(())
     }
 
-    fn inner(&mut self, kind: Inner, node: &Node) -> Result<(), Error> {
-        let inner = self.push(Step::Inner { kind, then: 0 })?;
-        self.write(node)?;
-        self.push(Step::Done)?;
+    fn inner(&mut self, kind: Inner, write: impl FnOnce(&mut Self)) {
+        let inner = self.placeholder();
+        write(self);
+        self.steps.push(Step::Done);
         self.steps[inner] = Step::Inner { kind, then: self.steps.len() };
-        Ok(())
     }
 
-    fn repetition(
-        &mut self,
-        node: &Node,
-        (least, most): (u32, Option<u32>),
-        greed: Greed,
-    ) -> Result<(), Error> {
-        if let (Node::One(class), Greed::Greedy | Greed::Possessive) = (node, greed) {
-            let (set, most) = (Set::new(class), most.unwrap_or(u32::MAX));
-            self.push(Step::Run { set, least, most, keeps: greed == Greed::Possessive })?;
-            return Ok(());
+    fn repetition(&mut self, node: &Node, (least, most): (u32, Option<u32>), greed: Greed) {
+        match (node, greed) {
+            (Node::One(class), Greed::Greedy | Greed::Possessive) => {
+                let (set, most) = (Set::new(class), most.unwrap_or(u32::MAX));
+                self.steps.push(Step::Run { set, least, most, keeps: greed == Greed::Possessive });
+            }
+            (_, Greed::Possessive) => self.inner(Inner::Atomic, |program| {
+                program.repetition(node, (least, most), Greed::Greedy);
+            }),
+            (_, Greed::Greedy | Greed::Lazy) => {
+                let slot = self.slots;
+                self.slots += 2;
+                self.steps.push(Step::Enter(slot));
+                let head = self.placeholder();
+                self.steps.push(Step::Save(slot + 1));
+                self.write(node);
+                let out = self.steps.len() + 1;
+                let of = Loop { slot, least, most, is_lazy: greed == Greed::Lazy, out };
+                self.steps.push(Step::Iterated { head, of });
+                self.steps[head] = Step::Repeat(of);
+            }
         }
-        if greed == Greed::Possessive {
-            let inner = self.push(Step::Inner { kind: Inner::Atomic, then: 0 })?;
-            self.repetition(node, (least, most), Greed::Greedy)?;
-            self.push(Step::Done)?;
-            self.steps[inner] = Step::Inner { kind: Inner::Atomic, then: self.steps.len() };
-            return Ok(());
-        }
-        for _ in 0..least {
-            self.required(node)?;
-        }
-        let choice = |split: usize, out: usize| match greed {
-            Greed::Lazy => Step::Split(out, split + 1),
-            Greed::Greedy | Greed::Possessive => Step::Split(split + 1, out),
-        };
-        let Some(most) = most else {
-            let split = self.push(Step::Split(0, 0))?;
-            let slot = self.slots;
-            self.slots += 1;
-            self.push(Step::Save(slot))?;
-            self.write(node)?;
-            let leave = self.push(Step::Leave { slot, out: 0 })?;
-            self.push(Step::Jump(split))?;
-            let out = self.steps.len();
-            self.steps[leave] = Step::Leave { slot, out };
-            self.steps[split] = choice(split, out);
-            return Ok(());
-        };
-        let mut splits = Vec::new();
-        for _ in least..most {
-            splits.push(self.push(Step::Split(0, 0))?);
-            self.required(node)?;
-        }
-        for split in splits {
-            self.steps[split] = choice(split, self.steps.len());
-        }
-        Ok(())
-    }
-
-    /// Writes one repetition. Each must add a step, so that their number is bounded.
-    fn required(&mut self, node: &Node) -> Result<(), Error> {
-        let before = self.steps.len();
-        self.write(node)?;
-        if self.steps.len() == before {
-            self.push(Step::Jump(before + 1))?;
-        }
-        Ok(())
     }
 }
 
@@ -227,5 +209,16 @@ fn begins_at_start(node: &Node) -> bool {
         Node::Any(nodes) => nodes.iter().all(begins_at_start),
         Node::Group(_, node) | Node::Atomic(node) => begins_at_start(node),
         _ => false,
+    }
+}
+
+/// The most characters that can follow a match, if the expression is anchored at the end.
+fn distance_to_end(node: &Node) -> Option<usize> {
+    match node {
+        Node::At(Place::End) => Some(0),
+        Node::At(Place::LastLineEnd { .. }) => Some("\r\n".len()),
+        Node::All(nodes) => distance_to_end(nodes.last()?),
+        Node::Group(_, node) => distance_to_end(node),
+        _ => None,
     }
 }

@@ -44,7 +44,11 @@ fn what_is_not_available_is_told() {
         (r"\p{InGreek}", "this property is not available (character 12)"),
         (r"a\b{g}", "boundaries of grapheme clusters are not available (character 4)"),
         ("a{b", r"this `{` begins no repetition; a brace is written `\{` (character 2)"),
-        ("(?:(?:(?:a{99}){99}){99}){99}\\1", "the expression is too large"),
+        (&"a".repeat(65_537), "the expression is longer than 65536 characters"),
+        (
+            &r"\pL".repeat(1000),
+            "the character classes of the expression have more than 250000 ranges",
+        ),
     ] {
         let error = Pattern::whole(pattern).err().map(|error| error.to_string());
         assert_eq!(error.as_deref(), Some(expected), "{pattern}");
@@ -72,6 +76,72 @@ fn no_expression_matches_forever() {
     let pattern = Pattern::whole("(?!b)(?:a|b)*").expect("a pattern");
     assert_eq!(pattern.is_match(&long[..100_000]), Ok(true));
     assert_eq!(marked("a(?!a)", &long).map(|text| text.len()), Ok(long.len() + 2));
+}
+
+#[test]
+fn large_counts_match_in_both_syntaxes() {
+    // Each matches `unit` repeated from `least` to `most` times.
+    for (source, unit, least, most) in [
+        ("^.{0,4096}$", "é", 0, 4096),
+        ("^.{0,4096}?$", "a", 0, 4096),
+        ("^[^<>]{1,2000}$", "🦀", 1, 2000),
+        (r"^[\p{L} ]{1,50}$", "ß", 1, 50),
+        ("^[ -~]{1,4096}$", "a", 1, 4096),
+        ("^.{1,1000000}$", "a", 1, 1_000_000),
+        ("^(.|\\n){2,30000}$", "\n", 2, 30_000),
+        (r"^(?:\p{L}{1,50},){3,2000}$", "äb,", 3, 2000),
+        ("^(?:(?:.{10}){20}){1,30}$", &"é".repeat(200), 1, 30),
+        (r"^(?=.{8,4096}$)(?!.*\s)\p{L}+(?<=.{8,4096})$", "é", 8, 4096),
+        ("^(?:(?!--).){1,20000}$", "a", 1, 20_000),
+        ("^(?:a?){0,2000000000}(?<=^a{1,9})$", "a", 1, 9),
+    ] {
+        for pattern in [Pattern::whole(source), Pattern::ecma(source, &mut { usize::MAX })] {
+            let pattern = pattern.expect(source);
+            for count in [least.max(1) - 1, least, most, most + 1] {
+                let expected = Ok((least..=most).contains(&count));
+                assert_eq!(pattern.is_match(&unit.repeat(count)), expected, "{source} {count}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_count_at_the_end_skips_the_start_of_a_long_text() {
+    let (start, end) = ("é".repeat(100_000), "é".repeat(4096));
+    assert_eq!(marked(".{1,4096}$", &format!("{start}{end}\n")), Ok(format!("{start}[{end}]\n")));
+}
+
+#[test]
+fn large_counts_fall_back_to_the_linear_engine_within_the_limit() {
+    let pattern = Pattern::whole("(?:[a-z]{1,50} ?){1,20}").expect("a pattern");
+    assert_eq!(pattern.is_match(&format!("{}!", "a".repeat(100))), Ok(false));
+    let pattern = Pattern::part("[a-z]{1,4096}!").expect("a pattern");
+    assert_eq!(pattern.is_match(&"a".repeat(1_000_000)), Err(Error::TooMuchWork));
+}
+
+#[test]
+fn ecma_differs_from_java() {
+    for (source, text, expected) in [
+        ("^a$", "a\n", false),
+        ("^.$", "\r", false),
+        ("^.$", "\u{85}", true),
+        (r"^\s\s$", "\u{a0}\u{feff}", true),
+        (r"^(?=.*\d)", "٣", false),
+        (r"^\v$", "\n", false),
+        ("^[[a]]$", "[]", true),
+        ("^[a&&b]$", "&", true),
+        ("^[A-[]$", "B", true),
+        ("^[^]$", "\n", true),
+        ("[]", "]", false),
+        (r"^[\b]\0\cj\u{1F980}$", "\u{8}\0\n🦀", true),
+        (r"^\p{Alpha}\p{Script=Greek}\p{Zl}$", "éα\u{2028}", true),
+        (r"^(?<first_name>a)\k<first_name>$", "aa", true),
+    ] {
+        for mut memory in [0, usize::MAX] {
+            let pattern = Pattern::ecma(source, &mut memory).expect(source);
+            assert_eq!(pattern.is_match(text), Ok(expected), "{source}");
+        }
+    }
 }
 
 #[test]

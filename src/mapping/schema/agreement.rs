@@ -104,3 +104,31 @@ proptest! {
         prop_assert_eq!(problems.is_empty(), expected, "{} {} {:?}", schema, body, problems);
     }
 }
+
+/// Pieces of patterns that mean the same in ECMA 262 and in the crate `regex`.
+const PIECES: &[&str] = &[
+    "a", "b", "é", "-", "&", "&&", "~", " ", "#", ".", "^", "$", "|", "(", "(?:", "(?<n>", ")",
+    "[", "[^", "]", "[a-c]", "[^a]", "*", "+", "?", "{2}", "{1,3}", "{2,}", r"\d", r"\w", r"\W",
+    r"\s", r"\b", r"\-", r"\/", r"\.", r"\]", r"\t", r"\v", r"\x61", r"\u00e9", r"\p{L}",
+    r"\P{Lu}",
+];
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(3000))]
+
+    #[test]
+    fn patterns_agree_with_the_crate(
+        pieces in prop::collection::vec(prop::sample::select(PIECES), 1..7),
+        texts in prop::collection::vec("[abAé1 &.\\[\\]\n-]{0,4}", 8),
+    ) {
+        let schema = json!({"pattern": pieces.concat()});
+        let Ok(expected) = jsonschema::draft4::new(&schema) else { return Ok(()) };
+        let compiled = Schema::compile("A", &|_| Some(schema.to_string()));
+        prop_assert!(compiled.is_ok(), "{schema}: {compiled:?}");
+        let compiled = compiled.expect("checked");
+        for text in texts.into_iter().map(Value::from) {
+            let is_valid = compiled.problems(text.to_string().as_bytes()).is_empty();
+            prop_assert_eq!(is_valid, expected.is_valid(&text), "{} {}", schema, text);
+        }
+    }
+}

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value};
 
 use super::format::Format;
 use super::node::{Bound, Id, Items, Keyword, Node, Types};
-use super::rule::{Pattern, Rule};
-use super::{Error, MAX_REFERENCES};
+use super::patterns::Patterns;
+use super::rule::Rule;
+use super::{Error, MAX_REFERENCES, referred};
 use turnpike_model::rest::schema::{flatten, referred_models};
 
 /// Compiles all schemas that a model needs; the first is its own.
@@ -23,8 +23,12 @@ pub(super) fn compile(
             place: error.instance_path().to_string(),
         });
     }
-    let mut compiler =
-        Compiler { document: &document, places: HashMap::new(), schemas: Vec::new() };
+    let mut compiler = Compiler {
+        document: &document,
+        places: HashMap::new(),
+        schemas: Vec::new(),
+        patterns: Patterns::new(),
+    };
     compiler.id(&document)?;
     let mut nodes = Vec::new();
     // Schemas are discovered while others are compiled. Not recursive, because chains of references
@@ -68,6 +72,7 @@ struct Compiler<'d> {
     places: HashMap<*const Value, Id>,
     /// The schemas, by ID.
     schemas: Vec<&'d Value>,
+    patterns: Patterns<'d>,
 }
 
 impl<'d> Compiler<'d> {
@@ -93,10 +98,7 @@ impl<'d> Compiler<'d> {
                     Err(Error::Reference(last.to_owned()))
                 };
             };
-            let pointer = reference
-                .strip_prefix('#')
-                .and_then(|part| percent_decode_str(part).decode_utf8().ok());
-            let target = pointer.and_then(|pointer| self.document.pointer(&pointer));
+            let target = referred(self.document, reference);
             schema = target.ok_or_else(|| Error::Reference(reference.clone()))?;
             last = reference;
         }
@@ -123,7 +125,7 @@ impl<'d> Compiler<'d> {
                 ("patternProperties", Value::Object(patterns)) => {
                     for (pattern, schema) in patterns {
                         node.pattern_properties
-                            .push((Pattern::compile(pattern)?, self.id(schema)?));
+                            .push((self.patterns.compile(pattern)?, self.id(schema)?));
                     }
                 }
                 ("additionalProperties", Value::Object(_)) => {
@@ -188,7 +190,7 @@ impl<'d> Compiler<'d> {
                 Keyword::MultipleOf(number.clone(), Rule::keyword("multipleOf", value)?)
             }
             ("pattern", Value::String(pattern)) => {
-                Keyword::Pattern(pattern.clone(), Pattern::compile(pattern)?)
+                Keyword::Pattern(self.patterns.compile(pattern)?)
             }
             ("required", Value::Array(names)) => Keyword::Required(sorted(names)),
             ("type", _) => Keyword::Type(Types::read(value)),

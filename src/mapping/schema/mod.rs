@@ -21,14 +21,19 @@ mod compile;
 mod format;
 mod keywords;
 mod node;
+mod patterns;
 mod quick;
 mod report;
 mod rule;
 mod value;
 mod walk;
 
+use percent_encoding::percent_decode_str;
+use serde_json::Value;
+
 use budget::{Budget, Exhausted};
 use node::Node;
+pub use patterns::check_patterns;
 use report::Report;
 
 use super::document::{Document, Unread};
@@ -48,11 +53,6 @@ const MAX_REFERENCES: usize = 100;
 const CHECKS: u64 = 1_000_000;
 /// Additional checks for each byte of the body.
 const CHECKS_PER_BYTE: u64 = 20;
-/// Maximum number of backtracking steps of a pattern that can't be matched in linear time. Each
-/// counts as a check once a match exceeds [`QUICK_BACKTRACKING`].
-const BACKTRACKING: usize = 100_000;
-/// Number of backtracking steps that are free.
-const QUICK_BACKTRACKING: usize = 1000;
 
 /// AWS's message for a body that is not JSON.
 const UNKNOWN: &str = "Unknown error parsing request body";
@@ -91,7 +91,21 @@ pub enum Error {
     /// References form a circle or a chain that is too long.
     #[error("the reference {0} leads through more than {MAX_REFERENCES} others")]
     References(String),
-    /// A keyword's value can't be used: an invalid or too large regular expression.
+    /// A regular expression is invalid or too large.
+    #[error("the pattern \"{pattern}\" can't be used: {reason}")]
+    Pattern {
+        /// The start of the expression.
+        pattern: String,
+        /// What is wrong with it.
+        reason: String,
+    },
+    /// The regular expressions of a model take too much memory together.
+    #[error(
+        "the character classes of the model's patterns have more than {} ranges",
+        patterns::MAX_RANGES
+    )]
+    PatternsTooLarge,
+    /// A keyword's value can't be used.
     #[error("the value of {keyword} can't be used: {value}")]
     Keyword {
         /// The keyword.
@@ -132,6 +146,11 @@ impl Schema {
             Err(Exhausted) => vec![TOO_MUCH.to_owned()],
         }
     }
+}
+
+/// The part of a document that a `$ref` refers to.
+fn referred<'d>(document: &'d Value, reference: &str) -> Option<&'d Value> {
+    document.pointer(&percent_decode_str(reference.strip_prefix('#')?).decode_utf8().ok()?)
 }
 
 #[cfg(test)]

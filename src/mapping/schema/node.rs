@@ -1,10 +1,13 @@
 //! Compiled schemas.
 
+use std::sync::Arc;
+
 use serde_json::{Number, Value};
 
 use super::format::Format;
-use super::rule::{Pattern, Rule};
+use super::rule::Rule;
 use crate::document::Shape;
+use crate::pattern::Pattern;
 
 /// Index of a compiled schema.
 pub(super) type Id = usize;
@@ -22,7 +25,7 @@ pub(super) struct Node {
     /// that are not among the first 64.
     pub(super) required: Option<u64>,
     /// The schemas of properties whose names match a pattern.
-    pub(super) pattern_properties: Vec<(Pattern, Id)>,
+    pub(super) pattern_properties: Vec<(Arc<Pattern>, Id)>,
     /// The schema of all other properties.
     pub(super) other_properties: Option<Id>,
     /// The schemas of an array's items.
@@ -71,7 +74,7 @@ pub(super) enum Keyword {
     MultipleOf(Number, Rule),
     Not(Id),
     OneOf(Vec<Id>),
-    Pattern(String, Pattern),
+    Pattern(Arc<Pattern>),
     /// Sorted by name.
     Required(Vec<String>),
     Type(Types),

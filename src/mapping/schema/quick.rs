@@ -1,7 +1,8 @@
 //! Accepts valid bodies without what only findings need: members in order, a report, a budget.
 //!
 //! It applies at most one schema to a value, which no budget is too small for. Models that can apply
-//! several, or that backtrack, are left to [`walk`](super::walk), and so is every invalid body.
+//! several are left to [`walk`](super::walk), and so is every body that is invalid or makes a
+//! pattern backtrack much.
 
 use std::cmp::Ordering;
 
@@ -10,7 +11,6 @@ use serde_json::Number;
 use super::keywords;
 use super::node::{Bound, Id, Items, Keyword, Node, Type};
 use super::report::Report;
-use super::rule::Pattern;
 use super::value::Value;
 use crate::document::{Part, Shape, is_same};
 use crate::vtl::LINEAR_SEARCH_MAX;
@@ -25,7 +25,6 @@ pub(super) fn applies(nodes: &[Node]) -> bool {
                 | Keyword::OneOf(_)
                 | Keyword::Not(_)
                 | Keyword::Dependencies { .. }
-                | Keyword::Pattern(_, Pattern::Backtracking { .. })
         )
     };
     nodes.iter().all(|node| {
@@ -119,9 +118,8 @@ fn is_within(number: &Number, bound: &Bound, side: Ordering) -> bool {
 #[inline(never)]
 fn holds(keyword: &Keyword, part: Part<'_>) -> bool {
     let value = Value::of(part);
-    if let (Keyword::Pattern(_, Pattern::Linear(rule)), Shape::Text(text)) = (keyword, &value.shape)
-    {
-        return rule.allows(&(*text).into());
+    if let (Keyword::Pattern(pattern), Shape::Text(text)) = (keyword, &value.shape) {
+        return pattern.matches_quickly(text);
     }
     let mut report = Report::outcome_only();
     keywords::check(keyword, &value, &mut report);

@@ -241,16 +241,40 @@ fn what_can_not_be_used_is_said() {
             r#"{"pattern":"("}"#,
             Err(Error::NotDraft4 { model: "A".to_owned(), place: "/pattern".to_owned() }),
         ),
-        (r#"{"pattern":"((x{1000}){1000}){1000}"}"#, {
-            Err(Error::Keyword {
-                keyword: "pattern",
-                value: r#""((x{1000}){1000}){1000}""#.to_owned(),
-            })
-        }),
+        (r#"{"pattern":"((x{1000}){1000}){1000}"}"#, Ok(())),
     ] {
         assert_eq!(compile(&[schema]).map(|_| ()), expected, "{schema}");
     }
     assert_eq!(Schema::compile("A", &|_| None).map(|_| ()), Err(Error::NoModel("A".to_owned())));
+}
+
+#[test]
+fn unusable_patterns_are_found_wherever_a_schema_can_be() {
+    let bad = r#"{"pattern":"\\p{Nothing}"}"#;
+    let check = |schema: &str| {
+        let schema = serde_json::from_str(&schema.replace("BAD", bad)).expect("JSON");
+        check_patterns(&schema).map_err(|error| error.to_string())
+    };
+    for schema in [
+        "BAD",
+        r#"{"properties":{"a":{"items":[{"not":BAD}]}}}"#,
+        r#"{"anyOf":[{"additionalProperties":{"items":BAD}}]}"#,
+        r#"{"definitions":{"unused":{"dependencies":{"a":BAD}}}}"#,
+        r#"{"patternProperties":{"\\p{Nothing}":{}}}"#,
+        r##"{"items":{"$ref":"#/elsewhere/0"},"elsewhere":[BAD]}"##,
+    ] {
+        let expected = "the pattern \"\\p{Nothing}\" can't be used: this property is not available \
+                        (character 12)";
+        assert_eq!(check(schema), Err(expected.to_owned()), "{schema}");
+    }
+    for schema in
+        [r#"{"example":BAD,"enum":[BAD]}"#, r##"{"properties":{"pattern":{"$ref":"#"}}}"##]
+    {
+        assert_eq!(check(schema), Ok(()), "{schema}");
+    }
+    let large = |at| format!(r#"{{"pattern":"{at}{}"}}"#, r"\\p{L}".repeat(300));
+    let many = format!(r#"{{"allOf":[{}]}}"#, (0..12).map(large).collect::<Vec<_>>().join(","));
+    assert_eq!(check(&many), Err(Error::PatternsTooLarge.to_string()));
 }
 
 /// A body that exceeds the budget is refused, and quickly.
@@ -287,7 +311,7 @@ fn hostile_bodies_and_schemas_cost_little() {
         // Each string costs nearly the maximum.
         (
             r#"{"items":{"pattern":"^((a|a(?=.?))*c|a*$)"}}"#,
-            format!("[{}1]", r#""aaaaaaaaaaaaa","#.repeat(100_000)),
+            format!("[{}1]", r#""aaaaaaaaaaaaa","#.repeat(1000)),
             too_much(),
         ),
         (

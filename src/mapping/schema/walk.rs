@@ -1,11 +1,10 @@
 //! Applies schemas to a body and everything in it.
 
-use serde_json::Value as Json;
-
 use super::MAX_DEPTH;
 use super::budget::{Budget, Exhausted};
 use super::keywords;
 use super::node::{Id, Items, Keyword, Node};
+use super::patterns;
 use super::report::{Names, Report};
 use super::value::Value;
 use crate::document::{Part, Shape};
@@ -137,8 +136,9 @@ impl<'s> Walk<'s> {
             (Keyword::NoOtherProperties, Shape::Object) => {
                 self.check_other_properties(node, value, report)?;
             }
-            (Keyword::Pattern(source, pattern), Shape::Text(text)) => {
-                if !pattern.matches(&(*text).into(), &mut self.budget)? {
+            (Keyword::Pattern(pattern), Shape::Text(text)) => {
+                if !patterns::matches(pattern, text, &mut self.budget)? {
+                    let source = pattern.as_str();
                     report.wrong(format_args!(
                         "ECMA 262 regex \"{source}\" does not match input string \"{text}\""
                     ));
@@ -211,12 +211,9 @@ impl<'s> Walk<'s> {
         let own = node.properties.binary_search_by_key(&name, |(known, _)| known);
         let mut schemas =
             Schemas { own: own.ok().map(|at| node.properties[at].1), others: Vec::new() };
-        if !node.pattern_properties.is_empty() {
-            let name = Json::from(name);
-            for (pattern, schema) in &node.pattern_properties {
-                if pattern.matches(&name, &mut self.budget)? {
-                    schemas.others.push(*schema);
-                }
+        for (pattern, schema) in &node.pattern_properties {
+            if patterns::matches(pattern, name, &mut self.budget)? {
+                schemas.others.push(*schema);
             }
         }
         if schemas.iter().next().is_none() {

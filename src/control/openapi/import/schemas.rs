@@ -97,7 +97,10 @@ impl<'a> Reader<'a> {
                 let seen = text(other).filter(|text| other == name || is_reference(text));
                 Some(seen.unwrap_or("{}").to_owned())
             };
-            let Err(error) = Schema::compile(name, &schema) else { continue };
+            let own = text(name).and_then(|text| serde_json::from_str(text).ok());
+            let checked = schema::check_patterns(&own.unwrap_or_default())
+                .and_then(|()| Schema::compile(name, &schema));
+            let Err(error) = checked else { continue };
             let place = self.places.get(name).map(String::as_str).unwrap_or_default();
             let cause = match error {
                 schema::Error::NotDraft4 { place: inside, .. } => {

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use super::super::value::Value;
 use super::{Allowance, MAX_ITEMS, list, too_long};
-use crate::pattern::{Error, Pattern, Piece, Replacement};
+use crate::pattern::{Error, MAX_FREE_EXPANSION, Pattern, Piece, Replacement};
 
 /// Maximum number of compiled patterns of a kind that a thread caches.
 const CACHED_PATTERNS: usize = 64;
@@ -18,13 +18,12 @@ thread_local! {
     static PARTS: Cache = RefCell::default();
 }
 
-/// Maximum expansion of a pattern's counted repetitions; a larger pattern is not compiled.
-const MAX_EXPANSION: u64 = 100_000;
 /// Expansion up to which a pattern costs about as much per byte as any other operation.
 const FREE_EXPANSION: u64 = 4;
 
 /// The work of matching a pattern against a string, in bytes examined. Counted repetitions are
-/// expanded when a pattern is compiled, so `(a{100}){100}` examines each byte ten thousand times.
+/// expanded when a pattern is compiled, so `(a{10}){10}` examines each byte a hundred times. With
+/// larger counts, the matcher charges its own steps.
 pub(in crate::vtl) fn looked_at(bytes: usize, pattern: &str) -> u64 {
     let mut times: u64 = 1;
     for part in pattern.split('{').skip(1) {
@@ -32,7 +31,7 @@ pub(in crate::vtl) fn looked_at(bytes: usize, pattern: &str) -> u64 {
         let most = counts.split(',').filter_map(|count| count.trim().parse::<u64>().ok()).max();
         times = times.saturating_mul(most.unwrap_or(1).max(1));
     }
-    (bytes as u64).saturating_mul(times.min(MAX_EXPANSION)) / FREE_EXPANSION
+    (bytes as u64).saturating_mul(times.min(MAX_FREE_EXPANSION)) / FREE_EXPANSION
 }
 
 /// The string that a pattern matches if it is plain text, possibly with escapes: the most common of
