@@ -87,7 +87,8 @@ struct Start {
     /// such as +0.5%. Without any --max-… or --watch it is +0%.
     #[arg(long)]
     max_error_rate: Option<String>,
-    /// The same for responses with 4xx.
+    /// The same for 4xx responses, or `off`. They are compared even if other criteria are named
+    /// [default: +10%].
     #[arg(long)]
     max_client_error_rate: Option<String>,
     /// The same for requests whose integration failed.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::statistics::Criteria;
+use crate::statistics::{Criteria, WIDE_TOLERANCE};
 use turnpike_model::duration;
 
 /// Maximum number of steps.
@@ -14,6 +14,11 @@ const MAX_STEPS: usize = 50;
 const MAX_HOLD: u64 = 7 * 24 * 60 * 60;
 /// Maximum length of a webhook's address, and of a watched variable's name.
 const MAX_TEXT: usize = 2048;
+/// The setting for 4xx responses, and the value that turns their comparison off.
+const CLIENT_ERRORS: &str = "max-client-error-rate";
+const OFF: &str = "off";
+/// A tolerance that no rate can exceed, in percentage points.
+const UNLIMITED: f64 = 100.0;
 
 /// How a canary is rolled out.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -85,7 +90,8 @@ impl Default for Plan {
 
 impl Plan {
     /// Reads a plan from settings and their values. Settings that are not there have their
-    /// defaults; without any criterion, error rates are compared.
+    /// defaults. Without any criterion, 5xx responses are compared. 4xx responses are compared
+    /// unless that is turned off: a lost route or a wrong authorizer shows only in them.
     pub fn of<'a>(
         settings: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, PlanError> {
@@ -93,10 +99,13 @@ impl Plan {
         for (name, value) in settings {
             plan.set(name, value)?;
         }
-        let min_requests = plan.criteria.min_requests;
-        if plan.criteria == (Criteria { min_requests, ..Criteria::default() }) {
-            plan.criteria.max_error_rate = Some(0.0);
+        let criteria = &mut plan.criteria;
+        let client_errors = criteria.max_client_error_rate.unwrap_or(WIDE_TOLERANCE);
+        criteria.max_client_error_rate.take_if(|tolerance| *tolerance >= UNLIMITED);
+        if *criteria == (Criteria { min_requests: criteria.min_requests, ..Criteria::default() }) {
+            criteria.max_error_rate = Some(0.0);
         }
+        criteria.max_client_error_rate = (client_errors < UNLIMITED).then_some(client_errors);
         Ok(plan)
     }
 
@@ -106,6 +115,11 @@ impl Plan {
         let settings = words
             .map(|word| word.split_once('=').ok_or_else(|| PlanError::Word(word.to_owned())))
             .collect::<Result<Vec<_>, _>>()?;
+        // A leader of release 0.2.0 can't read `off`, and would serve the deployment unchecked.
+        if settings.contains(&(CLIENT_ERRORS, OFF)) {
+            let why = "in a tag, write +100 to turn the comparison off";
+            return Err(PlanError::Value { name: CLIENT_ERRORS.into(), value: OFF.into(), why });
+        }
         Self::of(settings)
     }
 
@@ -129,17 +143,20 @@ impl Plan {
             "hold" => self.hold_seconds = seconds(value).map_err(refused)?,
             "interval" => self.interval_seconds = seconds(value).map_err(refused)?,
             "max-error-rate" => criteria.max_error_rate = tolerance()?,
-            "max-client-error-rate" => criteria.max_client_error_rate = tolerance()?,
+            CLIENT_ERRORS if value == OFF => criteria.max_client_error_rate = Some(UNLIMITED),
+            CLIENT_ERRORS => criteria.max_client_error_rate = tolerance()?,
             "max-integration-error-rate" => criteria.max_integration_error_rate = tolerance()?,
             "max-p50" => criteria.p50 = tolerance()?,
             "max-p90" => criteria.p90 = tolerance()?,
             "max-p95" => criteria.p95 = tolerance()?,
             "max-p99" => criteria.p99 = tolerance()?,
             "watch" => {
-                let (field, tolerance) = watched(value).map_err(refused)?;
-                let place = criteria.max_counted.get_mut(self.failure_fields.len());
-                *place.ok_or(refused("at most 8 variables are watched"))? = Some(tolerance);
-                self.failure_fields.push(field);
+                for one in value.split(',') {
+                    let (field, tolerance) = watched(one.trim()).map_err(refused)?;
+                    let place = criteria.max_counted.get_mut(self.failure_fields.len());
+                    *place.ok_or(refused("at most 8 variables are watched"))? = Some(tolerance);
+                    self.failure_fields.push(field);
+                }
             }
             "min-requests" => {
                 let count = value.parse().ok().filter(|count| *count > 0);
@@ -234,10 +251,20 @@ mod tests {
     }
 
     #[test]
-    fn without_criteria_error_rates_are_compared() {
-        let plan = Plan::of_tag("").expect("a plan");
-        assert_eq!(plan.criteria.max_error_rate, Some(0.0));
-        assert_eq!(Plan::of_tag("max-p99=0").expect("a plan").criteria.max_error_rate, None);
+    fn error_rates_are_compared_by_default() {
+        for (settings, server_errors, client_errors) in [
+            (&[][..], Some(0.0), Some(10.0)),
+            (&[("max-p99", "0")], None, Some(10.0)),
+            (&[("watch", "context.a:1, context.b")], None, Some(10.0)),
+            (&[("max-error-rate", "1")], Some(1.0), Some(10.0)),
+            (&[(CLIENT_ERRORS, "1")], None, Some(1.0)),
+            (&[(CLIENT_ERRORS, "off")], Some(0.0), None),
+            (&[(CLIENT_ERRORS, "+100%")], Some(0.0), None),
+        ] {
+            let criteria = Plan::of(settings.iter().copied()).expect("a plan").criteria;
+            let found = (criteria.max_error_rate, criteria.max_client_error_rate);
+            assert_eq!(found, (server_errors, client_errors), "{settings:?}");
+        }
     }
 
     #[test]
@@ -254,6 +281,7 @@ mod tests {
             ("hold=99999999999999999999d", "hold can't be"),
             ("hold=9999999999999999999d", "hold can't be"),
             ("max-error-rate=-1", "max-error-rate can't be \"-1\""),
+            ("max-client-error-rate=off", "max-client-error-rate can't be \"off\": in a tag"),
             ("min-requests=0", "min-requests can't be"),
             ("watch=status", "watch can't be \"status\": a variable of access logs"),
             ("on-failure=stop", "on-failure can't be \"stop\": rollback or pause"),

@@ -8,6 +8,8 @@ import pytest
 
 import sockets
 from conftest import Turns, eventually, fetch, nodes, refused, replace, serve
+from consoles import Visitor
+from consoles import words as text_of
 from integrations import mock
 from workload import Threads, leader_of
 
@@ -122,6 +124,8 @@ def test_a_good_canary_is_promoted_step_by_step_and_no_request_fails(stage):
         ("/c", ["--variable", "mode=flap"], "5xx responses"),
         ("/slow", ["--variable", "path=wait", "--max-p99", "+50%"], "99th percentile"),
         ("/slow", ["--variable", "path=teapot", "--max-client-error-rate", "+1%"], "4xx responses"),
+        ("/slow", ["--variable", "path=teapot"], "4xx responses"),
+        ("/slow", ["--variable", "path=teapot", "--max-error-rate", "+0.5%"], "4xx responses"),
         (
             "/slow",
             ["--variable", "path=teapot", "--watch", "$context.isCanaryRequest"],
@@ -138,6 +142,33 @@ def test_a_canary_that_is_worse_is_rolled_back(stage, path, words, reason):
     shown = stage.shown()
     assert shown["deploymentId"] == stage.base and "canarySettings" not in shown
     assert "path" in shown["variables"] and shown["variables"]["mode"] == "fine"
+
+
+def test_client_errors_of_both_sides_do_not_hold_a_canary_back(stage):
+    with Callers(stage.nodes, stage.api), Callers(stage.nodes[:1], stage.api, "/missing") as lost:
+        stage.start("--steps", "50")
+        assert stage.ends()["state"] == "promoted"
+    assert lost.statuses == {403}
+
+
+def test_a_plan_can_turn_off_the_comparison_of_client_errors(stage):
+    with Callers(stage.nodes, stage.api, "/slow"):
+        stage.start("--steps", "50", "--variable", "path=teapot", "--max-client-error-rate", "off")
+        assert stage.ends()["state"] == "promoted"
+
+
+def test_the_console_marks_the_figure_that_is_worse(stage):
+    resources = stage.client.get_resources(restApiId=stage.api)["items"]
+    lost = next(resource["id"] for resource in resources if resource["path"] == "/c")
+    stage.client.delete_resource(restApiId=stage.api, resourceId=lost)
+    visitor, page = Visitor(stage.nodes[0]).as_root(), f"/restapis/{stage.api}/stages/prod/canary"
+    plan = {"steps": "50", "hold": "2s", "onFailure": "pause", "watch": "context.a, context.b:+1"}
+    assert visitor.submit(f"{page}?do=start", **plan, minRequests="30").status == 200
+    with Callers(stage.nodes, stage.api):
+        eventually(lambda: stage.rollout()["state"] == "paused", what="the verdict")
+    shown = visitor.page(page)
+    assert shown.count('<mark class="badge bad">') == 2
+    assert "4xx (%) 0 100 10 worse" in text_of(shown) and "$context.b (%)" in text_of(shown)
 
 
 def test_a_canary_without_requests_keeps_its_share(stage):

@@ -51,7 +51,12 @@ pub(crate) fn badge(word: &str) -> Markup {
         Ok(400..500) => "warn",
         Ok(_) => "bad",
         _ if is_among("ok active allowed issued available promoted serving added get") => "good",
-        _ if is_among("alarm down expired failed rolled-back removed delete explicitDeny") => "bad",
+        _ if is_among(
+            "alarm down expired failed rolled-back removed delete explicitDeny worse",
+        ) =>
+        {
+            "bad"
+        }
         _ if is_among("paused drained inactive pending_validation changed implicitDeny") => "warn",
         _ => "plain",
     };

@@ -19,6 +19,8 @@ pub(crate) enum Column<'a> {
     Id(&'a str, &'a str),
     Badge(&'a str, &'a str),
     Figure(&'a str, &'a str),
+    /// A number, highlighted with the class that the function returns for its row and member.
+    Marked(&'a str, &'a str, &'a dyn Fn(&Value, &str) -> Option<&'static str>),
     Time(&'a str, &'a str),
     Expiry(&'a str, &'a str),
     /// With the template of an address.
@@ -36,6 +38,7 @@ impl<'a> Column<'a> {
             | Self::Id(title, member)
             | Self::Badge(title, member)
             | Self::Figure(title, member)
+            | Self::Marked(title, member, _)
             | Self::Time(title, member)
             | Self::Expiry(title, member)
             | Self::Link(title, member, _)
@@ -46,7 +49,7 @@ impl<'a> Column<'a> {
 
     fn class(self) -> Option<&'static str> {
         match self {
-            Self::Figure(..) => Some("figure"),
+            Self::Figure(..) | Self::Marked(..) => Some("figure"),
             Self::Act(..) => Some("act changes"),
             _ => None,
         }
@@ -61,6 +64,13 @@ impl<'a> Column<'a> {
             Self::Id(..) => html! { code { (short(&text)) } },
             Self::Badge(..) => badge(&text),
             Self::Figure(..) => short(&value.as_f64().map(figure).unwrap_or_default()),
+            Self::Marked(.., tone) => {
+                let number = Self::Figure(title, member).cell(visit, row);
+                match tone(row, member) {
+                    Some(tone) => html! { mark.badge.(tone) { (number) } },
+                    None => number,
+                }
+            }
             Self::Time(..) => time(value),
             Self::Expiry(..) => expiry(visit, value),
             Self::Link(.., to) => html! { a href=(visit.href_of(to, row)) { (short(&text)) } },

@@ -78,6 +78,14 @@ const FALSE_ALARMS: f64 = 1.0 / 60.0;
 /// Part of it that the error rate gets, if there are other criteria beside it.
 const ERROR_RATE_PART: f64 = 0.9;
 
+/// The default tolerance for 4xx responses, in percentage points. Callers cause most of those, so
+/// it is wide.
+pub(crate) const WIDE_TOLERANCE: f64 = 10.0;
+
+/// Evidence needed by 4xx responses with a wide tolerance. Chance rarely exceeds such a tolerance,
+/// so this criterion takes no part of [`FALSE_ALARMS`], and does not slow down the others.
+const WIDE_EVIDENCE: f64 = 1000.0;
+
 impl Criteria {
     /// The criteria that are set, each with its tolerance.
     pub(super) fn chosen(&self) -> impl Iterator<Item = (Criterion, f64)> {
@@ -101,7 +109,15 @@ impl Criteria {
     /// The evidence from which on a canary is worse by `criterion`: the more criteria there are,
     /// the more each has to show.
     pub(super) fn evidence_needed(&self, criterion: Criterion) -> f64 {
-        let others = self.chosen().filter(|(other, _)| *other != Criterion::ErrorRate).count();
+        let is_wide = |criterion| {
+            criterion == Criterion::ClientErrorRate
+                && self.max_client_error_rate.is_some_and(|it| it >= WIDE_TOLERANCE)
+        };
+        if is_wide(criterion) {
+            return WIDE_EVIDENCE;
+        }
+        let shares = |other| other != Criterion::ErrorRate && !is_wide(other);
+        let others = self.chosen().filter(|(other, _)| shares(*other)).count();
         let part = match (criterion, self.max_error_rate) {
             (Criterion::ErrorRate, _) if others == 0 => 1.0,
             (Criterion::ErrorRate, _) => ERROR_RATE_PART,

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use turnpike_observe::side_figures::SideFigures;
 
 use comparison::{Comparison, Sample};
+pub(crate) use criteria::WIDE_TOLERANCE;
 pub use criteria::{Criteria, Criterion};
 use evidence::Evidence;
 

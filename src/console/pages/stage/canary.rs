@@ -6,6 +6,17 @@ use crate::pages::prelude::*;
 
 const PATH: &str = "/_turnpike/rollouts/{api}/{stageName}";
 
+/// The criteria in a comparison: name, label, and member among the figures of a side.
+const CRITERIA: [(&str, &str, &str); 7] = [
+    ("error_rate", "5xx (%)", "serverErrors"),
+    ("client_error_rate", "4xx (%)", "clientErrors"),
+    ("integration_error_rate", "Failed integrations (%)", "integrationErrors"),
+    ("p50", "Median (ms)", "p50"),
+    ("p90", "p90 (ms)", "p90"),
+    ("p95", "p95 (ms)", "p95"),
+    ("p99", "p99 (ms)", "p99"),
+];
+
 /// The latest rollout, or a canary that was set up by AWS's operations.
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let (api, stage, mut page) = super::open(visit).await?;
@@ -34,6 +45,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let content = html! {
         (facts) progress.wide max="100" value=(share) aria-label="Canary's share" {}
         @if standing["now"].is_object() { (sides(visit, &standing)) }
+        (criteria(visit, &standing))
     };
     let forms = if is_open { orders(visit, rollout) } else { Vec::new() };
     page.card(&format!("Rollout {}", rollout["number"]), forms, content);
@@ -59,14 +71,19 @@ fn sides(visit: &Visit, standing: &Value) -> Markup {
             row["deployment"] = standing["rollout"][deployment].clone();
             row
         });
+    let marked = |row: &Value, member: &str| {
+        let (name, ..) = CRITERIA.iter().find(|(.., known)| *known == member)?;
+        let mut findings = standing.list("now/comparison/findings").iter();
+        tone(findings.find(|it| it["criterion"] == *name)?).filter(|_| row["side"] == "Canary")
+    };
     let columns = [
         Text("Side", "side"),
         Id("Deployment", "deployment"),
         Figure("Requests", "requests"),
-        Figure("4xx (%)", "clientErrors"),
-        Figure("5xx (%)", "serverErrors"),
-        Figure("Median (ms)", "p50"),
-        Figure("p99 (ms)", "p99"),
+        Marked("4xx (%)", "clientErrors", &marked),
+        Marked("5xx (%)", "serverErrors", &marked),
+        Marked("Median (ms)", "p50", &marked),
+        Marked("p99 (ms)", "p99", &marked),
     ];
     html! {
         (view::table(visit, &columns, &rows, ""))
@@ -75,6 +92,40 @@ fn sides(visit: &Visit, standing: &Value) -> Markup {
             (text::capitalized(standing.str("now/heldBy")))
         }
     }
+}
+
+/// The highlight for a canary's figure that is worse, or above its tolerance without proof yet.
+fn tone(finding: &Value) -> Option<&'static str> {
+    match finding.str("verdict") {
+        "worse" => Some("bad"),
+        _ => (finding.number("canary") > finding.number("tolerated")).then_some("warn"),
+    }
+}
+
+/// The current comparison by each criterion, or the one that ended the rollout.
+fn criteria(visit: &Visit, standing: &Value) -> Markup {
+    let comparison = match standing.list("rollout/decisions").last() {
+        Some(last) if standing["now"].is_null() => &last["comparison"],
+        _ => standing.at("now/comparison"),
+    };
+    let mut rows = comparison.list("findings").to_vec();
+    for row in &mut rows {
+        let watched = row["criterion"]["counted"].as_u64().map(|index| {
+            format!("{} (%)", standing["rollout"]["plan"]["watch"][index as usize].str(""))
+        });
+        let known = CRITERIA.iter().find(|(name, ..)| row["criterion"] == *name);
+        row["label"] = known.map(|(_, label, _)| (*label).to_owned()).or(watched).into();
+        row["verdict"] = row.str("verdict").replace('_', " ").into();
+    }
+    let marked = |finding: &Value, _: &str| tone(finding);
+    let columns = [
+        Text("Criterion", "label"),
+        Figure("Base", "base"),
+        Marked("Canary", "canary", &marked),
+        Figure("Tolerated", "tolerated"),
+        Badge("Verdict", "verdict"),
+    ];
+    html! { @if !rows.is_empty() { (view::table(visit, &columns, &rows, "")) } }
 }
 
 fn orders(visit: &Visit, rollout: &Value) -> Vec<Form> {
@@ -110,7 +161,16 @@ async fn start(api: &Api<'_>) -> Form {
             Line.of("steps", "Steps (%)").required().preset("1,5,25,50"),
             Line.of("hold", "Hold each for").required().preset("2m").hint("Such as 90s or 1h."),
             Line.of("maxErrorRate", "Tolerated rise of 5xx").preset("+0.5%"),
-            Line.of("maxP99", "Tolerated rise of p99").hint("Such as +20%."),
+            Line.of("maxClientErrorRate", "Tolerated rise of 4xx")
+                .hint("+10% unless you enter another value, or off."),
+            Line.of("maxIntegrationErrorRate", "Tolerated rise of failed integrations"),
+            Line.of("maxP50", "Tolerated rise of the median").hint("Such as +20%."),
+            Line.of("maxP90", "Tolerated rise of p90"),
+            Line.of("maxP95", "Tolerated rise of p95"),
+            Line.of("maxP99", "Tolerated rise of p99"),
+            Line.of("watch", "Watched variables")
+                .hint("Such as $context.authorizer.failed:+0.1%, separated by commas."),
+            Number.of("minRequests", "Minimum requests in each step").hint("200 by default."),
             Choice.of("onFailure", "If it does worse").among("rollback=Roll back|pause=Pause"),
         ])
         .plan(move |call| match call.input["deploymentId"].is_null() {

@@ -3,6 +3,7 @@
 mod world;
 
 use super::{Criteria, Verdict, decide};
+use crate::plan::Plan;
 use world::{Errors, World};
 
 /// Number of rollouts in each world; `TURNPIKE_SIMULATION_SEEDS` can set more.
@@ -89,4 +90,42 @@ fn slow_canaries_are_rolled_back() {
     let world = World { plan: vec![5.0], slowness: Some(2.0), ..World::default() };
     let found = rolled_back(&world, &criteria, 1500);
     assert!(1.0 - found <= most(0.05), "{found}");
+}
+
+fn by_default() -> Criteria {
+    Plan::of([]).expect("a plan").criteria
+}
+
+/// The looks that all rollouts need until the canary's first share can grow.
+fn looks_until_raised(world: &World, criteria: &Criteria) -> u64 {
+    let mut looks = 0;
+    for seed in 0..rollouts() {
+        world.run(seed, |steps| {
+            looks += 1;
+            decide(criteria, steps).verdict == Verdict::NotWorse
+        });
+    }
+    looks
+}
+
+#[test]
+fn ordinary_client_errors_neither_roll_back_nor_delay_a_canary() {
+    let without = Criteria { max_client_error_rate: None, ..by_default() };
+    for rate in [0.02, 0.2, 0.5] {
+        let world = World { rate: 0.0, client_errors: (rate, rate), ..World::default() };
+        let share = rolled_back(&world, &by_default(), u64::MAX);
+        assert!(share <= most(0.001), "{rate}: {share} of the healthy canaries");
+        let world = World { plan: vec![50.0], requests: 100, ..world };
+        let [after, before] = [&by_default(), &without].map(|it| looks_until_raised(&world, it));
+        assert!(after as f64 <= 1.02 * before as f64, "{rate}: {after} looks instead of {before}");
+    }
+}
+
+#[test]
+fn canaries_with_many_more_client_errors_are_rolled_back() {
+    for (client_errors, within) in [((0.02, 1.0), 25), ((0.02, 0.2), 200), ((0.3, 1.0), 60)] {
+        let world = World { client_errors, ..World::default() };
+        let found = rolled_back(&world, &by_default(), within);
+        assert!(1.0 - found <= most(0.05), "{client_errors:?}: {found}");
+    }
 }

@@ -55,6 +55,8 @@ pub(super) struct World {
     /// of no interest.
     pub(super) slowness: Option<f64>,
     pub(super) errors: Errors,
+    /// The rates of 4xx responses of the base and of the canary.
+    pub(super) client_errors: (f64, f64),
 }
 
 impl Default for World {
@@ -67,6 +69,7 @@ impl Default for World {
             ratio: 1.0,
             slowness: None,
             errors: Errors::Steady,
+            client_errors: (0.0, 0.0),
         }
     }
 }
@@ -87,6 +90,8 @@ impl World {
                 let base = self.requests - canary;
                 answer(&mut random, &mut step.canary, canary, rate * self.ratio);
                 answer(&mut random, &mut step.base, base, rate);
+                step.base.client_errors += binomial(&mut random, base, self.client_errors.0);
+                step.canary.client_errors += binomial(&mut random, canary, self.client_errors.1);
                 if let Some(slowness) = self.slowness {
                     take_time(&mut random, &mut step.canary, canary, slowness);
                     take_time(&mut random, &mut step.base, base, 1.0);
