@@ -100,8 +100,7 @@ fn start_backend(last_port: Option<u16>) -> anyhow::Result<u16> {
 
 async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     refuse_second(&arguments.data)?;
-    let left = read(&arguments.data)?;
-    let backend_port = start_backend(left.as_ref().map(|left| left.backend_port))?;
+    let backend_port = start_backend(read(&arguments.data)?.map(|left| left.backend_port))?;
     let (listen, console) = (arguments.ports.find()?, Console::new(None));
     let node = Node::start(Config {
         data: arguments.data.clone(),
@@ -126,6 +125,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         workers: serve::processors(),
         limits: Limits { bodies: serve::memory_for_bodies(), ..Limits::default() },
         connections: Connections::default(),
+        control_bodies: serve::memory_for_control_bodies(None),
         longest_integration: Duration::from_secs(29),
         settle_within: Duration::from_secs(10),
         cluster_delay: None,

@@ -117,6 +117,11 @@ pub(super) struct Arguments {
     /// two seconds and then gets 503. Bodies of less than 64 KiB don't count.
     #[arg(long, env = "TURNPIKE_BODIES_MIB", value_parser = clap::value_parser!(u64).range(1..1 << 20))]
     bodies_mib: Option<u64>,
+    /// Memory for the request bodies of the control plane and the console, including their decoded
+    /// form, in MiB; without it, 512 or half of the node's memory, whichever is less. A call that
+    /// finds no room waits for up to a minute and then gets 503.
+    #[arg(long, env = "TURNPIKE_CONTROL_BODIES_MIB", value_parser = clap::value_parser!(u64).range(16..1 << 20))]
+    control_bodies_mib: Option<u64>,
     /// Refuse to start if a limit differs from AWS's.
     #[arg(long, env = "TURNPIKE_AWS_STRICT")]
     aws_strict: bool,
@@ -350,6 +355,7 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
             ..Limits::default()
         },
         connections,
+        control_bodies: memory_for_control_bodies(arguments.control_bodies_mib),
         longest_integration: Duration::from_millis(arguments.max_integration_timeout_ms),
         settle_within: Duration::from_secs(arguments.settle_seconds),
         cluster_delay: arguments.cluster_delay_ms.map(Duration::from_millis),
@@ -371,6 +377,12 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
 /// A quarter of the node's memory.
 pub(super) fn memory_for_bodies() -> u64 {
     turnpike_observe::process::memory().map_or(Limits::default().bodies, |memory| memory / 4)
+}
+
+/// The control plane's budget in bytes, for a value of `--control-bodies-mib`.
+pub(super) fn memory_for_control_bodies(mib: Option<u64>) -> u64 {
+    let half = turnpike_observe::process::memory().map_or(u64::MAX, |memory| memory / 2);
+    mib.map_or(half.min(turnpike_control::bodies::DEFAULT_BUDGET), |mib| mib << 20)
 }
 
 pub(super) fn processors() -> usize {

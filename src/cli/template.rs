@@ -1,6 +1,7 @@
 //! `turnpike template`: mapping templates, tried out without a node.
 
 use std::io::Read;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
@@ -60,7 +61,14 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let input = test_input(arguments)?;
     let variables = input.variables().context("--parameters")?;
     let rendered = match arguments.trace {
-        true => template_test::render(&source, &variables, Some(&mut |step| show(&step))),
+        true => template_test::render(
+            &source,
+            &variables,
+            Some(&mut |step| {
+                show(&step);
+                ControlFlow::Continue(())
+            }),
+        ),
         false => template_test::render(&source, &variables, None),
     };
     output::say_exactly(&rendered.map_err(|error| anyhow!(pointed_at(&source, &error)))?);

@@ -1,6 +1,7 @@
 //! What the console needs of the node that serves it.
 
 use actix_web::HttpResponse;
+use actix_web::web::Payload;
 use bytes::Bytes;
 use futures_util::future::LocalBoxFuture;
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,15 @@ pub trait Host {
 
     /// The URL at which the browser reaches an API, without a stage.
     fn endpoint(&self, api: &str) -> String;
+
+    /// Reads the request's body of at most `limit` bytes within the node's memory budget.
+    /// `is_import` reserves the memory that importing a document of that length takes.
+    fn read_body(
+        &self,
+        payload: Payload,
+        limit: usize,
+        is_import: bool,
+    ) -> LocalBoxFuture<'_, Result<Bytes>>;
 
     /// Has a control plane answer a request, which is signed if there is a `login`.
     fn send<'a>(

@@ -2,13 +2,11 @@
 
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use actix_web::http::header::{HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use actix_web::web::Payload;
 use actix_web::{HttpRequest, HttpResponse};
-use bytes::Bytes;
 use futures_util::future::LocalBoxFuture;
 use maud::html;
 use serde_json::{Value, json};
@@ -28,8 +26,8 @@ use crate::{ROOT, assets, layout, live, sign_in, view};
 const MAX_FORM: usize = 16 << 20;
 /// The same for the sign-in form, which strangers can send.
 const MAX_SIGN_IN: usize = 16 << 10;
-/// Timeout for the body of a request.
-const BODY_DEADLINE: Duration = Duration::from_secs(60);
+/// What the IDs of forms that import a document start with.
+const IMPORT: &str = "import";
 
 /// Header fields of all responses that have no other value for them.
 const HEADERS: [(&str, &str); 6] = [
@@ -114,7 +112,8 @@ impl Console {
         let mut given = parameters(request.query_string());
         if matches!(path, "/sign-in" | "/enter" | "/openid" | "/openid/callback") {
             if is_post {
-                given = parameters(&String::from_utf8_lossy(&body(payload, MAX_SIGN_IN).await?));
+                let body = host.read_body(payload, MAX_SIGN_IN, false).await?;
+                given = parameters(&String::from_utf8_lossy(&body));
             }
             let page =
                 |failure| sign_in::page(&*host, request, &given, self.provider.is_some(), failure);
@@ -134,7 +133,11 @@ impl Console {
             Visit { host, login, person, path: format!("{ROOT}{path}"), names, parameters: given };
         match path {
             "/sign-out" if is_post => sign_out(&visit).await,
-            _ if is_post => submit(&visit, show, &body(payload, MAX_FORM).await?).await,
+            _ if is_post => {
+                let is_import = visit.query("do").starts_with(IMPORT);
+                let body = visit.host.read_body(payload, MAX_FORM, is_import).await?;
+                submit(&visit, show, &body).await
+            }
             _ if wants_events(request) => {
                 Ok(live::events(visit, (path != "/pulse").then_some(show)))
             }
@@ -192,13 +195,6 @@ fn stranger(request: &HttpRequest) -> Result<HttpResponse> {
     }
     let next = request.uri().path_and_query().map_or("", |target| target.as_str());
     Ok(layout::redirect(&format!("{ROOT}/sign-in?next={}", encoded(next)), None))
-}
-
-async fn body(payload: Payload, limit: usize) -> Result<Bytes> {
-    let body = tokio::time::timeout(BODY_DEADLINE, payload.to_bytes_limited(limit)).await;
-    let body = body.map_err(|_| Failure::new(408, "The form took too long to arrive."))?;
-    let too_large = |_| Failure::new(413, format!("A form has at most {} KiB.", limit >> 10));
-    body.map_err(too_large)?.map_err(Failure::invalid)
 }
 
 /// The browser forgets its session even if the cluster can't note that it has ended.

@@ -4,9 +4,10 @@
 use futures_util::future::LocalBoxFuture;
 
 use super::Control;
+use super::bodies::{Expected, Format};
 use super::service::{Answering, Service};
-use super::wire::Call;
 use super::wire::query::{Form, Output, Protocol};
+use super::wire::{Call, MAX_BODY};
 use turnpike_iam::Caller;
 use turnpike_identity::sigv4;
 
@@ -18,6 +19,7 @@ const PROTOCOL: Protocol = Protocol {
 pub(super) const SERVICE: Service = Service {
     signature: sigv4::Service { name: "cloudformation", skew_minutes: 15 },
     is_meant,
+    body: |_| Expected::new(Format::FormWithTemplate, MAX_BODY),
     operation: |call| Form::read(call).get("Action").map(str::to_owned),
     answer,
     refuse: |call, error| PROTOCOL.refuse(call, error),

@@ -11,6 +11,7 @@ use turnpike_identity::sigv4;
 pub(super) const SERVICE: Service = Service {
     signature: sigv4::Service { name: "ecr", skew_minutes: 5 },
     is_meant: |call| operation(call).is_some(),
+    body: super::service::json_body,
     operation: |call| operation(call).map(str::to_owned),
     answer: |_, call, _| Box::pin(std::future::ready(answer(call))),
     refuse: |_, error| aws_json::refuse(error, |code| code),

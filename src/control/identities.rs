@@ -1,5 +1,6 @@
 //! IAM and STS share a path: their operations are told apart by their names.
 
+use super::bodies::{Expected, Format};
 use super::sts::web_identity;
 use super::wire::query::{Form, Protocol};
 use super::wire::{Answer, Call, Error};
@@ -20,9 +21,9 @@ pub(super) fn is_meant(call: &Call) -> bool {
     call.path.trim_matches('/').is_empty() && service_of(call).is_none()
 }
 
-/// The most bytes that the body of such a call may have.
-pub(super) fn body_limit(call: &Call) -> Option<usize> {
-    is_meant(call).then_some(MAX_BODY)
+/// What the body of such a call must be like.
+pub(super) fn expected_body(call: &Call) -> Option<Expected> {
+    is_meant(call).then(|| Expected::new(Format::Form, MAX_BODY))
 }
 
 /// Whether a call has no signature and may need none, which only its body tells.

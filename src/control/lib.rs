@@ -12,6 +12,7 @@ mod arns;
 mod audit;
 mod authentication;
 mod blobs;
+pub mod bodies;
 mod cloudformation;
 mod cloudtrail;
 mod cloudwatch;
@@ -44,6 +45,7 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use uuid::Uuid;
 
+use bodies::Bodies;
 use permissions::gateway::{self, Found};
 use service::Service;
 use turnpike_audit::Audit;
@@ -95,6 +97,8 @@ pub struct Control {
     pub metrics: Metrics,
     /// The audit trail.
     pub audit: Audit,
+    /// The memory for request bodies.
+    pub bodies: Bodies,
     /// Settings.
     pub settings: Settings,
     /// What runs functions, where that is wanted.
@@ -133,6 +137,8 @@ pub struct Settings {
     pub public_url: Option<PublicUrl>,
     /// The longest that an integration may be told to wait.
     pub longest_integration: Duration,
+    /// The memory budget for request bodies, in bytes.
+    pub body_memory: u64,
     /// How long a deployment waits until all live nodes serve it.
     pub settle_within: Duration,
     /// Whether the cluster gets requested certificates from an authority.
@@ -185,6 +191,7 @@ impl Control {
             invoker,
             metrics,
             audit,
+            bodies: Bodies::new(settings.body_memory),
             settings,
             functions,
             logs,

@@ -1,23 +1,24 @@
 //! The edge of the control plane: from actix-web's types to ours and back, with limits on what
 //! comes in.
 
-use std::time::Duration;
-
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use actix_web::web::Payload;
 use actix_web::{HttpRequest, HttpResponse};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::LocalBoxFuture;
 
+use super::bodies::{self, BODY_DEADLINE, Expected, Format};
 use super::wire::{Answer, Call, Error, MAX_BODY};
-use super::{Audited, Control, identities, lambda, refuse, request_id, s3};
+use super::{
+    Audited, Control, apigateway, apigatewayv2, identities, lambda, refuse, request_id, service_of,
+};
 
-/// A body must be here within this time.
-const BODY_DEADLINE: Duration = Duration::from_secs(20);
+/// What the paths of the node's own endpoints start with.
+pub const OWN_PATHS: &str = "/_turnpike/";
 
 /// What the server puts into the data of an application whose callers speak TLS.
 #[derive(Debug)]
@@ -47,14 +48,10 @@ pub async fn call(
 ) -> Result<Call, Answer> {
     let head = head(request);
     let whole = match control.admit(&head) {
-        Ok(()) => {
-            let limit = s3::body_limit(&head)
-                .or_else(|| identities::body_limit(&head))
-                .or_else(|| lambda::body_limit(&head));
-            body(payload, &head, limit.unwrap_or(MAX_BODY)).await
-        }
+        Ok(()) => control.bodies.read(payload, &head, expected_body(&head)).await,
         Err(error) if identities::may_have_token(&head) => {
-            body(payload, &head, identities::MAX_UNSIGNED_BODY).await.map_err(|_| error)
+            let expected = Expected::new(Format::Form, identities::MAX_UNSIGNED_BODY);
+            control.bodies.read(payload, &head, expected).await.map_err(|_| error)
         }
         Err(error) => Err(error),
     };
@@ -67,6 +64,29 @@ pub async fn call(
             refused.map_err(|_| answer.of_request(request))
         }
     }
+}
+
+/// What the body of a call must be like. Services are tried in the order in which calls are routed:
+/// the format must be the one that the body will be parsed as.
+fn expected_body(head: &Call) -> Expected {
+    let usual = |format| Expected::new(format, MAX_BODY);
+    if head.path.starts_with(OWN_PATHS) {
+        return usual(Format::Json);
+    }
+    if let Some(service) = service_of(head) {
+        return (service.body)(head);
+    }
+    identities::expected_body(head).or_else(|| lambda::expected_body(head)).unwrap_or_else(|| {
+        usual(match apigatewayv2::is_meant(head) {
+            true if apigatewayv2::find(head).is_ok_and(|it| it.operation.takes_document()) => {
+                Format::JsonWithDocument
+            }
+            false if apigateway::route(head).is_ok_and(|it| it.operation.takes_document()) => {
+                Format::Document
+            }
+            _ => Format::Json,
+        })
+    })
 }
 
 /// A call without its body.
@@ -88,15 +108,17 @@ pub fn head(request: &HttpRequest) -> Call {
 /// time that a whole body has otherwise.
 pub async fn stream(
     mut payload: Payload,
+    head: &Call,
     limit: u64,
     mut take: impl FnMut(&[u8]) -> Result<(), Error>,
 ) -> Result<(), Error> {
+    bodies::declared_length(head, limit)?;
     let mut length = 0;
     let next = async |payload: &mut Payload| {
         tokio::time::timeout(BODY_DEADLINE, payload.next()).await.map_err(|_| Error::too_slow())
     };
     while let Some(piece) = next(&mut payload).await? {
-        let piece = piece.map_err(|_| Error::bad_request("The request's body can't be read."))?;
+        let piece = piece.map_err(|_| bodies::unreadable())?;
         length += piece.len() as u64;
         if length > limit {
             return Err(Error::too_large(None, limit));
@@ -104,28 +126,6 @@ pub async fn stream(
         take(&piece)?;
     }
     Ok(())
-}
-
-/// Reads a body of at most `limit` bytes, which must come in time.
-pub async fn body(mut payload: Payload, head: &Call, limit: usize) -> Result<Bytes, Error> {
-    let size = head.header("content-length").and_then(|length| length.parse().ok());
-    let reading = async {
-        let mut body = BytesMut::new();
-        while let Some(piece) = payload.next().await {
-            let piece =
-                piece.map_err(|_| Error::bad_request("The request's body can't be read."))?;
-            if body.len() + piece.len() > limit {
-                return Err(Error::too_large(size, limit as u64));
-            }
-            body.extend_from_slice(&piece);
-        }
-        Ok(body.freeze())
-    };
-    // What may be longer may take longer: a second for each further MiB.
-    let more = Duration::from_secs((limit.saturating_sub(MAX_BODY) >> 20) as u64);
-    tokio::time::timeout(BODY_DEADLINE + more, reading)
-        .await
-        .unwrap_or_else(|_| Err(Error::too_slow()))
 }
 
 /// Makes an answer actix-web's, with the headers that every answer has.

@@ -1,5 +1,6 @@
 //! Test renderings of templates, with input described in JSON and a trace of the steps.
 
+use std::ops::ControlFlow;
 use std::rc::Rc;
 
 use bytes::Bytes;
@@ -37,7 +38,7 @@ pub struct Step {
     pub column: usize,
     /// `shows`, `sets`, `asks` or `takes`.
     pub what: &'static str,
-    /// The value.
+    /// The value, cut off after 1 KiB.
     pub value: String,
 }
 
@@ -87,11 +88,12 @@ impl TestInput {
     }
 }
 
-/// Renders a template as a request would, passing each step to `on_step` if it is set.
+/// Renders a template as a request would, passing each step to `on_step` if it is set, until that
+/// returns `Break`.
 pub fn render(
     source: &str,
     variables: &[(&str, Value)],
-    mut on_step: Option<&mut dyn FnMut(Step)>,
+    mut on_step: Option<&mut dyn FnMut(Step) -> ControlFlow<()>>,
 ) -> Result<String, Error> {
     let template = Template::parse(source)?;
     match &mut on_step {
@@ -141,8 +143,12 @@ mod tests {
             "$input.path('$.a') $context.stage $input.params('id') $stageVariables.v $x[0]";
         assert_eq!(render(template, &variables, None).as_deref(), Ok("1 s 7 w 1"));
         let mut steps = Vec::new();
-        let rendered = render("#set($a = 2)$a", &variables, Some(&mut |step| steps.push(step)));
-        assert_eq!(rendered.as_deref(), Ok("2"));
+        let mut two = |step| {
+            steps.push(step);
+            if steps.len() < 2 { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        };
+        let rendered = render("#set($a = 2)$a$a", &variables, Some(&mut two));
+        assert_eq!(rendered.as_deref(), Ok("22"));
         let step = |column, what| Step { line: 1, column, what, value: "2".to_owned() };
         assert_eq!(steps, [step(6, "sets"), step(13, "shows")]);
     }

@@ -2,6 +2,7 @@
 //! logs and packages of functions, documentation.
 
 use std::num::NonZeroU64;
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use actix_web::web::Payload;
@@ -38,9 +39,9 @@ pub(super) async fn handle(
     match request.uri().path() {
         "/health/live" => Ok(health::live()),
         "/health/ready" => Ok(health::ready(shared.service.is_ready(), &shared.cluster)),
-        path if path.starts_with("/_turnpike/") => Ok(own(request, payload, shared).await),
+        path if path.starts_with(listener::OWN_PATHS) => Ok(own(request, payload, shared).await),
         path if path.starts_with(SIGNAL_PATH) => {
-            Ok(stacks::signal(request, payload, &shared.stacks).await)
+            Ok(stacks::signal(request, payload, &shared.control, &shared.stacks).await)
         }
         path if path.starts_with("/docs/") => Ok(serve(&listener::head(request), shared).await),
         _ => Err(payload),
@@ -140,8 +141,10 @@ fn try_template(body: &[u8]) -> Result<Answer, Error> {
             &asked.template,
             &variables,
             Some(&mut |step| {
-                if steps.len() < MAX_STEPS {
-                    steps.push(step);
+                steps.push(step);
+                match steps.len() {
+                    ..MAX_STEPS => ControlFlow::Continue(()),
+                    _ => ControlFlow::Break(()),
                 }
             }),
         ),

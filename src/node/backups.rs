@@ -108,7 +108,7 @@ pub(super) async fn receive(
         hash.update(piece);
         file.write_all(piece).map_err(not_stored)
     };
-    listener::stream(payload, MAX_BACKUP, take).await?;
+    listener::stream(payload, &head, MAX_BACKUP, take).await?;
     if signed.is_some_and(|signed| signed != hex::encode(hash.finish().as_ref())) {
         return Err(Error::bad_request(
             "The backup that arrived is not the one that was signed; nothing was restored.",

@@ -61,6 +61,8 @@ pub struct Config {
     pub limits: Limits,
     /// The most of what WebSocket connections may do.
     pub connections: websocket::Limits,
+    /// The memory budget for request bodies of the control plane, in bytes.
+    pub control_bodies: u64,
     /// The longest that an integration may be told to wait.
     pub longest_integration: Duration,
     /// How long a deployment waits for all live nodes.

@@ -441,6 +441,7 @@ fn settings(config: &Config, root: &Root, sockets: &listeners::Sockets) -> Resul
         edge_port,
         public_url: config.public_url.clone(),
         longest_integration: config.longest_integration,
+        body_memory: config.control_bodies,
         settle_within: config.settle_within,
         aws_callers: config.aws_callers.clone(),
         has_authority: config.authority.is_some(),

@@ -6,6 +6,7 @@ use actix_web::web::Payload;
 use actix_web::{HttpRequest, HttpResponse};
 
 use turnpike_cloudformation::{MAX_SIGNAL, Stacks};
+use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_control::{Control, listener};
 use turnpike_traffic::execute::Reach;
@@ -24,10 +25,12 @@ pub(super) fn add(
 pub(super) async fn signal(
     request: &HttpRequest,
     payload: Payload,
+    control: &Control,
     stacks: &Stacks,
 ) -> HttpResponse {
     let taking = async {
-        let body = listener::body(payload, &listener::head(request), MAX_SIGNAL).await?;
+        let expected = Expected::new(Format::Json, MAX_SIGNAL);
+        let body = control.bodies.read(payload, &listener::head(request), expected).await?;
         stacks.signal(request.uri().path(), &body).await
     };
     listener::respond(

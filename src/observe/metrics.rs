@@ -272,6 +272,20 @@ pub const BODIES_REFUSED: Metric = metric(
     &[],
     "Requests that got 503 because other requests' bodies held all the memory for bodies.",
 );
+/// Memory of the control plane's request bodies.
+pub const CONTROL_BODIES: Metric = metric(
+    "turnpike_control_bodies_bytes",
+    Kind::Gauge,
+    &[],
+    "Bytes of --control-bodies-mib that are reserved for request bodies of the control plane and for decoding them.",
+);
+/// Calls of the control plane without memory for their bodies.
+pub const CONTROL_BODIES_REJECTED: Metric = metric(
+    "turnpike_control_bodies_rejected_total",
+    Kind::Counter,
+    &[],
+    "Calls of the control plane that got 503 after waiting for memory, or 408 because their slow upload blocked other calls.",
+);
 /// Log events and traces that have arrived.
 pub const TELEMETRY_DELIVERED: Metric = metric(
     "turnpike_telemetry_delivered_total",
@@ -462,6 +476,8 @@ pub const ALL: &[Metric] = &[
     FUNCTION_PROCESSES,
     BODIES,
     BODIES_REFUSED,
+    CONTROL_BODIES,
+    CONTROL_BODIES_REJECTED,
     TELEMETRY_DELIVERED,
     TELEMETRY_DROPPED,
     LOG_BYTES,

@@ -7,6 +7,9 @@ use crate::failure::{Failure, Result};
 use crate::text::Json;
 use crate::visit::Options;
 
+/// Maximum length of a field with JSON or a list, in bytes. Parsed, it takes many times its length.
+const MAX_OBJECT: usize = 256 << 10;
+
 /// A field.
 #[derive(Clone, Default)]
 pub(crate) struct Field {
@@ -155,6 +158,9 @@ impl Field {
             Kind::Flag => (value == true).into(),
             Kind::Number | Kind::Object if text.trim().is_empty() => Value::Null,
             Kind::Number => Value::Number(text.trim().parse().map_err(|_| wrong("a number"))?),
+            Kind::Object | Kind::Lines if text.len() > MAX_OBJECT => {
+                return Err(wrong(&format!("at most {} KiB long", MAX_OBJECT >> 10)));
+            }
             Kind::Object => text.parse().map_err(|error| wrong(&format!("JSON: {error}")))?,
             Kind::Lines => text.lines().map(str::trim).filter(|line| !line.is_empty()).collect(),
             Kind::Pairs | Kind::Templates => entries.map(|(name, it)| (name, it.str(""))).collect(),

@@ -27,6 +27,7 @@ use turnpike_model::certificate::ImportedCertificate;
 pub(super) const SERVICE: Service = Service {
     signature: sigv4::Service { name: "acm", skew_minutes: 5 },
     is_meant: |call| operation(call, TARGET).is_some(),
+    body: super::service::json_body,
     operation: |call| operation(call, TARGET).map(str::to_owned),
     answer: |control, call, caller| Box::pin(answer(control, call, caller)),
     refuse: |_, error| aws_json::refuse(error, errors::renamed),

@@ -8,6 +8,8 @@ use serde_json::{Map, Value};
 use super::Target;
 use super::documentation_parts::{check_number, check_properties, printed, read_location};
 use super::new_ids;
+use crate::bodies::check_document;
+use crate::openapi::import::yaml_budget;
 use crate::wire::{Answer, Error, Input, Members, Violations};
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_model::id::{ApiId, DocumentationPartId};
@@ -104,11 +106,12 @@ fn read(document: &[u8]) -> Result<Texts, Error> {
     let unreadable = || Error::bad_request(UNREADABLE);
     let document = std::str::from_utf8(document).map_err(|_| unreadable())?;
     let document: Map<String, Value> = if document.trim_start().starts_with('{') {
+        check_document(document)
+            .map_err(|why| Error::bad_request(format!("{UNREADABLE}: {why}")))?;
         serde_json::from_str(document).map_err(|_| unreadable())?
     } else {
-        // The reader's budget, which is on by default, bounds depth, nodes, and what aliases blow
-        // up.
-        serde_saphyr::from_str(document).map_err(|_| unreadable())?
+        let options = serde_saphyr::options! { budget: yaml_budget(document) };
+        serde_saphyr::from_str_with_options(document, options).map_err(|_| unreadable())?
     };
     let is_api = document.contains_key("swagger") || document.contains_key("openapi");
     let parts = match document.get(EXTENSION) {

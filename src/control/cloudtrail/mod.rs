@@ -20,6 +20,7 @@ use turnpike_identity::sigv4;
 pub(super) const SERVICE: Service = Service {
     signature: sigv4::Service { name: "cloudtrail", skew_minutes: 5 },
     is_meant: |call| operation(call).is_some(),
+    body: super::service::json_body,
     operation: |call| operation(call).map(str::to_owned),
     answer: |control, call, caller| Box::pin(answer(control, call, caller)),
     refuse: |_, error| aws_json::refuse(error, |code| code),

@@ -10,10 +10,11 @@ mod protocol;
 use serde_json::{Value, json};
 
 use super::access::Conditions;
+use super::bodies::{Expected, Format};
 use super::service::Service;
 use super::wire::aws_json::told;
 use super::wire::typed::Typed;
-use super::wire::{Answer, Call, Error, Page};
+use super::wire::{Answer, Call, Error, MAX_BODY, Page};
 use super::{Control, repeated};
 use protocol::Protocol;
 use turnpike_iam::Caller;
@@ -23,10 +24,20 @@ use turnpike_identity::sigv4;
 pub(super) const SERVICE: Service = Service {
     signature: sigv4::Service { name: "monitoring", skew_minutes: 15 },
     is_meant: |call| Protocol::of(call).is_some(),
+    body: expected_body,
     operation: |call| Protocol::of(call)?.operation(call),
     answer: |control, call, caller| Box::pin(answer(control, call, caller)),
     refuse: |call, error| Protocol::of(call).unwrap_or(Protocol::Json).refuse(call, error),
 };
+
+fn expected_body(head: &Call) -> Expected {
+    let format = match Protocol::of(head) {
+        Some(Protocol::Query) => Format::CompressedForm,
+        Some(Protocol::Cbor) => Format::CompressedCbor,
+        Some(Protocol::Json) | None => Format::CompressedJson,
+    };
+    Expected::new(format, MAX_BODY)
+}
 
 /// The members of a call, if it is for this service and can be read.
 pub(super) fn members(call: &Call) -> Option<Value> {

@@ -1,16 +1,13 @@
 //! CloudWatch's three protocols: clients speak forms and XML, JSON, or CBOR, by their age. Operations
 //! see JSON's values in all three, with times as seconds since 1970.
 
-use std::io::Read;
-
 use ciborium::Value as Cbor;
-use flate2::read::GzDecoder;
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::wire::query::Protocol as Xml;
-use crate::wire::{Answer, Call, Error, MAX_BODY, Members, aws_json, without_nulls};
+use crate::wire::{Answer, Call, Error, Members, aws_json, decompressed, without_nulls};
 use turnpike_mapping::query::{self, Query};
 use turnpike_observe::clock::rfc3339;
 
@@ -77,12 +74,13 @@ impl Protocol {
         let input = match self {
             Self::Query => nested(&form(call)?).map(|input| typed(input, "", "")),
             _ if call.body.is_empty() => Some(json!({})),
-            Self::Json => serde_json::from_slice(&body(call)?).ok(),
-            Self::Cbor => {
-                ciborium::de::from_reader_with_recursion_limit(&body(call)?[..], MAX_DEPTH)
-                    .ok()
-                    .and_then(from_cbor)
-            }
+            Self::Json => serde_json::from_slice(&decompressed(call, &call.body)?).ok(),
+            Self::Cbor => ciborium::de::from_reader_with_recursion_limit(
+                &decompressed(call, &call.body)?[..],
+                MAX_DEPTH,
+            )
+            .ok()
+            .and_then(from_cbor),
         };
         let input = input.filter(Value::is_object).map(without_nulls);
         input.ok_or_else(|| Error::serialization("The request's body can't be read."))
@@ -131,21 +129,8 @@ impl Protocol {
     }
 }
 
-/// SDKs compress long calls of `PutMetricData`.
-fn body(call: &Call) -> Result<Vec<u8>, Error> {
-    if call.header("content-encoding") != Some("gzip") {
-        return Ok(call.body.to_vec());
-    }
-    let (mut body, limit) = (Vec::new(), MAX_BODY as u64);
-    match GzDecoder::new(&call.body[..]).take(limit + 1).read_to_end(&mut body) {
-        Ok(..=MAX_BODY) => Ok(body),
-        Ok(_) => Err(Error::too_large(None, limit)),
-        Err(_) => Err(Error::serialization("The request's body is not in gzip.")),
-    }
-}
-
 fn form(call: &Call) -> Result<String, Error> {
-    Ok(format!("{}&{}", call.query, String::from_utf8_lossy(&body(call)?)))
+    Ok(format!("{}&{}", call.query, String::from_utf8_lossy(&decompressed(call, &call.body)?)))
 }
 
 fn is_time(name: &str) -> bool {
@@ -184,7 +169,9 @@ fn typed(value: Value, parent: &str, name: &str) -> Value {
         Value::String(text)
             if LITERALS.contains(&name) || LITERALS.contains(&&*format!("{parent}.{name}")) =>
         {
-            serde_json::from_str(&text).unwrap_or_else(|_| text.into())
+            let is_scalar = !text.contains(['[', '{']);
+            let scalar = is_scalar.then(|| serde_json::from_str(&text).ok()).flatten();
+            scalar.unwrap_or_else(|| text.into())
         }
         other => other,
     }

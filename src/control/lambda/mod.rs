@@ -24,6 +24,7 @@ mod versions;
 
 use uuid::Uuid;
 
+use super::bodies::{Expected, Format};
 use super::wire::{Answer, Call, Error, Input};
 use super::{Control, repeated};
 use code::Package;
@@ -47,8 +48,8 @@ pub(super) fn is_meant(call: &Call) -> bool {
         })
 }
 
-/// The most bytes that the body of a call for Lambda may have.
-pub(super) fn body_limit(call: &Call) -> Option<usize> {
+/// What the body of a call for Lambda must be like.
+pub(super) fn expected_body(call: &Call) -> Option<Expected> {
     if !is_meant(call) {
         return None;
     }
@@ -56,7 +57,9 @@ pub(super) fn body_limit(call: &Call) -> Option<usize> {
         || call.path.ends_with("/functions/")
         || call.path.ends_with("/code");
     // An event that is a little too large is refused with words of its own.
-    Some(if is_code { MAX_UPLOAD } else { MAX_EVENT + 1024 * 1024 })
+    let limit = if is_code { MAX_UPLOAD } else { MAX_EVENT + 1024 * 1024 };
+    let is_event = route(call).is_ok_and(|route| route.operation.is_invocation());
+    Some(Expected::new(if is_event { Format::Opaque } else { Format::Json }, limit))
 }
 
 /// The answer to a call that fails.

@@ -26,6 +26,7 @@ use turnpike_model::rest::Strings;
 pub(super) const SERVICE: Service = Service {
     signature: sigv4::Service { name: "logs", skew_minutes: 5 },
     is_meant: |call| operation(call, TARGET).is_some(),
+    body: super::service::json_body,
     operation: |call| operation(call, TARGET).map(str::to_owned),
     answer: |control, call, caller| Box::pin(answer(control, call, caller)),
     refuse: |_, error| aws_json::refuse(error, renamed),

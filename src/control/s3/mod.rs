@@ -21,6 +21,7 @@ mod xml;
 
 use bytes::Bytes;
 
+use super::bodies::{Expected, Format};
 use super::service::Service;
 use super::wire::{Answer, Call, Error};
 use super::{Control, repeated};
@@ -41,17 +42,21 @@ const MAX_DOCUMENT: usize = 2 << 20;
 pub(super) const SERVICE: Service = Service {
     signature: sigv4::Service::S3,
     is_meant,
+    body: expected_body,
     operation: |call| Operation::of(call).ok().map(Operation::name),
     answer: |control, call, caller| Box::pin(answer(control, call, caller)),
     refuse: |_, error| errors::answer(error),
 };
 
-/// The most bytes that the body of a call for S3 may have, with the framing of its chunks.
-pub(super) fn body_limit(head: &Call) -> Option<usize> {
-    is_meant(head).then(|| match Operation::of(head) {
-        Ok(Operation::PutObject | Operation::UploadPart) => MAX_OBJECT + MAX_OBJECT / 64,
-        _ => MAX_DOCUMENT,
-    })
+/// What the body of a call for S3 must be like. The limit includes the framing of chunks.
+fn expected_body(head: &Call) -> Expected {
+    match Operation::of(head) {
+        Ok(Operation::PutObject | Operation::UploadPart) => {
+            let format = if payload::is_chunked(head) { Format::Chunks } else { Format::Opaque };
+            Expected::new(format, MAX_OBJECT + MAX_OBJECT / 64)
+        }
+        _ => Expected::new(Format::Xml, MAX_DOCUMENT),
+    }
 }
 
 /// The bytes of an object, for a caller of another service who may get it. Errors are S3's.

@@ -46,6 +46,7 @@ impl Target<'_> {
         if self.call.header("x-amz-metadata-directive") == Some("REPLACE") {
             metadata = self.metadata()?;
         }
+        let _memory = self.control.bodies.reserve(content.size as usize).await?;
         let bytes = self.read(&content, 0..content.size).await?;
         let payload = Payload { bytes, etag: content.etag, checksums: content.checksums };
         let modified = self.store(&payload, metadata, Change::default()).await?;

@@ -46,14 +46,22 @@ impl Payload {
     }
 }
 
+/// Whether a body is framed in S3's chunks.
+pub(super) fn is_chunked(head: &Call) -> bool {
+    matches!(
+        head.header("x-amz-content-sha256"),
+        Some(
+            "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
+                | "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
+                | "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER",
+        )
+    )
+}
+
 /// The data of a body, and the checksums of its trailers.
 fn decode(call: &Call) -> Result<(Bytes, Fields), Error> {
     match call.header("x-amz-content-sha256") {
-        Some(
-            "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
-            | "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
-            | "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER",
-        ) => join_chunks(call),
+        _ if is_chunked(call) => join_chunks(call),
         Some(hash) if hash != "UNSIGNED-PAYLOAD" && hash != hex_sha256(&call.body) => Err(told(
             400,
             "XAmzContentSHA256Mismatch",

@@ -84,7 +84,10 @@ impl Target<'_> {
     pub(super) async fn complete_upload(&self, body: &[u8]) -> Result<Answer, Error> {
         let upload = self.upload()?;
         let change = self.end_upload(Change::default(), &upload)?;
-        let payload = self.join(&self.named_parts(&upload, body)?).await?;
+        let parts = self.named_parts(&upload, body)?;
+        let size = parts.iter().map(|part| part.size as usize).sum::<usize>();
+        let _memory = self.control.bodies.reserve(size.min(MAX_OBJECT)).await?;
+        let payload = self.join(&parts).await?;
         self.store(&payload, upload.metadata, change).await?;
         let scheme = if self.call.secure { "https" } else { "http" };
         let members = json!({

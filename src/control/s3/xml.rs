@@ -9,6 +9,8 @@ use crate::wire::{Answer, Error};
 const NAMESPACE: &str = " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"";
 /// Maximum depth of elements in a request: the parser is recursive.
 const MAX_DEPTH: usize = 16;
+/// Maximum number of attributes of an element: the parser compares each with all the others.
+const MAX_ATTRIBUTES: usize = 16;
 
 /// An answer with the status 200. Members that are null are left out.
 pub(super) fn answer(root: &str, members: impl Into<Value>) -> Answer {
@@ -51,8 +53,20 @@ fn is_shallow(text: &str) -> bool {
             _ if tag.trim_end().strip_suffix("/>").is_some_and(|rest| !rest.contains('>')) => {}
             _ => depth += 1,
         }
-        depth <= MAX_DEPTH
+        depth <= MAX_DEPTH && attributes(tag) <= MAX_ATTRIBUTES
     })
+}
+
+/// The number of attributes of the tag that `text` starts with, after its `<`.
+fn attributes(mut text: &str) -> usize {
+    let mut count = 0;
+    while let Some(at) = text.find(['"', '\'', '>'])
+        && let (quote @ ("\"" | "'"), rest) = text[at..].split_at(1)
+    {
+        count += 1;
+        text = rest.split_once(quote).map_or("", |(_, rest)| rest);
+    }
+    count
 }
 
 /// The children of one name.

@@ -29,6 +29,7 @@ const MAX_NAMES: usize = 10;
 pub(super) const SERVICE: Service = Service {
     signature: sigv4::Service { name: "ssm", skew_minutes: 5 },
     is_meant: |call| operation(call).is_some(),
+    body: super::service::json_body,
     operation: |call| operation(call).map(str::to_owned),
     answer: |control, call, caller| Box::pin(answer(control, call, caller)),
     refuse: |_, error| {

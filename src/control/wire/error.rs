@@ -53,6 +53,11 @@ impl Error {
     pub fn too_large(size: Option<u64>, limit: u64) -> Self {
         let size = size.map(|size| format!(" of {size} bytes")).unwrap_or_default();
         let message = format!("The request's body{size} is too large: the limit is {limit} bytes.");
+        Self::too_complex(message)
+    }
+
+    /// The body would take too much memory once it is decoded.
+    pub(crate) fn too_complex(message: String) -> Self {
         Self::told(413, "RequestEntityTooLargeException", message)
     }
 

@@ -22,6 +22,7 @@ use turnpike_model::sampling::{self, DEFAULT_RULE, SamplingRule};
 pub(super) const SERVICE: Service = Service {
     signature: sigv4::Service { name: "xray", skew_minutes: 5 },
     is_meant: |call| operation(call).is_some(),
+    body: super::service::json_body,
     operation: |call| operation(call).map(str::to_owned),
     answer: |control, call, caller| Box::pin(answer(control, call, caller)),
     refuse: |_, error| Answer {

@@ -24,6 +24,7 @@ mod value;
 
 use std::collections::HashMap;
 use std::fmt;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
@@ -180,16 +181,17 @@ impl Template {
         evaluator::render(self, variable, limits, pause, None)
     }
 
-    /// Renders the template with these variables, and calls `trace` for each step.
+    /// Renders the template with these variables, and calls `trace` for each step until it returns
+    /// `Break`.
     pub fn render_traced(
         &self,
         variables: &[(&str, Value)],
         limits: &Limits,
-        trace: &mut dyn FnMut(Traced<'_>),
+        trace: &mut dyn FnMut(Traced<'_>) -> ControlFlow<()>,
     ) -> Result<String, Error> {
         let mut tell = |at: usize, what: What, value: &str| {
             let Error { line, column, .. } = Error::at(&self.source, at, "");
-            trace(Traced { line, column, what, value });
+            trace(Traced { line, column, what, value })
         };
         evaluator::render(self, |name| find(variables, name), limits, None, Some(&mut tell))
     }

@@ -8,16 +8,19 @@ mod sessions;
 
 use std::net::IpAddr;
 use std::rc::Rc;
+use std::time::Duration;
 
 use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use actix_web::http::uri::Authority;
 use actix_web::web::Payload;
 use actix_web::{HttpRequest, HttpResponse};
+use bytes::Bytes;
 use futures_util::future::LocalBoxFuture;
 
 use super::admin;
 use super::shared::Shared;
 use turnpike_console::{Failure, Host, Login, Person, Proof, ROOT, Request, Site};
+use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::wire::{Answer, Call, Error};
 use turnpike_control::{Authentication, listener};
 use turnpike_iam::CallerCache;
@@ -26,6 +29,8 @@ use turnpike_traffic::{ids, message};
 
 /// Maximum size of an answer about WebSocket connections, in bytes.
 const MAX_CONNECTIONS_ANSWER: u64 = 16 << 20;
+/// Timeout for the body of a form.
+const FORM_DEADLINE: Duration = Duration::from_secs(60);
 
 /// Whether browsers send the console's cookies with a request for this path.
 pub(super) fn has_cookies(path: &str) -> bool {
@@ -104,8 +109,7 @@ pub(super) async fn answer(
         region: control.settings.region.clone(),
         account: control.settings.account.clone(),
     };
-    let (secure, source_ip) = (head.secure, head.source_ip);
-    let browser = Browser { shared: Rc::clone(&shared), site, name, secure, source_ip };
+    let browser = Browser { shared: Rc::clone(&shared), site, name, head };
     shared.console.answer(Rc::new(browser), request, payload).await
 }
 
@@ -115,8 +119,8 @@ struct Browser {
     site: Site,
     /// The host that it has named, without the port.
     name: String,
-    secure: bool,
-    source_ip: Option<IpAddr>,
+    /// The browser's request, without its body.
+    head: Call,
 }
 
 impl Browser {
@@ -150,7 +154,8 @@ impl Browser {
             let added = signer.sign(&signed, &sigv4::hex_sha256(&body), now);
             headers.extend(added.into_iter().map(|(name, value)| (name.to_owned(), value)));
         }
-        Call { method, path, query, headers, body, secure: self.secure, source_ip: self.source_ip }
+        let Call { secure, source_ip, .. } = self.head;
+        Call { method, path, query, headers, body, secure, source_ip }
     }
 
     /// Answers a call of `@connections`; `None` if no WebSocket API is served at its path.
@@ -199,6 +204,20 @@ impl Host for Browser {
                 format!("http://{}:{}/_aws/execute-api/{api}", self.name, settings.gateway_port)
             }
         }
+    }
+
+    fn read_body(
+        &self,
+        payload: Payload,
+        limit: usize,
+        is_import: bool,
+    ) -> LocalBoxFuture<'_, Result<Bytes, Failure>> {
+        let format = if is_import { Format::JsonWithDocument } else { Format::Json };
+        let expected = Expected { within: FORM_DEADLINE, ..Expected::new(format, limit) };
+        Box::pin(async move {
+            let body = self.shared.control.bodies.read(payload, &self.head, expected).await;
+            body.map_err(|error| Failure::new(error.parts().0, &error))
+        })
     }
 
     fn send<'a>(

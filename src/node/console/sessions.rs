@@ -67,7 +67,7 @@ impl Browser {
         let refused =
             |error| Failure::new(if error == PasswordError::Wrong { 403 } else { 429 }, error);
         let (user, profile) =
-            iam.check_password(name, password, self.source_ip).await.map_err(refused)?;
+            iam.check_password(name, password, self.head.source_ip).await.map_err(refused)?;
         let issued = iam.issue(Session {
             of: SessionOf::Password(user.name, user.id, profile.password.salt),
             issued: self.now(),

@@ -74,7 +74,13 @@ impl Target<'_> {
         let options = Options::new(api.clone(), &settings.region, &settings.account);
         let options = Options { base_path: v1.base_path()?, ..options };
         let tags = before.api.tags.clone();
-        let reading = tokio::task::spawn_blocking(move || http::read(&text, &options, tags)).await;
+        // The body holds the memory that is reserved for this work, even if the call is cancelled.
+        let body = self.call.body.clone();
+        let reading = tokio::task::spawn_blocking(move || {
+            let _reserved = body;
+            http::read(&text, &options, tags)
+        });
+        let reading = reading.await;
         let (described, mut report) =
             reading.map_err(|_| Error::internal())?.map_err(Error::bad_request)?;
         let mut after = self.make_parts(&before.api, &described, &mut report).await;

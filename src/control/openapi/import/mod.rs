@@ -17,6 +17,7 @@ mod schemas;
 mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
+pub(crate) use text::yaml_budget;
 
 use indexmap::IndexMap;
 use node::Node;

@@ -7,10 +7,12 @@ use serde_json::{Map, Value};
 use serde_saphyr::{DeserializeError, DuplicateKeyPolicy};
 
 use super::Options;
+use crate::bodies::{check_document, document_values};
 use crate::text_file::{self, NO_BREAK_SPACE};
 
-/// Maximum number of nodes of a YAML document with its aliases expanded.
-const MAX_NODES: usize = 1_000_000;
+/// Maximum length of all scalars of a YAML document with its aliases expanded, in bytes for each
+/// value that it may have.
+const SCALAR_BYTES_PER_VALUE: usize = 64;
 /// Maximum nesting of a YAML document; the JSON reader has the same limit.
 const MAX_DEPTH: usize = 128;
 /// Stack of the thread that reads YAML, in bytes. A level of a document takes up to 20 kB of it
@@ -28,6 +30,7 @@ pub(super) fn parse(bytes: &[u8], options: &Options) -> Result<Value, String> {
         return Err("the document begins with a comment, which JSON has none of".to_owned());
     }
     if start.starts_with('{') {
+        check_document(text)?;
         let mut reader = serde_json::Deserializer::from_str(text);
         let value = Reader { place: Place::Root, as_written: false }.deserialize(&mut reader);
         return value
@@ -41,15 +44,23 @@ pub(super) fn parse(bytes: &[u8], options: &Options) -> Result<Value, String> {
     })
 }
 
-fn parse_yaml(text: &str) -> Result<Value, String> {
-    let budget = serde_saphyr::budget! {
-        max_nodes: MAX_NODES,
-        max_events: 4 * MAX_NODES,
+/// The limits for reading a YAML document. They grow with its length, like the memory that is
+/// reserved for it.
+pub(crate) fn yaml_budget(text: &str) -> Option<serde_saphyr::Budget> {
+    let values = document_values(text.len());
+    serde_saphyr::budget! {
+        max_nodes: values,
+        max_events: 4 * values,
+        max_recorded_anchor_events: values,
+        max_total_scalar_bytes: SCALAR_BYTES_PER_VALUE * values,
         max_depth: MAX_DEPTH,
-    };
+    }
+}
+
+fn parse_yaml(text: &str) -> Result<Value, String> {
     // Keys that are there twice are the reader's own to tell.
     let limits = serde_saphyr::options! {
-        budget: budget,
+        budget: yaml_budget(text),
         duplicate_keys: DuplicateKeyPolicy::PassThrough,
         with_snippet: false,
     };
@@ -58,21 +69,22 @@ fn parse_yaml(text: &str) -> Result<Value, String> {
         reader.deserialize(yaml)
     })
     .map_err(|error| match text_file::no_break_space(text) {
-        Some(advice) => format!("{}; {advice}", told(&error)),
-        None => told(&error),
+        Some(advice) => format!("{}; {advice}", told(&error, text)),
+        None => told(&error, text),
     })
 }
 
 /// What is wrong with a YAML document, without words for programmers.
-fn told(error: &DeserializeError) -> String {
+fn told(error: &DeserializeError, text: &str) -> String {
     match error {
-        DeserializeError::AliasError { error, .. } => told(error),
+        DeserializeError::AliasError { error, .. } => told(error, text),
         DeserializeError::Budget { .. }
         | DeserializeError::AliasReplayLimitExceeded { .. }
         | DeserializeError::AliasExpansionLimitExceeded { .. }
         | DeserializeError::AliasReplayStackDepthExceeded { .. } => format!(
             "the document is too large once its aliases are written out, or nested too deeply: \
-             {MAX_NODES} values and {MAX_DEPTH} levels are the limits"
+             {} values and {MAX_DEPTH} levels are the limits for a document of this length",
+            document_values(text.len())
         ),
         DeserializeError::MultipleDocuments { .. } => {
             "the file has more than one YAML document".to_owned()

@@ -5,6 +5,7 @@ mod expressions;
 mod iteration;
 
 use std::cell::Cell;
+use std::ops::ControlFlow;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
 
@@ -15,15 +16,15 @@ use super::syntax::{At, Block, Expression, Node, Reference, Shown, Slot, Step};
 use super::value::{Defined, Value};
 use super::{Error, Limits, Template, What};
 
-/// Approximate maximum size of a value in a trace, in bytes.
+/// Maximum size of a value in a trace, in bytes. A longer value is cut off and ends with `…`.
 const MAX_TRACED: usize = 1024;
 /// Steps after which a rendering pauses: a few milliseconds.
 const STEPS_BETWEEN_PAUSES: u64 = 10_000;
 /// Maximum initial capacity of an output, in bytes.
 const MAX_CAPACITY: usize = 64 * 1024;
 
-/// Called for each step with its position, its kind and its result.
-pub(super) type Trace<'t> = &'t mut dyn FnMut(At, What, &str);
+/// Called for each step with its position, its kind and its result, until it returns `Break`.
+pub(super) type Trace<'t> = &'t mut dyn FnMut(At, What, &str) -> ControlFlow<()>;
 
 /// Renders a template with these variables; `trace`, if set, is called for each step.
 pub(super) fn render<'t>(
@@ -84,8 +85,18 @@ impl<'t> Rendering<'t> {
     /// Traces a step, if tracing is on.
     #[inline(always)]
     fn trace(&mut self, at: At, what: What, value: &Value) {
-        if let Some(trace) = &mut self.trace {
-            trace(at, what, &value.beginning(MAX_TRACED));
+        if self.trace.is_some() {
+            self.trace_text(at, what, &value.beginning(MAX_TRACED));
+        }
+    }
+
+    #[cold]
+    fn trace_text(&mut self, at: At, what: What, text: &str) {
+        let Some(trace) = &mut self.trace else { return };
+        let start = &text[..text.floor_char_boundary(MAX_TRACED)];
+        let mark = if start.len() < text.len() { "…" } else { "" };
+        if trace(at, what, &format!("{start}{mark}")).is_break() {
+            self.trace = None;
         }
     }
 
@@ -170,8 +181,8 @@ impl<'t> Rendering<'t> {
                     } else {
                         self.show_escaped(shown, out)?;
                     }
-                    if let Some(trace) = &mut self.trace {
-                        trace(shown.reference.at, What::Shown, &out[before..]);
+                    if self.trace.is_some() {
+                        self.trace_text(shown.reference.at, What::Shown, &out[before..]);
                     }
                     Flow::Next
                 }
@@ -245,8 +256,8 @@ impl<'t> Rendering<'t> {
                 self.slots[slot] = Value::Int(index as i64 + 1);
             }
             items.take(index, &mut self.slots[variable]);
-            if let Some(trace) = &mut self.trace {
-                trace(at, What::Item, &self.slots[variable].beginning(MAX_TRACED));
+            if self.trace.is_some() {
+                self.trace_text(at, What::Item, &self.slots[variable].beginning(MAX_TRACED));
             }
             flow = self.block(body, out)?;
             self.check_output(at, out)?;
@@ -384,7 +395,10 @@ impl<'t> Rendering<'t> {
         let mut inner = Rendering { template, limits, slots, meter, depth, here, pause, trace };
         let mut out = String::new();
         let result = inner.block(body, &mut out);
-        let Rendering { meter, slots, .. } = inner;
+        let (is_traced, Rendering { meter, slots, .. }) = (inner.trace.is_some(), inner);
+        if !is_traced {
+            self.trace = None;
+        }
         self.meter = meter;
         self.slots = slots;
         result.map(|_| out)
