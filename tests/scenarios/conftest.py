@@ -46,6 +46,7 @@ socketserver.TCPServer.request_queue_size = 1024
 LONGEST = (
     "test_terraform",
     "test_deploy_tools",
+    "test_slow_links",
     "test_console",
     "test_terraform_functions",
     "test_clocks",
