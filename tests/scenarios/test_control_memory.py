@@ -147,6 +147,32 @@ def test_the_values_in_a_trace_are_cut_off(node):
     assert peak(node) - before < 100
 
 
+def test_templates_cannot_fill_memory_with_parsed_json_or_compiled_patterns(node):
+    before = peak(node)
+    unit = '{"":' * 60 + "0" + "}" * 60 + ","
+    doubled = f"#set($a='{unit}')" + '#foreach($i in [1..14])#set($a="$a$a")#end'
+    url = f"{node.admin}/_turnpike/templates/eval"
+
+    def evaluate(template):
+        body = json.dumps({"template": template}).encode()
+        return signed(url, ROOT, "POST", body, service="apigateway").json()
+
+    assert "steps" in evaluate(doubled + '$util.parseJson("[${a}0]").size()')["error"]["message"]
+    letters = "#set($a='x')#set($p='" + r"\p{L}" * 340 + "')"
+    evaluate(letters + '#foreach($i in [1..40])$a.matches("$p$i")#end')
+    assert peak(node) - before < 100
+
+
+def test_downloads_that_are_not_read_hold_little_memory(node):
+    s3, content = node.client("s3"), os.urandom(30 * MIB)
+    s3.create_bucket(Bucket="large")
+    s3.put_object(Bucket="large", Key="object", Body=content)
+    before = peak(node)
+    downloads = [s3.get_object(Bucket="large", Key="object") for _ in range(9)]
+    assert downloads[0]["Body"].read() == content
+    assert peak(node) - before < 100
+
+
 def start_upload(node, path, length, by=STRANGER, service="lambda"):
     """A connection on which the head of a POST has been sent."""
     _, headers = sign(node.admin + path, by, "POST", service=service)

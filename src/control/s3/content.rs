@@ -5,16 +5,19 @@ use std::io::{self, Read};
 use std::ops::Range;
 
 use bytes::Bytes;
-use turnpike_cluster::BlobError;
+use turnpike_cluster::{Blob, BlobError};
 use uuid::Uuid;
 
 use super::Target;
 use super::payload::{Payload, aside};
 use super::records::Content;
 use crate::blobs;
-use crate::wire::Error;
+use crate::wire::{BodyStream, Error};
 use turnpike_catalog::{Edit, keys};
 use turnpike_model::function::FunctionName;
+
+/// Size of the pieces in which a download is read, in bytes.
+const PIECE: u64 = 256 * 1024;
 
 /// An edit, with the contents that it removes.
 #[derive(Default)]
@@ -77,13 +80,40 @@ impl Target<'_> {
 
     /// Reads a range, which must lie within the content.
     pub(super) async fn read(&self, content: &Content, range: Range<u64>) -> Result<Bytes, Error> {
+        let mut blob = self.open(content, range.clone()).await?;
+        aside(move || {
+            let mut bytes = vec![0; (range.end - range.start) as usize];
+            blob.read_exact(&mut bytes).map_err(unavailable)?;
+            Ok(bytes.into())
+        })
+        .await
+    }
+
+    /// A range of the content as a stream, so that a slow client holds little memory. After a read
+    /// error the stream ends early, which the client notices by the response's length.
+    pub(super) async fn stream(
+        &self,
+        content: &Content,
+        range: Range<u64>,
+    ) -> Result<BodyStream, Error> {
+        let next = |mut blob: io::Take<Blob>| async move {
+            let read = aside(move || {
+                let mut piece = Vec::new();
+                blob.by_ref().take(PIECE).read_to_end(&mut piece).map_err(unavailable)?;
+                Ok((!piece.is_empty()).then(|| (Ok(piece.into()), blob)))
+            });
+            read.await.ok()?
+        };
+        let blob = self.open(content, range).await?;
+        Ok(BodyStream(Box::pin(futures_util::stream::unfold(blob, next))))
+    }
+
+    async fn open(&self, content: &Content, range: Range<u64>) -> Result<io::Take<Blob>, Error> {
         let id = content.blob.parse().map_err(|_| Error::internal())?;
         let mut blob = self.control.catalog.blob(id).await.map_err(unavailable)?;
         aside(move || {
             io::copy(&mut blob.by_ref().take(range.start), &mut io::sink()).map_err(unavailable)?;
-            let mut bytes = vec![0; (range.end - range.start) as usize];
-            blob.read_exact(&mut bytes).map_err(unavailable)?;
-            Ok(bytes.into())
+            Ok(blob.take(range.end - range.start))
         })
         .await
     }

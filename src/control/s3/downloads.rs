@@ -83,13 +83,12 @@ impl Target<'_> {
         metadata.extend(SYSTEM_METADATA.into_iter().filter_map(replaced));
         answer.metadata.extend(metadata);
         let range = asked.unwrap_or(0..content.size);
-        if self.call.method == "HEAD" {
-            // Only a stream can have a length without having the bytes.
-            answer.headers.push(("content-length", (range.end - range.start).to_string()));
-            answer.stream = Some(BodyStream(Box::pin(futures_util::stream::empty())));
+        answer.headers.push(("content-length", (range.end - range.start).to_string()));
+        answer.stream = Some(if self.call.method == "HEAD" {
+            BodyStream(Box::pin(futures_util::stream::empty()))
         } else {
-            answer.body = self.read(&content, range).await?;
-        }
+            self.stream(&content, range).await?
+        });
         Ok(answer)
     }
 

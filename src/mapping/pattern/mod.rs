@@ -67,6 +67,8 @@ pub struct Pattern {
     engines: Engines,
     names: Vec<(String, usize)>,
     groups: usize,
+    /// Number of ranges in its character classes, which dominate the memory of a large expression.
+    pub(crate) ranges: usize,
 }
 
 /// What matches an expression.
@@ -109,7 +111,11 @@ impl Pattern {
         Ok(parser::parse_ecma(source)?.ranges)
     }
 
-    fn new(source: &str, Parsed { node, groups, names, .. }: Parsed, memory: &mut usize) -> Self {
+    fn new(
+        source: &str,
+        Parsed { node, groups, names, ranges, .. }: Parsed,
+        memory: &mut usize,
+    ) -> Self {
         let engines = match Linear::new(&node, memory) {
             Some(linear) if linear.is_exact() && linear.expansion <= MAX_FREE_EXPANSION => {
                 Engines::Linear(linear)
@@ -117,7 +123,7 @@ impl Pattern {
             Some(linear) => Engines::Either(linear, Program::new(&node, groups)),
             None => Engines::Backtracking(Program::new(&node, groups)),
         };
-        Self { source: source.to_owned(), engines, names, groups }
+        Self { source: source.to_owned(), engines, names, groups, ranges }
     }
 
     /// The expression as it was written.

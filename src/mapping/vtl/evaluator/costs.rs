@@ -18,6 +18,23 @@ pub(super) const MADE_ITEMS_PER_STEP: usize = 4;
 pub(super) const MATCHING_PER_STEP: u64 = 64;
 /// Steps that the comparison of a list or map counts as.
 pub(super) const COMPARISON: u64 = 256;
+/// Steps that a list or map counts as when `$util.parseJson` creates it.
+const PARSED_CONTAINER: u64 = 6;
+
+/// The steps of parsing JSON, which are charged beforehand: a few bytes can become hundreds.
+fn parsing_steps(json: &str) -> u64 {
+    let (mut steps, mut is_quoted, mut bytes) = (0, false, json.bytes());
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'"' => is_quoted = !is_quoted,
+            b'\\' => _ = bytes.next(),
+            b'{' | b'[' if !is_quoted => steps += PARSED_CONTAINER,
+            b',' | b':' if !is_quoted => steps += 1,
+            _ => {}
+        }
+    }
+    steps
+}
 
 impl Rendering<'_> {
     /// Counts the steps of a new string, and refuses one that is too long.
@@ -81,6 +98,10 @@ impl Rendering<'_> {
             + (methods::copied(receiver, name, arguments) / MADE_ITEMS_PER_STEP) as u64;
         match (receiver, arguments) {
             (_, []) => self.charge(steps),
+            (Value::Object(_), [json]) if name == "parseJson" => {
+                self.charge_arguments(receiver, name, arguments, steps)?;
+                self.charge(parsing_steps(&json.to_text()))
+            }
             (Value::Map(_) | Value::Object(_), [Value::Text(text)]) => {
                 self.charge(steps + (text.len() / BYTES_PER_STEP) as u64)
             }

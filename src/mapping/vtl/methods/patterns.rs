@@ -10,6 +10,8 @@ use crate::pattern::{Error, MAX_FREE_EXPANSION, Pattern, Piece, Replacement};
 
 /// Maximum number of compiled patterns of a kind that a thread caches.
 const CACHED_PATTERNS: usize = 64;
+/// Maximum number of ranges in the character classes of those patterns: about 4 MiB.
+const CACHED_RANGES: usize = 250_000;
 
 type Cache = RefCell<HashMap<Box<str>, Rc<Pattern>>>;
 
@@ -64,7 +66,8 @@ fn compiled(
             return Ok(Rc::clone(known));
         }
         let compiled = Rc::new(compile(pattern).map_err(|error| unusable(pattern, &error))?);
-        if kept.len() == CACHED_PATTERNS {
+        let ranges = compiled.ranges + kept.values().map(|known| known.ranges).sum::<usize>();
+        if kept.len() == CACHED_PATTERNS || ranges > CACHED_RANGES {
             kept.clear();
         }
         kept.insert(pattern.into(), Rc::clone(&compiled));
