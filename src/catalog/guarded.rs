@@ -64,6 +64,14 @@ impl Backend {
         })
     }
 
+    /// Whether a mapping or a template may fill the URI's placeholders from stage variables.
+    pub fn maps_stage_variables(&self) -> bool {
+        self.mappings.iter().any(|(parameters, templates)| {
+            let templates = templates.iter().flatten().filter_map(|(_, text)| text.as_ref());
+            parameters.values().chain(templates).any(|text| text.contains("stageVariables"))
+        })
+    }
+
     /// The backend of an HTTP or WebSocket API's integration, if it calls a service of AWS.
     pub fn of_v2_integration(integration: &http::Integration) -> Option<Self> {
         let templates = integration.request_templates.clone().into_iter().flatten();

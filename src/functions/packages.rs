@@ -24,11 +24,29 @@ pub(super) struct Packages {
     unpacking: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
 
+/// Whether other users than the owner may write to a file, or to anything in a directory.
+fn is_shared(path: &Path) -> bool {
+    let mut pending = vec![path.to_owned()];
+    while let Some(path) = pending.pop() {
+        let Ok(found) = fs::symlink_metadata(&path) else { continue };
+        if !found.is_symlink() && found.permissions().mode() & 0o022 != 0 {
+            return true;
+        }
+        if found.is_dir() {
+            pending.extend(fs::read_dir(path).into_iter().flatten().flatten().map(|it| it.path()));
+        }
+    }
+    false
+}
+
 impl Packages {
     pub(super) fn new(catalog: Catalog, directory: PathBuf) -> std::io::Result<Self> {
-        // Directories of unpacking runs that were interrupted.
+        // Directories of unpacking runs that were interrupted, and packages that a release before
+        // 0.3.0 left writable for functions. Those are unpacked again when they are needed.
         for entry in fs::read_dir(&directory)?.flatten() {
-            if entry.file_name().to_string_lossy().ends_with(".part") {
+            if entry.file_name().to_string_lossy().ends_with(".part")
+                || entry.path().is_dir() && is_shared(&entry.path())
+            {
                 fs::remove_dir_all(entry.path())?;
             }
         }

@@ -93,6 +93,7 @@ def test_the_data_directory_is_private_also_if_an_earlier_release_created_it(nod
     (node.data / "damaged-1").mkdir()
     for entry in [*node.data.iterdir(), *(node.data / "functions").iterdir()]:
         entry.chmod(0o755 if entry.is_dir() else 0o644)
+    next((node.data / "functions/code").glob("*/bootstrap")).chmod(0o777)
     operators = node.data / "notes"
     operators.touch()
     operators.chmod(0o644)

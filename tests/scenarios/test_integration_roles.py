@@ -380,6 +380,11 @@ def test_stage_variables_select_only_functions_that_their_author_may_invoke(node
         assert INVOKE in node.command(*start, "v=theirs", **signing).stderr
         assert node.command(*start, "v=mine", **signing).returncode == 0
 
+        mapping = {"integration.request.path.name": "stageVariables.v"}
+        made = Rest(node, invoking("{name}", MISSING, type="AWS", requestParameters=mapping))
+        made.deploy(v="streams")
+        assert outcome(lambda: update(made, "theirs")) == "denied"
+
         with role(client_of(node, "iam"), "limited", GATEWAY):
             made = Rest(node, invoking("theirs", arn("role", VARIABLE))).deploy(v="limited")
             assert outcome(lambda: update(made, "missing")) == "denied"

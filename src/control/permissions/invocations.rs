@@ -114,7 +114,11 @@ impl Invocations {
         mut backends: Vec<Backend>,
         variables: &Strings,
     ) -> Result<(), Error> {
-        backends.retain(|it| it.uri.contains(VARIABLE) || it.credentials.contains(VARIABLE));
+        backends.retain(|it| {
+            it.uri.contains(VARIABLE)
+                || it.credentials.contains(VARIABLE)
+                || it.maps_stage_variables()
+        });
         if backends.is_empty() || !self.has_functions() {
             return Ok(());
         }
@@ -126,7 +130,12 @@ impl Invocations {
                 Some((role, Reachable::with(&backend.uri, variables)?))
             };
             let Some(selected) = select(variables) else { continue };
-            let is_new = in_use.iter().all(|known| select(known).as_ref() != Some(&selected));
+            let is_new = if backend.maps_stage_variables() {
+                // The URI does not show which variable selects the function.
+                !in_use.contains(variables)
+            } else {
+                in_use.iter().all(|known| select(known).as_ref() != Some(&selected))
+            };
             if is_new && self.is_missing_role(&selected.0)? {
                 self.require(caller, &selected.0, &selected.1)?;
             }
