@@ -90,8 +90,8 @@ impl Default for Plan {
 
 impl Plan {
     /// Reads a plan from settings and their values. Settings that are not there have their
-    /// defaults. Without any criterion, 5xx responses are compared. 4xx responses are compared
-    /// unless that is turned off: a lost route or a wrong authorizer shows only in them.
+    /// defaults. 5xx responses are always compared, with a wide tolerance if only other
+    /// criteria are named. So are 4xx responses, unless that is turned off: a lost route or a wrong authorizer shows only in them.
     pub fn of<'a>(
         settings: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, PlanError> {
@@ -105,6 +105,7 @@ impl Plan {
         if *criteria == (Criteria { min_requests: criteria.min_requests, ..Criteria::default() }) {
             criteria.max_error_rate = Some(0.0);
         }
+        criteria.max_error_rate.get_or_insert(WIDE_TOLERANCE);
         criteria.max_client_error_rate = (client_errors < UNLIMITED).then_some(client_errors);
         Ok(plan)
     }
@@ -254,10 +255,10 @@ mod tests {
     fn error_rates_are_compared_by_default() {
         for (settings, server_errors, client_errors) in [
             (&[][..], Some(0.0), Some(10.0)),
-            (&[("max-p99", "0")], None, Some(10.0)),
-            (&[("watch", "context.a:1, context.b")], None, Some(10.0)),
+            (&[("max-p99", "0")], Some(10.0), Some(10.0)),
+            (&[("watch", "context.a:1, context.b")], Some(10.0), Some(10.0)),
             (&[("max-error-rate", "1")], Some(1.0), Some(10.0)),
-            (&[(CLIENT_ERRORS, "1")], None, Some(1.0)),
+            (&[(CLIENT_ERRORS, "1")], Some(10.0), Some(1.0)),
             (&[(CLIENT_ERRORS, "off")], Some(0.0), None),
             (&[(CLIENT_ERRORS, "+100%")], Some(0.0), None),
         ] {

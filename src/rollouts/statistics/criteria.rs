@@ -78,11 +78,11 @@ const FALSE_ALARMS: f64 = 1.0 / 60.0;
 /// Part of it that the error rate gets, if there are other criteria beside it.
 const ERROR_RATE_PART: f64 = 0.9;
 
-/// The default tolerance for 4xx responses, in percentage points. Callers cause most of those, so
-/// it is wide.
+/// The default tolerance for 4xx responses, which callers cause most of, and for 5xx responses in a
+/// plan that names other criteria. In percentage points.
 pub(crate) const WIDE_TOLERANCE: f64 = 10.0;
 
-/// Evidence needed by 4xx responses with a wide tolerance. Chance rarely exceeds such a tolerance,
+/// Evidence needed by a rate of errors with a wide tolerance. Chance rarely exceeds such a tolerance,
 /// so this criterion takes no part of [`FALSE_ALARMS`], and does not slow down the others.
 const WIDE_EVIDENCE: f64 = 1000.0;
 
@@ -113,12 +113,13 @@ impl Criteria {
             criterion == Criterion::ClientErrorRate
                 && self.max_client_error_rate.is_some_and(|it| it >= WIDE_TOLERANCE)
         };
-        if is_wide(criterion) {
-            return WIDE_EVIDENCE;
-        }
         let shares = |other| other != Criterion::ErrorRate && !is_wide(other);
         let others = self.chosen().filter(|(other, _)| shares(*other)).count();
-        let part = match (criterion, self.max_error_rate) {
+        let error_rate = self.max_error_rate.filter(|it| others == 0 || *it < WIDE_TOLERANCE);
+        if is_wide(criterion) || criterion == Criterion::ErrorRate && error_rate.is_none() {
+            return WIDE_EVIDENCE;
+        }
+        let part = match (criterion, error_rate) {
             (Criterion::ErrorRate, _) if others == 0 => 1.0,
             (Criterion::ErrorRate, _) => ERROR_RATE_PART,
             (_, Some(_)) => (1.0 - ERROR_RATE_PART) / others as f64,
