@@ -60,6 +60,7 @@ fn nothing_applied() -> Told {
     Told { applied: 0 }
 }
 
+#[expect(clippy::result_large_err, reason = "the type is a part of the protocol")]
 fn raft_stopped<T, E>() -> Result<T, RaftError<NodeId, E>> {
     Err(RaftError::Fatal(Fatal::Stopped))
 }

@@ -98,11 +98,11 @@ fn start_backend(last_port: Option<u16>) -> anyhow::Result<u16> {
     Ok(port)
 }
 
-async fn serve(arguments: Arguments) -> anyhow::Result<()> {
-    refuse_second(&arguments.data)?;
-    let backend_port = start_backend(read(&arguments.data)?.map(|left| left.backend_port))?;
-    let (listen, console) = (arguments.ports.find()?, Console::new(None));
-    let node = Node::start(Config {
+fn config(arguments: &Arguments, console: Console) -> anyhow::Result<Config> {
+    let (listen, credentials) = (arguments.ports.find()?, arguments.functions_credentials);
+    let functions = Settings::from_flag(arguments.functions.clone(), &arguments.data)
+        .map(|settings| Settings { credentials, ..settings });
+    Ok(Config {
         data: arguments.data.clone(),
         node_id: None,
         gateway: listen.gateway,
@@ -135,13 +135,18 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         aws_callers: None,
         user_pools: Vec::new(),
         private_networks: PrivateNetwork::defaults(),
-        functions: Settings::from_flag(arguments.functions, &arguments.data)
-            .map(|settings| Settings { credentials: arguments.functions_credentials, ..settings }),
+        functions,
         telemetry: Default::default(),
         authority: None,
-        console: console.clone(),
+        console,
     })
-    .await?;
+}
+
+async fn serve(arguments: Arguments) -> anyhow::Result<()> {
+    refuse_second(&arguments.data)?;
+    let backend_port = start_backend(read(&arguments.data)?.map(|left| left.backend_port))?;
+    let console = Console::new(None);
+    let node = Node::start(config(&arguments, console.clone())?).await?;
     let endpoint = format!("http://{}", node.addresses.edge.unwrap_or(node.addresses.admin));
     let credentials = node.root.credentials.clone();
     let left = Left {
