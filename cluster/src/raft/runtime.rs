@@ -9,7 +9,8 @@ use openraft::{AsyncRuntime, OptionalSend, TokioInstant, TokioRuntime};
 use rand::rngs::StdRng;
 use rand::{Rng, RngCore};
 
-use crate::network::NO_TIMEOUT;
+/// Replaces openraft's timeouts. The longest transfer has ended by then.
+const TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
 /// tokio, with [`SeededRandom`] for random numbers.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -98,7 +99,7 @@ impl AsyncRuntime for Runtime {
         _: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(NO_TIMEOUT, future)
+        TokioRuntime::timeout(TIMEOUT, future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(
