@@ -302,8 +302,9 @@ pub(crate) async fn change_here(inner: &Inner, change: &MembershipChange) -> Res
 fn has_caught_up(inner: &Inner, node: NodeId) -> bool {
     let Some(replicated @ 1..) = inner.has_log(node) else { return false };
     let last = inner.raft().metrics().borrow().last_log_index.unwrap_or_default();
-    last.saturating_sub(replicated) <= MAX_LEARNER_LAG
-        && inner.log.behind(replicated).1 <= MAX_LEARNER_LAG_BYTES
+    let (lag, (stored, bytes)) = (last.saturating_sub(replicated), inner.log.behind(replicated));
+    // A member that lacks entries which are no longer stored needs a snapshot first.
+    lag <= MAX_LEARNER_LAG.min(stored) && bytes <= MAX_LEARNER_LAG_BYTES
 }
 
 /// Removes a member as the leader.
