@@ -228,7 +228,8 @@ impl Control {
         let caller = caller.with_request(self.circumstances(call));
         Box::pin(self.audited((call, request_id()), Audited::of(call), async move {
             audit::signed_by(&caller);
-            witnessed(witness, Box::pin(self.run(call, caller))).await
+            let answer = witnessed(witness, Box::pin(self.run(call, caller))).await?;
+            Ok(answer.buffered().await)
         }))
     }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::pin::Pin;
 
 use bytes::Bytes;
-use futures_util::Stream;
+use futures_util::{Stream, StreamExt};
 use serde_json::{Map, Value};
 
 /// What is answered.
@@ -36,6 +36,18 @@ impl fmt::Debug for BodyStream {
 }
 
 impl Answer {
+    /// The same response with its stream read into the body, for a caller in this process.
+    pub(crate) async fn buffered(mut self) -> Self {
+        if let Some(BodyStream(mut pieces)) = self.stream.take() {
+            let mut body = Vec::new();
+            while let Some(Ok(piece)) = pieces.next().await {
+                body.extend_from_slice(&piece);
+            }
+            self.body = body.into();
+        }
+        self
+    }
+
     /// An answer in JSON.
     pub fn json(status: u16, body: impl Into<Value>) -> Self {
         Self {
