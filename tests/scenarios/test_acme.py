@@ -69,7 +69,12 @@ def serials(cluster, authority, name):
     """The certificates that clients are shown who trust the authority, by all nodes."""
     context, found = ssl.create_default_context(cadata=authority.pem), set()
     for node in cluster:
-        with contextlib.suppress(ssl.SSLError), connected(node, context, name) as connection:
+        with (
+            contextlib.suppress(
+                ssl.SSLError, ConnectionError
+            ),  # the node may just have been killed
+            connected(node, context, name) as connection,
+        ):
             found.add(connection.getpeercert()["serialNumber"])
             continue
         found.add(None)
