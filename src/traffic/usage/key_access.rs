@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout;
 
 use super::calendar::Calendar;
 use super::day::Day;
@@ -27,6 +27,9 @@ const TOKEN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of commits that a request may have to wait for on a slow network: a recall of tokens, and
 /// the leases of other nodes that conflict with its own.
 const TOKEN_COMMITS: u32 = 8;
+/// Maximum number of times that a request's wait restarts because other nodes won the commits. A
+/// conflict shows that the cluster is available, so a rejection would be wrong.
+const MAX_EXTENSIONS: u32 = 3;
 /// Time for which requests of a plan that prefers to serve don't wait for tokens, after one has
 /// waited in vain. In nanoseconds.
 const SKIP_WAIT: u64 = 1_000_000_000;
@@ -210,7 +213,19 @@ impl PlanKey {
 
     async fn wait_for_token(&self) -> Result<(), Denied> {
         let _waiter = Waiter::join(&self.quota.waiting, MAX_WAITING).ok_or(Denied::Unknown)?;
-        let deadline = Instant::now() + TOKEN_TIMEOUT + TOKEN_COMMITS * self.limiter.allowance();
+        for _ in 0..=MAX_EXTENSIONS {
+            let conflicts = self.quota.conflicts.load(Ordering::Relaxed);
+            let within = TOKEN_TIMEOUT + TOKEN_COMMITS * self.limiter.allowance();
+            match timeout(within, self.next_token()).await {
+                Ok(result) => return result,
+                Err(_) if self.quota.conflicts.load(Ordering::Relaxed) == conflicts => break,
+                Err(_) => {}
+            }
+        }
+        Err(Denied::Unknown)
+    }
+
+    async fn next_token(&self) -> Result<(), Denied> {
         loop {
             let settled = self.quota.settled.notified();
             tokio::pin!(settled);
@@ -228,7 +243,7 @@ impl PlanKey {
                 return Err(Denied::Gone);
             }
             self.want_tokens();
-            timeout_at(deadline, settled).await.map_err(|_| Denied::Unknown)?;
+            settled.await;
         }
     }
 }

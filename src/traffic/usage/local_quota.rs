@@ -28,6 +28,8 @@ pub(super) struct LocalQuota {
     exhausted: AtomicU64,
     /// Number of requests that wait for a token.
     pub(super) waiting: AtomicUsize,
+    /// Number of leases that have conflicted with another node's commit.
+    pub(super) conflicts: AtomicU64,
     /// Notifies waiting requests that there are tokens, or that there will be none.
     pub(super) settled: Notify,
     generation: Mutex<Generation>,
@@ -52,6 +54,7 @@ impl LocalQuota {
             has_leased: AtomicBool::new(false),
             exhausted: AtomicU64::new(0),
             waiting: AtomicUsize::new(0),
+            conflicts: AtomicU64::new(0),
             settled: Notify::new(),
             generation: Mutex::default(),
         }

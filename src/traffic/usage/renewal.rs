@@ -83,7 +83,9 @@ impl<S: LeaseStore> Ledger<'_, S> {
         for attempt in 1.. {
             self.prepare(attempt).await?;
             match self.lease(std::slice::from_ref(request), day).await {
-                Err(turnpike_catalog::Error::Conflict { .. }) if attempt < MAX_ATTEMPTS => {}
+                Err(turnpike_catalog::Error::Conflict { .. }) if attempt < MAX_ATTEMPTS => {
+                    request.quota.conflicts.fetch_add(1, Ordering::Relaxed);
+                }
                 result => return result,
             }
         }
