@@ -1,8 +1,8 @@
 //! The table of AWS services: their names, hosts and protocols.
 //!
 //! `services.json` has facts from the service models of AWS's SDKs, as botocore has them;
-//! `tests/scenarios/service_table.py` writes it, and a scenario compares the two. A service that is
-//! not in the table is called by its own name, as most are.
+//! `tests/scenarios/support/service_table.py` writes it, and a scenario compares the two. A service
+//! that is not in the table is called by its own name, as most are.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;

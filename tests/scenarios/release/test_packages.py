@@ -1,0 +1,336 @@
+"""The packages of a release: what they hold, and that a node works in them as it is installed."""
+
+import hashlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+
+import pytest
+
+from conftest import BINARY, CLUSTER_SECRET, KEY, SECRET, Node, fetch
+from functions import ECHO, call, make
+from kubelet import ENTER
+from machines import machine
+from networks import mounts
+
+ROOT = pathlib.Path(__file__).parents[3]
+SOURCES = ROOT / "src/packages"
+TEMPLATE = ROOT / "helm/templates/_pod.tpl"
+# The block of docs/operating.md that installs the tarball.
+TARBALL = r"<!-- not run: test_packages.py runs it[^\n]* -->\n```sh\n(.*?)```"
+# Answers what the packages ask of the program, and no more: packing the real one takes a while.
+STAND_IN = r"""
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+int main(int count, char **words) {
+    if (strcmp(words[1], "man") == 0) {
+        if (chdir(words[2]) != 0) return 1;
+        fclose(fopen("turnpike-serve.1", "w"));
+        fclose(fopen("turnpike.1", "w"));
+    } else {
+        puts("turnpike 1.2.0-rc.1");
+    }
+    return 0;
+}
+"""
+
+needs_debian = pytest.mark.skipif(
+    not shutil.which("dpkg-deb") or not shutil.which("readelf"),
+    reason="dpkg-deb or readelf is not installed (Debian: dpkg, binutils)",
+)
+pytestmark = needs_debian
+
+
+def release(binary, directory, umask=0o022):
+    """Runs the command that makes the packages; gives the directory."""
+    subprocess.run(
+        [sys.executable, SOURCES / "release.py", "--binary", binary, directory],
+        env=os.environ | {"SOURCE_DATE_EPOCH": "1700000000"},
+        umask=umask,
+        check=True,
+        capture_output=True,
+        # It compresses a debug build three times, beside all other scenarios.
+        timeout=600,
+    )
+    return directory
+
+
+@pytest.fixture(scope="module")
+def packages(tmp_path_factory):
+    """The packages of the program that is tested, without its symbols."""
+    directory = tmp_path_factory.mktemp("packages")
+    subprocess.run(["strip", "-o", directory / "stripped", BINARY], check=True)
+    return release(directory / "stripped", directory / "release")
+
+
+def only(directory, pattern):
+    [found] = directory.glob(pattern)
+    return found
+
+
+def digest(path):
+    return hashlib.sha256(path.read_bytes()).hexdigest()
+
+
+def test_the_same_program_gives_the_same_bytes(tmp_path):
+    if not shutil.which("cc"):
+        pytest.skip("there is no C compiler")
+    source = tmp_path / "stand_in.c"
+    source.write_text(STAND_IN)
+    subprocess.run(["cc", "-o", tmp_path / "program", source], check=True)
+    first = release(tmp_path / "program", tmp_path / "first")
+    second = release(tmp_path / "program", tmp_path / "second" / "place", umask=0o077)
+    sums = (first / "SHA256SUMS").read_text()
+    assert sums == (second / "SHA256SUMS").read_text()
+    named = dict(reversed(line.split("  ")) for line in sums.splitlines())
+    assert named == {path.name: digest(path) for path in first.iterdir() if path.suffix}
+    assert len(named) == 3
+    # A release candidate comes before its release.
+    deb = only(first, "turnpike_1.2.0~rc.1_*.deb")
+    order = ["dpkg", "--compare-versions", deb.name.split("_")[1], "lt", "1.2.0"]
+    assert subprocess.run(order, check=False).returncode == 0
+
+
+class Image:
+    """A container image, unpacked as a runtime does it."""
+
+    def __init__(self, archive, directory):
+        with tarfile.open(archive) as file:
+            file.extractall(directory / "layout", filter="data")
+        self.layout = directory / "layout"
+        self.index = json.loads((self.layout / "index.json").read_text())
+        [described] = self.index["manifests"]
+        manifest = json.loads(self.blob(described).read_text())
+        self.settings = json.loads(self.blob(manifest["config"]).read_text())
+        self.root = directory / "root"
+        [layer] = manifest["layers"]
+        with tarfile.open(self.blob(layer)) as file:
+            file.extractall(self.root, filter="fully_trusted", numeric_owner=True)
+
+    def blob(self, described):
+        """The file that a descriptor names, which has that digest and size."""
+        name = described["digest"].removeprefix("sha256:")
+        path = self.layout / "blobs/sha256" / name
+        assert (digest(path), path.stat().st_size) == (name, described["size"])
+        return path
+
+    def command(self, *words):
+        """A container of the image, with its files read-only and an empty volume."""
+        config = self.settings["config"]
+        [volume] = config["Volumes"]
+        for name in ("dev", "proc"):
+            (self.root / name).mkdir(exist_ok=True)
+        data = self.root.parent / "volume"
+        if not data.exists():
+            # A new volume gets the owner and the mode that the directory has in the image.
+            data.mkdir()
+            here = (self.root / volume[1:]).stat()
+            os.chown(data, here.st_uid, here.st_gid)
+            data.chmod(here.st_mode & 0o777)
+        places = ["/dev", "/dev", "/proc", "/proc", data, volume]
+        inside = ["unshare", "--mount", "sh", "-c", ENTER, "sh", self.root, config["User"], *places]
+        return [*map(str, inside), "--", *config["Entrypoint"], *words]
+
+    def environment(self):
+        own = dict(variable.split("=", 1) for variable in self.settings["config"]["Env"])
+        # What prepares the container is found in this machine's path.
+        return own | {"AWS_EC2_METADATA_DISABLED": "true", "PATH": os.environ["PATH"]}
+
+
+@pytest.fixture(scope="module")
+def image(packages, tmp_path_factory):
+    if os.geteuid() != 0:
+        pytest.skip("only root can start a container's files")
+    return Image(only(packages, "*.oci.tar"), tmp_path_factory.mktemp("image"))
+
+
+def test_a_node_serves_from_the_image(image, tmp_path):
+    node = Node(tmp_path, 1)
+    ports = [f"--{name}={node.address(name)}" for name in node.ports]
+    secrets = {"TURNPIKE_ROOT_ACCESS_KEY_ID": KEY, "TURNPIKE_ROOT_SECRET_ACCESS_KEY": SECRET}
+    environment = image.environment() | secrets
+    words = image.settings["config"]["Cmd"]
+    # Whoever makes a mount namespace has copies of the mounts of others.
+    with mounts(), open(f"{node.data}.log", "w") as log:
+        node.process = subprocess.Popen(
+            image.command(*words, "--bootstrap", "--workers=1", *ports),
+            env=environment,
+            stdout=subprocess.PIPE,
+            stderr=log,
+            text=True,
+        )
+        try:
+            node.wait_ready()
+            assert node.client().get_rest_apis()["items"] == []
+            checked = subprocess.run(
+                image.command("doctor", "--output=json", *ports),
+                env=environment,
+                capture_output=True,
+                text=True,
+                check=False,
+            )
+            assert checked.returncode == 0, checked.stdout + checked.stderr
+            assert "were read" in checked.stdout  # the certificates of authorities
+        finally:
+            assert node.stop() == 0
+
+
+def test_the_image_fits_the_chart(image):
+    config, chart = image.settings["config"], TEMPLATE.read_text()
+    user, group = (
+        re.search(rf"^{key}: (\d+)$", chart, re.M)[1] for key in ("runAsUser", "runAsGroup")
+    )
+    assert config["User"] == f"{user}:{group}"
+    ports = re.findall(r"containerPort: (\d+)", chart)
+    assert set(config["ExposedPorts"]) == {f"{port}/tcp" for port in ports}
+    [volume] = config["Volumes"]
+    version = config["Labels"]["org.opencontainers.image.version"]
+    assert f"appVersion: {version}\n" in (ROOT / "helm/Chart.yaml").read_text()
+    assert f"mountPath: {volume}}}" in chart
+
+
+def test_tools_for_images_read_the_archive(packages, tmp_path):
+    if not shutil.which("skopeo"):
+        pytest.skip("skopeo is not installed (Debian: skopeo)")
+    archive = only(packages, "*.oci.tar")
+    version = subprocess.run([BINARY, "--version"], capture_output=True, text=True, check=True)
+    for transport in ("oci-archive", "docker-archive"):
+        # Copying checks all digests.
+        copy = ["skopeo", "copy", "--insecure-policy", "--tmpdir", tmp_path]
+        subprocess.run([*copy, f"{transport}:{archive}", f"dir:{tmp_path}/{transport}"], check=True)
+        inspect = ["skopeo", "--tmpdir", tmp_path, "inspect", f"{transport}:{archive}"]
+        seen = json.loads(subprocess.run(inspect, check=True, capture_output=True).stdout)
+        labels = seen["Labels"]
+        assert labels["org.opencontainers.image.version"] == version.stdout.split()[1]
+
+
+@pytest.fixture(scope="module")
+def booted(packages, tmp_path_factory):
+    """A machine that systemd has booted; the packages are in /mnt."""
+    with machine(tmp_path_factory.mktemp("machine") / "copy", packages) as copy:
+        yield copy
+
+
+def settings(node):
+    """What an operator writes into the settings file, for a first node."""
+    lines = {
+        "bootstrap": True,
+        "workers": 1,
+        "functions": "on",
+        "cluster-secret": CLUSTER_SECRET,
+        "root-access-key-id": KEY,
+        "root-secret-access-key": SECRET,
+    } | {name: node.address(name) for name in node.ports}
+    return "".join(f"{name} = {json.dumps(value)}\n" for name, value in lines.items())
+
+
+def configure(booted, node):
+    booted.must("sh", "-c", "cat >>/etc/turnpike.toml", input=settings(node))
+    # Nobody answers at the address of the instance's metadata service here.
+    booted.must("mkdir", "-p", "/run/systemd/system/turnpike.service.d")
+    override = "[Service]\nEnvironment=AWS_EC2_METADATA_DISABLED=true\n"
+    booted.must("tee", "/run/systemd/system/turnpike.service.d/test.conf", input=override)
+
+
+def shown(booted, name):
+    """What systemd knows of the service."""
+    return booted.must("systemctl", "show", "turnpike", "--value", "-p", name).strip()
+
+
+def test_a_debian_package_runs_a_node_as_a_service(booted, tmp_path):
+    # Triggers would read all manual pages of the machine.
+    install = ["sh", "-c", "dpkg --no-triggers --install /mnt/*.deb"]
+    booted.must(*install)
+    assert shown(booted, "ActiveState") == "inactive"
+    assert booted.must("stat", "-c", "%a %U %G", "/etc/turnpike.toml") == "640 root turnpike\n"
+    node = Node(tmp_path, 1)
+    configure(booted, node)
+    booted.must("systemctl", "enable", "--now", "turnpike")
+    assert "node 1 serves" in booted.must("systemctl", "status", "turnpike")
+    assert node.client().get_rest_apis()["items"] == []
+    assert booted.must("stat", "-c", "%a %U", "/var/lib/turnpike") == "750 turnpike\n"
+
+    # An upgrade changes neither the node that runs nor its settings.
+    process = shown(booted, "MainPID")
+    booted.must(*install)
+    assert shown(booted, "MainPID") == process
+    assert booted.must("cat", "/etc/turnpike.toml").endswith(settings(node))
+    booted.must("systemctl", "restart", "turnpike")
+    assert shown(booted, "MainPID") != process
+    assert fetch(f"{node.admin}/health/ready").status == 200
+
+    if booted.run("env", "-i", "/bin/sh", "-c", "command -v python3").returncode == 0:
+        # What the unit forbids is nothing that the processes of functions need.
+        make(node.client("lambda"), "echo", ECHO)
+        assert call(node.client("lambda"), "echo", {"a": 1}).json() == {"a": 1}
+
+    booted.must("dpkg", "--no-triggers", "--remove", "turnpike")
+    assert shown(booted, "ActiveState") == "inactive"
+    booted.must("dpkg", "--no-triggers", "--purge", "turnpike")
+    assert booted.run("ls", "/etc/turnpike.toml").returncode != 0
+    # Whoever removes a program has not said that its data is to go.
+    assert "store" in booted.must("ls", "/var/lib/turnpike").split()
+
+
+def test_a_tarball_runs_a_node_as_a_service(booted, packages, tmp_path):
+    booted.must("rm", "-rf", "/var/lib/turnpike")
+    [commands] = re.findall(TARBALL, (ROOT / "docs/operating.md").read_text(), re.S)
+    name = only(packages, "*.tar.gz").name
+    booted.must("sh", "-euc", re.sub(r"turnpike-\S+\.tar\.gz", f"/mnt/{name}", commands))
+    node = Node(tmp_path, 1)
+    configure(booted, node)
+    booted.must("systemctl", "start", "turnpike")
+    assert fetch(f"{node.admin}/health/ready").status == 200
+    booted.must("systemctl", "stop", "turnpike")
+    # Wrong settings are reported once, and not tried again and again.
+    booted.must("sh", "-c", "echo 'no-such-setting = 1' >>/etc/turnpike.toml")
+    assert booted.run("systemctl", "start", "turnpike").returncode != 0
+    assert shown(booted, "ActiveState") == "failed"
+
+
+def test_the_unit_is_confined(packages, tmp_path):
+    if not shutil.which("systemd-analyze"):
+        pytest.skip("systemd-analyze is not installed (Debian: systemd)")
+    # It looks for the program and the manual pages.
+    unit = tmp_path / "turnpike.service"
+    text = (SOURCES / "turnpike.service").read_text()
+    unit.write_text(
+        re.sub("^Documentation=.*\n", "", text, flags=re.M).replace("=turnpike serve", "=/bin/true")
+    )
+    done = subprocess.run(
+        ["systemd-analyze", "verify", unit], capture_output=True, text=True, check=False
+    )
+    assert (done.returncode, done.stderr) == (0, "")
+    # From 0 (confined) to 100; above 20 something is missing that the unit has today.
+    measure = ["systemd-analyze", "security", "--offline=yes", "--threshold=20", unit]
+    done = subprocess.run(measure, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout
+
+
+def printed(settings):
+    """The settings that a file gives a node, by name."""
+    command = [BINARY, "config", "print", "--output=json", "--config", settings]
+    done = subprocess.run(command, env={}, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return {one["name"]: one for one in json.loads(done.stdout)["settings"]}
+
+
+def test_the_settings_file_shows_settings_and_defaults_as_they_are(tmp_path):
+    packaged = SOURCES / "turnpike.toml"
+    shown = re.findall(r"^#([a-z-]+) = ", packaged.read_text(), re.M)
+    every = tmp_path / "turnpike.toml"
+    # A node is the first of its cluster or joins one.
+    text = packaged.read_text().replace("#bootstrap", "# bootstrap")
+    every.write_text(re.sub(r"^#(?=[a-z])", "", text, flags=re.M))
+    every.chmod(0o600)
+    defaults, given = printed(packaged), printed(every)
+    for name in set(shown) - {"bootstrap"}:
+        assert given[name]["source"] == "file", name
+        if defaults[name]["value"]:
+            assert given[name]["value"] == defaults[name]["value"], name

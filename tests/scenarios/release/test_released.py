@@ -1,0 +1,317 @@
+"""What a release left behind: its data opens and serves as before; its flags and metrics stay."""
+
+import ast
+import contextlib
+import datetime
+import json
+import pathlib
+import re
+import subprocess
+import tarfile
+
+import botocore.response
+import pytest
+
+from conftest import BINARY, Node, fetch, plain, refused
+from stacks import Stack
+
+ROOT = pathlib.Path(__file__).parents[3]
+RELEASES = sorted(path for path in (ROOT / "tests/released").iterdir() if path.is_dir())
+RELEASED = [pytest.param(path, id=path.name) for path in RELEASES]
+WITH_READS = [release for release in RELEASED if (release.values[0] / "reads.json").exists()]
+# Where today's answer differs from a release's because that was wrong: the path of the value in
+# `seen.json`, as `rest/1wh2v7asyp/api/version`, or in `reads.json`, as `iam/get_user/User/Path`,
+# with what it is now and why.
+CORRECTED = {}
+
+
+@contextlib.contextmanager
+def opened(release, directory):
+    """Today's node on a copy of a release's data."""
+    with tarfile.open(release / "data.tar.gz") as archive:
+        archive.extractall(directory, filter="data")
+    environment = {"TURNPIKE_CLUSTER_SECRET": "a-secret-of-the-cluster"}
+    node = Node(directory, 1, environment=environment)
+    (directory / "data").rename(node.data)
+    try:
+        # The release's log events must not expire.
+        yield node.start("--functions", "on", "--logs-days", "36500").wait_ready()
+    finally:
+        status = node.stop()
+    assert status == 0
+
+
+def recorded(release, name):
+    file = release / name
+    return json.loads(file.read_text()) if file.exists() else {}
+
+
+@pytest.fixture(scope="module", params=RELEASED)
+def released(request, tmp_path_factory):
+    """A node on a release's data, its `seen.json`, and the APIs that `reads.json` has instead."""
+    requests = recorded(request.param, "reads.json").get("requests", [])
+    with opened(request.param, tmp_path_factory.mktemp("released")) as node:
+        yield node, recorded(request.param, "seen.json"), {one["api"] for one in requests}
+
+
+@pytest.fixture(params=WITH_READS)
+def services(request, tmp_path):
+    """A node on a release's data that a scenario may change, and the release's `reads.json`."""
+    with opened(request.param, tmp_path) as node:
+        yield node, recorded(request.param, "reads.json")
+
+
+def in_order(answers, *names):
+    """A list by the first of these names that its parts have; lists have no order of their own."""
+    key = next((name for name in names if answers and name in answers[0]), None)
+    return sorted(answers, key=lambda part: part[key]) if key else answers
+
+
+def read_rest(client, api):
+    """Everything that belongs to a REST API."""
+    of = {"restApiId": api["id"]}
+    items = lambda call, *names, **more: in_order(
+        plain(call(**of, **more)).get("items", []), *names
+    )
+    export = client.get_export(
+        **of, stageName="live", exportType="oas30", parameters={"extensions": "apigateway"}
+    )
+    return {
+        "api": api,
+        "authorizers": items(client.get_authorizers, "id"),
+        "deployments": items(client.get_deployments, "id"),
+        "documentation_parts": items(client.get_documentation_parts, "id"),
+        "documentation_versions": items(client.get_documentation_versions, "version"),
+        "export": json.loads(export["body"].read()),
+        "gateway_responses": items(client.get_gateway_responses, "responseType"),
+        "models": items(client.get_models, "id"),
+        "request_validators": items(client.get_request_validators, "id"),
+        "resources": items(client.get_resources, "path", embed=["methods"]),
+        "stages": in_order(client.get_stages(**of)["item"], "stageName"),
+        "tags": client.get_tags(resourceArn=f"arn:aws:apigateway:us-east-1::/restapis/{api['id']}")[
+            "tags"
+        ],
+    }
+
+
+def read_websocket(client, api):
+    """Everything that belongs to a WebSocket API."""
+    of = {"ApiId": api["ApiId"]}
+    integrations = client.get_integrations(**of)["Items"]
+    routes = client.get_routes(**of)["Items"]
+    return {
+        "api": api,
+        "deployments": client.get_deployments(**of)["Items"],
+        "integrations": integrations,
+        "integration responses": {
+            one["IntegrationId"]: client.get_integration_responses(
+                **of, IntegrationId=one["IntegrationId"]
+            )["Items"]
+            for one in integrations
+        },
+        "routes": routes,
+        "route responses": {
+            one["RouteKey"]: client.get_route_responses(**of, RouteId=one["RouteId"])["Items"]
+            for one in routes
+        },
+        "stages": client.get_stages(**of)["Items"],
+    }
+
+
+def read_function(client, function):
+    """Everything that belongs to a function."""
+    of = {"FunctionName": function["FunctionName"]}
+    return {
+        "function": function,
+        "aliases": client.list_aliases(**of)["Aliases"],
+        "policy": json.loads(client.get_policy(**of)["Policy"]),
+        "versions": client.list_versions_by_function(**of)["Versions"],
+    }
+
+
+def read(node, other_apis):
+    """What `seen.json` holds, as this node tells it."""
+    rest, websocket = node.client(), node.client("apigatewayv2")
+    functions = node.client("lambda")
+    plans = rest.get_usage_plans()["items"]
+    domains = rest.get_domain_names()["items"]
+    return {
+        "account": plain(rest.get_account()),
+        "certificates": rest.get_client_certificates()["items"],
+        "domains": {
+            domain["domainName"]: {
+                "domain": domain,
+                "mappings": rest.get_base_path_mappings(domainName=domain["domainName"])["items"],
+            }
+            for domain in domains
+        },
+        "functions": {
+            function["FunctionName"]: read_function(functions, function)
+            for function in functions.list_functions()["Functions"]
+        },
+        "keys": in_order(rest.get_api_keys(includeValues=True)["items"], "id"),
+        "plans": {
+            plan["name"]: {
+                "plan": plan,
+                "keys": in_order(rest.get_usage_plan_keys(usagePlanId=plan["id"])["items"], "id"),
+            }
+            for plan in plans
+        },
+        "rest": {
+            api["id"]: read_rest(rest, api)
+            for api in rest.get_rest_apis()["items"]
+            if api["id"] not in other_apis
+        },
+        "websocket": {
+            api["ApiId"]: read_websocket(websocket, api)
+            for api in websocket.get_apis()["Items"]
+            if api["ApiId"] not in other_apis
+        },
+    }
+
+
+def written(value):
+    """A value as JSON has it; times in UTC."""
+
+    def other(value):
+        if isinstance(value, datetime.datetime):
+            return str(value.astimezone(datetime.UTC))
+        if isinstance(value, botocore.response.StreamingBody):
+            return value.read().decode()
+        raise TypeError(type(value))
+
+    return json.loads(json.dumps(value, default=other))
+
+
+def differences(before, now, path=""):
+    """The paths at which two values differ, each with both."""
+    if isinstance(before, dict) and isinstance(now, dict):
+        for name in sorted(before.keys() | now.keys()):
+            inner = f"{path}/{name}".lstrip("/")
+            yield from differences(before.get(name), now.get(name), inner)
+    elif isinstance(before, list) and isinstance(now, list) and len(before) == len(now):
+        for at, pair in enumerate(zip(before, now, strict=True)):
+            yield from differences(*pair, f"{path}/{at}")
+    elif before != now:
+        yield path, before, now
+
+
+def uncorrected(before, now, path=""):
+    """The differences that `CORRECTED` does not explain."""
+    return [
+        (path, was, is_now)
+        for path, was, is_now in differences(before, written(now), path)
+        if path not in CORRECTED or is_now != CORRECTED[path][0]
+    ]
+
+
+def test_clients_read_what_they_read_of_the_release(released):
+    node, seen, other_apis = released
+    before = {name: value for name, value in seen.items() if name != "calls"}
+    assert not uncorrected(before, read(node, other_apis))
+
+
+def test_apis_answer_as_they_did_at_the_release(released):
+    node, seen, _ = released
+    [api] = seen["rest"]
+    for call, (status, body) in seen["calls"].items():
+        method, path, rest = call.split(" ", 2)
+        # Headers are a list as Python writes it; the body is everything behind it.
+        headers, _, sent = rest.partition("] ")
+        answer = fetch(
+            node.url(api, "live", path),
+            method,
+            dict(ast.literal_eval(headers + "]")),
+            None if sent == "None" else sent.encode(),
+        )
+        assert (answer.status, answer.text) == (status, body), call
+
+
+def test_recorded_calls_and_requests_get_the_same_responses(services):
+    node, reads = services
+    clients = {name: node.client(name) for name in {call["service"] for call in reads["reads"]}}
+    found = []
+    for call in reads["reads"]:
+        service, operation = call["service"], call["operation"]
+        now = plain(getattr(clients[service], operation)(**call["input"]))
+        # The record leaves out this deprecated member, which is always empty.
+        assert not now.pop("searchedLogStreams", None)
+        found += uncorrected(call["output"], now, f"{service}/{operation}")
+    assert clients and not found
+    for sent in reads["requests"]:
+        answer = fetch(node.url(sent["api"], sent["stage"], sent["path"]), headers=sent["headers"])
+        assert (answer.status, answer.text) == (sent["status"], sent["body"]), sent
+    assert len(node.client("cloudwatch").describe_alarms()["MetricAlarms"]) == 1
+
+
+def test_the_reader_can_still_read_and_not_write(services):
+    node, reads = services
+    key = reads["access key of the user reader"]
+    client = node.client(key=key["AccessKeyId"], secret=key["SecretAccessKey"])
+    assert "library" in [api["name"] for api in client.get_rest_apis()["items"]]
+    refused(lambda: client.create_rest_api(name="forbidden"), "AccessDeniedException", 403)
+
+
+def test_the_rollout_is_still_paused_and_can_be_resumed(services):
+    node, reads = services
+
+    def state(action):
+        done = node.command("canary", action, reads["paused rollout"], "live", "--output", "json")
+        assert done.returncode == 0, done.stderr
+        return json.loads(done.stdout)["rollout"]["state"]
+
+    assert state("status") == "paused"
+    assert state("resume") == "running"
+
+
+def test_the_stack_still_accepts_an_update(services):
+    node, _ = services
+    stack = Stack(node)
+    stack.id = "books"
+    before = stack.ids()
+    parameters = [
+        {"ParameterKey": "Word", "ParameterValue": "second"},
+        {"ParameterKey": "Secret", "UsePreviousValue": True},
+    ]
+    stack.call("update_stack", UsePreviousTemplate=True, Parameters=parameters)
+    assert stack.wait("UPDATE_COMPLETE").ids() == before
+    assert node.client().get_rest_api(restApiId=before["Api"])["description"] == "second"
+    assert fetch(node.url(before["Api"], "live", "/")).json() == ["from a stack"]
+
+
+@pytest.mark.parametrize("release", RELEASED)
+def test_every_command_and_flag_of_the_release_is_there(release):
+    offered = {}
+
+    def offers(command, word):
+        """Whether the help of a command names a flag or another command."""
+        if command not in offered:
+            done = subprocess.run(
+                [BINARY, *command, "--help"],
+                capture_output=True,
+                text=True,
+                timeout=60,
+                check=False,
+            )
+            offered[command] = done.stdout if done.returncode == 0 else ""
+        start = r"(^|[ ,])" if word.startswith("-") else r"^ +"
+        return re.search(rf"{start}{re.escape(word)}([ =,\[]|$)", offered[command], re.MULTILINE)
+
+    lines = (release / "flags.txt").read_text().splitlines()
+    missing = [line for line in lines if not offers(tuple(line.split()[:-1]), line.split()[-1])]
+    assert lines and not missing
+
+
+@pytest.mark.parametrize("release", RELEASED)
+def test_every_metric_of_the_release_is_there(release):
+    """The crate's own tests compare `docs/metrics.md` with what a node registers."""
+    page = (ROOT / "docs/metrics.md").read_text()
+    today = set(re.findall(r"^\| `(\w+)` \| (\w+) \| (.*?) \|", page, re.MULTILINE))
+    lines = (release / "metrics.txt").read_text().splitlines()
+    before = {
+        (name, kind.lower(), ", ".join(f"`{label}`" for label in json.loads(labels or "[]")))
+        for kind, name, labels in (
+            re.fullmatch(r"(\w+) (\w+)(\[.*\])?", line).groups() for line in lines
+        )
+    }
+    assert before and not before - today
