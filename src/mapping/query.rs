@@ -95,6 +95,13 @@ pub fn append(out: &mut String, name: &str, value: &str) {
     encode_into(out, value);
 }
 
+/// Percent-encodes a string for any part of a URL.
+pub fn encoded(text: &str) -> String {
+    let mut out = String::new();
+    encode_into(&mut out, text);
+    out
+}
+
 fn encode_into(out: &mut String, text: &str) {
     for byte in text.bytes() {
         if is_unreserved(byte) {

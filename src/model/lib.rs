@@ -11,6 +11,7 @@ pub mod function;
 pub mod http;
 pub mod iam;
 pub mod id;
+pub mod json;
 pub mod logs;
 pub mod portal;
 pub mod rest;

@@ -1,0 +1,3 @@
+//! AWS's wire protocols, and a client of its services.
+
+pub mod protocol;
