@@ -18,7 +18,15 @@ const LAYERS: &[(&str, &[&[&str]])] = &[
             &["execute"],
             &["stage", "usage"],
             &["authorizer", "integration"],
-            &["message", "ids", "client_stream", "event_loop"],
+            &["message", "ids"],
+        ],
+    ),
+    (
+        "src/http",
+        &[
+            &["server", "client", "websocket"],
+            &["reply", "event_loop", "client_stream"],
+            &["body", "headers", "uri"],
         ],
     ),
 ];

@@ -7,12 +7,13 @@ use divan::Bencher;
 use http::{HeaderName, HeaderValue, Method};
 use turnpike_catalog::{Catalog, Edit, keys};
 use turnpike_cluster::Cluster;
+use turnpike_http::{Headers, RequestUri};
 use turnpike_iam::{CallerCache, Iam, Session, SessionOf};
 use turnpike_identity::sigv4::{Credentials, Paths, Request, Signer, SigningKey, hex_sha256};
 use turnpike_model::iam::{AccessKey, User};
 use turnpike_observe::clock::Clock;
 use turnpike_traffic::authorizer::{Claim, condition, decide, hash};
-use turnpike_traffic::message::{Head, Headers, Peer, RequestUri};
+use turnpike_traffic::message::{Head, Peer};
 
 /// The same allocator as a node's.
 #[cfg(feature = "jemalloc")]

@@ -10,7 +10,7 @@ use super::secrets::contents;
 use crate::node::TelemetryConfig;
 use turnpike_control::text_file;
 use turnpike_exporters::{Collector, LogDestination, TraceDestination};
-use turnpike_traffic::integration::Origin;
+use turnpike_http::client::Origin;
 
 /// How much a node keeps of what has happened, and where it sends logs and traces.
 #[derive(Args)]

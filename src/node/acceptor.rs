@@ -15,8 +15,9 @@ use super::files::Reserve;
 use super::handlers::Role;
 use super::shared::Shared;
 use super::tls::{self, Handshakes};
-use turnpike_traffic::client_stream::ClientStream;
-use turnpike_traffic::ingress::{self, ReadTimeouts, Timeouts};
+use turnpike_http::client_stream::ClientStream;
+use turnpike_http::server::{self, ReadTimeouts, Timeouts};
+use turnpike_traffic::ingress::Listener;
 
 /// Timeout for the head of a request.
 const HEAD_DEADLINE: Duration = Duration::from_secs(10);
@@ -92,10 +93,10 @@ impl Acceptor {
     async fn worker(self, port: u16) -> Result<Worker, ()> {
         let Self { role, tls, shared, reserve } = self;
         let read = if role.serves_apis() { CALLERS } else { OPERATORS };
-        let listener = role.listener(&shared, port, tls.is_some()).await?;
+        let listener = Rc::new(role.listener(&shared, port, tls.is_some()).await?);
         let timeouts = Timeouts { read, idle: KEEP_ALIVE };
-        let server = ingress::Server::new(listener, timeouts, shared.clock.clone());
-        Ok(Worker { reserve, handshakes: tls.map(Handshakes::new), server })
+        let server = server::Server::new(timeouts, shared.clock.clone());
+        Ok(Worker { reserve, handshakes: tls.map(Handshakes::new), server, listener })
     }
 }
 
@@ -104,7 +105,8 @@ struct Worker {
     reserve: Arc<Reserve>,
     /// For a listener with TLS.
     handshakes: Option<Handshakes>,
-    server: ingress::Server,
+    server: server::Server,
+    listener: Rc<Listener>,
 }
 
 impl Worker {
@@ -116,7 +118,7 @@ impl Worker {
             let socket = admitted?;
             socket.set_nodelay(true)?;
             let stream = self.secure(socket).await?;
-            self.server.serve(stream).await;
+            self.listener.serve(&self.server, stream).await;
             Ok(())
         }
     }

@@ -7,10 +7,10 @@ use futures_util::future::LocalBoxFuture;
 
 use super::shared::Shared;
 use turnpike_cloudwatch::alarms::{Action, Evaluator, Failure, Notification, Notifier};
+use turnpike_http::client::http1::Client;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_rollouts::{Order, Rollouts, webhook};
 use turnpike_traffic::integration::aws::{Aws, Input, Place};
-use turnpike_traffic::integration::http1::Client;
 
 /// Timeout for SNS's answer.
 const TIMEOUT: Duration = Duration::from_secs(10);

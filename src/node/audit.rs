@@ -13,8 +13,8 @@ use super::config::Config;
 use super::shared::Shared;
 use turnpike_audit::{Bucket, Delivery, Expected, File};
 use turnpike_control::wire::{Answer, Error};
+use turnpike_http::client::http1::Client;
 use turnpike_traffic::integration::aws::{Aws, Input, Place};
-use turnpike_traffic::integration::http1::Client;
 
 /// Timeout for writing a file.
 const TIMEOUT: Duration = Duration::from_secs(30);

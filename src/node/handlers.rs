@@ -10,9 +10,10 @@ use actix_web::{App, HttpRequest, HttpResponse};
 use super::shared::Shared;
 use super::{acme, admin, console};
 use turnpike_control::listener as control;
+use turnpike_http::server::Application;
 use turnpike_observe::recorder::Format;
 use turnpike_traffic::execute::address;
-use turnpike_traffic::ingress::{Apis, Application, Destination, Listener};
+use turnpike_traffic::ingress::{Apis, Destination, Listener};
 use turnpike_traffic::websocket::Upgrader;
 
 /// What a listener is for.

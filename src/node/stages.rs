@@ -6,7 +6,7 @@ use actix::Arbiter;
 use tokio::sync::watch;
 
 use turnpike_catalog::{Catalog, ChangeListener};
-use turnpike_traffic::integration::Upstream;
+use turnpike_http::client::Upstream;
 use turnpike_traffic::stage::{Directory, StageSupervisor};
 
 /// Timeout for compiling all stages when a node starts.

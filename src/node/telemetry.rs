@@ -11,12 +11,12 @@ use turnpike_cloudwatch::Metrics;
 use turnpike_control::Stores;
 use turnpike_exporters::{Exporters, Printer, Source, TraceDestination};
 use turnpike_functions::Settings as FunctionSettings;
+use turnpike_http::client::Upstream;
 use turnpike_logs::{Logs, Settings};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::Recorder;
 use turnpike_traffic::execute::explain::Explain;
 use turnpike_traffic::execute::{Monitor, Sampler, Tracer};
-use turnpike_traffic::integration::Upstream;
 use turnpike_traffic::integration::aws::{Aws, Environment};
 
 /// Bytes that logs and metrics leave free beyond the disk's reserve, for the cluster's store.

@@ -16,8 +16,6 @@ pub mod usage;
 pub mod authorizer;
 pub mod integration;
 
-pub mod client_stream;
-mod event_loop;
 pub mod message;
 
 pub mod ids;

@@ -3,18 +3,21 @@
 /// Each part with pieces of its functions' names, separated by spaces. The piece that comes first
 /// in a name decides, and of several there the longest. Inlined code counts for its caller.
 const PARTS: &[(&str, &str)] = &[
-    ("server", "turnpike_traffic::ingress turnpike_traffic::client_stream turnpike::"),
-    ("server: HTTP/1.1", "turnpike_traffic::ingress::http1"),
-    ("server: HTTP/2", "turnpike_traffic::ingress::http2 h2:: hyper"),
+    (
+        "server",
+        "turnpike_traffic::ingress turnpike_http::server turnpike_http::client_stream turnpike::",
+    ),
+    ("server: HTTP/1.1", "turnpike_http::server::http1"),
+    ("server: HTTP/2", "turnpike_http::server::http2 h2:: hyper"),
     ("actix", "actix"),
     ("phases", "turnpike_traffic:: turnpike_model:: turnpike_catalog:: turnpike_cluster::"),
-    ("client", "turnpike_traffic::integration::"),
-    ("WebSocket", "turnpike_traffic::websocket"),
+    ("client", "turnpike_http::client:: turnpike_aws:: turnpike_traffic::integration::"),
+    ("WebSocket", "turnpike_traffic::websocket turnpike_http::websocket"),
     ("keys and limits", "turnpike_traffic::usage"),
     ("identity", "turnpike_identity:: turnpike_iam:: turnpike_traffic::authorizer"),
     ("templates and JSON", "turnpike_mapping:: serde jsonschema:: corosensei::"),
     ("metrics and logs", "turnpike_observe:: metrics tracing"),
-    ("HTTP types", "turnpike_traffic::message http::"),
+    ("HTTP types", "turnpike_traffic::message turnpike_http:: http::"),
     ("HTTP parser", "httparse::"),
     ("TLS and digests", "rustls tokio_rustls aws_lc aes gcm_ sha256_ sha512_"),
     ("event loop", "tokio mio:: futures std::sys std::net std::io epoll_ recv send writev"),
@@ -51,7 +54,7 @@ mod tests {
     #[test]
     fn the_first_and_longest_piece_decides() {
         for (function, part) in [
-            ("turnpike_traffic::ingress::http1::serve::{{closure}}", "server: HTTP/1.1"),
+            ("turnpike_http::server::http1::serve::{{closure}}", "server: HTTP/1.1"),
             ("turnpike_traffic::execute::integration::send", "phases"),
             ("<actix_http::h1::Dispatcher<T> as core::future::Future>::poll", "actix"),
             ("core::ptr::drop_in_place<bytes::Bytes>", "drops"),

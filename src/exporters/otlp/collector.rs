@@ -6,7 +6,7 @@ use std::sync::Arc;
 use http::uri::PathAndQuery;
 use http::{HeaderName, HeaderValue};
 
-use turnpike_traffic::integration::Origin;
+use turnpike_http::client::Origin;
 
 /// Maximum length of a collector's response, in bytes.
 pub(super) const MAX_ANSWER: usize = 64 << 10;

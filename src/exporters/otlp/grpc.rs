@@ -15,7 +15,7 @@ use tokio_rustls::TlsConnector;
 
 use super::collector::{Collector, MAX_ANSWER};
 use crate::delivery::Failure;
-use turnpike_traffic::integration::Origin;
+use turnpike_http::client::Origin;
 
 /// Length of what stands before a message: whether it is compressed, and its length.
 const PREFIX: usize = 5;

@@ -13,10 +13,10 @@ use rustls::ClientConfig;
 
 use crate::delivery::{Exporter, Failure, TIMEOUT};
 use collector::MAX_ANSWER;
+use turnpike_http::client::http1::{Call, Client};
+use turnpike_http::{Body, Headers, Known};
 use turnpike_observe::log_event::LogEvent;
 use turnpike_observe::spans::Sampled;
-use turnpike_traffic::integration::http1::{Call, Client};
-use turnpike_traffic::message::{Body, Headers, Known};
 
 pub use collector::Collector;
 

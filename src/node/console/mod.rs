@@ -161,16 +161,16 @@ impl Browser {
     /// Answers a call of `@connections`; `None` if no WebSocket API is served at its path.
     async fn connections(&self, call: Call) -> Option<Answer> {
         let Shared { management, control, clock, .. } = &*self.shared;
-        let mut headers = message::Headers::default();
+        let mut headers = turnpike_http::Headers::default();
         for (name, value) in &call.headers {
-            headers.append_text(message::Name::given(name.as_bytes()).ok()?, value);
+            headers.append_text(turnpike_http::Name::given(name.as_bytes()).ok()?, value);
         }
         let head = message::Head {
             id: ids::long(),
             extended: ids::short(),
             arrived: clock.since_epoch(),
             method: call.method.parse().ok()?,
-            uri: message::RequestUri::parse(&format!("{}?{}", call.path, call.query))?,
+            uri: turnpike_http::RequestUri::parse(&format!("{}?{}", call.path, call.query))?,
             host: "localhost".into(),
             headers,
             peer: message::Peer::Address(call.source_ip?),
@@ -178,7 +178,7 @@ impl Browser {
             secure: call.secure,
             client: None,
         };
-        let request = message::Request::new(head, message::Body::Whole(call.body));
+        let request = message::Request::new(head, turnpike_http::Body::Whole(call.body));
         let (target, callers) =
             (management.target(&request)?, CallerCache::new(control.iam.clone()));
         let reply = Box::pin(management.serve(request, target, &callers)).await;

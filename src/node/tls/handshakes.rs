@@ -12,7 +12,7 @@ use tokio_rustls::LazyConfigAcceptor;
 
 use super::settings::Settings;
 use crate::node::acme;
-use turnpike_traffic::client_stream::ClientStream;
+use turnpike_http::client_stream::ClientStream;
 
 /// Timeout for a handshake, from the connection's begin on.
 const TIMEOUT: Duration = Duration::from_secs(10);

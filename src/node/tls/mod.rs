@@ -25,7 +25,7 @@ use chosen::Chosen;
 use missing::NoCertificate;
 use policies::Policy;
 
-use turnpike_traffic::client_stream::HTTP2;
+use turnpike_http::client_stream::HTTP2;
 
 pub(super) use handshakes::Handshakes;
 pub(super) use settings::Settings;

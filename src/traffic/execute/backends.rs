@@ -10,10 +10,11 @@ use super::integration::failures::broken;
 use super::memory::BodyMemory;
 use super::validation::Validator;
 use crate::integration::aws::Aws;
-use crate::integration::http1;
 use crate::integration::issuers::Issuers;
 use crate::integration::lambda::Lambda;
-use crate::message::{Body, Refusal};
+use crate::message::Refusal;
+use turnpike_http::Body;
+use turnpike_http::client::http1;
 use turnpike_observe::clock::Clock;
 
 /// How a node reaches backends. Cheap to clone; all workers share it.

@@ -12,8 +12,9 @@ use super::outcome::Outcome;
 use super::steps::{Accepted, Routed};
 use super::transform::sources::Sources;
 use crate::authorizer::decide;
-use crate::message::{Body, Details, FieldValue, Known, Refusal, Reply};
+use crate::message::{Details, Refusal};
 use crate::stage::{CachePolicy, CachedResponse, Lookup, MAX_CACHED_BODY};
+use turnpike_http::{Body, FieldValue, Known, Reply};
 use turnpike_mapping::parameters::Source;
 use turnpike_model::rest::{GatewayResponseType, UnauthorizedCacheControl};
 

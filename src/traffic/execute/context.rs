@@ -11,11 +11,10 @@ use super::socket::SocketEvent;
 use super::transform::headers::{is_taken_off, source_ip, trace_id};
 use super::{Owner, PrivateNetwork, request_time};
 use crate::authorizer::Authorized;
-use crate::message::{
-    ClientCertificate, FieldValue, Head, Headers, Known, Name, Peer, Request, TlsClient,
-};
+use crate::message::{ClientCertificate, Head, Peer, Request, TlsClient};
 use crate::stage::{BasePaths, CompiledMethod, CompiledStage, Deployed, PathParameters, Side};
 use crate::usage::KeyAccess;
+use turnpike_http::{FieldValue, Headers, Known, Name};
 use turnpike_iam::KnownCaller;
 use turnpike_mapping::input::{self, Parameters};
 use turnpike_mapping::query::Query;

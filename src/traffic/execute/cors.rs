@@ -5,8 +5,8 @@ use http::StatusCode;
 use super::context::Context;
 use super::outcome::Outcome;
 use super::steps::Located;
-use crate::message::{Body, Headers, Reply};
 use crate::stage::{CompiledCors, CompiledMethod};
+use turnpike_http::{Body, Headers, Reply};
 use turnpike_model::rest::{AuthorizationType, Verb};
 
 /// The response to a preflight request, unless a route takes it: one that is for `OPTIONS` itself, or

@@ -10,8 +10,9 @@ use http::{HeaderValue, StatusCode};
 
 use super::context::Context;
 use super::transform::sources::Sources;
-use crate::message::{Body, Details, FieldValue, Headers, Known, Refusal, Reply};
+use crate::message::{Details, Refusal};
 use crate::stage::{CompiledGatewayResponse, TargetKind, accepted};
+use turnpike_http::{Body, FieldValue, Headers, Known, Reply};
 use turnpike_mapping::parameters::Source;
 use turnpike_model::rest::GatewayResponseType;
 

@@ -22,12 +22,11 @@ use super::outcome::Outcome;
 use super::steps::{Admitted, Routed};
 use super::{Backends, Owner, Reach, gateway_response, perform};
 use crate::ids;
-use crate::integration::Upstream;
 use crate::integration::issuers::Unavailable;
-use crate::message::{
-    Body, FieldValue, Head, Headers, Known, Name, Peer, Refusal, Request, RequestUri,
-};
+use crate::message::{Head, Peer, Refusal, Request};
 use crate::stage::{CompiledAuthorizer, CompiledStage, PathParameters, Side};
+use turnpike_http::client::Upstream;
+use turnpike_http::{Body, FieldValue, Headers, Known, Name, RequestUri};
 use turnpike_identity::caller_proof::CallerProof;
 use turnpike_identity::jwks::KeySet;
 use turnpike_model::id::StageName;

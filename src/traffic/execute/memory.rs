@@ -10,7 +10,8 @@ use http::StatusCode;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::message::{Body, BodyError, Details, MAX_UNCOUNTED, Refusal};
+use crate::message::{Details, Refusal};
+use turnpike_http::{Body, BodyError, MAX_UNCOUNTED};
 use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::metrics;
 

@@ -12,7 +12,8 @@ use super::monitoring::log_lines;
 use super::outcome::Outcome;
 use super::steps::{Accepted, Admitted};
 use super::transform::sources::Sources;
-use crate::message::{Body, Details, Known, Refusal};
+use crate::message::{Details, Refusal};
+use turnpike_http::{Body, Known};
 use turnpike_model::rest::GatewayResponseType;
 
 /// Validates parameters and body. A body is read whole only if there is a model for its type.

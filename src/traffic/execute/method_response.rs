@@ -7,7 +7,7 @@ use super::monitoring::log_lines;
 use super::outcome::Outcome;
 use super::steps::{Author, Mapped};
 use super::transform::headers::is_of_hop;
-use crate::message::{FieldValue, Headers, Known, Reply};
+use turnpike_http::{FieldValue, Headers, Known, Reply};
 
 /// What renamed headers begin with; their own names follow as they were spelled.
 const REMAPPED: &str = "x-amzn-Remapped-";

@@ -49,7 +49,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::message::{Refusal, Reply, Request};
+use crate::message::{Refusal, Request};
 use crate::stage::Directory;
 use crate::usage::KeyCache;
 use access::{api_key, quota, throttle};
@@ -60,6 +60,7 @@ use monitoring::{samples, trial};
 use outcome::Outcome;
 use steps::{Admitted, Located};
 use transform::compression;
+use turnpike_http::Reply;
 use turnpike_iam::CallerCache;
 use turnpike_observe::clock::Clock;
 

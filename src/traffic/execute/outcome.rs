@@ -15,13 +15,14 @@ use super::monitoring::trace::Trace;
 use super::socket::SocketEvent;
 use super::transform::headers::spelled_trace_id;
 use crate::authorizer::{Authorized, Denied};
-use crate::integration::http1;
-use crate::message::{FieldValue, Known, Peer, Refusal, Reply, Request, TlsClient};
+use crate::message::{Peer, Refusal, Request, TlsClient};
 use crate::stage::{
     BasePaths, CompiledAuthorizer, CompiledMethod, CompiledRoute, CompiledStage, PathParameters,
     Side,
 };
 use crate::usage::KeyAccess;
+use turnpike_http::client::http1;
+use turnpike_http::{FieldValue, Known, Reply};
 use turnpike_iam::KnownCaller;
 use turnpike_model::rest::Strings;
 use turnpike_observe::execution_log::{ExecutionLog, Line};

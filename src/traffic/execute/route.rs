@@ -7,8 +7,9 @@ use http::{HeaderName, Method, StatusCode};
 
 use super::outcome::Outcome;
 use super::steps::{Located, Routed};
-use crate::message::{Details, Known, Refusal, Request};
+use crate::message::{Details, Refusal, Request};
 use crate::stage::CompiledMethod;
+use turnpike_http::Known;
 use turnpike_model::rest::GatewayResponseType;
 
 /// Replaces the request's verb ("known issues" of the developer guide).

@@ -3,14 +3,9 @@
 
 pub mod aws;
 mod fetching;
-pub mod http1;
 pub mod issuers;
 pub mod lambda;
 mod mock;
-mod origin;
-mod tls;
 mod turns;
 
 pub use mock::status_code;
-pub use origin::Origin;
-pub use tls::{EndpointTls, Identity, Kinds, Upstream};

@@ -6,7 +6,7 @@ use std::ops::Deref;
 
 use http::StatusCode;
 
-use super::BodyError;
+use turnpike_http::BodyError;
 use turnpike_model::rest::GatewayResponseType;
 
 /// Why a request ends early. It is a box, so that each phase's result is as small as its success.

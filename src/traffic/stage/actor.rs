@@ -12,8 +12,8 @@ use super::cache;
 use super::carried_over::CarriedOver;
 use super::compiled::{CompiledStage, Sources};
 use super::directory::Slot;
-use crate::integration::{Identity, Upstream};
 use turnpike_catalog::{Catalog, Documents, EncodedDocument, Sealed, keys};
+use turnpike_http::client::{Identity, Upstream};
 use turnpike_model::id::{ApiId, ClientCertificateId, DeploymentId, StageName};
 use turnpike_model::rest::{ClientCertificate, Flushes};
 

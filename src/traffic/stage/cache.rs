@@ -12,7 +12,7 @@ use metrics::Counter;
 
 use super::coalescing_cache::{CoalescingCache, Key, Weighed, cache_key};
 use super::throttle::{MethodSettings, setting};
-use crate::message::Headers;
+use turnpike_http::Headers;
 use turnpike_mapping::parameters::Source;
 use turnpike_model::http::ResponseCache;
 use turnpike_model::rest::{Method, Stage, Strings, TransferMode, UnauthorizedCacheControl, Verb};

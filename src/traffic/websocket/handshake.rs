@@ -8,7 +8,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use http::{Method, StatusCode};
 
-use crate::message::{Details, Head, Headers, Known, Refusal};
+use crate::message::{Details, Head, Refusal};
+use turnpike_http::{Headers, Known};
 
 /// GUID that is appended to a client's key before it is hashed (RFC 6455, 1.3).
 const ACCEPT_GUID: &[u8] = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -92,7 +93,7 @@ mod tests {
 
     use super::*;
     use crate::message::Peer;
-    use crate::message::RequestUri;
+    use turnpike_http::RequestUri;
 
     fn head(method: &Method, fields: &[(&'static str, &'static str)]) -> Head {
         let mut headers = Headers::default();

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use super::wire;
+use turnpike_http::websocket;
 
 /// The limits of one connection and of all connections of a node. The defaults are AWS's where AWS
 /// has a limit.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// Limits of the frames and messages that clients send.
-    pub wire: wire::Limits,
+    pub wire: websocket::Limits,
     /// Time without traffic after which a connection is closed.
     pub idle: Duration,
     /// Whether a client's ping counts as traffic.
@@ -48,7 +48,7 @@ impl Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            wire: wire::Limits::default(),
+            wire: websocket::Limits::default(),
             idle: Self::IDLE,
             pings_count: true,
             lifetime: Self::LIFETIME,

@@ -16,7 +16,7 @@ use super::messages::{
 use super::registry::Registry;
 use super::sdk_retries::{Attempt, SdkRetries};
 use super::stage_connections::{Audience, StageConnections};
-use super::wire;
+use turnpike_http::websocket;
 use turnpike_model::connection::ConnectionId;
 
 /// Close reason of `DeleteConnection`, as AWS gives it.
@@ -61,7 +61,7 @@ impl LocalConnections {
             return Ok(());
         }
         let connections = self.stage(stage).ok_or(CommandError::Gone)?;
-        let delivered = connections.deliver(id, wire::text(text)).await;
+        let delivered = connections.deliver(id, websocket::text(text)).await;
         let metrics = connections.metrics();
         match delivered {
             Ok(()) => {
@@ -129,7 +129,7 @@ impl LocalConnections {
         let _permit = self.broadcasts.try_acquire().map_err(|_| CommandError::Busy)?;
         let mut counts = BroadcastCounts::default();
         let Some(connections) = self.stage(stage) else { return Ok(counts) };
-        let frames = wire::text(text);
+        let frames = websocket::text(text);
         for handles in connections.handles(audience).chunks(BROADCAST_BATCH) {
             let sent = handles.iter().map(|handle| handle.deliver(Bytes::clone(&frames)));
             for result in join_all(sent).await {

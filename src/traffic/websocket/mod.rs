@@ -24,7 +24,6 @@ mod router;
 mod sdk_retries;
 mod stage_connections;
 mod upgrade;
-pub mod wire;
 
 pub use connection_limiter::ConnectionLimiter;
 pub use disconnects::{DisconnectCoordinator, OrphanedConnections};

@@ -16,10 +16,11 @@ use super::connection_limiter::{ConnectionLimiter, LimitExceeded, Permit};
 use super::handshake;
 use super::limits::Limits;
 use super::registry::Registry;
-use crate::client_stream::ClientStream;
 use crate::execute::Execute;
 use crate::execute::socket::Connected;
-use crate::message::{Details, Refusal, Reply, Request};
+use crate::message::{Details, Refusal, Request};
+use turnpike_http::Reply;
+use turnpike_http::client_stream::ClientStream;
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::rest::GatewayResponseType;
 

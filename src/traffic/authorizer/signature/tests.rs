@@ -19,7 +19,8 @@ use uuid::Uuid;
 
 use super::*;
 use crate::authorizer::condition;
-use crate::message::{Headers, Peer, RequestUri};
+use crate::message::Peer;
+use turnpike_http::{Headers, RequestUri};
 
 const NOW: i64 = 1_767_225_600;
 const REGION: &str = "eu-west-1";

@@ -11,9 +11,10 @@ use http::StatusCode;
 use crate::authorizer::Permission;
 use crate::execute::outcome::Outcome;
 use crate::execute::steps::{Admitted, Keyed};
-use crate::message::{Details, Head, Known, Refusal};
+use crate::message::{Details, Head, Refusal};
 use crate::stage::{CompiledMethod, CompiledStage};
 use crate::usage::{KeyAccess, KeyCache};
+use turnpike_http::Known;
 use turnpike_model::rest::{ApiKeySource, GatewayResponseType};
 use turnpike_observe::execution_log::AccessLine;
 

@@ -99,7 +99,8 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::message::{Body, Head, Headers, Peer, RequestUri};
+    use crate::message::{Head, Peer};
+    use turnpike_http::{Body, Headers, RequestUri};
 
     /// A request to `a.example` that arrives in 2026.
     fn request(client: Option<TlsClient>) -> Request {

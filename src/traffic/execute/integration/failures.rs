@@ -3,9 +3,11 @@
 use http::StatusCode;
 
 use crate::execute::context::Context;
-use crate::integration::{http1, lambda};
-use crate::message::{BodyError, Details, Refusal};
+use crate::integration::lambda;
+use crate::message::{Details, Refusal};
 use crate::stage::Rights;
+use turnpike_http::BodyError;
+use turnpike_http::client::http1;
 use turnpike_model::rest::GatewayResponseType;
 
 /// The refusal for a response whose body can't be read.

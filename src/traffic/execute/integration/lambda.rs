@@ -4,9 +4,10 @@ use bytes::Bytes;
 use http::StatusCode;
 
 use crate::execute::outcome::Outcome;
-use crate::integration::http1;
 use crate::integration::lambda::FUNCTION_ERROR;
-use crate::message::{Details, Headers, Refusal, members};
+use crate::message::{Details, Refusal, members};
+use turnpike_http::Headers;
+use turnpike_http::client::http1;
 use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::execution_log::Line;
 

@@ -14,10 +14,11 @@ use super::monitoring::explain::SHOWN;
 use super::monitoring::log_lines;
 use super::outcome::Outcome;
 use super::steps::{Answer, Answered, Call, Mapped, Prepared, Routed};
-use crate::integration::http1;
 use crate::integration::lambda::{FUNCTION_ERROR, Invocation, MAX_PAYLOAD};
-use crate::message::{Body, Refusal};
+use crate::message::Refusal;
 use failures::{broken, refuse, refused};
+use turnpike_http::Body;
+use turnpike_http::client::http1;
 
 /// Maximum length of a streamed response that a test invocation reads, in bytes: AWS's limit.
 const MAX_TESTED: u64 = 1024 * 1024;

@@ -13,10 +13,11 @@ use crate::execute::monitoring::log_lines;
 use crate::execute::outcome::Outcome;
 use crate::execute::steps::{Routed, ServiceCall};
 use crate::integration::aws::As;
-use crate::integration::http1;
 use crate::integration::lambda::{Invocation, MAX_PAYLOAD};
-use crate::message::{Body, Refusal};
+use crate::message::Refusal;
 use crate::stage::{CompiledAws, CompiledIntegration, Rights};
+use turnpike_http::Body;
+use turnpike_http::client::http1;
 
 /// Calls a service.
 pub(crate) async fn call(

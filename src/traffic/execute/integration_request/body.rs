@@ -11,8 +11,9 @@ use crate::execute::rendering::render;
 use crate::execute::socket;
 use crate::execute::transform::content::{self, Content};
 use crate::execute::transform::templates::Overrides;
-use crate::message::{Details, Known, Refusal};
+use crate::message::{Details, Refusal};
 use crate::stage::{Chosen, TemplateChoice};
+use turnpike_http::Known;
 use turnpike_mapping::document::Document;
 use turnpike_model::rest::{ContentHandling, GatewayResponseType};
 

@@ -17,10 +17,12 @@ use super::monitoring::{log_lines, tracer};
 use super::outcome::Outcome;
 use super::steps::{Accepted, Call, Prepared, Routed};
 use super::transform::templates::Overrides;
-use crate::integration::{Origin, http1, status_code};
-use crate::message::{Body, Refusal};
+use crate::integration::status_code;
+use crate::message::Refusal;
 use crate::stage::{CompiledHttp, CompiledIntegration, CompiledMock};
 use body::{convert, transform};
+use turnpike_http::Body;
+use turnpike_http::client::{Origin, http1};
 use turnpike_mapping::document::Document;
 use values::{Filled, Values, fill, split_uri};
 

@@ -11,9 +11,10 @@ use crate::execute::context::Context;
 use crate::execute::steps::{Routed, ServiceCall};
 use crate::execute::transform::templates::Overrides;
 use crate::integration::aws::{AwsUri, Callee, Operation, Place, Style, is_name_byte};
-use crate::integration::http1;
-use crate::message::{Body, Refusal};
+use crate::message::Refusal;
 use crate::stage::{CompiledAws, Rights, TargetKind};
+use turnpike_http::Body;
+use turnpike_http::client::http1;
 use turnpike_mapping::document::Document;
 
 /// Tells Lambda the ARN of the method that invokes a function: permissions are granted to methods.

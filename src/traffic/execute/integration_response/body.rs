@@ -13,8 +13,9 @@ use crate::execute::rendering::render;
 use crate::execute::socket;
 use crate::execute::transform::content::{self, Content};
 use crate::execute::transform::templates::Overrides;
-use crate::message::{Headers, Known, Refusal};
+use crate::message::Refusal;
 use crate::stage::{CompiledResponse, accepted};
+use turnpike_http::{Headers, Known};
 use turnpike_mapping::template::Template;
 use turnpike_model::rest::ContentHandling;
 

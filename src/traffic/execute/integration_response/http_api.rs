@@ -12,8 +12,9 @@ use crate::execute::context::Context;
 use crate::execute::outcome::Outcome;
 use crate::execute::steps::{Answer, Author, Mapped};
 use crate::execute::transform::http_mapping::{Changed, Message};
-use crate::message::{Body, FieldValue, Headers, Known, Refusal, members};
+use crate::message::{Refusal, members};
 use crate::stage::{HttpTarget, Mappings, Payload, TargetKind};
+use turnpike_http::{Body, FieldValue, Headers, Known};
 
 /// Passes an answer on, with the mappings for its status.
 pub(super) async fn map(

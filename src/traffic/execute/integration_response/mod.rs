@@ -14,11 +14,12 @@ use super::Backends;
 use super::outcome::Outcome;
 use super::steps::{Answer, Answered, Author, Mapped};
 use super::transform::templates;
-use crate::integration::http1;
 use crate::integration::lambda::FUNCTION_ERROR;
-use crate::message::{Body, Headers, Known, Refusal};
+use crate::message::Refusal;
 use crate::stage::{CompiledIntegration, CompiledResponse, Selector};
 use selection::{declared, error_message, select, unusable};
+use turnpike_http::client::http1;
+use turnpike_http::{Body, Headers, Known};
 
 /// An endpoint's response with its whole body.
 struct Received {

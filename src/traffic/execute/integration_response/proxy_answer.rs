@@ -12,7 +12,8 @@ use serde_json::{Map, Value};
 
 use crate::execute::context::Context;
 use crate::execute::steps::{Author, Mapped};
-use crate::message::{Body, Details, FieldValue, Headers, Known, Name, Refusal};
+use crate::message::{Details, Refusal};
+use turnpike_http::{Body, FieldValue, Headers, Known, Name};
 use turnpike_model::rest::GatewayResponseType;
 
 /// Separates the head of a streamed response from its body.

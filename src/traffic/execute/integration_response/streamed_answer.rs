@@ -12,7 +12,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::proxy_answer::{DELIMITER, ProxyAnswer};
 use crate::execute::steps::{Author, Mapped};
-use crate::message::{Body, BodyError, ByteStream, Refusal};
+use crate::message::Refusal;
+use turnpike_http::{Body, BodyError, ByteStream};
 
 /// Maximum length of the head, in bytes: AWS's limit.
 const MAX_HEAD: usize = 16 * 1024;

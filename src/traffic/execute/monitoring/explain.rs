@@ -10,8 +10,9 @@ use http::StatusCode;
 
 use crate::execute::context::Context;
 use crate::execute::outcome::Outcome;
-use crate::message::{Known, Refusal};
+use crate::message::Refusal;
 use crate::stage::Side;
+use turnpike_http::Known;
 use turnpike_identity::expiring_token;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_observe::clock::Clock;

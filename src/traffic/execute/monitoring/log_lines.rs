@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use crate::execute::outcome::Outcome;
 use crate::execute::steps::Routed;
-use crate::integration::http1;
-use crate::message::{Body, Headers, Known, Reply};
+use turnpike_http::client::http1;
+use turnpike_http::{Body, Headers, Known, Reply};
 use turnpike_mapping::query::Query;
 use turnpike_observe::execution_log::{ConnectionLine, ExecutionLog, Line, Pairs};
 

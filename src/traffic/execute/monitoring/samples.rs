@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::execute::context::Context;
 use crate::execute::outcome::Outcome;
-use crate::message::Reply;
 use crate::stage::{CompiledMethod, CompiledStage, Side};
+use turnpike_http::Reply;
 use turnpike_observe::route_metrics::SocketCount;
 use turnpike_observe::samples::Measure::{
     self, Bytes, ClientErrors, Count, Latency, Requests, ServerErrors, Time,

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use crate::ids;
-use crate::message::{FieldValue, Head, Headers, Known};
+use crate::message::Head;
+use turnpike_http::{FieldValue, Headers, Known};
 use turnpike_observe::spans::{Call, INTEGRATION};
 use turnpike_observe::trace_context::{other_parts, w3c_header, xray_header};
 

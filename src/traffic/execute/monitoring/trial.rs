@@ -37,9 +37,10 @@ mod tests {
 
     use super::*;
     use crate::execute::Owner;
-    use crate::message::{Body, Refusal, Request};
+    use crate::message::{Refusal, Request};
     use crate::stage::Side;
     use crate::stage::tests::{Stages, canary, head, stage, trial};
+    use turnpike_http::Body;
     use turnpike_model::rest::{Canary, Stage, Trial};
     use turnpike_observe::side_figures::SideFigures;
 

@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::authorizer::{Authorized, Permission};
 use crate::ids;
-use crate::message::{Head, Headers, Peer, RequestUri};
+use crate::message::{Head, Peer};
 use crate::usage::KeyAccess;
+use turnpike_http::{Headers, RequestUri};
 use turnpike_iam::KnownCaller;
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::id::{ApiId, StageName};

@@ -2,7 +2,7 @@
 
 use http::HeaderName;
 
-use crate::message::Headers;
+use turnpike_http::Headers;
 
 /// Groups to join, separated by commas.
 const JOIN: HeaderName = HeaderName::from_static("turnpike-join");

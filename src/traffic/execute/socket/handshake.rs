@@ -17,8 +17,9 @@ use crate::execute::monitoring::log_lines;
 use crate::execute::outcome::Outcome;
 use crate::execute::steps::{Admitted, Located, Routed};
 use crate::execute::{Execute, gateway_response, method_response};
-use crate::message::{Headers, Known, Name, Refusal, Reply, Request};
+use crate::message::{Refusal, Request};
 use crate::stage::CONNECT;
+use turnpike_http::{Headers, Known, Name, Reply};
 use turnpike_model::connection::ConnectionId;
 
 /// Maximum length of path and query in a handshake, in characters.

@@ -34,8 +34,9 @@ use super::monitoring::log_lines;
 use super::outcome::Outcome;
 use super::steps::{Accepted, Mapped, Routed};
 use super::{Backends, Execute, integration, integration_request, integration_response};
-use crate::message::{Body, Refusal, Request};
+use crate::message::{Refusal, Request};
 use crate::stage::{CompiledRoute, CompiledStage, Side};
+use turnpike_http::Body;
 
 impl Execute {
     /// Starts an event of an open connection. Returns the outcome, and the request that stands for

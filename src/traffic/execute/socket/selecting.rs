@@ -6,7 +6,8 @@ use http::StatusCode;
 
 use crate::execute::context::Context;
 use crate::execute::transform::sources::Sources;
-use crate::message::{FieldValue, Headers, Refusal};
+use crate::message::Refusal;
+use turnpike_http::{FieldValue, Headers};
 use turnpike_mapping::document::Unread;
 use turnpike_mapping::jsonpath::Limit;
 use turnpike_mapping::parameters::{ResponseSource, Source};

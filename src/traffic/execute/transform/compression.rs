@@ -18,7 +18,8 @@ use crate::execute::context::Context;
 use crate::execute::integration::failures::broken;
 use crate::execute::memory::BodyMemory;
 use crate::execute::steps::Located;
-use crate::message::{Body, BodyError, ByteStream, Details, Head, Known, Peer, Refusal, Reply};
+use crate::message::{Details, Head, Peer, Refusal};
+use turnpike_http::{Body, BodyError, ByteStream, Known, Reply};
 use turnpike_model::rest::GatewayResponseType;
 
 /// Length of the pieces in which a body is compressed, in bytes. Other requests run between two

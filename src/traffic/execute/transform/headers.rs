@@ -5,7 +5,8 @@ use std::io::Write;
 use std::net::IpAddr;
 
 use crate::ids;
-use crate::message::{FieldValue, Head, Headers, Known, Name, Peer};
+use crate::message::{Head, Peer};
+use turnpike_http::{FieldValue, Headers, Known, Name};
 
 /// Whether a caller's header is passed on to an `HTTP_PROXY` backend
 /// (docs/aws-behaviour/requests.md#headers).

@@ -3,8 +3,9 @@
 use std::borrow::Cow;
 
 use crate::execute::context::Context;
-use crate::message::{Body, Headers, Known, Name, Refusal};
+use crate::message::Refusal;
 use crate::stage::Mappings;
+use turnpike_http::{Body, Headers, Known, Name};
 use turnpike_mapping::http_parameters::{Action, Change, Piece};
 use turnpike_mapping::parameters::{BodyError, in_body};
 use turnpike_mapping::{path, query};

@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::headers::is_taken_off;
 use crate::execute::context::Context;
-use crate::message::{FieldValue, Name};
+use turnpike_http::{FieldValue, Name};
 use turnpike_mapping::jsonpath::Limit;
 use turnpike_mapping::parameters::{BodyError, Source, in_body};
 use turnpike_mapping::query::Query;

@@ -9,7 +9,8 @@ use http::HeaderValue;
 
 use super::content::Content;
 use crate::execute::context::{Context, NAMES};
-use crate::message::{ClientCertificate, Headers, Name};
+use crate::message::ClientCertificate;
+use turnpike_http::{Headers, Name};
 use turnpike_mapping::document::Document;
 use turnpike_mapping::input::{Input, Parameters, Request};
 use turnpike_mapping::query;

@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use super::sts::refusal;
 use super::{As, Aws, Error, Operation, Place, Style};
-use crate::integration::http1;
-use crate::message::{Body, Headers, Known};
+use turnpike_http::client::http1;
+use turnpike_http::{Body, Headers, Known};
 
 /// Maximum length of a response that the node reads itself, in bytes.
 const MAX_RESPONSE: u64 = 1024 * 1024;

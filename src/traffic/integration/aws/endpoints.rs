@@ -13,7 +13,7 @@ use super::Error;
 use super::environment::Environment;
 use super::profiles::Profiles;
 use super::services::{Found, Options, Service};
-use crate::integration::Origin;
+use turnpike_http::client::Origin;
 
 /// Maximum number of cached endpoints. Further ones are resolved for each call.
 const MAX_CACHED: usize = 256;

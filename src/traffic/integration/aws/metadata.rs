@@ -13,8 +13,8 @@ use time::format_description::well_known::Rfc3339;
 use super::environment::Environment;
 use super::profiles::Profiles;
 use super::session::Session;
-use crate::integration::Origin;
 use crate::integration::fetching::{Fetcher, answer, answer_once};
+use turnpike_http::client::Origin;
 
 /// The host of container credentials if the environment gives only a path.
 const CONTAINER: &str = "http://169.254.170.2";

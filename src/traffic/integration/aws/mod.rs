@@ -28,7 +28,6 @@ use rustls::ClientConfig;
 use tokio::runtime::Handle;
 
 use crate::integration::fetching::Fetcher;
-use crate::integration::http1;
 use callers::Callers;
 use chain::Chain;
 use credentials_cache::CredentialsCache;
@@ -37,6 +36,7 @@ use roles::Roles;
 use session::Session;
 use sts::Sts;
 use turnpike_functions::Credentials;
+use turnpike_http::client::http1;
 use turnpike_identity::caller_proof::CallerProof;
 use turnpike_observe::clock::Clock;
 

@@ -9,7 +9,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_e
 
 use super::endpoints::Endpoint;
 use super::uri::Style;
-use crate::integration::Origin;
+use turnpike_http::client::Origin;
 use turnpike_mapping::query::{self, Query};
 
 const TARGET: HeaderName = HeaderName::from_static("x-amz-target");

@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 
 use super::sts::element;
 use super::{Aws, Input, Place};
-use crate::integration::{Origin, http1};
+use turnpike_http::client::{Origin, http1};
 use turnpike_mapping::query::Query;
 
 /// Time for which servers are used before AWS is asked again.

@@ -6,8 +6,8 @@ use http::{HeaderName, HeaderValue};
 use super::Error;
 use super::endpoints::Endpoint;
 use super::session::Session;
-use crate::integration::http1;
-use crate::message::{Body, Known};
+use turnpike_http::client::http1;
+use turnpike_http::{Body, Known};
 use turnpike_identity::sigv4::{self, Paths, Signer};
 
 /// The headers that a signature sets. Those of the caller are removed.

@@ -7,11 +7,11 @@ use uuid::Uuid;
 use super::{
     FUNCTION_ERROR, INVOCATION_TYPE, Invocation, MAX_PAYLOAD, SOURCE_ARN, STREAMING_PATH, TRACE_ID,
 };
-use crate::integration::http1::{self, Answer};
-use crate::message::{Body, BodyError, FieldValue, Headers, Known};
 use turnpike_functions::{
     Caller, Functions, InvocationKind, InvokeError, Invoked, Response, ResponseStream,
 };
+use turnpike_http::client::http1::{self, Answer};
+use turnpike_http::{Body, BodyError, FieldValue, Headers, Known};
 
 /// API Gateway's name in the policies of functions and the trust policies of roles.
 pub(super) const PRINCIPAL: &str = "apigateway.amazonaws.com";

@@ -9,7 +9,7 @@ use futures_util::StreamExt;
 use futures_util::stream::try_unfold;
 use serde::Deserialize;
 
-use crate::message::{Body, BodyError, ByteStream};
+use turnpike_http::{Body, BodyError, ByteStream};
 
 /// Length of the two lengths with their checksum, in bytes.
 const PRELUDE: usize = 12;

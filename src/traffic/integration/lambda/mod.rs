@@ -19,9 +19,9 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::aws::{self, As, Aws, AwsUri, Callee, Endpoint};
-use super::http1;
-use crate::message::{Body, Headers, Known};
 use turnpike_functions::Functions;
+use turnpike_http::client::http1;
+use turnpike_http::{Body, Headers, Known};
 use turnpike_model::rest::Strings;
 
 pub use reachable::Reachable;
@@ -244,8 +244,8 @@ impl Lambda {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::integration::Upstream;
     use crate::integration::aws::Environment;
+    use turnpike_http::client::Upstream;
     use turnpike_observe::clock::Clock;
 
     const ARN: &str = "arn:aws:lambda:us-east-1:123456789012:function:f";

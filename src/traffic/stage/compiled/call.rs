@@ -7,7 +7,7 @@ use std::time::Duration;
 use ::http::{Method as Verb, StatusCode};
 
 use super::templates::{DEFAULT, TemplateChoice, compile_selected, compile_templates};
-use crate::message::Name;
+use turnpike_http::Name;
 use turnpike_mapping::parameters::{ResponseSource, Source, Target};
 use turnpike_mapping::pattern::Pattern;
 use turnpike_mapping::selection::Selection;

@@ -10,8 +10,8 @@ use super::http_api::HttpApi;
 use super::method::{CompiledMethod, Models, Shared, StageSettings};
 use super::resource_policy::CompiledPolicy;
 use super::routes::Routes;
-use crate::integration::{Identity, Kinds, Upstream};
 use crate::stage::router::Router;
+use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_model::http;
 use turnpike_model::id::{AuthorizerId, DeploymentId};
 use turnpike_model::rest::{

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use http::StatusCode;
 
-use crate::message::Name;
+use turnpike_http::Name;
 use turnpike_mapping::parameters::Source;
 use turnpike_mapping::substitution::Substitution;
 use turnpike_model::rest::{GatewayResponse, GatewayResponseType, Strings};

@@ -9,8 +9,8 @@ use super::call::{
 use super::lambda::CompiledLambda;
 use super::service::CompiledAws;
 use super::templates::TemplateChoice;
-use crate::integration::{EndpointTls, Kinds, Origin};
-use crate::message::RequestUri;
+use turnpike_http::RequestUri;
+use turnpike_http::client::{EndpointTls, Kinds, Origin};
 use turnpike_mapping::uri::Uri;
 use turnpike_model::http::{self, SnapshotIntegration};
 use turnpike_model::rest::{ContentHandling, Integration, IntegrationType, Strings, TransferMode};

@@ -8,8 +8,8 @@ use super::authorizer::CompiledAuthorizer;
 use super::integration::CompiledIntegration;
 use super::method::{BodyModel, CompiledMethod, Models, Required, StageSettings};
 use super::templates::DEFAULT;
-use crate::integration::Kinds;
 use crate::stage::Table;
+use turnpike_http::client::Kinds;
 use turnpike_mapping::parameters::Source;
 use turnpike_mapping::selection::Selection;
 use turnpike_model::http::{

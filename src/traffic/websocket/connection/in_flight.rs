@@ -13,7 +13,7 @@ use super::session::MessageHandler;
 use crate::execute::Execute;
 use crate::execute::socket::{self, Answered, Connection};
 use crate::websocket::registry::Registration;
-use crate::websocket::wire::{self, Message};
+use turnpike_http::websocket::{self, Message};
 
 /// Maximum number of messages of one connection that are processed concurrently. At the limit no
 /// further message is read: a client that is faster than its backends has to wait.
@@ -74,8 +74,8 @@ impl InFlightMessages {
         join.iter().for_each(|group| self.registration.join_group(group));
         leave.iter().for_each(|group| self.registration.leave_group(group));
         Some(match message? {
-            socket::Message::Text(text) => wire::text(&text),
-            socket::Message::Bytes(bytes) => wire::binary(&bytes),
+            socket::Message::Text(text) => websocket::text(&text),
+            socket::Message::Bytes(bytes) => websocket::binary(&bytes),
         })
     }
 }

@@ -29,11 +29,11 @@ use tokio::time::Instant;
 use super::connection_limiter::Permit;
 use super::handle::{CloseConnection, Deliver, DeliveryError, Describe, Description, GetRecord};
 use super::registry::{NewConnection, Registry};
-use crate::client_stream::ClientStream;
 use crate::execute::socket::Connection;
 use in_flight::InFlightMessages;
 use session::{CloseStatus, PollContext, Session};
 use timers::{TimerId, Wake};
+use turnpike_http::client_stream::ClientStream;
 
 pub(super) use thread_context::ThreadContext;
 

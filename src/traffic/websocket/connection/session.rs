@@ -20,7 +20,7 @@ use super::frame_limiter::FrameLimiter;
 use super::send_queue::{MAX_SLICES, SendQueue};
 use crate::websocket::handle::DeliveryError;
 use crate::websocket::limits::Limits;
-use crate::websocket::wire::{self, Close, Event, FrameError, Message, Reader};
+use turnpike_http::websocket::{self, Close, Event, FrameError, Message, Reader};
 
 /// Time that a client may go without reading anything while something is waiting for it.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -67,13 +67,14 @@ pub(super) struct CloseStatus {
 
 impl CloseStatus {
     const ABNORMAL: Self =
-        Self { code: wire::ABNORMAL, reason: Cow::Borrowed("Connection Closed Abnormally") };
-    const GOING_AWAY: Self = Self { code: wire::GOING_AWAY, reason: Cow::Borrowed("Going away") };
+        Self { code: websocket::ABNORMAL, reason: Cow::Borrowed("Connection Closed Abnormally") };
+    const GOING_AWAY: Self =
+        Self { code: websocket::GOING_AWAY, reason: Cow::Borrowed("Going away") };
 
     /// The status in a client's close frame. One without a status gets AWS's text.
     fn of(close: &Close) -> Self {
         let reason = match close.code {
-            wire::NO_STATUS => Cow::Borrowed("Client-side close frame status not set"),
+            websocket::NO_STATUS => Cow::Borrowed("Client-side close frame status not set"),
             _ => Cow::Owned(close.reason().to_owned()),
         };
         Self { code: close.code, reason }
@@ -195,7 +196,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
     /// Starts the close handshake, behind everything that is in the send queue.
     pub(super) fn close(&mut self, status: CloseStatus, now: Instant) {
         if self.state == State::Open {
-            self.queue.push(wire::close(status.code, &status.reason));
+            self.queue.push(websocket::close(status.code, &status.reason));
             self.end_with(status);
             self.state = State::AwaitingClose { until: now + CLOSE_TIMEOUT };
         }
@@ -362,7 +363,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
     fn handle(&mut self, event: Event, cx: &mut PollContext<'_, '_>) -> ControlFlow<()> {
         match event {
             Event::Close(close) => {
-                self.stop_reading(CloseStatus::of(&close), wire::echo(&close), cx.now);
+                self.stop_reading(CloseStatus::of(&close), websocket::echo(&close), cx.now);
                 return ControlFlow::Break(());
             }
             // Between our close frame and the client's, everything else is ignored.
@@ -377,7 +378,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
                 if cx.limits.pings_count {
                     self.activity.touch(cx.now);
                 }
-                self.queue.push(wire::pong(&payload));
+                self.queue.push(websocket::pong(&payload));
             }
             Event::Pong => {}
         }
@@ -387,7 +388,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
     /// Closes the connection because of what the client sent.
     fn fail(&mut self, failure: FrameError, now: Instant) {
         let status = CloseStatus { code: failure.code, reason: Cow::Borrowed(failure.reason) };
-        self.stop_reading(status, wire::close(failure.code, failure.reason), now);
+        self.stop_reading(status, websocket::close(failure.code, failure.reason), now);
     }
 
     /// Stops reading. What is waiting is sent, followed by `close_frame` unless we have sent one.

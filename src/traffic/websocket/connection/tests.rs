@@ -13,7 +13,7 @@ use super::ConnectionActor;
 use super::session::{CloseStatus, MessageHandler, PollContext, Session};
 use crate::websocket::handle::DeliveryError;
 use crate::websocket::limits::Limits;
-use crate::websocket::wire::{self, Message};
+use turnpike_http::websocket::{self, Message};
 
 /// Size in bytes of the in-memory socket's buffer, in each direction.
 const SOCKET_BUFFER: usize = 1 << 16;
@@ -35,7 +35,7 @@ impl MessageHandler for Echo {
 
     fn handle(&mut self, message: Message, _: &mut Context<'_>, _: Instant) -> Option<Bytes> {
         self.capacity -= 1;
-        Some(wire::text(&message.bytes))
+        Some(websocket::text(&message.bytes))
     }
 }
 
@@ -243,7 +243,7 @@ async fn a_client_that_does_not_answer_a_close_frame_is_cut_off() {
 #[tokio::test(start_paused = true)]
 async fn a_slow_client_gets_every_accepted_message_and_a_full_queue_is_reported() {
     let (mut polled, mut client) = Polled::new(Limits { queue: 100_000, ..Limits::default() });
-    let text = |number: usize| wire::text(format!("{number:010000}").as_bytes());
+    let text = |number: usize| websocket::text(format!("{number:010000}").as_bytes());
     let mut accepted = 0;
     while polled.deliver(text(accepted)).is_ok() {
         accepted += 1;
@@ -297,7 +297,7 @@ async fn a_client_that_closes_gets_the_replies_to_its_earlier_messages() {
         assert!(!polled.settle().await);
         tokio::time::sleep(Duration::from_millis(replied_after)).await;
         polled.settle().await;
-        polled.session.reply(wire::text(b"later"), Instant::now());
+        polled.session.reply(websocket::text(b"later"), Instant::now());
         polled.handler.is_idle = true;
         assert!(polled.settle().await);
         let (socket, end) = polled.session.finish();
@@ -334,7 +334,7 @@ async fn a_flood_of_pings_is_answered_at_a_limited_rate() {
 async fn messages_after_our_close_frame_are_ignored() {
     let (mut polled, mut client) = Polled::new(Limits::default());
     polled.session.close(CloseStatus { code: 1000, reason: "".into() }, Instant::now());
-    assert_eq!(polled.deliver(wire::text(b"late")), Err(DeliveryError::Gone));
+    assert_eq!(polled.deliver(websocket::text(b"late")), Err(DeliveryError::Gone));
     client.write_all(&frame(0x81, b"late")).await.expect("there is room");
     assert!(!polled.settle().await);
     client.write_all(&frame(0x88, b"\x03\xe8")).await.expect("there is room");

@@ -76,8 +76,7 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::message::Headers;
-    use crate::message::RequestUri;
+    use turnpike_http::{Headers, RequestUri};
 
     #[test]
     fn callers_on_this_machine_are_told_from_those_behind_a_proxy() {

@@ -11,7 +11,7 @@ use super::super::messages::{Command, CommandError, StageKey};
 use super::super::router::ConnectionRouter;
 use super::super::sdk_retries::Attempt;
 use super::responses::{Refusal, empty, json as json_reply};
-use crate::message::Reply;
+use turnpike_http::Reply;
 use turnpike_model::connection::ConnectionId;
 
 /// Format of AWS's timestamps.

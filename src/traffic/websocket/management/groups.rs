@@ -20,7 +20,7 @@ use super::super::router::{ByNode, ConnectionRouter};
 use super::super::stage_connections::{Audience, is_group_name};
 use super::connection::{check_text, parse};
 use super::responses::{Refusal, empty, json as json_reply};
-use crate::message::Reply;
+use turnpike_http::Reply;
 
 /// Sends a message to an audience.
 pub(super) async fn send(

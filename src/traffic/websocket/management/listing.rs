@@ -11,7 +11,7 @@ use super::super::router::ConnectionRouter;
 use super::super::stage_connections::Audience;
 use super::connection::{parse, timestamp};
 use super::responses::{Refusal, json as json_reply};
-use crate::message::Reply;
+use turnpike_http::Reply;
 use turnpike_mapping::query::Query;
 use turnpike_model::connection::ConnectionId;
 

@@ -25,10 +25,11 @@ use super::router::ConnectionRouter;
 use super::sdk_retries::Attempt;
 use super::stage_connections::Audience;
 use crate::execute::Owner;
-use crate::message::{BodyError, Reply, Request};
+use crate::message::Request;
 use crate::stage::{Bucket, Directory};
 use responses::Refusal;
 use target::Subject;
+use turnpike_http::{BodyError, Reply};
 use turnpike_iam::CallerCache;
 
 pub use target::Target;

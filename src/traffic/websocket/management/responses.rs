@@ -5,7 +5,7 @@ use http::{HeaderValue, Method, StatusCode};
 use serde_json::Value;
 
 use super::super::messages::CommandError;
-use crate::message::{Body, FieldValue, Headers, Known, Reply};
+use turnpike_http::{Body, FieldValue, Headers, Known, Reply};
 use turnpike_identity::sigv4;
 
 /// A call that is refused.

@@ -12,9 +12,9 @@ use crate::Stacks;
 use crate::handler::Declared;
 use crate::resources::services::properties::refusal;
 use turnpike_control::wire::{Call, Error};
+use turnpike_http::client::http1;
+use turnpike_http::{Body, Headers};
 use turnpike_traffic::integration::aws::{As, Endpoint};
-use turnpike_traffic::integration::http1;
-use turnpike_traffic::message::{Body, Headers};
 
 /// The longest wait for an answer.
 const TIMEOUT: Duration = Duration::from_secs(30);

@@ -14,9 +14,10 @@ use crate::execute::integration_request::values::split_uri;
 use crate::execute::steps::Routed;
 use crate::execute::transform::headers::{is_of_hop, is_replaced, write_address};
 use crate::execute::transform::http_mapping::{Changed, Message};
-use crate::integration::{Origin, http1};
-use crate::message::{Body, FieldValue, Head, Headers, Known, Peer, Refusal};
+use crate::message::{Head, Peer, Refusal};
 use crate::stage::{CompiledHttp, HttpTarget, TargetKind};
+use turnpike_http::client::{Origin, http1};
+use turnpike_http::{Body, FieldValue, Headers, Known};
 use turnpike_mapping::path;
 use turnpike_mapping::uri::Uri;
 

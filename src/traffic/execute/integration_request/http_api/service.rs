@@ -9,7 +9,8 @@ use crate::execute::context::Context;
 use crate::execute::steps::{Routed, ServiceCall};
 use crate::execute::transform::http_mapping::Message;
 use crate::integration::aws::{Place, is_name_byte, subtype_input};
-use crate::message::{Body, Details, Refusal};
+use crate::message::{Details, Refusal};
+use turnpike_http::Body;
 use turnpike_mapping::http_parameters::Piece;
 use turnpike_model::http::Subtype;
 

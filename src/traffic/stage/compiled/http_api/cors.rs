@@ -2,7 +2,8 @@
 
 use http::Method;
 
-use crate::message::{FieldValue, Head, Headers, Name};
+use crate::message::Head;
+use turnpike_http::{FieldValue, Headers, Name};
 use turnpike_model::http::Cors;
 
 const PREFIX: &[u8] = b"access-control-";

@@ -1,0 +1,22 @@
+//! HTTP for a node: messages, the servers for HTTP/1.1 and HTTP/2, the clients, and the WebSocket
+//! wire format. This crate knows nothing about APIs.
+//!
+//! A [`server::Server`] hands each request to a [`server::Service`]. [`client::http1`] calls
+//! backends. Both belong to one worker thread, and take no locks.
+
+pub mod client;
+pub mod server;
+pub mod websocket;
+
+pub mod client_stream;
+mod event_loop;
+mod reply;
+
+mod body;
+mod headers;
+mod uri;
+
+pub use body::{Body, BodyError, ByteStream, MAX_UNCOUNTED};
+pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name};
+pub use reply::Reply;
+pub use uri::RequestUri;

@@ -1,0 +1,31 @@
+//! The body of a request, which its reader takes from the connection itself.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::task::Poll;
+
+use futures_util::stream;
+
+use super::connection::{Connection, Socket};
+use crate::{Body, BodyError};
+
+/// The body of the request whose head was read last.
+pub(super) fn of<S: Socket>(shared: &Rc<RefCell<Connection<S>>>) -> Body {
+    let mut connection = shared.borrow_mut();
+    if connection.framing().is_at_end() {
+        return Body::Empty;
+    }
+    if let Some(bytes) = connection.take_whole_body() {
+        return Body::Whole(bytes);
+    }
+    let (length, answered) = (connection.framing().left(), connection.answered());
+    let shared = Rc::downgrade(shared);
+    // Whoever keeps a body beyond its response must not get that of the next request.
+    let pieces = stream::poll_fn(move |task| {
+        match shared.upgrade().filter(|it| it.borrow().answered() == answered) {
+            Some(connection) => connection.borrow_mut().poll_body(task),
+            None => Poll::Ready(Some(Err(BodyError::Broken("it was answered".to_owned())))),
+        }
+    });
+    Body::Stream { length, bytes: Box::pin(pieces) }
+}

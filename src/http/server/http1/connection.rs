@@ -1,0 +1,272 @@
+//! A client's socket, the bytes that were read from it and not yet used, and how long it is waited
+//! for.
+
+use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use bytes::{Bytes, BytesMut};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::time::Instant;
+
+use super::framing::Framing;
+use super::head::{Fault, HeadReader, Terms};
+use crate::client_stream::ClientStream;
+use crate::event_loop::{Batched, LazyTimer, SharedBuffer, Transport};
+use crate::server::service::Received;
+use crate::server::timeouts::{Part, Timeouts, WaitTimer};
+use crate::{BodyError, MAX_UNCOUNTED};
+
+/// Room for one read of a head, in bytes: enough for a typical request with its body.
+const HEAD_READ: usize = 4 * 1024;
+/// Maximum room for one read of a body, in bytes.
+const BODY_READ: usize = 64 * 1024;
+
+thread_local! {
+    static SPARE: Cell<Option<BytesMut>> = const { Cell::new(None) };
+}
+const SHARED: SharedBuffer = SharedBuffer(&SPARE);
+
+/// What HTTP is spoken on.
+pub(in crate::server) trait Socket: AsyncRead + Transport {}
+
+impl<S: AsyncRead + Transport> Socket for S {}
+
+impl Transport for ClientStream {
+    #[inline]
+    fn plain(&self) -> Option<&TcpStream> {
+        if let Self::Plain(socket) = self { Some(socket) } else { None }
+    }
+}
+
+/// Why a connection has no further request.
+pub(super) enum NoRequest {
+    /// The client has gone, or was idle for too long.
+    Ended,
+    /// What it has sent is refused.
+    Refused(Fault),
+}
+
+pub(super) struct Connection<S> {
+    stream: Batched<S>,
+    buffer: BytesMut,
+    /// Whether the buffer has become larger than an idle connection should keep it.
+    has_grown: bool,
+    head: HeadReader,
+    framing: Framing,
+    /// Number of requests that were answered.
+    answered: u64,
+    timeouts: Timeouts,
+    /// Limits the waits within a request.
+    wait_timer: WaitTimer,
+    /// Limits the waits for the next request, and for the client to take a response.
+    idle_timer: LazyTimer,
+    idle_until: Option<Instant>,
+    /// When the last response was left to the end of the turn, until a wait has begun with it.
+    sent_at: Option<Instant>,
+}
+
+impl<S: Socket> Connection<S> {
+    pub(super) fn new(stream: S, timeouts: Timeouts) -> Self {
+        Self {
+            stream: Batched::new(stream),
+            buffer: BytesMut::new(),
+            has_grown: false,
+            head: HeadReader::default(),
+            framing: Framing::of_length(0),
+            answered: 0,
+            timeouts,
+            wait_timer: WaitTimer::new(timeouts.read),
+            idle_timer: LazyTimer::default(),
+            idle_until: None,
+            sent_at: None,
+        }
+    }
+
+    /// How much of the current request's body is still to come.
+    pub(super) fn framing(&self) -> &Framing {
+        &self.framing
+    }
+
+    /// Number of requests that were answered.
+    pub(super) fn answered(&self) -> u64 {
+        self.answered
+    }
+
+    /// The socket, and what was read from it and not used. `None` unless all was sent.
+    pub(super) fn leave(self) -> Option<(S, Vec<u8>)> {
+        Some((self.stream.into_inner()?, self.buffer.to_vec()))
+    }
+
+    /// Has the end of a response sent at the end of the event loop's turn.
+    pub(super) fn send_later(&mut self, bytes: Vec<u8>, now: Instant) {
+        self.sent_at = Some(now);
+        self.stream.send_later(bytes);
+    }
+
+    /// Whether all responses were sent whole.
+    pub(super) fn has_sent(&self) -> bool {
+        self.stream.has_sent()
+    }
+
+    /// Reads the head of the next request.
+    pub(super) fn poll_request(
+        &mut self,
+        task: &mut Context<'_>,
+    ) -> Poll<Result<(Received, Terms), NoRequest>> {
+        loop {
+            if self.buffer.is_empty() {
+                if std::mem::take(&mut self.has_grown) {
+                    self.buffer = BytesMut::new();
+                }
+            } else if let Some(head) =
+                self.head.read(&mut self.buffer).map_err(NoRequest::Refused)?
+            {
+                (self.framing, self.idle_until, self.sent_at) = (head.framing, None, None);
+                self.share_buffer();
+                return Poll::Ready(Ok((head.request, head.terms)));
+            }
+            match self.poll_read(HEAD_READ, task) {
+                Poll::Ready(read) => read.map_err(|_| NoRequest::Ended)?,
+                Poll::Pending => {
+                    self.share_buffer();
+                    return self.poll_head_timeout(task).map(Err);
+                }
+            }
+        }
+    }
+
+    /// Leaves an empty buffer of the usual size to the thread's other connections.
+    fn share_buffer(&mut self) {
+        if !self.has_grown {
+            SHARED.take_back(&mut self.buffer);
+        }
+    }
+
+    fn poll_head_timeout(&mut self, task: &mut Context<'_>) -> Poll<NoRequest> {
+        let is_first = self.answered == 0;
+        if !is_first && self.buffer.is_empty() {
+            return self.poll_idle(task).map(|()| NoRequest::Ended);
+        }
+        ready!(self.wait_timer.poll_timeout(Part::Head, task));
+        Poll::Ready(if is_first { NoRequest::Refused(Fault::TooSlow) } else { NoRequest::Ended })
+    }
+
+    fn poll_idle(&mut self, task: &mut Context<'_>) -> Poll<()> {
+        if let Some(until) = self.idle_until {
+            return self.idle_timer.poll_until(until, task);
+        }
+        let now = self.sent_at.take().unwrap_or_else(Instant::now);
+        let until = *self.idle_until.insert(now + self.timeouts.idle);
+        if self.idle_timer.fires_between(now, until) {
+            return Poll::Pending;
+        }
+        self.idle_timer.poll_until(until, task)
+    }
+
+    /// Reads what is available. The end of the stream is an error.
+    fn poll_read(&mut self, room: usize, task: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.stream.poll_answer(task));
+        self.has_grown |= self.buffer.len() + room > HEAD_READ;
+        if ready!(SHARED.poll_read(&mut self.stream, (&mut self.buffer, room), task))? == 0 {
+            return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into()));
+        }
+        self.wait_timer.received();
+        Poll::Ready(Ok(()))
+    }
+
+    /// The body, if it is short and has arrived with its head.
+    pub(super) fn take_whole_body(&mut self) -> Option<Bytes> {
+        let here = self.buffer.len().min(MAX_UNCOUNTED) as u64;
+        self.framing.left().filter(|left| *left <= here)?;
+        self.framing.take(&mut self.buffer)
+    }
+
+    /// Reads the next piece of the body.
+    pub(super) fn poll_body(
+        &mut self,
+        task: &mut Context<'_>,
+    ) -> Poll<Option<Result<Bytes, BodyError>>> {
+        let error = loop {
+            match self.framing.take(&mut self.buffer) {
+                Some(piece) => return Poll::Ready(Some(Ok(piece))),
+                None if self.framing.is_at_end() => return Poll::Ready(None),
+                None if self.framing.is_broken() => {
+                    break BodyError::Broken("its end can't be found".to_owned());
+                }
+                None => {}
+            }
+            let room = self.framing.expected().clamp(HEAD_READ as u64, BODY_READ as u64);
+            match self.poll_read(room as usize, task) {
+                Poll::Ready(Ok(())) => {}
+                Poll::Ready(Err(error)) => break BodyError::Broken(error.to_string()),
+                Poll::Pending => {
+                    ready!(self.wait_timer.poll_timeout(Part::Body, task));
+                    break BodyError::Stalled;
+                }
+            }
+        };
+        self.framing.break_off();
+        Poll::Ready(Some(Err(error)))
+    }
+
+    /// Reads past the rest of the body.
+    pub(super) fn poll_discard(&mut self, task: &mut Context<'_>) -> Poll<Result<(), BodyError>> {
+        while ready!(self.poll_body(task)).transpose()?.is_some() {}
+        self.wait_timer.begin();
+        Poll::Ready(Ok(()))
+    }
+
+    /// Notes that the request has its answer. Returns whether its body was read to the end.
+    pub(super) fn end_request(&mut self) -> bool {
+        self.answered += 1;
+        self.wait_timer.begin();
+        self.framing.is_at_end()
+    }
+
+    /// Sends two parts, one after the other, and takes off them what was sent. Fails if the client
+    /// takes nothing for as long as it may be idle.
+    pub(super) fn poll_send(
+        &mut self,
+        parts: &mut [&[u8]; 2],
+        task: &mut Context<'_>,
+    ) -> Poll<io::Result<()>> {
+        loop {
+            let stream = Pin::new(&mut self.stream);
+            let polled = match *parts {
+                [[], []] => stream.poll_flush(task).map_ok(|()| None),
+                [only, []] | [[], only] => stream.poll_write(task, only).map_ok(Some),
+                both => stream.poll_write_vectored(task, &both.map(IoSlice::new)).map_ok(Some),
+            };
+            let Poll::Ready(written) = polled? else {
+                return self.poll_idle(task).map(|()| Err(io::ErrorKind::TimedOut.into()));
+            };
+            (self.idle_until, self.sent_at) = (None, None);
+            match written {
+                None => return Poll::Ready(Ok(())),
+                Some(0) => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                Some(written) => {
+                    let of_first = written.min(parts[0].len());
+                    *parts = [&parts[0][of_first..], &parts[1][written - of_first..]];
+                }
+            }
+        }
+    }
+}
+
+/// Tells the client that nothing follows. If it seems to be sending still, reads until it has
+/// finished: a socket that is closed with unread bytes is reset, and its last response may be lost
+/// (RFC 9112, 9.6).
+pub(super) async fn close<S: Socket>(shared: &RefCell<Connection<S>>) -> io::Result<()> {
+    poll_fn(|task| Pin::new(&mut shared.borrow_mut().stream).poll_shutdown(task)).await?;
+    if shared.borrow().buffer.is_empty() && shared.borrow().framing.is_at_end() {
+        return Ok(());
+    }
+    loop {
+        shared.borrow_mut().buffer.clear();
+        poll_fn(|task| shared.borrow_mut().poll_read(BODY_READ, task)).await?;
+    }
+}

@@ -1,0 +1,166 @@
+//! Serves HTTP/1.1: one task a connection, which reads a request, has it answered, and sends the
+//! response before it reads the next.
+//!
+//! It is our own because it reads each head once, into what the phases use, and keeps header names
+//! as they were written. It is also stricter than general servers: a request that two parsers could
+//! read in two ways is refused ([`head`], [`framing`]).
+
+mod body;
+mod connection;
+mod framing;
+#[cfg(test)]
+mod fuzz;
+mod head;
+mod response;
+#[cfg(test)]
+mod tests;
+
+use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
+use std::pin::pin;
+use std::rc::Rc;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::join;
+use http::StatusCode;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+use super::service::{Answer, Client, Opening, Service, bare};
+use super::timeouts::Timeouts;
+use crate::Reply;
+use connection::{Connection, NoRequest, Socket};
+use head::{Fault, Terms};
+use response::{DateField, Writer};
+use turnpike_observe::clock::Clock;
+
+/// Time for which a body is still read after its request was answered. A client that has sent
+/// everything by then gets the answer, and not a broken connection.
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(3);
+/// Timeout for closing a connection in order.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What the connections of one worker thread have in common.
+pub(super) struct Server {
+    timeouts: Timeouts,
+    date: DateField,
+    is_stopping: Cell<bool>,
+    stop: Notify,
+}
+
+/// A connection that has left the server, with none of the server's memory.
+pub(super) struct Upgrade<S> {
+    pub(super) opening: Opening,
+    pub(super) stream: S,
+    /// What the client sent after its request.
+    pub(super) unread: Vec<u8>,
+}
+
+impl Server {
+    pub(super) fn new(timeouts: Timeouts, clock: Clock) -> Self {
+        let date = DateField::new(clock);
+        Self { timeouts, date, is_stopping: Cell::new(false), stop: Notify::new() }
+    }
+
+    /// Closes idle connections now, and the others after their responses.
+    pub(super) fn stop(&self) {
+        self.is_stopping.set(true);
+        self.stop.notify_waiters();
+    }
+
+    /// Waits until the server is told to stop.
+    pub(super) async fn stopping(&self) {
+        if !self.is_stopping.get() {
+            self.stop.notified().await;
+        }
+    }
+
+    /// Serves a connection until it ends or is upgraded. It has to stay in one task.
+    pub(super) async fn serve<S: Socket>(
+        &self,
+        stream: S,
+        client: &Client,
+        service: &impl Service,
+    ) -> Option<Upgrade<S>> {
+        // Polled once, which has this task woken: each further poll would take a lock.
+        let mut stopping = pin!(self.stopping());
+        let _ = poll_fn(|task| Poll::Ready(stopping.as_mut().poll(task))).await;
+        let connection = Rc::new(RefCell::new(Connection::new(stream, self.timeouts)));
+        let mut writer = Writer::new(&connection, &self.date);
+        loop {
+            let next = poll_fn(|task| match connection.borrow_mut().poll_request(task) {
+                Poll::Pending if self.is_stopping.get() => Poll::Ready(Err(NoRequest::Ended)),
+                polled => polled,
+            });
+            let (reply, mut terms) = match next.await {
+                Ok((mut request, terms)) => {
+                    if writer.has_rest() {
+                        writer.send_rest().await.ok()?;
+                    }
+                    if terms.expects_continue {
+                        writer.send_continue().await.ok()?;
+                    }
+                    request.body = body::of(&connection);
+                    match service.answer(request, client).await {
+                        Answer::Reply(reply) => (reply, terms),
+                        Answer::Last(reply) => (reply, Terms { is_last: true, ..terms }),
+                        Answer::Upgrade(opening) => {
+                            let (stream, unread) =
+                                Rc::into_inner(connection)?.into_inner().leave()?;
+                            return Some(Upgrade { opening, stream, unread });
+                        }
+                    }
+                }
+                Err(NoRequest::Refused(fault)) => (refusal(fault, client, service), Terms::LAST),
+                Err(NoRequest::Ended) => break,
+            };
+            terms.is_last |= self.is_stopping.get() || !response::may_be_followed(&reply, terms);
+            if connection.borrow_mut().end_request() {
+                writer.send(reply, terms).await.ok()?;
+            } else {
+                terms = Box::pin(answer_early(&connection, &mut writer, reply, terms)).await?;
+            }
+            if terms.is_last {
+                break;
+            }
+        }
+        writer.send_rest().await.ok()?;
+        let _ = timeout(CLOSE_TIMEOUT, connection::close(&connection)).await;
+        None
+    }
+}
+
+/// The response to a head that is not accepted.
+fn refusal(fault: Fault, client: &Client, service: &impl Service) -> Reply {
+    match fault {
+        Fault::Malformed => bare(StatusCode::BAD_REQUEST),
+        Fault::TooLarge => bare(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE),
+        Fault::TooSlow => bare(StatusCode::REQUEST_TIMEOUT),
+        Fault::TargetTooLong => service.refuse_target(client),
+    }
+}
+
+/// Answers a request whose body has not ended, and reads past the body meanwhile: many clients read
+/// nothing before they have sent everything. Returns whether the connection goes on, or `None` if
+/// the response could not be sent.
+async fn answer_early<S: Socket>(
+    connection: &RefCell<Connection<S>>,
+    writer: &mut Writer<'_, S>,
+    reply: Reply,
+    mut terms: Terms,
+) -> Option<Terms> {
+    let mut discarding = poll_fn(|task| connection.borrow_mut().poll_discard(task));
+    // The rest may be here already. If not, a client can end chunks at once; a length it can take
+    // back only by closing.
+    let has_ended = matches!((&mut discarding).now_or_never(), Some(Ok(())));
+    terms.is_last |= !has_ended && !connection.borrow().framing().is_in_chunks();
+    let sending = async {
+        writer.send(reply, terms).await?;
+        writer.send_rest().await
+    };
+    let (sent, discarded) = join(sending, timeout(DISCARD_TIMEOUT, discarding)).await;
+    terms.is_last |= !matches!(discarded, Ok(Ok(())));
+    sent.ok().map(|()| terms)
+}

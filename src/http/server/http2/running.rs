@@ -1,0 +1,73 @@
+//! The requests of a connection that are being answered.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+use super::MAX_STREAMS;
+use crate::server::timeouts::Timeouts;
+
+/// Counts requests from their heads to the ends of their responses.
+///
+/// A request that its client takes back is finished all the same, as in HTTP/1.1, and counts until
+/// then. So a client that sends requests and takes them back at once gets no more work done than
+/// others.
+#[derive(Debug, Default)]
+pub(super) struct Running {
+    number: Cell<u32>,
+    /// Whether there was a request.
+    has_begun: Cell<bool>,
+    changed: Notify,
+}
+
+/// A request that is being answered.
+#[derive(Debug)]
+pub(super) struct Place(Rc<Running>);
+
+impl Running {
+    /// Begins a request, when there is room for it.
+    pub(super) async fn begin(self: &Rc<Self>) -> Place {
+        while self.number.get() >= MAX_STREAMS {
+            self.changed.notified().await;
+        }
+        self.number.set(self.number.get() + 1);
+        self.has_begun.set(true);
+        self.changed.notify_waiters();
+        Place(Rc::clone(self))
+    }
+
+    /// Waits until there was no request for this long.
+    pub(super) async fn is_idle(&self, least: Duration) {
+        self.is_idle_for(|| least).await;
+    }
+
+    /// Waits until the client has sent no request for too long.
+    pub(super) async fn is_unused(&self, timeouts: Timeouts) {
+        self.is_idle_for(|| match self.has_begun.get() {
+            true => timeouts.idle,
+            false => timeouts.read.head,
+        })
+        .await;
+    }
+
+    async fn is_idle_for(&self, least: impl Fn() -> Duration) {
+        loop {
+            let changed = self.changed.notified();
+            if self.number.get() > 0 {
+                changed.await;
+            } else if timeout(least(), changed).await.is_err() {
+                return;
+            }
+        }
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        self.0.number.set(self.0.number.get() - 1);
+        self.0.changed.notify_waiters();
+    }
+}

@@ -1,0 +1,66 @@
+//! Serves the connections of one worker thread, each by the version of HTTP that its client speaks.
+
+mod http1;
+mod http2;
+
+mod application;
+
+mod service;
+mod timeouts;
+
+use std::rc::Rc;
+
+use futures_util::future::LocalBoxFuture;
+
+use crate::client_stream::ClientStream;
+use crate::event_loop::outbox;
+use turnpike_observe::clock::Clock;
+
+pub use application::Application;
+pub use service::{Answer, Client, Opening, Received, Service, bad_request, whole};
+pub use timeouts::{ReadTimeouts, Timeouts};
+
+/// The HTTP server of one worker thread. It shares nothing with those of others.
+pub struct Server {
+    timeouts: Timeouts,
+    http1: http1::Server,
+}
+
+impl Server {
+    /// Creates a server. `clock` dates its responses. It needs a `LocalSet`.
+    pub fn new(timeouts: Timeouts, clock: Clock) -> Self {
+        outbox::start_sender();
+        Self { timeouts, http1: http1::Server::new(timeouts, clock) }
+    }
+
+    /// Serves a connection until it ends or becomes a WebSocket connection.
+    pub fn serve(
+        &self,
+        stream: ClientStream,
+        service: impl Service + 'static,
+    ) -> LocalBoxFuture<'_, ()> {
+        let client = Client::of(&stream);
+        if client.address.is_none() {
+            // It has gone already, and policies could not be asked about its address.
+            return Box::pin(async {});
+        }
+        if stream.speaks_http2() {
+            return http2::serve(stream, client, Rc::new(service), self.timeouts, self.stopping());
+        }
+        Box::pin(async move {
+            if let Some(upgrade) = self.http1.serve(stream, &client, &service).await {
+                (upgrade.opening)(upgrade.stream, upgrade.unread);
+            }
+        })
+    }
+
+    /// Ends each connection as soon as the requests that have arrived on it are answered.
+    pub fn stop(&self) {
+        self.http1.stop();
+    }
+
+    /// Waits until the server is told to stop.
+    pub async fn stopping(&self) {
+        self.http1.stopping().await;
+    }
+}

@@ -1,0 +1,82 @@
+//! How long a client may take to send a request.
+
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::event_loop::LazyTimer;
+
+/// How long a client may take.
+#[derive(Clone, Copy, Debug)]
+pub struct Timeouts {
+    /// For a request. In HTTP/2 that of the head applies to the first one; a later head that does
+    /// not end is the same as none.
+    pub read: ReadTimeouts,
+    /// Between two requests, and in HTTP/1.1 to take any more of a response.
+    pub idle: Duration,
+}
+
+/// Timeouts for receiving requests. Only time in which there was nothing to read counts: if a
+/// backend is slow to take a body, that is not the client's fault.
+#[derive(Clone, Copy, Debug)]
+pub struct ReadTimeouts {
+    /// For the head, from its first byte on.
+    pub head: Duration,
+    /// Between two pieces of a body.
+    pub idle: Duration,
+    /// For a whole request.
+    pub whole: Option<Duration>,
+}
+
+/// The part of a request that is waited for.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Part {
+    Head,
+    Body,
+}
+
+/// Measures how long a client is waited for. It costs nothing while requests arrive in one piece.
+pub(super) struct WaitTimer {
+    timeouts: ReadTimeouts,
+    /// Time spent waiting in this request, without the current wait.
+    waited: Duration,
+    since: Option<Instant>,
+    timer: LazyTimer,
+}
+
+impl WaitTimer {
+    pub(super) fn new(timeouts: ReadTimeouts) -> Self {
+        Self { timeouts, waited: Duration::ZERO, since: None, timer: LazyTimer::default() }
+    }
+
+    /// Begins a request.
+    #[inline]
+    pub(super) fn begin(&mut self) {
+        self.waited = Duration::ZERO;
+    }
+
+    /// Ends the current wait, because something has arrived.
+    #[inline]
+    pub(super) fn received(&mut self) {
+        if let Some(since) = self.since.take() {
+            self.waited += since.elapsed();
+        }
+    }
+
+    /// Waits while there is nothing to read. Ready when a timeout has passed.
+    pub(super) fn poll_timeout(&mut self, part: Part, context: &mut Context<'_>) -> Poll<()> {
+        let since = *self.since.get_or_insert_with(Instant::now);
+        let left = |most: Duration| most.saturating_sub(self.waited);
+        let until = since
+            + match self.timeouts.whole {
+                _ if part == Part::Head => left(self.timeouts.head),
+                Some(whole) => left(whole).min(self.timeouts.idle),
+                None => self.timeouts.idle,
+            };
+        if until <= Instant::now() {
+            return Poll::Ready(());
+        }
+        self.timer.poll_until(until, context)
+    }
+}
