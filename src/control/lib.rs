@@ -56,6 +56,7 @@ use turnpike_iam::{Caller, Iam};
 use turnpike_identity::sigv4::Credentials;
 use turnpike_logs::Logs;
 use turnpike_model::rest::{ROLLOUT_TAG, Strings};
+use turnpike_model::work;
 use turnpike_observe::clock::Clock;
 use turnpike_rollouts::ROLLOUT_LEVEL;
 use turnpike_traffic::execute::invoke;
@@ -246,7 +247,13 @@ impl Control {
         Box::pin(Self { catalog, ..self.clone() }.run(call, caller)).await
     }
 
+    /// Runs a call within one work budget.
     async fn run(&self, call: &Call, caller: Caller) -> Result<Answer, Error> {
+        work::metered(async { self.dispatch(call, caller).await.map_err(Error::or_exhausted) })
+            .await
+    }
+
+    async fn dispatch(&self, call: &Call, caller: Caller) -> Result<Answer, Error> {
         if let Some(service) = service_of(call) {
             return (service.answer)(self, call, &caller).await;
         }

@@ -1,4 +1,4 @@
-//! The data model of APIs: plain data with serde, no clock, no I/O, no async.
+//! The data model of APIs: plain data with serde, no clock, no I/O, no runtime.
 //!
 //! These types are what the catalog stores. Clients see others: the control planes translate, so
 //! that their format follows AWS's API while the stored documents can evolve independently.
@@ -16,3 +16,4 @@ pub mod logs;
 pub mod portal;
 pub mod rest;
 pub mod sampling;
+pub mod work;

@@ -2,6 +2,7 @@
 
 use super::{Answer, Members};
 use turnpike_identity::sigv4::Refusal;
+use turnpike_model::work::{self, Exhausted};
 
 /// Why a call fails.
 #[derive(Clone, Debug, PartialEq)]
@@ -102,6 +103,13 @@ impl Error {
         }
     }
 
+    /// Replaces the error if the call has used up its work budget. Work that was cut short fails
+    /// with misleading errors, such as a denial.
+    #[must_use]
+    pub fn or_exhausted(self) -> Self {
+        work::check().map_or_else(Self::from, |()| self)
+    }
+
     /// Status, name and message.
     pub fn parts(&self) -> (u16, &'static str, &str) {
         match self {
@@ -139,5 +147,11 @@ impl std::fmt::Display for Error {
 impl From<Refusal> for Error {
     fn from(refusal: Refusal) -> Self {
         Self::told(403, refusal.code(), refusal.to_string())
+    }
+}
+
+impl From<Exhausted> for Error {
+    fn from(exhausted: Exhausted) -> Self {
+        Self::validation(exhausted.to_string())
     }
 }
