@@ -8,10 +8,10 @@ use bytes::Bytes;
 use divan::Bencher;
 use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderName, HeaderValue, Method};
+use turnpike_aws::client::{As, Aws, Environment};
 use turnpike_http::client::{Upstream, http1};
 use turnpike_http::{Body, Headers};
 use turnpike_observe::clock::Clock;
-use turnpike_traffic::integration::aws::{As, Aws, Environment};
 
 /// The same allocator as a node's.
 #[cfg(feature = "jemalloc")]

@@ -3,7 +3,7 @@
 use clap::Args;
 
 use crate::node::Authority;
-use turnpike_traffic::integration::issuers::check_url;
+use turnpike_aws::client::issuers::check_url;
 
 /// Where requested certificates come from.
 #[derive(Args)]

@@ -16,11 +16,11 @@ use super::settings_file::SettingsFile;
 use super::telemetry::TelemetryFlags;
 use super::{log, output, websocket};
 use crate::node::{Config, Limits, Node, Tls};
+use turnpike_aws::client::issuers::StandIn;
 use turnpike_console::Console;
 use turnpike_control::PublicUrl;
 use turnpike_functions::{CredentialsOf, Settings, User};
 use turnpike_traffic::execute::PrivateNetwork;
-use turnpike_traffic::integration::issuers::StandIn;
 
 /// Run a node of a cluster.
 ///

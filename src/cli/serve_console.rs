@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use turnpike_aws::client::issuers::check_url;
 use turnpike_console::OpenId;
-use turnpike_traffic::integration::issuers::check_url;
 
 /// The console's OpenID provider.
 #[derive(Args)]

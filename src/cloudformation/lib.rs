@@ -29,7 +29,6 @@ use handler::ResourceType;
 use store::Store;
 use turnpike_control::Control;
 use turnpike_control::wire::Error;
-use turnpike_traffic::execute::Reach;
 
 pub use signals::{MAX_SIGNAL, SIGNAL_PATH};
 
@@ -37,8 +36,6 @@ pub use signals::{MAX_SIGNAL, SIGNAL_PATH};
 pub struct Stacks {
     control: Control,
     store: Store,
-    /// How services outside the cluster are called.
-    reach: Reach,
     /// Where this node's functions reach its control plane.
     admin: SocketAddr,
     turns: turns::Turns,
@@ -46,9 +43,9 @@ pub struct Stacks {
 
 impl Stacks {
     /// CloudFormation for the services of a control plane, which listens at `admin`.
-    pub fn new(control: Control, reach: Reach, admin: SocketAddr) -> Self {
+    pub fn new(control: Control, admin: SocketAddr) -> Self {
         let store = Store { catalog: control.catalog.clone(), clock: control.clock.clone() };
-        Self { control, store, reach, admin, turns: turns::Turns::default() }
+        Self { control, store, admin, turns: turns::Turns::default() }
     }
 
     /// The ARN of something in the cluster's account and region.

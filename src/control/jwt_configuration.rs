@@ -138,7 +138,7 @@ impl Control {
             ));
         }
         for issuer in &mut configuration.issuers {
-            let found = self.invoker.address_of_keys(&issuer.url).await.map_err(|why| {
+            let found = self.issuers.address_of_keys(&issuer.url).await.map_err(|why| {
                 Error::bad_request(format!(
                     "The OpenID configuration of the issuer {:.200} can't be used: {why}",
                     issuer.url

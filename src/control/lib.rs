@@ -49,6 +49,8 @@ use bodies::Bodies;
 use permissions::gateway::{self, Found};
 use service::Service;
 use turnpike_audit::Audit;
+use turnpike_aws::client::Aws;
+use turnpike_aws::client::issuers::Issuers;
 use turnpike_catalog::{Catalog, Witness, witnessed};
 use turnpike_cloudwatch::Metrics;
 use turnpike_functions::Functions;
@@ -94,6 +96,10 @@ pub struct Control {
     pub iam: Iam,
     /// The data plane's door for test invocations.
     pub(crate) invoker: invoke::Invoker,
+    /// Calls AWS's services with the node's credentials.
+    pub aws: Aws,
+    /// The keys of token issuers.
+    pub issuers: Issuers,
     /// CloudWatch's metrics.
     pub metrics: Metrics,
     /// The audit trail.
@@ -180,7 +186,7 @@ impl Control {
         catalog: Catalog,
         clock: Clock,
         iam: Iam,
-        invoker: invoke::Invoker,
+        (invoker, aws, issuers): (invoke::Invoker, Aws, Issuers),
         Stores { logs, metrics, audit }: Stores,
         settings: Settings,
         functions: Option<Functions>,
@@ -190,6 +196,8 @@ impl Control {
             clock,
             iam,
             invoker,
+            aws,
+            issuers,
             metrics,
             audit,
             bodies: Bodies::new(settings.body_memory),

@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 
 use crate::delivery::{Exporter, Failure, TIMEOUT};
 use crate::xray;
+use turnpike_aws::client::{As, Aws, Input, Place, is_name_byte};
 use turnpike_http::client::http1::{Call, Client};
 use turnpike_http::{Body, Known};
 use turnpike_model::logs::DAY;
 use turnpike_observe::log_event::{LogEvent, by_destination};
 use turnpike_observe::spans::Sampled;
-use turnpike_traffic::integration::aws::{As, Aws, Input, Place, is_name_byte};
 
 /// Maximum length of a response, in bytes.
 const MAX_ANSWER: u64 = 1 << 20;

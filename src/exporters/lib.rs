@@ -23,12 +23,12 @@ use amazon::{CloudWatch, Firehose, Service, XRay};
 use delivery::Exporter;
 use lines::Lines;
 use otlp::Otlp;
+use turnpike_aws::client::{Aws, Place};
 use turnpike_http::client::http1::Client;
 use turnpike_observe::log_event::LogEvent;
 use turnpike_observe::queue::{Item, Queue};
 use turnpike_observe::recorder::Recorder;
 use turnpike_observe::spans::Sampled;
-use turnpike_traffic::integration::aws::{Aws, Place};
 
 pub use otlp::Collector;
 pub use printer::Printer;

@@ -1,16 +1,15 @@
 //! Has this node evaluate alarms while it leads, and carries out their actions.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 
 use super::shared::Shared;
+use turnpike_aws::client::{Aws, Input, Place};
 use turnpike_cloudwatch::alarms::{Action, Evaluator, Failure, Notification, Notifier};
 use turnpike_http::client::http1::Client;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_rollouts::{Order, Rollouts, webhook};
-use turnpike_traffic::integration::aws::{Aws, Input, Place};
 
 /// Timeout for SNS's answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -18,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_SUBJECT: usize = 99;
 
 pub(super) fn start(shared: &Shared) {
-    let client = Client::new(Arc::clone(&shared.reach.tls));
+    let client = shared.reach.aws.client();
     let evaluator = Evaluator {
         cluster: shared.cluster.clone(),
         catalog: shared.control.catalog.clone(),

@@ -3,7 +3,6 @@
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
@@ -12,15 +11,15 @@ use serde_json::json;
 use super::config::Config;
 use super::shared::Shared;
 use turnpike_audit::{Bucket, Delivery, Expected, File};
+use turnpike_aws::client::{Aws, Input, Place};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_http::client::http1::Client;
-use turnpike_traffic::integration::aws::{Aws, Input, Place};
 
 /// Timeout for writing a file.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn start(shared: &Shared, config: &Config) {
-    let (aws, client) = (shared.reach.aws.clone(), Client::new(Arc::clone(&shared.reach.tls)));
+    let (aws, client) = (shared.reach.aws.clone(), shared.reach.aws.client());
     let delivery = Delivery {
         audit: shared.control.audit.clone(),
         cluster: shared.cluster.clone(),

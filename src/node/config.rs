@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use super::acme::Authority;
 use super::encryption::KeySource;
+use turnpike_aws::client::issuers::StandIn;
 use turnpike_cluster::{JoinToken, Secret, Start, Timing, Tuning};
 use turnpike_control::{AwsCallers, PublicUrl};
 use turnpike_exporters::{LogDestination, TraceDestination};
 use turnpike_identity::sigv4::Credentials;
 use turnpike_traffic::execute::{Limits, PrivateNetwork};
-use turnpike_traffic::integration::issuers::StandIn;
 use turnpike_traffic::websocket;
 
 /// What a node is told. Every field is a flag of `turnpike serve`, where it is described.

@@ -12,11 +12,11 @@ use serde_json::json;
 use turnpike_cluster::{Cluster, Message};
 
 use super::shared::Shared;
+use turnpike_aws::client::{As, Aws};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_functions::{Credentials, CredentialsOf, CredentialsSource, Functions, Line};
 use turnpike_iam::{Iam, Issued};
 use turnpike_model::function::FunctionName;
-use turnpike_traffic::integration::aws::{As, Aws};
 
 /// The service that functions' roles have to trust.
 const LAMBDA: &str = "lambda.amazonaws.com";
@@ -53,7 +53,14 @@ pub(super) fn credentials(
                 CredentialsOf::Role => As::Role(&role),
                 CredentialsOf::Node => As::Node,
             };
-            aws.credentials(identity).await.map(Some).map_err(|error| error.to_string())
+            let session = aws.session(identity).await.map_err(|error| error.to_string())?;
+            Ok(Some(Credentials {
+                access_key_id: session.access_key_id.clone(),
+                secret_access_key: session.secret_access_key.clone(),
+                session_token: session.token.clone(),
+                expires: session.expires,
+                endpoint: None,
+            }))
         })
     })
 }

@@ -39,6 +39,7 @@ use std::time::Duration;
 use actix::{Actor, Arbiter};
 use turnpike_cluster::Cluster;
 
+use turnpike_aws::client::issuers::Issuers;
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_control::{Control, PublicUrl, Settings};
 use turnpike_functions::{ArnScope, Functions, Settings as FunctionSettings};
@@ -49,7 +50,6 @@ use turnpike_observe::recorder::{self, Recorder};
 use turnpike_rollouts::{Conductor, Rollouts};
 use turnpike_traffic::execute::invoke::Invoker;
 use turnpike_traffic::execute::{BodyMemory, Owner, Reach};
-use turnpike_traffic::integration::issuers::Issuers;
 use turnpike_traffic::integration::lambda::{Lambda, Roles};
 use turnpike_traffic::stage::Directory;
 use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings};
@@ -163,11 +163,12 @@ impl Node {
         let (reach, functions) =
             backends(&config, &cluster, &catalog, &clock, &plane, (&iam, &sockets))?;
         let invoker = invoker(&config, &plane.tls, &reach, &clock, &owner);
+        let clients = (invoker, reach.aws.clone(), reach.issuers.clone());
         let (stores, departure) = (plane.telemetry.stores.clone(), Departure::default());
         let service = service(&config, &cluster, &plane.connections, &clock);
         let control =
-            Control::new(catalog, clock.clone(), iam, invoker, stores, settings, functions.clone());
-        let (control, stacks) = stacks::add(control, &reach, sockets.admin_address()?);
+            Control::new(catalog, clock.clone(), iam, clients, stores, settings, functions.clone());
+        let (control, stacks) = stacks::add(control, sockets.admin_address()?);
         let shared = Shared {
             management: plane.management(&config, &owner),
             monitor: plane.telemetry.monitor(request_traces::serve(&cluster, &clock), &clock),

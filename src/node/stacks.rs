@@ -9,15 +9,10 @@ use turnpike_cloudformation::{MAX_SIGNAL, Stacks};
 use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_control::{Control, listener};
-use turnpike_traffic::execute::Reach;
 
 /// The control plane with CloudFormation, and that by itself.
-pub(super) fn add(
-    control: Control,
-    reach: &Reach,
-    admin: std::net::SocketAddr,
-) -> (Control, Arc<Stacks>) {
-    let stacks = Arc::new(Stacks::new(control.clone(), reach.clone(), admin));
+pub(super) fn add(control: Control, admin: std::net::SocketAddr) -> (Control, Arc<Stacks>) {
+    let stacks = Arc::new(Stacks::new(control.clone(), admin));
     (control.with_stacks(Arc::clone(&stacks) as _), stacks)
 }
 

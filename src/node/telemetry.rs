@@ -6,6 +6,7 @@ use turnpike_cluster::Cluster;
 
 use super::config::Config;
 use turnpike_audit::Audit;
+use turnpike_aws::client::{Aws, Environment};
 use turnpike_catalog::Catalog;
 use turnpike_cloudwatch::Metrics;
 use turnpike_control::Stores;
@@ -17,7 +18,6 @@ use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::Recorder;
 use turnpike_traffic::execute::explain::Explain;
 use turnpike_traffic::execute::{Monitor, Sampler, Tracer};
-use turnpike_traffic::integration::aws::{Aws, Environment};
 
 /// Bytes that logs and metrics leave free beyond the disk's reserve, for the cluster's store.
 const HEADROOM: u64 = 128 << 20;

@@ -57,7 +57,7 @@ async fn read(control: &Control, trust: &MutualTls) -> Result<TrustStore, String
     let (bucket, key) = place.ok_or("its address is none of S3")?;
     let version = trust.truststore_version.as_deref();
     if bucket != OWN_BUCKET {
-        let pem = control.invoker.object(bucket, key, version).await?;
+        let pem = Box::pin(control.aws.object(bucket, key, version)).await?;
         return Ok(TrustStore { pem, version: version.unwrap_or_default().to_owned() });
     }
     let found = control.catalog.read(|documents| documents.get(&keys::trust_store(key)));

@@ -126,7 +126,7 @@ pub(super) async fn find_keys(control: &Control, authorizer: &mut Authorizer) ->
         return Ok(());
     };
     let issuer = &jwt.issuer;
-    let found = control.invoker.address_of_keys(issuer).await.map_err(|why| {
+    let found = control.issuers.address_of_keys(issuer).await.map_err(|why| {
         Error::bad_request(format!(
             "Caught exception when connecting to {}/.well-known/openid-configuration for issuer {issuer}. \
              Please try again later. Error: {why}",

@@ -6,9 +6,9 @@ use super::entities::Entity;
 use super::{Target, errors, limits, show, tags};
 use crate::wire::query::Output;
 use crate::wire::{Error, Members};
+use turnpike_aws::client::issuers::check_url;
 use turnpike_catalog::{Documents, Edit, Key, Prefix, Stored, keys};
 use turnpike_model::iam::OpenIdProvider;
-use turnpike_traffic::execute::invoke::check_url;
 
 /// Length of a thumbprint, in hexadecimal digits.
 const THUMBPRINT: usize = 40;

@@ -12,6 +12,7 @@ use std::collections::HashSet;
 
 use crate::Control;
 use crate::access::denial;
+use turnpike_aws::client::Reachable;
 use turnpike_catalog::{Backend, Catalog, Documents, Edit, Error, keys};
 use turnpike_functions::{ArnScope, policy};
 use turnpike_iam::{Caller, Iam};
@@ -20,7 +21,6 @@ use turnpike_mapping::uri::Uri;
 use turnpike_model::http;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{self, Served, Strings};
-use turnpike_traffic::execute::invoke::Reachable;
 
 /// The start of a stage variable.
 const VARIABLE: &str = "${stageVariables.";

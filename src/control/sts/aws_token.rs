@@ -7,8 +7,8 @@
 use super::verified::{Verified, expired, invalid, unreachable};
 use crate::Control;
 use crate::wire::Error;
+use turnpike_aws::client::{AwsCaller, Unproved};
 use turnpike_identity::caller_proof::{CallerProof, Unfit};
-use turnpike_traffic::execute::invoke::{AwsCaller, Unproved};
 
 /// The provider's name, in principals and condition keys.
 const PROVIDER: &str = "sts.amazonaws.com";
@@ -23,7 +23,7 @@ pub(super) async fn verify(control: &Control, token: &str) -> Result<Verified, E
             Unfit::Malformed => invalid(unfit.to_string()),
             Unfit::Expired => expired(),
         })?;
-    let found = control.invoker.caller_at_aws(&proof, &trusted.audience).await;
+    let found = Box::pin(control.aws.caller(&proof, &trusted.audience)).await;
     let AwsCaller { account, arn, user_id } = found.map_err(|unproved| match unproved {
         Unproved::Elsewhere(_) | Unproved::Refused(_) => invalid(unproved.to_string()),
         Unproved::Unavailable(why) => {

@@ -28,7 +28,7 @@ pub(super) async fn verify(control: &Control, text: &str) -> Result<Verified, Er
     let issuer = token.text("iss").unwrap_or_default();
     provider(control, issuer)?;
     let key = token.key_id().ok_or_else(|| invalid("The token names no key."))?;
-    let keys = control.invoker.keys(issuer, key).await.map_err(|_| unreachable())?;
+    let keys = control.issuers.keys(issuer, true, key).await.map_err(|_| unreachable())?;
     if !keys.is_some_and(|keys| keys.verifies(&token)) {
         return Err(invalid("The token is not signed with a key of its provider."));
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::{BoxFuture, LocalBoxFuture};
+use futures_util::future::LocalBoxFuture;
 use http::{HeaderValue, Method as Verb};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use tokio::time::Instant;
@@ -22,21 +22,14 @@ use super::outcome::Outcome;
 use super::steps::{Admitted, Routed};
 use super::{Backends, Owner, Reach, gateway_response, perform};
 use crate::ids;
-use crate::integration::issuers::Unavailable;
 use crate::message::{Head, Peer, Refusal, Request};
 use crate::stage::{CompiledAuthorizer, CompiledStage, PathParameters, Side};
 use turnpike_http::client::Upstream;
 use turnpike_http::{Body, FieldValue, Headers, Known, Name, RequestUri};
-use turnpike_identity::caller_proof::CallerProof;
-use turnpike_identity::jwks::KeySet;
 use turnpike_model::id::StageName;
 use turnpike_model::rest::{self, Authorizer, IntegrationType, Snapshot, Strings};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::execution_log::ExecutionLog;
-
-pub use crate::integration::aws::{AwsCaller, Unproved};
-pub use crate::integration::issuers::check_url;
-pub use crate::integration::lambda::Reachable;
 
 /// Timeout for a test: the longest timeout of an integration, and a second for the rest of its
 /// response.
@@ -177,39 +170,6 @@ impl Invoker {
         limits: Limits,
     ) -> Self {
         Self { tls, reach, clock, owner, limits }
-    }
-
-    /// Where the keys of an issuer of tokens are, by its metadata.
-    pub fn address_of_keys<'a>(&'a self, issuer: &'a str) -> BoxFuture<'a, Result<String, String>> {
-        self.reach.issuers.address_of_keys(issuer)
-    }
-
-    /// The keys of an issuer of tokens, if the one with this ID is among them.
-    pub fn keys<'a>(
-        &'a self,
-        issuer: &'a str,
-        key: &'a str,
-    ) -> BoxFuture<'a, Result<Option<Arc<KeySet>>, Unavailable>> {
-        self.reach.issuers.keys(issuer, true, key)
-    }
-
-    /// Who has signed a proof for this audience, as AWS's STS says.
-    pub fn caller_at_aws<'a>(
-        &'a self,
-        proof: &'a CallerProof,
-        audience: &'a str,
-    ) -> BoxFuture<'a, Result<AwsCaller, Unproved>> {
-        Box::pin(self.reach.aws.caller(proof, audience))
-    }
-
-    /// The text of an object in S3, read with the node's own credentials.
-    pub fn object<'a>(
-        &'a self,
-        bucket: &'a str,
-        key: &'a str,
-        version: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<String, String>> {
-        Box::pin(self.reach.aws.object(bucket, key, version))
     }
 
     fn backends(&self) -> Backends {

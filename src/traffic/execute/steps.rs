@@ -11,11 +11,11 @@ use http::StatusCode;
 
 use super::endpoint::address::Form;
 use super::transform::templates::Overrides;
-use crate::integration::aws::Place;
 use crate::integration::lambda::Invocation;
 use crate::message::Request;
 use crate::stage::{CompiledMethod, CompiledStage, Side};
 use crate::usage::KeyAccess;
+use turnpike_aws::client::Place;
 use turnpike_http::client::http1;
 use turnpike_http::{Body, Headers};
 use turnpike_mapping::document::Document;

@@ -1,11 +1,8 @@
-//! The targets of integrations: HTTP endpoints, Lambda functions, AWS services, and MOCK. Issuers
-//! of tokens, too, whose keys authorizers need.
+//! The targets of integrations: HTTP endpoints, Lambda functions, AWS services, and MOCK.
 
-pub mod aws;
-mod fetching;
-pub mod issuers;
 pub mod lambda;
 mod mock;
-mod turns;
+mod subtypes;
 
 pub use mock::status_code;
+pub use subtypes::subtype_input;

@@ -6,9 +6,9 @@ use crate::authorizer::decide;
 use crate::execute::Backends;
 use crate::execute::access::policy::condition;
 use crate::execute::context::Context;
-use crate::integration::aws::As;
 use crate::message::Refusal;
 use crate::stage::Rights;
+use turnpike_aws::client::As;
 use turnpike_functions::policy::ACTION as INVOKE;
 
 /// The identity that invokes a function. If it is the caller's, the function must run on this node,

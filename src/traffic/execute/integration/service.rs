@@ -12,10 +12,10 @@ use crate::execute::Backends;
 use crate::execute::monitoring::log_lines;
 use crate::execute::outcome::Outcome;
 use crate::execute::steps::{Routed, ServiceCall};
-use crate::integration::aws::As;
 use crate::integration::lambda::{Invocation, MAX_PAYLOAD};
 use crate::message::Refusal;
 use crate::stage::{CompiledAws, CompiledIntegration, Rights};
+use turnpike_aws::client::As;
 use turnpike_http::Body;
 use turnpike_http::client::http1;
 

@@ -6,7 +6,6 @@
 
 mod built_in;
 mod eventstream;
-mod reachable;
 mod roles;
 
 use std::sync::Arc;
@@ -18,13 +17,12 @@ use http::{HeaderName, HeaderValue, Method};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::aws::{self, As, Aws, AwsUri, Callee, Endpoint};
+use turnpike_aws::client::{As, Aws, AwsUri, Callee, Endpoint, Error as AwsError, STREAMING_PATH};
 use turnpike_functions::Functions;
 use turnpike_http::client::http1;
 use turnpike_http::{Body, Headers, Known};
 use turnpike_model::rest::Strings;
 
-pub use reachable::Reachable;
 pub use roles::Roles;
 
 /// Maximum length of an event, and of a function's response, in bytes: Lambda's 6 MiB and 100
@@ -35,9 +33,6 @@ pub const FUNCTION_ERROR: &str = "x-amz-function-error";
 
 /// The content type of streamed responses.
 const EVENT_STREAM: &str = "application/vnd.amazon.eventstream";
-
-/// The end of the path of invocations whose response is streamed.
-const STREAMING_PATH: &str = "/response-streaming-invocations";
 
 /// Lambda's name in ARNs.
 const SERVICE: &str = "lambda";
@@ -96,7 +91,7 @@ pub struct Invocation {
 pub enum Error {
     /// Lambda's endpoint is invalid, or the call can't be signed.
     #[error(transparent)]
-    Aws(#[from] aws::Error),
+    Aws(#[from] AwsError),
     /// The call failed.
     #[error(transparent)]
     Call(#[from] http1::Error),
@@ -144,7 +139,7 @@ impl Lambda {
 
     /// The endpoint that invocations go to. AWS's is also that of the node's own functions, for
     /// which the endpoint for all services does not count.
-    pub fn endpoint(&self, region: &str) -> Result<Arc<Endpoint>, aws::Error> {
+    pub fn endpoint(&self, region: &str) -> Result<Arc<Endpoint>, AwsError> {
         match self.functions {
             Some(_) => self.aws.endpoint_by_name(SERVICE, region),
             None => self.aws.endpoint(SERVICE, region),
@@ -152,7 +147,7 @@ impl Lambda {
     }
 
     /// The ARN of a function, if the node runs it itself.
-    pub fn own(&self, function: &str, region: &str) -> Result<Option<String>, aws::Error> {
+    pub fn own(&self, function: &str, region: &str) -> Result<Option<String>, AwsError> {
         let Some((functions, _)) = &self.functions else { return Ok(None) };
         if !self.endpoint(region)?.is_aws {
             return Ok(None);
@@ -244,7 +239,7 @@ impl Lambda {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::integration::aws::Environment;
+    use turnpike_aws::client::Environment;
     use turnpike_http::client::Upstream;
     use turnpike_observe::clock::Clock;
 

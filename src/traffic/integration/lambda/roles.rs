@@ -9,7 +9,7 @@ use quick_cache::sync::Cache;
 
 use super::Error;
 use super::built_in::PRINCIPAL;
-use crate::integration::aws;
+use turnpike_aws::client::Error as AwsError;
 use turnpike_catalog::Catalog;
 use turnpike_functions::{ArnScope, policy};
 use turnpike_iam::{Caller, Iam};
@@ -85,5 +85,5 @@ impl Roles {
 }
 
 fn not_assumable(role: &str, why: impl ToString) -> Error {
-    aws::Error::Role { role: role.to_owned(), why: why.to_string() }.into()
+    AwsError::Role { role: role.to_owned(), why: why.to_string() }.into()
 }

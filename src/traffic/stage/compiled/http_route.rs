@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use http::StatusCode;
 
-use crate::integration::aws::PrivateTarget;
+use turnpike_aws::client::PrivateTarget;
 use turnpike_mapping::http_parameters::{Change, Direction, Piece, parse_value};
 use turnpike_mapping::uri::Uri;
 use turnpike_model::http::{Integration, Subtype};

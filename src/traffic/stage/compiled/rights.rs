@@ -1,7 +1,7 @@
 //! By whose rights a service or a function is called: the `credentials` of an integration or an
 //! authorizer.
 
-use crate::integration::aws::As;
+use turnpike_aws::client::As;
 use turnpike_mapping::uri::Uri;
 use turnpike_model::rest::Strings;
 

@@ -2,7 +2,7 @@
 
 use super::call::CompiledCall;
 use super::rights::Rights;
-use crate::integration::aws::AwsUri;
+use turnpike_aws::client::AwsUri;
 use turnpike_mapping::uri::Uri;
 use turnpike_model::rest::{Integration, Strings};
 

@@ -11,10 +11,10 @@ use super::protocols::read_answer;
 use crate::Stacks;
 use crate::handler::Declared;
 use crate::resources::services::properties::refusal;
+use turnpike_aws::client::{As, Endpoint};
 use turnpike_control::wire::{Call, Error};
 use turnpike_http::client::http1;
 use turnpike_http::{Body, Headers};
-use turnpike_traffic::integration::aws::{As, Endpoint};
 
 /// The longest wait for an answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -42,7 +42,7 @@ impl Service {
     }
 
     fn endpoint(&self, stacks: &Stacks) -> Result<Arc<Endpoint>, String> {
-        let found = stacks.reach.aws.endpoint(self.name, &stacks.control.settings.region);
+        let found = stacks.control.aws.endpoint(self.name, &stacks.control.settings.region);
         found.ok().filter(|endpoint| !endpoint.is_aws).ok_or_else(|| {
             format!("its service is outside the cluster. Set {} on every node to the URL of that service at AWS, or of an emulator", self.setting)
         })
@@ -85,10 +85,14 @@ impl Service {
             body: Body::Whole(call.body.clone()),
             timeout: TIMEOUT,
         };
-        let signed =
-            stacks.reach.aws.sign(&mut call, self.name, &stacks.control.settings.region, As::Node);
+        let signed = stacks.control.aws.sign(
+            &mut call,
+            self.name,
+            &stacks.control.settings.region,
+            As::Node,
+        );
         signed.await.map_err(|why| Error::access_denied(why.to_string()))?;
-        let client = http1::Client::new(Arc::clone(&stacks.reach.tls));
+        let client = stacks.control.aws.client();
         let answer = client.send(call).await.map_err(|why| self.silent(&why))?;
         Ok((
             answer.status.as_u16(),

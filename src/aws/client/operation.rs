@@ -128,8 +128,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::integration::aws::endpoints::{Configured, Endpoints};
-    use crate::integration::aws::environment::Environment;
+    use crate::client::endpoints::{Configured, Endpoints};
+    use crate::client::environment::Environment;
 
     fn endpoint(service: &str) -> Endpoint {
         let environment = Arc::new(Environment::default());

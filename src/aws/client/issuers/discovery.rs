@@ -3,7 +3,7 @@
 use reqwest::{StatusCode, Url};
 
 use super::stand_in::check_url;
-use crate::integration::fetching::{Fetcher, answer_once};
+use crate::client::fetching::{Fetcher, answer_once};
 use turnpike_identity::jwks::KeySet;
 
 /// Fetches the keys of an issuer. The metadata of a stand-in say where they are (OpenID Connect

@@ -13,7 +13,7 @@ use time::format_description::well_known::Rfc3339;
 use super::environment::Environment;
 use super::profiles::Profiles;
 use super::session::Session;
-use crate::integration::fetching::{Fetcher, answer, answer_once};
+use crate::client::fetching::{Fetcher, answer, answer_once};
 use turnpike_http::client::Origin;
 
 /// The host of container credentials if the environment gives only a path.

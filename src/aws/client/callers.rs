@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 
 use super::endpoints::Configured;
 use super::sts::{BUSY, Sts, element};
-use crate::integration::fetching::answer_once;
+use crate::client::fetching::answer_once;
 use turnpike_identity::caller_proof::{AUDIENCE_HEADER, CallerProof};
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_mapping::query;

@@ -9,17 +9,20 @@ mod chain;
 mod credentials_cache;
 mod endpoints;
 mod environment;
+mod fetching;
+pub mod issuers;
 mod metadata;
 mod objects;
 mod operation;
 mod private_target;
 mod profiles;
+mod reachable;
 mod roles;
 mod services;
 mod session;
 mod sign;
 mod sts;
-mod subtypes;
+mod turns;
 mod uri;
 
 use std::sync::Arc;
@@ -27,15 +30,13 @@ use std::sync::Arc;
 use rustls::ClientConfig;
 use tokio::runtime::Handle;
 
-use crate::integration::fetching::Fetcher;
 use callers::Callers;
 use chain::Chain;
 use credentials_cache::CredentialsCache;
 use endpoints::{Configured, Endpoints};
+use fetching::Fetcher;
 use roles::Roles;
-use session::Session;
 use sts::Sts;
-use turnpike_functions::Credentials;
 use turnpike_http::client::http1;
 use turnpike_identity::caller_proof::CallerProof;
 use turnpike_observe::clock::Clock;
@@ -46,7 +47,8 @@ pub use endpoints::Endpoint;
 pub use environment::Environment;
 pub use operation::Operation;
 pub use private_target::PrivateTarget;
-pub use subtypes::subtype_input;
+pub use reachable::{Reachable, STREAMING_PATH};
+pub use session::Session;
 pub use uri::{AwsUri, Callee, Place, Style, is_name_byte};
 
 /// Signs calls of AWS services. Cheap to clone; all workers share its credentials.
@@ -63,6 +65,7 @@ struct Inner {
     /// The region of calls that name none.
     region: String,
     fetcher: Arc<Fetcher>,
+    tls: Arc<ClientConfig>,
 }
 
 /// The identity that a call is signed as.
@@ -120,7 +123,8 @@ impl Aws {
         clock: Clock,
         tls: Arc<ClientConfig>,
     ) -> Self {
-        let (environment, fetcher) = (Arc::new(environment), Arc::new(Fetcher::new(tls)));
+        let (environment, fetcher) =
+            (Arc::new(environment), Arc::new(Fetcher::new(Arc::clone(&tls))));
         let endpoints = Arc::new(Endpoints::new(Arc::clone(&environment)));
         let sts = Sts {
             fetcher: Arc::clone(&fetcher),
@@ -137,7 +141,12 @@ impl Aws {
         let node = CredentialsCache::new(Arc::new(fetch), clock.clone(), Handle::current());
         let callers = Callers::new(sts.clone(), Handle::current());
         let roles = Roles::new(node.clone(), sts, Handle::current());
-        Self(Arc::new(Inner { clock, endpoints, node, roles, callers, region, fetcher }))
+        Self(Arc::new(Inner { clock, endpoints, node, roles, callers, region, fetcher, tls }))
+    }
+
+    /// A client without connections, for signed calls from the current thread.
+    pub fn client(&self) -> http1::Client {
+        http1::Client::new(Arc::clone(&self.0.tls))
     }
 
     /// The endpoint of a service in a region. The service is named as in integration ARNs, which
@@ -151,24 +160,13 @@ impl Aws {
         self.0.endpoints.find(service, region, Configured::ByName)
     }
 
-    /// The credentials of an identity, for a function.
-    pub async fn credentials(&self, identity: As<'_>) -> Result<Credentials, Error> {
-        let session = self.session(identity).await?;
-        Ok(Credentials {
-            access_key_id: session.access_key_id.clone(),
-            secret_access_key: session.secret_access_key.clone(),
-            session_token: session.token.clone(),
-            expires: session.expires,
-            endpoint: None,
-        })
-    }
-
     /// Asks STS who has signed a proof for this audience. The node needs no credentials for that.
     pub async fn caller(&self, proof: &CallerProof, audience: &str) -> Result<AwsCaller, Unproved> {
         self.0.callers.find(proof, audience).await
     }
 
-    async fn session(&self, identity: As<'_>) -> Result<Arc<Session>, Error> {
+    /// The current credentials of an identity.
+    pub async fn session(&self, identity: As<'_>) -> Result<Arc<Session>, Error> {
         match identity {
             As::Node => self.0.node.get().await,
             As::Role(arn) => self.0.roles.get(arn).await,

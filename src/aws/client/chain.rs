@@ -21,7 +21,7 @@ use super::profiles::Section;
 use super::session::Session;
 use super::sts::{Role, Sts};
 use super::{Error, metadata};
-use crate::integration::fetching::Fetcher;
+use crate::client::fetching::Fetcher;
 
 /// Timeout for the whole search.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
@@ -216,7 +216,7 @@ mod tests {
     use rustls::{ClientConfig, RootCertStore};
 
     use super::*;
-    use crate::integration::aws::endpoints::Endpoints;
+    use crate::client::endpoints::Endpoints;
     use turnpike_observe::clock::Clock;
 
     fn chain(environment: Environment) -> Chain {

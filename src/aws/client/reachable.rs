@@ -1,14 +1,15 @@
 //! Determines which functions the URI of an integration or an authorizer can invoke, before any
 //! request is known.
 
-use super::STREAMING_PATH;
-use crate::integration::aws::{AwsUri, Callee};
+use crate::client::{AwsUri, Callee};
 use turnpike_model::rest::Strings;
 
 /// The start of a stage variable.
 const VARIABLE: &str = "${stageVariables.";
 /// The end of the path of invocations whose response is not streamed.
 const INVOCATION_PATH: &str = "/invocations";
+/// The end of the path of invocations whose response is streamed.
+pub const STREAMING_PATH: &str = "/response-streaming-invocations";
 
 /// The functions that a URI can invoke.
 #[derive(Clone, Debug, PartialEq)]

@@ -8,7 +8,7 @@ use time::format_description::well_known::Rfc3339;
 
 use super::endpoints::{Configured, Endpoints};
 use super::session::Session;
-use crate::integration::fetching::{Fetcher, answer};
+use crate::client::fetching::{Fetcher, answer};
 use turnpike_identity::sigv4::{self, Paths, Signer};
 use turnpike_mapping::query;
 use turnpike_observe::clock::Clock;

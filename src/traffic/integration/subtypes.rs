@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::Input;
+use turnpike_aws::client::Input;
 use turnpike_model::http::Subtype;
 
 /// Maximum number of members of a list or map in a form. SQS takes far fewer.

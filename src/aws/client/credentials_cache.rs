@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 
 use super::Error;
 use super::session::Session;
-use crate::integration::turns::Turns;
+use crate::client::turns::Turns;
 use turnpike_observe::clock::Clock;
 
 /// Time before expiry at which credentials are renewed, in seconds. Meanwhile the old ones are

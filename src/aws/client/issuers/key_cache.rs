@@ -10,7 +10,7 @@ use arc_swap::ArcSwap;
 use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
 
-use crate::integration::turns::Turns;
+use crate::client::turns::Turns;
 use turnpike_identity::jwks::KeySet;
 use turnpike_observe::clock::Clock;
 

@@ -6,7 +6,7 @@ use reqwest::StatusCode;
 use super::sts::refusal;
 use super::uri::is_name_byte;
 use super::{Aws, Operation, Style};
-use crate::integration::fetching::answer;
+use crate::client::fetching::answer;
 use turnpike_identity::sigv4::{self, Paths, Signer};
 
 impl Aws {

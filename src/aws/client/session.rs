@@ -12,13 +12,15 @@ use turnpike_identity::sigv4::SigningKey;
 const MAX_SIGNING_KEYS: usize = 64;
 
 /// An access key with its secret.
-pub(super) struct Session {
-    pub(super) access_key_id: String,
-    pub(super) secret_access_key: String,
+pub struct Session {
+    /// The access key ID.
+    pub access_key_id: String,
+    /// The secret access key.
+    pub secret_access_key: String,
     /// The session token of temporary credentials.
-    pub(super) token: Option<String>,
+    pub token: Option<String>,
     /// Time of expiry in seconds since 1970, if they expire.
-    pub(super) expires: Option<i64>,
+    pub expires: Option<i64>,
     /// Whether it goes on being used after its expiry while its source can't renew it.
     pub(super) outlasts: bool,
     keys: ArcSwap<Vec<Arc<SigningKey>>>,
