@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::block_on;
 use super::endpoint::Admin;
-use super::output::{self, Output, Progress, harmless, table};
+use super::output::{self, Output, Progress, table};
 use super::remote::encoded;
 use turnpike_audit::{Expected, files_in};
 
@@ -86,15 +86,13 @@ async fn list(arguments: &Arguments) -> anyhow::Result<()> {
         }
     }
     events.truncate(arguments.limit);
-    output::say(match arguments.output {
-        Output::Json => {
-            serde_json::to_string_pretty(&events.iter().map(record).collect::<Value>())?
-        }
-        Output::Table => table(
+    match arguments.output {
+        Output::Json => output::json(&events.iter().map(record).collect::<Value>())?,
+        Output::Table => output::say(table(
             &["TIME", "WHO", "FROM", "OPERATION", "RESULT", "CHANGED"],
             &events.iter().map(row).collect::<Vec<_>>(),
-        ),
-    });
+        )),
+    }
     Ok(())
 }
 
@@ -118,7 +116,7 @@ fn row(event: &Value) -> Vec<String> {
     .map(|it| it.as_str().unwrap_or("-"));
     let end =
         [record["errorCode"].as_str().unwrap_or("done"), &changed.collect::<Vec<_>>().join(" ")];
-    cells.into_iter().chain(end).map(harmless).collect()
+    cells.into_iter().chain(end).map(str::to_owned).collect()
 }
 
 async fn verify(Verify { directory, bucket, admin, output }: &Verify) -> anyhow::Result<()> {
@@ -141,16 +139,13 @@ async fn verify(Verify { directory, bucket, admin, output }: &Verify) -> anyhow:
         progress.show(format!("{} of {all} files", report.digests + report.logs))
     });
     if *output == Output::Json {
-        output::say(serde_json::to_string_pretty(&report)?);
+        output::json(&report)?;
     } else {
-        report
-            .problems
-            .iter()
-            .for_each(|(file, problem)| output::say(format!("{} {problem}", harmless(file))));
-        output::say(format!(
+        let problems = report.problems.iter().map(|(file, problem)| format!("{file} {problem}"));
+        output::say(output::lines(problems.chain([format!(
             "{} digests and {} logs are as they were written",
             report.digests, report.logs
-        ));
+        )])));
     }
     ensure!(report.problems.is_empty(), "{} files can't be trusted", report.problems.len());
     Ok(())

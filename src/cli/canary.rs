@@ -166,8 +166,7 @@ async fn watch(remote: &Remote, stage: &Stage, once: bool, output: Output) -> an
         let standing = remote.call("GET", &place, None).await?;
         let is_open = !standing["now"].is_null();
         if is_live {
-            // From the top of an empty screen.
-            output::say_exactly("\x1b[H\x1b[2J");
+            output::clear_screen();
         }
         show(&standing, output)?;
         if !is_live || !is_open {
@@ -179,7 +178,7 @@ async fn watch(remote: &Remote, stage: &Stage, once: bool, output: Output) -> an
 
 fn show(standing: &Value, output: Output) -> anyhow::Result<()> {
     match output {
-        Output::Json => output::say(serde_json::to_string_pretty(standing)?),
+        Output::Json => output::json(standing)?,
         Output::Table => output::say(canary_view::text(standing)),
     }
     Ok(())

@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
-use super::output::{harmless, table};
+use super::output::table;
 
 const TIME: &[BorrowedFormatItem<'static>] = format_description!("[hour]:[minute]:[second]");
 /// Width of a bar of the chart.
@@ -21,7 +21,7 @@ pub(super) fn text(standing: &Value) -> String {
     if rollout.is_null() {
         return "no rollout of this stage has begun; see turnpike canary start --help".to_owned();
     }
-    let text = |value: &Value| harmless(value.as_str().unwrap_or("-"));
+    let text = |value: &Value| value.as_str().unwrap_or("-").to_owned();
     let mut out = format!(
         "rollout {}: {}, deployment {} gets {} % of the requests, {} the others\n",
         rollout["number"],
@@ -65,7 +65,7 @@ fn comparison(now: &Value) -> String {
         }
     }
     if let Some(why) = now["heldBy"].as_str() {
-        let _ = writeln!(out, "  {}", harmless(why));
+        let _ = writeln!(out, "  {why}");
     }
     out
 }
@@ -80,7 +80,7 @@ fn decisions(log: &Value) -> String {
             let seconds = decision["at"].as_i64().unwrap_or_default() / 1000;
             let time = OffsetDateTime::from_unix_timestamp(seconds).ok();
             let time = time.and_then(|time| time.format(TIME).ok()).unwrap_or_default();
-            let text = |name: &str| harmless(decision[name].as_str().unwrap_or_default());
+            let text = |name: &str| decision[name].as_str().unwrap_or_default().to_owned();
             let percent = format!("{} %", decision["percentTraffic"]);
             vec![time, text("action"), percent, text("reason")]
         })

@@ -159,7 +159,7 @@ async fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
         Command::Repair { .. } => Value::Null,
     };
     match (arguments.output, &arguments.command) {
-        (Output::Json, _) => output::say(serde_json::to_string_pretty(&answer)?),
+        (Output::Json, _) => output::json(&answer)?,
         (Output::Table, Command::Status { .. }) => output::say(cluster_status::table(&answer)),
         (Output::Table, Command::Token { .. }) => {
             output::say(answer["token"].as_str().unwrap_or_default())
@@ -189,9 +189,7 @@ async fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
 fn repair(data: &Path, output: Output) -> anyhow::Result<()> {
     let Repaired { aside, node, has_secret } = turnpike_cluster::repair(data)?;
     match output {
-        Output::Json => {
-            output::say(serde_json::to_string_pretty(&json!({"aside": aside, "node": node}))?)
-        }
+        Output::Json => output::json(&json!({"aside": aside, "node": node}))?,
         Output::Table => {
             let (was, remove) = match node {
                 Some(node) => (format!("node {node}"), format!("turnpike cluster remove {node}")),

@@ -28,7 +28,7 @@ impl Completions {
     pub(super) fn run(&self) -> anyhow::Result<()> {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut Command::command(), "turnpike", &mut script);
-        output::say_exactly(&String::from_utf8(script)?);
+        output::document(&String::from_utf8(script)?);
         Ok(())
     }
 }

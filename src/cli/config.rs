@@ -63,7 +63,7 @@ pub(super) fn run(
     match output {
         Output::Json => {
             let settings: Vec<Value> = settings.iter().map(Setting::members).collect();
-            output::say(serde_json::to_string_pretty(&json!({ "settings": settings }))?);
+            output::json(&json!({ "settings": settings }))?;
         }
         Output::Table => {
             let rows: Vec<Vec<String>> = settings.iter().map(Setting::row).collect();

@@ -157,11 +157,10 @@ async fn talk(arguments: Arguments) -> anyhow::Result<()> {
             (json!({}), format!("closed {id}"))
         }
     };
-    output::say(if arguments.output == Output::Json {
-        serde_json::to_string_pretty(&answer)?
-    } else {
-        said
-    });
+    match arguments.output {
+        Output::Json => output::json(&answer)?,
+        Output::Table => output::say(said),
+    }
     Ok(())
 }
 
@@ -222,11 +221,11 @@ async fn list(remote: &Remote, stage: &str, filter: &Filter) -> anyhow::Result<V
     Ok(json!({"connections": connections, "unreachable": unreachable}))
 }
 
-/// A value, for people: much of it was written by clients.
+/// A value, for people.
 fn text(value: &Value) -> String {
     match value {
         Value::Null => "-".to_owned(),
-        Value::String(text) => output::harmless(text),
+        Value::String(text) => text.clone(),
         Value::Array(all) => all.iter().map(text).collect::<Vec<_>>().join(", "),
         other => other.to_string(),
     }
@@ -247,7 +246,7 @@ fn details(one: &Value) -> String {
         ("messages", of("messages")),
         ("bytes", of("bytes")),
     ];
-    lines.map(|(name, value)| format!("{name:<13}{value}").trim_end().to_owned()).join("\n")
+    output::lines(lines.map(|(name, value)| format!("{name:<13}{value}").trim_end().to_owned()))
 }
 
 fn table(answer: &Value) -> String {
@@ -286,7 +285,7 @@ fn sent(answer: &Value) -> String {
             line
         }
     };
-    nodes.iter().map(line).collect::<Vec<_>>().join("\n")
+    output::lines(nodes.iter().map(line))
 }
 
 #[cfg(test)]

@@ -65,7 +65,7 @@ async fn carry_out(arguments: &Arguments) -> anyhow::Result<()> {
     if arguments.output == Output::Json {
         let answer =
             json!({"source": source, "type": word, "name": name, "id": id, "findings": findings});
-        output::say(serde_json::to_string_pretty(&answer)?);
+        output::json(&answer)?;
         return made.map(drop);
     }
     let row = |finding: &Value| ["effect", "place", "what"].map(|it| text(&finding[it])).to_vec();
@@ -122,5 +122,5 @@ async fn make(
 }
 
 fn text(value: &Value) -> String {
-    output::harmless(value.as_str().unwrap_or_default())
+    value.as_str().unwrap_or_default().to_owned()
 }

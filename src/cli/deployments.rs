@@ -9,7 +9,7 @@ use time::macros::format_description;
 use super::apis::find_any;
 use super::block_on;
 use super::endpoint::Admin;
-use super::output::{self, Output, harmless};
+use super::output::{self, Output};
 use super::remote::encoded;
 
 const TIME: &[BorrowedFormatItem<'static>] =
@@ -64,7 +64,7 @@ pub(super) fn show(arguments: History) -> anyhow::Result<()> {
         };
         let answer = remote.call("GET", &target, None).await?;
         match arguments.output {
-            Output::Json => output::say(serde_json::to_string_pretty(&answer)?),
+            Output::Json => output::json(&answer)?,
             Output::Table if arguments.diff.is_empty() => output::say(history(&answer)),
             Output::Table => output::say(differences(&answer)),
         }
@@ -80,7 +80,7 @@ pub(super) fn roll_back(arguments: Rollback) -> anyhow::Result<()> {
         let asked = arguments.to.map_or_else(|| json!({}), |id| json!({ "deploymentId": id }));
         let answer = remote.call("POST", &target, Some(asked)).await?;
         match arguments.output {
-            Output::Json => output::say(serde_json::to_string_pretty(&answer)?),
+            Output::Json => output::json(&answer)?,
             Output::Table => {
                 let id = answer["deploymentId"].as_str().unwrap_or_default();
                 output::say(format!("{} serves deployment {id}", arguments.stage));
@@ -91,7 +91,7 @@ pub(super) fn roll_back(arguments: Rollback) -> anyhow::Result<()> {
 }
 
 fn history(answer: &Value) -> String {
-    let text = |value: &Value| harmless(value.as_str().unwrap_or("-"));
+    let text = |value: &Value| value.as_str().unwrap_or("-").to_owned();
     let mut rows = Vec::new();
     if let Some(canary) = answer["canary"].as_object() {
         let share = format!("canary, {} %", canary["percentTraffic"]);
@@ -112,7 +112,7 @@ fn history(answer: &Value) -> String {
 fn differences(answer: &Value) -> String {
     let found = answer["differences"].as_array();
     let lines = found.into_iter().flatten().map(|found| {
-        let part = |name: &str| harmless(found[name].as_str().unwrap_or_default());
+        let part = |name: &str| found[name].as_str().unwrap_or_default();
         let (of, member) = (part("of"), part("member"));
         match (found.get("before"), found.get("after")) {
             (None, _) if member.is_empty() => format!("+ {of}"),
@@ -120,16 +120,16 @@ fn differences(answer: &Value) -> String {
             (before, after) => format!("~ {of}: {member}: {} → {}", value(before), value(after)),
         }
     });
-    let lines: Vec<String> = lines.collect();
-    if lines.is_empty() { "no differences".to_owned() } else { lines.join("\n") }
+    let lines = output::lines(lines);
+    if lines.is_empty() { "no differences".to_owned() } else { lines }
 }
 
 /// A value in one line, shortened.
 fn value(value: Option<&Value>) -> String {
     let text = match value {
         None => return "nothing".to_owned(),
-        Some(Value::String(text)) => harmless(text),
-        Some(value) => harmless(&value.to_string()),
+        Some(Value::String(text)) => text.clone(),
+        Some(value) => value.to_string(),
     };
     match text.char_indices().nth(MAX_SHOWN) {
         Some((end, _)) => format!("{}…", &text[..end]),

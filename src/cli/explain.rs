@@ -1,7 +1,5 @@
 //! `turnpike explain`: why a request was answered as it was.
 
-use std::fmt::Write;
-
 use anyhow::bail;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
@@ -53,8 +51,8 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         let request = encoded(arguments.request.as_deref().unwrap_or_default());
         let told = remote.call("GET", &format!("/_turnpike/requests/{request}"), None).await?;
         match arguments.output {
-            Output::Json => output::say(serde_json::to_string_pretty(&told)?),
-            Output::Text => output::say_exactly(&text(&told)),
+            Output::Json => output::json(&told)?,
+            Output::Text => output::say(&text(&told)),
         }
         Ok(())
     })
@@ -78,9 +76,7 @@ async fn allow(remote: &Remote, place: &str, minutes: i64) -> anyhow::Result<()>
 fn text(told: &Value) -> String {
     let trace = &told["story"];
     let part = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let mut out = String::new();
-    let _ = writeln!(
-        out,
+    let mut lines = vec![format!(
         "{} {} on {}/{} ({}), node {}: {} in {} µs",
         part(&trace["verb"]),
         part(&trace["path"]),
@@ -90,24 +86,21 @@ fn text(told: &Value) -> String {
         told["node"],
         trace["status"],
         trace["tookMicros"],
-    );
+    )];
     if let Some(refusal) = trace["refusal"].as_object() {
-        let _ = writeln!(
-            out,
-            "refused, {}: {}",
-            part(&refusal["responseType"]),
-            part(&refusal["reason"])
-        );
+        let (kind, reason) = (part(&refusal["responseType"]), part(&refusal["reason"]));
+        lines.push(format!("refused, {kind}: {reason}"));
     }
-    out.push('\n');
+    lines.push(String::new());
     for step in trace["phases"].as_array().into_iter().flatten() {
         let took = format!("{} µs", step["tookMicros"]);
-        let _ =
-            writeln!(out, "{:<22} {:>10}  {}", part(&step["phase"]), took, part(&step["decision"]));
+        lines.push(format!("{:<22} {took:>10}  {}", part(&step["phase"]), part(&step["decision"])));
     }
-    out.push('\n');
-    for line in trace["log"].as_array().into_iter().flatten() {
-        let _ = writeln!(out, "{}", part(line));
+    lines.push(String::new());
+    for entry in trace["log"].as_array().into_iter().flatten().map(part) {
+        // Bodies have line breaks. The indentation keeps their lines from passing as log entries.
+        let indented = |(at, line)| format!("{}{line}", if at == 0 { "" } else { "  " });
+        lines.extend(entry.lines().enumerate().map(indented));
     }
-    out
+    output::lines(lines)
 }

@@ -66,7 +66,8 @@ async fn carry_out(arguments: &Arguments) -> anyhow::Result<()> {
         Some(file) => std::fs::write(file, document)
             .with_context(|| format!("can't write {}", file.display())),
         None => {
-            output::say(String::from_utf8(document).context("the node sends no text")?.trim_end());
+            let text = String::from_utf8(document).context("the node sends no text")?;
+            output::document(&format!("{}\n", text.trim_end()));
             Ok(())
         }
     }

@@ -137,11 +137,12 @@ async fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
         remote.send_document(verb, &target, body).await?
     };
     let id = kind.id(&answer);
-    output::say(if !shown {
+    if !shown {
         let answer =
             json!({"api": answer, "changes": planned["changes"], "warnings": planned["warnings"]});
-        serde_json::to_string_pretty(&answer)?
-    } else if nothing {
+        return Ok(output::json(&answer)?);
+    }
+    output::say(if nothing {
         "nothing to change".to_owned()
     } else if kind == ApiType::Http && known.is_some() {
         format!("imported as {id}\nstages with auto-deploy serve it; others need a deployment")
@@ -316,7 +317,7 @@ fn difference(planned: &Value, known: Option<&str>) -> String {
     for ignored in planned["importInfo"].as_array().into_iter().flatten() {
         lines.push(format!("  i {}", text(ignored)));
     }
-    lines.join("\n")
+    output::lines(lines)
 }
 
 #[cfg(test)]

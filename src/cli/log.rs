@@ -3,6 +3,10 @@
 use std::io::IsTerminal;
 
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::field::MakeExt;
+use tracing_subscriber::fmt::format::debug_fn;
+
+use super::output;
 
 /// Starts logging. `RUST_LOG` says what is logged, for example `turnpike=debug`; without it
 /// `default` does.
@@ -13,7 +17,14 @@ pub(super) fn start(default: &str) {
     let filter = filter.unwrap_or_else(|| EnvFilter::new(without_raft(default)));
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
     let started = if std::io::stderr().is_terminal() {
-        builder.try_init()
+        let fields = debug_fn(|out, field, value| {
+            let text = match field.name() {
+                "message" => format!("{value:?}"),
+                name => format!("{name}={value:?}"),
+            };
+            out.write_str(&output::lines([text]))
+        });
+        builder.fmt_fields(fields.delimited(" ")).try_init()
     } else {
         builder.json().flatten_event(true).try_init()
     };

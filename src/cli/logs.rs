@@ -1,7 +1,6 @@
 //! `turnpike logs`: the access log and the execution log of a stage, from all nodes.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::io::{ErrorKind, Write};
 use std::time::Duration;
 
 use anyhow::bail;
@@ -19,7 +18,7 @@ use super::remote::{Refused, Remote, encoded};
 use turnpike_model::duration;
 use turnpike_model::logs::{rest_execution_group, socket_execution_group};
 use turnpike_observe::clock::Clock;
-use turnpike_observe::log_event::{Destination, plain_json};
+use turnpike_observe::log_event::Destination;
 
 /// Pause between two looks for new events.
 const POLL: Duration = Duration::from_millis(500);
@@ -136,10 +135,10 @@ async fn show(remote: &Remote, readers: &mut [Reader], output: Output) -> anyhow
             readers.iter_mut().filter_map(|it| Some((it.page.events.front()?.timestamp, it)));
         let Some((_, reader)) = heads.min_by_key(|(time, _)| *time) else { return Ok(true) };
         if let Some(event) = reader.take() {
-            match writeln!(std::io::stdout(), "{}", line(&event, output)?) {
-                Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(false),
-                written => written?,
-            }
+            print(&event, output)?;
+        }
+        if output::is_closed() {
+            return Ok(false);
         }
         if reader.page.events.is_empty() && reader.page.next_token.is_some() {
             reader.fetch(remote).await?;
@@ -192,12 +191,13 @@ impl Reader {
     }
 }
 
-fn line(event: &Event, output: Output) -> anyhow::Result<String> {
+fn print(event: &Event, output: Output) -> anyhow::Result<()> {
     if output == Output::Json {
-        return Ok(plain_json(&serde_json::to_string(event)?));
+        return Ok(output::json_line(event)?);
     }
     let format =
         format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]Z");
     let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(event.timestamp) * 1_000_000)?;
-    Ok(format!("{} {}", time.format(format)?, output::harmless(&event.message)))
+    output::say(output::lines([format!("{} {}", time.format(format)?, event.message)]));
+    Ok(())
 }

@@ -1,12 +1,23 @@
-//! What is said to people: answers on standard output, troubles on standard error.
+//! All output of commands: results on standard output, diagnostics on standard error.
+//!
+//! Much of the text comes from API callers and other users. Every function here neutralizes the
+//! characters that a terminal or a spreadsheet would interpret, so commands pass text unchanged.
 
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::ValueEnum;
+use serde::Serialize;
+
+use turnpike_observe::log_event::{is_control, plain_json};
+
+/// The control characters that lay text out.
+const LAYOUT: &[char] = &['\n', '\t'];
 
 /// Whether a part of an answer got lost, and not because nobody wanted to read on.
 static INCOMPLETE: AtomicBool = AtomicBool::new(false);
+/// Whether a write to standard output has failed for any reason.
+static CLOSED: AtomicBool = AtomicBool::new(false);
 
 /// How an answer is printed.
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -17,26 +28,61 @@ pub(super) enum Output {
     Json,
 }
 
-/// Prints a line of an answer. If its readers have gone (`| head`), the command goes on in silence.
-pub(super) fn say(line: impl AsRef<str>) {
-    write(&format!("{}\n", line.as_ref()));
+/// Prints one or more lines. If the reader has gone (`| head`), the command continues silently.
+pub(super) fn say(text: impl AsRef<str>) {
+    write(&(printable(text.as_ref(), LAYOUT) + "\n"));
 }
 
-/// Prints a text as it is; on a terminal its last line is ended.
-pub(super) fn say_exactly(text: &str) {
-    let is_open = io::stdout().is_terminal() && !text.ends_with('\n');
-    write(&format!("{text}{}", if is_open { "\n" } else { "" }));
+/// Prints a value as indented JSON. Control characters are escaped, so no data is lost.
+pub(super) fn json(value: &impl Serialize) -> serde_json::Result<()> {
+    serde_json::to_string_pretty(value).map(|json| say(plain_json(&json)))
+}
+
+/// Prints a value as one line of JSON.
+pub(super) fn json_line(value: &impl Serialize) -> serde_json::Result<()> {
+    serde_json::to_string(value).map(|json| say(plain_json(&json)))
+}
+
+/// Prints CSV for spreadsheets. A cell that would be read as a formula gets a leading `'`.
+pub(super) fn csv(head: &[&str], rows: &[Vec<String>]) -> anyhow::Result<()> {
+    let cell = |text: &String| {
+        let is_formula = text.starts_with(['\t', '\r', '\n'])
+            || text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
+        format!("{}{}", if is_formula { "'" } else { "" }, printable(text, LAYOUT))
+    };
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    writer.write_record(head)?;
+    rows.iter().try_for_each(|row| writer.write_record(row.iter().map(cell)))?;
+    write(&String::from_utf8(writer.into_inner()?)?);
+    Ok(())
+}
+
+/// Prints a document: byte for byte to a file or a pipe, and like [`say`] to a terminal.
+pub(super) fn document(text: &str) {
+    if io::stdout().is_terminal() {
+        say(text.replace("\r\n", "\n").trim_end_matches('\n'));
+    } else {
+        write(text);
+    }
+}
+
+/// Clears the terminal, and moves the cursor to its top.
+pub(super) fn clear_screen() {
+    write("\x1b[H\x1b[J");
 }
 
 fn write(text: &str) {
     let mut out = io::stdout().lock();
-    let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
-    if let Err(error) = written
-        && error.kind() != ErrorKind::BrokenPipe
-        && !INCOMPLETE.swap(true, Ordering::Relaxed)
-    {
+    let Err(error) = out.write_all(text.as_bytes()).and_then(|()| out.flush()) else { return };
+    CLOSED.store(true, Ordering::Relaxed);
+    if error.kind() != ErrorKind::BrokenPipe && !INCOMPLETE.swap(true, Ordering::Relaxed) {
         mention(format!("turnpike: can't write the answer: {error}"));
     }
+}
+
+/// Returns `true` once standard output accepts no more text, which ends a command that follows.
+pub(super) fn is_closed() -> bool {
+    CLOSED.load(Ordering::Relaxed)
 }
 
 /// Whether a part of an answer could not be written, which has been told.
@@ -47,7 +93,7 @@ pub(super) fn is_incomplete() -> bool {
 /// Prints a line beside an answer.
 pub(super) fn mention(line: impl AsRef<str>) {
     // There is nowhere else to tell that this one is closed.
-    let _ = writeln!(io::stderr(), "{}", line.as_ref());
+    let _ = writeln!(io::stderr(), "{}", printable(line.as_ref(), LAYOUT));
 }
 
 /// Prints an error with its causes.
@@ -69,7 +115,7 @@ impl Progress {
     /// Shows how far it is.
     pub(super) fn show(&self, line: impl AsRef<str>) {
         if self.terminal {
-            let _ = write!(io::stderr(), "\r\x1b[K{}", line.as_ref());
+            let _ = write!(io::stderr(), "\r\x1b[K{}", printable(line.as_ref(), &[]));
         }
     }
 }
@@ -96,11 +142,14 @@ pub(super) fn size(bytes: u64) -> String {
     format!("{size:.1} GiB")
 }
 
-/// What somebody else wrote, without what a terminal would obey.
-pub(super) fn harmless(text: &str) -> String {
-    text.chars()
-        .map(|char| if char.is_control() { char::REPLACEMENT_CHARACTER } else { char })
-        .collect()
+/// Replaces all control characters except those in `kept` with U+FFFD.
+fn printable(text: &str, kept: &[char]) -> String {
+    text.replace(|c| is_control(c) && !kept.contains(&c), "\u{fffd}")
+}
+
+/// Joins lines. A line break inside a line is replaced, so that no value can forge another line.
+pub(super) fn lines(lines: impl IntoIterator<Item = String>) -> String {
+    lines.into_iter().map(|line| printable(&line, &['\t'])).collect::<Vec<_>>().join("\n")
 }
 
 /// A table with its columns aligned.
@@ -113,7 +162,7 @@ pub(super) fn table(head: &[&str], rows: &[Vec<String>]) -> String {
     let line = |cells: Vec<&str>| {
         let padded: Vec<String> =
             cells.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-        padded.join("  ").trim_end().to_owned()
+        printable(padded.join("  ").trim_end_matches(' '), &[])
     };
     let rows = rows.iter().map(|row| line(row.iter().map(String::as_str).collect()));
     std::iter::once(line(head.to_vec())).chain(rows).collect::<Vec<_>>().join("\n")
@@ -143,6 +192,10 @@ mod tests {
 
     #[test]
     fn a_terminal_is_told_nothing_to_obey() {
-        assert_eq!(harmless("a\x1b[31mé\u{9b}\n"), "a\u{fffd}[31mé\u{fffd}\u{fffd}");
+        let text = "a\x1b[31mé\u{9b}\u{202e}\r\n\t.";
+        let shown = |text: String| text.replace('\u{fffd}', "?");
+        assert_eq!(shown(printable(text, LAYOUT)), "a?[31mé???\n\t.");
+        assert_eq!(shown(lines([text.to_owned(), "b".to_owned()])), "a?[31mé????\t.\nb");
+        assert_eq!(shown(table(&["A"], &[vec![text.to_owned()]])), "A\na?[31mé?????.");
     }
 }

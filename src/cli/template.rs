@@ -71,7 +71,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         ),
         false => template_test::render(&source, &variables, None),
     };
-    output::say_exactly(&rendered.map_err(|error| anyhow!(pointed_at(&source, &error)))?);
+    output::document(&rendered.map_err(|error| anyhow!(pointed_at(&source, &error)))?);
     Ok(())
 }
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::block_on;
 use super::endpoint::Admin;
-use super::output::{self, Output, harmless, table};
+use super::output::{self, Output, table};
 
 /// The members of a row with their titles.
 const FIGURES: [(&str, &str); 5] = [
@@ -42,19 +42,20 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         let remote = arguments.admin.remote()?;
         let ask = || remote.call("GET", "/_turnpike/activity", None);
         let activity = ask().await?;
-        let mut page = match arguments.output {
-            Output::Json => serde_json::to_string_pretty(&activity)?,
-            Output::Table => tables(&activity, arguments.stages),
-        };
-        if arguments.once || arguments.output == Output::Json || !io::stdout().is_terminal() {
+        if arguments.output == Output::Json {
+            return Ok(output::json(&activity)?);
+        }
+        let mut page = tables(&activity, arguments.stages);
+        if arguments.once || !io::stdout().is_terminal() {
             output::say(page);
             return Ok(());
         }
         loop {
-            output::say(format!("\x1b[H\x1b[J{page}"));
+            output::clear_screen();
+            output::say(&page);
             tokio::time::sleep(Duration::from_secs(1)).await;
             page = ask().await.map_or_else(
-                |error| harmless(&format!("{error:#}")),
+                |error| format!("{error:#}"),
                 |activity| tables(&activity, arguments.stages),
             );
         }
@@ -93,7 +94,7 @@ fn tables(activity: &Value, stages: usize) -> String {
 fn cell(value: &Value) -> String {
     match (value, value.as_f64().filter(|_| value.is_f64())) {
         (_, Some(number)) => format!("{number:.1}"),
-        (Value::String(text), _) => harmless(text),
+        (Value::String(text), _) => text.clone(),
         (Value::Null, _) => "-".to_owned(),
         (other, _) => other.to_string(),
     }

@@ -173,17 +173,15 @@ fn rows_of(plan: &Value, key: &Value, from: Date) -> Vec<[String; 10]> {
 }
 
 fn print(rows: &[[String; 10]], how: Output) -> anyhow::Result<()> {
+    let cells = || rows.iter().map(|row| row.to_vec()).collect::<Vec<_>>();
     match how {
         Output::Table => {
-            let rows: Vec<Vec<String>> = rows.iter().map(|row| row.to_vec()).collect();
             let titles = COLUMNS.map(str::to_uppercase);
-            output::say(output::table(&titles.each_ref().map(String::as_str), &rows));
+            output::say(output::table(&titles.each_ref().map(String::as_str), &cells()));
         }
         Output::Csv => {
-            let mut writer = csv::Writer::from_writer(Vec::new());
-            writer.write_record(COLUMNS.map(|name| name.replace(' ', "_")))?;
-            rows.iter().try_for_each(|row| writer.write_record(row))?;
-            output::say_exactly(&String::from_utf8(writer.into_inner()?)?);
+            let titles = COLUMNS.map(|name| name.replace(' ', "_"));
+            output::csv(&titles.each_ref().map(String::as_str), &cells())?;
         }
         Output::Json => {
             for [
@@ -200,14 +198,11 @@ fn print(rows: &[[String; 10]], how: Output) -> anyhow::Result<()> {
             ] in rows
             {
                 let number = |text: &String| text.parse::<u64>().ok();
-                output::say(
-                    json!({
-                        "plan": plan, "planName": plan_name, "productCode": product_code, "key": key, "keyName": key_name,
-                        "customerId": customer, "labels": labels, "day": day, "used": number(used),
-                        "remaining": number(remaining),
-                    })
-                    .to_string(),
-                );
+                output::json_line(&json!({
+                    "plan": plan, "planName": plan_name, "productCode": product_code, "key": key, "keyName": key_name,
+                    "customerId": customer, "labels": labels, "day": day, "used": number(used),
+                    "remaining": number(remaining),
+                }))?;
             }
         }
     }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::block_on;
 use super::endpoint::Admin;
-use super::output::{self, Output, harmless};
+use super::output::{self, Output};
 use super::remote::Remote;
 use turnpike_model::duration;
 
@@ -131,7 +131,7 @@ impl Arguments {
     /// Shows a new key as a shell takes it.
     fn show_secret(&self, key: &Value) -> anyhow::Result<()> {
         match self.output {
-            Output::Json => output::say(serde_json::to_string_pretty(&shown(key))?),
+            Output::Json => output::json(&shown(key))?,
             Output::Table => {
                 output::say(format!("export AWS_ACCESS_KEY_ID='{}'", text(key, "AccessKeyId")));
                 let secret = text(key, "SecretAccessKey");
@@ -145,12 +145,12 @@ impl Arguments {
         match self.output {
             Output::Json => {
                 let keys: Vec<Value> = keys.iter().map(shown).collect();
-                output::say(serde_json::to_string_pretty(&keys)?);
+                output::json(&keys)?;
             }
             Output::Table => {
                 let row = |key: &Value| {
                     let cells = ["UserName", "AccessKeyId", "Status", "CreateDate", "Expiration"];
-                    cells.map(|name| harmless(&text(key, name))).to_vec()
+                    cells.map(|name| text(key, name)).to_vec()
                 };
                 let rows: Vec<_> = keys.iter().map(row).collect();
                 let titles = ["USER", "ACCESS KEY", "STATUS", "CREATED", "EXPIRES"];

@@ -96,20 +96,28 @@ pub fn by_destination(events: Vec<LogEvent>) -> Vec<Vec<LogEvent>> {
     lists.into_values().collect()
 }
 
+/// Returns `true` for characters that a terminal obeys instead of showing them: C0 and C1 controls,
+/// line separators, and the controls that reorder bidirectional text.
+pub fn is_control(c: char) -> bool {
+    c.is_control()
+        || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
 /// Appends a caller's text with spaces for its control characters, so that it neither breaks a line
 /// nor commands a terminal.
 pub fn push_plain(line: &mut String, text: &str) {
     if text.bytes().fold(true, |is_plain, byte| is_plain & matches!(byte, b' '..=b'~')) {
         return line.push_str(text);
     }
-    line.extend(text.chars().map(|c| if c.is_control() { ' ' } else { c }));
+    line.extend(text.chars().map(|c| if is_control(c) { ' ' } else { c }));
 }
 
-/// Compact JSON in which all control characters are escaped: terminals obey some that JSON allows.
+/// The same JSON in which all control characters are escaped: terminals obey some that JSON allows.
 pub fn plain_json(json: &str) -> String {
     let mut plain = String::with_capacity(json.len());
     for c in json.chars() {
-        if c.is_control() {
+        // A raw line break is never inside a JSON string.
+        if is_control(c) && c != '\n' {
             let _ = write!(plain, "\\u{:04x}", u32::from(c));
         } else {
             plain.push(c);

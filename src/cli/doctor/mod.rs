@@ -90,7 +90,7 @@ pub(super) fn run(arguments: Arguments, file: Option<&SettingsFile>) -> anyhow::
     let findings = find(*arguments.serve, file)?;
     match arguments.output {
         Output::Json => {
-            output::say(serde_json::to_string_pretty(&json!({ "findings": findings }))?);
+            output::json(&json!({ "findings": findings }))?;
         }
         Output::Table => {
             let rows: Vec<Vec<String>> = findings.iter().map(Finding::row).collect();
