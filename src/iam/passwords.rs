@@ -1,7 +1,7 @@
 //! Passwords of users: their hashes, and the limits on guessing them.
 
 use std::collections::HashMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::num::NonZeroU32;
 
 use aws_lc_rs::pbkdf2::{self, PBKDF2_HMAC_SHA256};
@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::Semaphore;
 
 use super::Iam;
 use turnpike_catalog::{Document, Key, keys};
@@ -27,8 +27,11 @@ const MAX_OF_USER: u32 = 50;
 const MAX_NAME: usize = 128;
 /// Maximum number of passwords that wait for their hash.
 const MAX_WAITING: usize = 32;
+/// Maximum number of those from one address, so that one client can't block all sign-ins.
+const MAX_WAITING_FROM_ADDRESS: usize = 4;
 
-static WAITING: Semaphore = Semaphore::const_new(MAX_WAITING);
+/// The source address of each password that waits for its hash, if it has one.
+static WAITING: Mutex<Vec<Option<IpAddr>>> = Mutex::new(Vec::new());
 /// One hash at a time, so that strangers take one core at most.
 static HASHING: Semaphore = Semaphore::const_new(1);
 
@@ -76,7 +79,7 @@ impl PasswordHash {
     /// Hashes a new password in another thread; fails if too many are waiting.
     pub async fn new(password: &str) -> Result<Self, PasswordError> {
         let (password, new) = (password.to_owned(), Self::of_nothing());
-        in_turn(place()?, move || {
+        in_turn(Place::take(None)?, move || {
             let (mut hash, salt) = ([0; 32], new.salt.as_bytes());
             pbkdf2::derive(PBKDF2_HMAC_SHA256, ITERATIONS, salt, password.as_bytes(), &mut hash);
             Self { hash: BASE64.encode(hash), ..new }
@@ -98,13 +101,41 @@ impl PasswordHash {
     }
 }
 
-fn place() -> Result<SemaphorePermit<'static>, PasswordError> {
-    WAITING.try_acquire().map_err(|_| PasswordError::Throttled)
+/// A place in the queue for hashes, which is released on drop.
+struct Place(Option<IpAddr>);
+
+impl Place {
+    fn take(from: Option<IpAddr>) -> Result<Self, PasswordError> {
+        let mut waiting = WAITING.lock();
+        let own = waiting.iter().filter(|other| from.is_some() && **other == from).count();
+        if waiting.len() >= MAX_WAITING || own >= MAX_WAITING_FROM_ADDRESS {
+            return Err(PasswordError::Throttled);
+        }
+        waiting.push(from);
+        Ok(Self(from))
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let mut waiting = WAITING.lock();
+        if let Some(at) = waiting.iter().position(|from| *from == self.0) {
+            waiting.swap_remove(at);
+        }
+    }
+}
+
+/// The address that limits apply to. One IPv6 client can use a whole /64 network.
+fn limited_address(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
+        address @ IpAddr::V4(_) => address,
+    }
 }
 
 /// The work has a task of its own: a caller who goes away does not free its place.
 async fn in_turn<T: Send + 'static>(
-    place: SemaphorePermit<'static>,
+    place: Place,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, PasswordError> {
     let task = tokio::spawn(async move {
@@ -155,7 +186,8 @@ impl Iam {
         password: &str,
         from: Option<IpAddr>,
     ) -> Result<(User, LoginProfile), PasswordError> {
-        let (place, name) = (place()?, format!("{name:.MAX_NAME$}").to_ascii_lowercase());
+        let from = from.map(limited_address);
+        let (place, name) = (Place::take(from)?, format!("{name:.MAX_NAME$}").to_ascii_lowercase());
         self.0.attempts.begin(&name, from, self.now())?;
         let found = self.0.catalog.read(|documents| {
             let user = documents.get(&keys::user(&name)).ok()??.value;
@@ -168,5 +200,25 @@ impl Iam {
         let found = found.filter(|_| is_right).ok_or(PasswordError::Wrong)?;
         self.0.attempts.succeeded(&name, from);
         Ok(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_address_can_not_fill_the_queue() {
+        let take = |address: &str| Place::take(address.parse().ok().map(limited_address));
+        for (first, same, other) in [
+            ("192.0.2.1", "::ffff:192.0.2.1", "192.0.2.2"),
+            ("2001:db8::1", "2001:db8::2", "2001:db8:0:1::1"),
+        ] {
+            let places: Vec<_> = (0..MAX_WAITING).flat_map(|_| take(first)).collect();
+            assert_eq!(places.len(), MAX_WAITING_FROM_ADDRESS);
+            assert!(take(same).is_err() && take(other).is_ok());
+            drop(places);
+            assert!(take(same).is_ok());
+        }
     }
 }

@@ -1,6 +1,7 @@
 """Signing in to the console, what ends a session, and whom a session is of no use to."""
 
 import base64
+import concurrent.futures
 import hashlib
 import json
 import pathlib
@@ -96,6 +97,14 @@ def test_calls_are_the_persons_and_come_from_the_browser(one: Node) -> None:
         it["EventName"]: json.loads(it["CloudTrailEvent"])["sourceIPAddress"] for it in events
     }
     assert sources == {"ConsoleLogin": "127.0.0.1", "CreateRestApi": "127.0.0.9"}
+
+
+def test_one_address_does_not_block_the_sign_ins_of_others(one: Node) -> None:
+    attempt = lambda name, source: Visitor(one, source).sign_in(user=name, password=FIRST).status
+    with concurrent.futures.ThreadPoolExecutor(40) as pool:
+        flood = [pool.submit(attempt, f"made-up-{number}", "127.0.0.8") for number in range(40)]
+        eventually(lambda: any(it.done() and it.result() == 429 for it in flood))
+        assert attempt("another", "127.0.0.9") == 403
 
 
 def test_passwords(one: Node) -> None:
