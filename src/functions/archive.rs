@@ -4,6 +4,8 @@
 //! Limits apply to the bytes that were actually inflated, not to the sizes that the archive
 //! declares.
 
+use std::collections::HashMap;
+use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, symlink};
@@ -16,7 +18,7 @@ use super::directory::create_all;
 
 /// Maximum size of an unpacked package, in bytes: AWS's 250 MB.
 pub const MAX_UNPACKED: u64 = 262_144_000;
-/// Maximum number of entries in a package.
+/// Maximum number of files, links and directories in a package, including implied directories.
 pub const MAX_ENTRIES: usize = 100_000;
 /// Maximum ratio of unpacked to packed size. Deflate itself can't exceed 1032.
 const MAX_RATIO: u64 = 1000;
@@ -26,6 +28,10 @@ const RATIO_EXEMPT: u64 = 16 * 1024 * 1024;
 const MAX_LINK: u64 = 1024;
 /// Maximum length of an entry's name, in bytes.
 const MAX_NAME: usize = 1024;
+/// Maximum length of one component of a name, in bytes: the limit of common file systems.
+const MAX_COMPONENT: usize = 255;
+/// Maximum number of components in a name. Each directory takes a disk block.
+const MAX_DEPTH: usize = 100;
 
 /// Why a package is refused.
 #[derive(Debug, thiserror::Error)]
@@ -40,7 +46,7 @@ pub enum Error {
     #[error("Unzipped size must be smaller than {MAX_UNPACKED} bytes")]
     TooLarge,
     /// It has too many entries.
-    #[error("The zip file has more than {MAX_ENTRIES} entries")]
+    #[error("The zip file has more than {MAX_ENTRIES} entries, counting all directories")]
     TooMany,
     /// Its compression ratio is suspicious.
     #[error("The zip file unpacks to more than {MAX_RATIO} times its size")]
@@ -51,6 +57,14 @@ pub enum Error {
     /// An entry would be written outside the target directory.
     #[error("The zip file has an entry that leads out of it: {0}")]
     Outside(String),
+    /// An entry's name is too deep, or has a component that is too long.
+    #[error(
+        "The zip file has a path of more than {MAX_DEPTH} levels, or with a name of more than {MAX_COMPONENT} bytes: {0}"
+    )]
+    LongPath(String),
+    /// An entry needs a path that another entry uses in another way.
+    #[error("The zip file uses one path for more than one of file, directory and link: {0}")]
+    Conflict(String),
     /// The package could not be written to disk.
     #[error("can't unpack a function's package")]
     Io(#[from] io::Error),
@@ -77,7 +91,7 @@ fn walk(package: impl Read + Seek, packed: u64, into: Option<&Path>) -> Result<(
     let limit = MAX_UNPACKED.min((packed * MAX_RATIO).max(RATIO_EXEMPT));
     let over = if limit < MAX_UNPACKED { || Error::Bomb } else { || Error::TooLarge };
     let mut left = limit;
-    let mut links = Vec::new();
+    let (mut tree, mut links) = (Tree::default(), HashMap::new());
     for at in 0..archive.len() {
         let entry = archive.by_index(at).map_err(|_| Error::Malformed)?;
         let name = entry.name().map_err(|_| Error::Malformed)?.into_owned();
@@ -85,6 +99,12 @@ fn walk(package: impl Read + Seek, packed: u64, into: Option<&Path>) -> Result<(
         if entry.encrypted() {
             return Err(Error::Encrypted(shortened(&name)));
         }
+        let kind = match (entry.is_dir(), entry.is_symlink()) {
+            (true, _) => Kind::Directory,
+            (false, true) => Kind::Link,
+            (false, false) => Kind::File,
+        };
+        tree.add(&path, kind)?;
         let place = into.map(|into| into.join(&path));
         if entry.is_dir() {
             if let Some(place) = place {
@@ -97,7 +117,7 @@ fn walk(package: impl Read + Seek, packed: u64, into: Option<&Path>) -> Result<(
         }
         if entry.is_symlink() {
             let target = link_target(entry, &name, &path)?;
-            links.push((path, target));
+            links.insert(path, target);
             continue;
         }
         let copied = copy(entry, place.as_deref(), left + 1)?;
@@ -110,6 +130,40 @@ fn walk(package: impl Read + Seek, packed: u64, into: Option<&Path>) -> Result<(
         }
     }
     Ok(())
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Directory,
+    File,
+    Link,
+}
+
+/// The paths that unpacking creates: the number and kind of each, by its parent's number and its
+/// own name. The root has the number 0.
+#[derive(Default)]
+struct Tree(HashMap<(usize, OsString), (usize, Kind)>);
+
+impl Tree {
+    /// Adds an entry and its parent directories, if a file system can hold them.
+    fn add(&mut self, path: &Path, kind: Kind) -> Result<(), Error> {
+        let shown = || shortened(&path.to_string_lossy());
+        let depth = path.iter().count();
+        if depth > MAX_DEPTH || path.iter().any(|name| name.len() > MAX_COMPONENT) {
+            return Err(Error::LongPath(shown()));
+        }
+        let mut parent = 0;
+        for (level, name) in (1..).zip(path) {
+            let kind = if level == depth { kind } else { Kind::Directory };
+            let new = (self.0.len() + 1, kind);
+            let (number, known) = *self.0.entry((parent, name.to_owned())).or_insert(new);
+            if known != kind {
+                return Err(Error::Conflict(shown()));
+            }
+            parent = number;
+        }
+        if self.0.len() > MAX_ENTRIES { Err(Error::TooMany) } else { Ok(()) }
+    }
 }
 
 /// Reads the target of a symbolic link at `path`, and checks that it stays inside the package.
@@ -141,6 +195,8 @@ fn copy(entry: ZipFile<'_, impl Read>, place: Option<&Path>, limit: u64) -> Resu
 }
 
 fn create(place: &Path, mode: u32) -> io::Result<File> {
+    // An earlier entry with the same path may be read-only.
+    let _ = fs::remove_file(place);
     let file = OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(place)?;
     // Set again regardless of the node's umask: another user may run the function.
     file.set_permissions(fs::Permissions::from_mode(mode))?;

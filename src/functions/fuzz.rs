@@ -55,8 +55,8 @@ fn try_package(bytes: &[u8]) {
     let size = bytes.len() as u64;
     let checked = check(Cursor::new(bytes), size);
     let unpacked = unpack(Cursor::new(bytes), size, &inside);
-    // Unpacking may still fail after a successful check, because two entries of one name can
-    // conflict on disk; the reverse must not happen.
+    // Unpacking may still fail after a successful check, because the file system may reject a
+    // name; the reverse must not happen.
     assert!(checked.is_ok() || unpacked.is_err(), "{checked:?} and yet it was unpacked");
     let beside = fs::read_dir(place.path()).expect("read").count();
     assert_eq!(beside, 1, "something was written beside");
