@@ -32,6 +32,8 @@ pub enum Guarded {
     DomainManagementPolicy(String),
     /// The trust store of a domain name.
     TrustStore(String),
+    /// The ARN of an object in S3 that the node reads with its own credentials.
+    Object(String),
 }
 
 /// The settings of an integration or an authorizer that select a function, and the role that

@@ -127,6 +127,11 @@ impl Catalog {
         Self { guard: Some(guard), ..self.clone() }
     }
 
+    /// Asks the guard about a value for the document at `key`, before work that precedes the edit.
+    pub fn check_guarded(&self, key: &str, value: Guarded) -> Result<(), Error> {
+        self.guard.as_ref().map_or(Ok(()), |guard| guard(key, &GuardedChange::Set(value)).map(drop))
+    }
+
     /// The same catalog for a call that has just waited for [`fresh`](Self::fresh). While the
     /// returned flag exists, the next `fresh` returns at once, which saves the call a round trip.
     pub fn caught_up(&self) -> (Self, Arc<AtomicBool>) {

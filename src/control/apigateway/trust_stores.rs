@@ -7,9 +7,10 @@
 
 use crate::Control;
 use crate::wire::{Answer, Call, Error, Members};
-use turnpike_catalog::{Edit, keys};
+use turnpike_catalog::{Edit, Guarded, keys};
 use turnpike_identity::certificate::{Facts, read_chain};
 use turnpike_identity::sigv4::hex_sha256;
+use turnpike_model::arn;
 use turnpike_model::certificate::TrustStore;
 use turnpike_model::rest::{DomainName, MutualTls};
 
@@ -33,6 +34,12 @@ pub(super) async fn renew(
 ) -> Result<Edit, Error> {
     let key = keys::domain_trust_store(&domain.label());
     let Some(trust) = &mut domain.mutual_tls else { return Ok(edit.discard(&key)) };
+    if let Some((bucket, object)) = place(trust).filter(|(bucket, _)| *bucket != OWN_BUCKET) {
+        // The bucket becomes part of a host name, where case does not matter.
+        let (partition, bucket) = (arn::partition(&control.settings.region), bucket.to_lowercase());
+        let object = Guarded::Object(format!("arn:{partition}:s3:::{bucket}/{object}"));
+        control.catalog.check_guarded(key.as_str(), object)?;
+    }
     match read(control, trust).await {
         Ok(store) => {
             let (pem, warnings) = usable(&store.pem, control.clock.seconds());
@@ -51,10 +58,14 @@ pub(super) async fn renew(
     }
 }
 
+/// The bucket and the key of a trust store.
+fn place(trust: &MutualTls) -> Option<(&str, &str)> {
+    trust.truststore_uri.strip_prefix("s3://")?.split_once('/')
+}
+
 /// Reads the trust store that a domain name names.
 async fn read(control: &Control, trust: &MutualTls) -> Result<TrustStore, String> {
-    let place = trust.truststore_uri.strip_prefix("s3://").and_then(|rest| rest.split_once('/'));
-    let (bucket, key) = place.ok_or("its address is none of S3")?;
+    let (bucket, key) = place(trust).ok_or("its address is none of S3")?;
     let version = trust.truststore_version.as_deref();
     if bucket != OWN_BUCKET {
         let pem = Box::pin(control.aws.object(bucket, key, version)).await?;

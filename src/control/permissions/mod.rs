@@ -62,6 +62,7 @@ impl Permissions {
             | GuardedChange::Removed(
                 Guarded::Role { .. } | Guarded::Backend(_) | Guarded::StageVariables(_),
             ) => return Ok(()),
+            GuardedChange::Set(Guarded::Object(arn)) => return self.require("s3:GetObject", arn),
             GuardedChange::Set(Guarded::TrustStore(_)) => "apigateway:AddCertificateToDomain",
             GuardedChange::Removed(Guarded::TrustStore(_)) => {
                 "apigateway:RemoveCertificateFromDomain"

@@ -21,6 +21,7 @@ from certificates import OPENSSL, Authority
 from conftest import KEY, SECRET, build, eventually, fetch, free_port, nodes, refused, replace
 from functions import make, permit
 from http2 import Client
+from identities import statement, user
 from signatures import sign
 from sockets import make as make_sockets
 from tls_clients import REGIONAL, connected, port
@@ -329,6 +330,28 @@ def test_a_trust_store_is_read_from_s3_with_warnings(secured, moto, tmp_path):
     uri = replace("/mutualTlsAuthentication/truststoreUri", "s3://trust/none.pem")
     change = lambda: client.update_domain_name(**named, patchOperations=uri)
     refused(change, "BadRequestException", 400)
+    # The node reads the object with its own credentials, so the caller needs the permission.
+    allowed = statement(["apigateway:*", "s3:GetObject"])
+    denied = statement("s3:GetObject", "arn:aws:s3:::trust/*", "Deny")
+    with user(secured[0].client("iam"), "without-s3", allowed, denied) as keys:
+        v1, v2 = (secured[0].client(name, **keys) for name in ("apigateway", "apigatewayv2"))
+        create = lambda uri: v1.create_domain_name(
+            domainName="other.example.com",
+            regionalCertificateArn=arn,
+            mutualTlsAuthentication={"truststoreUri": uri},
+            **REGIONAL,
+        )
+        for place in ["s3://trust/a b/store.pem", "s3://trust/none.pem", "s3://TRUST/none.pem"]:
+            patch = replace("/mutualTlsAuthentication/truststoreUri", place)
+            for call in [
+                lambda: create(place),
+                lambda: v1.update_domain_name(**named, patchOperations=patch),
+                lambda: v2.update_domain_name(
+                    DomainName="s3.example.com", MutualTlsAuthentication={"TruststoreUri": place}
+                ),
+            ]:
+                refused(call, "AccessDeniedException", 403)
+        client.delete_domain_name(domainName=create("s3://other/store.pem")["domainName"])
     client.delete_domain_name(**named)
 
 
