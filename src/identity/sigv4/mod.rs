@@ -10,6 +10,7 @@ mod s3;
 mod signing;
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 
 use aws_lc_rs::digest::{SHA256, digest};
@@ -168,7 +169,11 @@ pub(crate) fn seconds_of(stamp: &str) -> Option<i64> {
 impl ReceivedSignature {
     /// Parses a request's signature, from its header or, if it is presigned, from its query.
     pub fn parse(request: &Request<'_>) -> Result<Self, Refusal> {
-        if let Some(authorization) = header(request, "authorization") {
+        let mut values = headers(request, "authorization");
+        if let Some(authorization) = values.next() {
+            if values.next().is_some() {
+                return Err(repeated("Authorization"));
+            }
             return Self::from_header(request, authorization);
         }
         let query = decoded_query(request.query);
@@ -188,8 +193,10 @@ impl ReceivedSignature {
             let Some((name, value)) = split_once(pair, b'=') else {
                 return Err(Refusal::Incomplete(not_key_value(authorization)));
             };
-            if let Some(at) = names.iter().position(|known| *known == name) {
-                found[at] = Some(value);
+            if let Some(at) = names.iter().position(|known| *known == name)
+                && found[at].replace(value).is_some()
+            {
+                return Err(repeated(name));
             }
         }
         let stamp = header(request, "x-amz-date").or_else(|| header(request, "date"));
@@ -241,9 +248,8 @@ impl ReceivedSignature {
                 "X-Amz-Expires must be a number of seconds from 1 to {MAX_EXPIRES}."
             ))
         })?;
-        // One that stands there twice would be read by one reader and covered by none.
         if query.iter().filter(|(name, _)| name == SIGNATURE).count() > 1 {
-            return Err(Refusal::Incomplete(format!("'{SIGNATURE}' must not be repeated.")));
+            return Err(repeated(SIGNATURE));
         }
         let (credential, signature) = (need("X-Amz-Credential")?, need(SIGNATURE)?);
         Self::assemble(
@@ -269,13 +275,19 @@ impl ReceivedSignature {
                 "Credential must have exactly 5 slash-delimited elements, e.g. keyid/date/region/service/term, got '{credential}'"
             )));
         };
+        // The canonical request lists each name once and in order, whatever the client sent.
+        let mut signed_headers = signed.to_ascii_lowercase();
+        if !split(&signed_headers, b';').is_sorted_by(|a, b| a < b) {
+            let names: BTreeSet<&str> = split(&signed_headers, b';').collect();
+            signed_headers = Vec::from_iter(names).join(";");
+        }
         Ok(Self {
             access_key_id: access_key_id.to_owned(),
             region: region.to_owned(),
             service: service.to_owned(),
             date: date.to_owned(),
             stamp: stamp.to_owned(),
-            signed_headers: signed.to_ascii_lowercase(),
+            signed_headers,
             signature: signature.to_owned(),
             expires,
         })
@@ -402,7 +414,13 @@ impl ReceivedSignature {
         if !is_signature_of(&self.signature, key, &self.stamp, &canonical) {
             return Err(self.mismatch(request, hash, key));
         }
-        Ok(())
+        // An absent header has the canonical form of an empty one.
+        match signed.iter().find(|name| header(request, name).is_none()) {
+            Some(name) => invalid(format!(
+                "'{name}' is named as a 'SignedHeader', but it does not exist in the HTTP request."
+            )),
+            None => Ok(()),
+        }
     }
 
     /// The canonical form of a request. A presigned one has its signature in the query, which can't
@@ -469,12 +487,18 @@ fn stamp_of(seconds: i64) -> String {
     time.format(STAMP).unwrap_or_default()
 }
 
+/// Rejects a repeated part of a signature: two readers could each take another one.
+fn repeated(name: &str) -> Refusal {
+    Refusal::Incomplete(format!("'{name}' must not be repeated."))
+}
+
 fn header<'a>(request: &Request<'a>, name: &str) -> Option<&'a str> {
-    request
-        .headers
-        .iter()
-        .find(|(known, _)| known.eq_ignore_ascii_case(name))
-        .map(|(_, value)| *value)
+    headers(request, name).next()
+}
+
+fn headers<'a>(request: &Request<'a>, name: &str) -> impl Iterator<Item = &'a str> {
+    let named = request.headers.iter().filter(move |(known, _)| known.eq_ignore_ascii_case(name));
+    named.map(|(_, value)| *value)
 }
 
 #[cfg(test)]

@@ -1,9 +1,12 @@
 """Methods and connections that want a signature, called by the account's root user."""
 
 import gzip
+import http.client
 import json
 import subprocess
+import urllib.parse
 
+import botocore.auth
 import botocore.credentials
 import pytest
 
@@ -86,6 +89,35 @@ def test_refusals_are_awss(one):
     assert answer[2].startswith("The request signature we calculated does not match the signature ")
     assert f"\n\nThe Canonical String for this request should have been\n'{canonical}" in answer[2]
     assert "\n\nThe String-to-Sign should have been\n'AWS4-HMAC-SHA256\n" in answer[2]
+
+
+@pytest.mark.parametrize("service", ["execute-api", "apigateway"])
+def test_ambiguous_signatures_are_rejected(one, service, monkeypatch):
+    url = serve_signed(one, {"/x": {"GET": (mock(response="{}"), {})}})("/x")
+    url = url if service == "execute-api" else f"{one.admin}/account"
+    parts = urllib.parse.urlsplit(url)
+
+    def send(headers, *more):
+        connection = http.client.HTTPConnection(parts.netloc, timeout=30)
+        connection.putrequest("GET", parts.path)
+        for name, value in [*headers.items(), *more]:
+            connection.putheader(name, value)
+        connection.endheaders()
+        with connection.getresponse() as response:
+            return response.headers["x-amzn-ErrorType"]
+
+    _, headers = sign(url, service=service, headers={"X-Empty": ""})
+    value = headers["Authorization"]
+    assert send(headers) is None
+    assert send(headers, ("Authorization", "Bearer x")) == "IncompleteSignatureException"
+    twice = value.replace("Credential=", "Credential=other, Credential=")
+    assert send(headers | {"Authorization": twice}) == "IncompleteSignatureException"
+    del headers["X-Empty"]
+    assert send(headers) == "InvalidSignatureException"
+    # A signer that lists the headers in reverse order.
+    backwards = lambda names: sorted(names, reverse=True)
+    monkeypatch.setattr(botocore.auth, "sorted", backwards, raising=False)
+    assert send(sign(url, service=service)[1]) == "InvalidSignatureException"
 
 
 def test_gateway_responses_tell_the_refusals_apart(one):
