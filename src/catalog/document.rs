@@ -95,8 +95,6 @@ impl Document for iam::Role {}
 impl Document for iam::ManagedPolicy {}
 impl Document for iam::AccessKey {}
 impl Document for iam::OpenIdProvider {}
-impl Document for http::Api {}
-impl Document for http::Route {}
 impl Document for http::RouteResponse {}
 impl Document for http::IntegrationResponse {}
 impl Document for http::Model {}
@@ -109,7 +107,22 @@ impl Document for portal::EndpointPage {}
 
 impl Document for RestApi {
     fn guarded(&self) -> Vec<Guarded> {
-        self.policy.iter().cloned().map(Guarded::ApiPolicy).collect()
+        let mut all = Guarded::of_api(&self.name, self.disable_execute_api_endpoint);
+        all.push(Guarded::setting("endpointtype", self.endpoint.kind));
+        all.extend(self.policy.iter().cloned().map(Guarded::ApiPolicy));
+        all
+    }
+}
+
+impl Document for http::Api {
+    fn guarded(&self) -> Vec<Guarded> {
+        Guarded::of_api(&self.name, self.disable_execute_api_endpoint)
+    }
+}
+
+impl Document for http::Route {
+    fn guarded(&self) -> Vec<Guarded> {
+        Guarded::of_route(self.authorization.as_str(), self.api_key_required)
     }
 }
 
@@ -117,13 +130,17 @@ impl Document for Method {
     fn guarded(&self) -> Vec<Guarded> {
         let integration = self.integration.as_ref();
         let role = integration.and_then(|it| it.credentials.as_ref());
-        Guarded::of_backend(role, integration.and_then(Backend::of_integration))
+        let backend = Guarded::of_backend(role, integration.and_then(Backend::of_integration));
+        [Guarded::of_route(self.authorization_type.as_str(), self.api_key_required), backend]
+            .concat()
     }
 }
 
 impl Document for Authorizer {
     fn guarded(&self) -> Vec<Guarded> {
-        Guarded::of_backend(self.credentials.as_ref(), Backend::of_authorizer(self))
+        let mut all = Guarded::of_backend(self.credentials.as_ref(), Backend::of_authorizer(self));
+        all.push(Guarded::setting("authorizertype", self.kind));
+        all
     }
 }
 
@@ -153,7 +170,10 @@ impl Document for DomainName {
             let version = tls.truststore_version.as_deref().unwrap_or_default();
             Guarded::TrustStore(format!("{} {version}", tls.truststore_uri))
         });
-        policy.chain(management.map(Guarded::DomainManagementPolicy)).chain(store).collect()
+        let settings = self.endpoints.iter().map(|kind| Guarded::setting("endpointtype", kind));
+        let settings = settings.chain([Guarded::setting("securitypolicy", &self.security_policy)]);
+        let management = management.map(Guarded::DomainManagementPolicy);
+        policy.chain(management).chain(store).chain(settings).collect()
     }
 }
 

@@ -34,6 +34,8 @@ pub enum Guarded {
     TrustStore(String),
     /// The ARN of an object in S3 that the node reads with its own credentials.
     Object(String),
+    /// A setting that policies can test, by the lowercase name after `apigateway:Request/`.
+    Setting(&'static str, String),
 }
 
 /// The settings of an integration or an authorizer that select a function, and the role that
@@ -90,6 +92,23 @@ impl Backend {
 }
 
 impl Guarded {
+    /// A setting with its value as responses show it.
+    pub(super) fn setting(name: &'static str, value: impl ToString) -> Self {
+        Self::Setting(name, value.to_string())
+    }
+
+    /// The settings of a method or a route.
+    pub(super) fn of_route(authorization: &str, needs_key: bool) -> Vec<Self> {
+        let authorization = Self::setting("routeauthorizationtype", authorization);
+        vec![authorization, Self::setting("apikeyrequired", needs_key)]
+    }
+
+    /// The settings of an API of any type.
+    pub(super) fn of_api(name: &str, is_endpoint_disabled: bool) -> Vec<Self> {
+        let endpoint = Self::setting("disableexecuteapiendpoint", is_endpoint_disabled);
+        vec![Self::setting("apiname", name), endpoint]
+    }
+
     /// The role and the backend of an integration or an authorizer.
     pub(super) fn of_backend(role: Option<&String>, backend: Option<Backend>) -> Vec<Self> {
         Self::role_of_gateway(role).into_iter().chain(backend.map(Self::Backend)).collect()

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::template::{MAX_TEMPLATE, scalar, text};
 use turnpike_catalog::{Edit, Witness};
+use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Call, Error};
 use turnpike_control::{Control, text_file};
 use turnpike_iam::Caller;
@@ -159,7 +160,7 @@ impl<'a> Client<'a> {
 
     /// Refuses what the caller's policies don't allow, where no control plane is asked.
     pub(crate) fn authorize(&self, action: &str, resource: &str) -> Result<(), Error> {
-        self.control.authorize(&self.caller()?, action, resource, &Default::default())
+        Need::new(action, resource).check(&self.caller()?)
     }
 
     pub(crate) async fn send_witnessed(

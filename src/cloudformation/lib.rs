@@ -25,12 +25,19 @@ mod turns;
 
 use std::net::SocketAddr;
 
+use futures_util::future::LocalBoxFuture;
 use handler::ResourceType;
 use store::Store;
 use turnpike_control::Control;
 use turnpike_control::wire::Error;
+use turnpike_model::id::ApiId;
 
 pub use signals::{MAX_SIGNAL, SIGNAL_PATH};
+
+pub use operations::SERVICE;
+
+/// Makes the automatic deployment that calls on an API have deferred.
+pub type Deploy = fn(&Control, ApiId) -> LocalBoxFuture<'_, Result<(), Error>>;
 
 /// CloudFormation on one node.
 pub struct Stacks {
@@ -38,14 +45,15 @@ pub struct Stacks {
     store: Store,
     /// Where this node's functions reach its control plane.
     admin: SocketAddr,
+    deploy: Deploy,
     turns: turns::Turns,
 }
 
 impl Stacks {
     /// CloudFormation for the services of a control plane, which listens at `admin`.
-    pub fn new(control: Control, admin: SocketAddr) -> Self {
+    pub fn new(control: Control, admin: SocketAddr, deploy: Deploy) -> Self {
         let store = Store { catalog: control.catalog.clone(), clock: control.clock.clone() };
-        Self { control, store, admin, turns: turns::Turns::default() }
+        Self { control, store, admin, deploy, turns: turns::Turns::default() }
     }
 
     /// The ARN of something in the cluster's account and region.

@@ -1,63 +1,162 @@
-//! Whether a caller of a management plane may do what it asks for.
+//! The permissions that a call needs, and their check against the caller's policies
+//! (docs/aws-behaviour/control-plane.md#permissions).
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::Control;
 use super::wire::Error;
 use turnpike_iam::Caller;
 use turnpike_identity::policy::{AccessRequest, ResourcePolicy, Ruling};
 use turnpike_model::arn;
+use turnpike_model::rest::Strings;
 
-/// The values of condition keys about a call, by the keys' lowercase names.
-pub(crate) type Conditions = BTreeMap<String, Vec<String>>;
+/// The values of condition keys, by the keys' lowercase names.
+pub type Conditions = BTreeMap<String, Vec<String>>;
+
+/// Looks up the values of a condition key, given its lowercase name. It is called only for keys that
+/// a policy has.
+pub type Keys = Arc<dyn Fn(&str) -> Vec<String> + Send + Sync>;
+
+/// Everything that a call needs. The first is the operation's own action.
+pub type Needs = Result<Vec<Need>, Error>;
+
+/// An action on a resource that a caller must be allowed.
+#[derive(Clone)]
+pub struct Need {
+    /// The action, with its service's prefix.
+    pub action: String,
+    /// The ARN of the resource.
+    pub resource: String,
+    /// The condition keys of the call and the resource.
+    pub keys: Keys,
+    /// The policy of the resource, which may allow the action as well.
+    pub policy: Option<Arc<ResourcePolicy>>,
+    is_on_some_resource: bool,
+}
+
+impl Need {
+    /// An action on a resource, without condition keys.
+    pub fn new(action: impl Into<String>, resource: impl Into<String>) -> Self {
+        let (action, resource, keys) = (action.into(), resource.into(), Arc::new(|_: &str| vec![]));
+        Self { action, resource, keys, policy: None, is_on_some_resource: false }
+    }
+
+    /// An action whose resources are checked later, one by one. It is denied only to a caller whose
+    /// policies allow it on no resource.
+    pub fn on_some_resource(action: impl Into<String>) -> Self {
+        Self { is_on_some_resource: true, ..Self::new(action, "*") }
+    }
+
+    /// Adds condition keys.
+    #[must_use]
+    pub fn with(self, conditions: Conditions) -> Self {
+        let others = Arc::clone(&self.keys);
+        let keys = move |key: &str| conditions.get(key).cloned().unwrap_or_else(|| others(key));
+        Self { keys: Arc::new(keys), ..self }
+    }
+
+    /// Replaces the condition keys by ones that are looked up on demand.
+    #[must_use]
+    pub fn with_keys(self, keys: &Keys) -> Self {
+        Self { keys: Arc::clone(keys), ..self }
+    }
+
+    /// Adds one condition key, given in lowercase.
+    #[must_use]
+    pub fn with_key(self, key: &str, values: impl IntoIterator<Item = String>) -> Self {
+        self.with([(key.to_owned(), values.into_iter().collect())].into())
+    }
+
+    /// Adds the condition keys of a call that adds and removes tags of a resource that has `present`.
+    #[must_use]
+    pub fn with_tags(self, present: &Strings, added: &Strings, removed: &[String]) -> Self {
+        self.with(tag_conditions(present, added, removed))
+    }
+
+    /// Another action with the same resource and condition keys.
+    #[must_use]
+    pub fn for_action(&self, action: &str) -> Self {
+        Self { action: action.to_owned(), ..self.clone() }
+    }
+
+    /// Lists this need and, if it `applies`, another action on the same resource.
+    pub fn and_if(self, applies: bool, action: &str) -> Vec<Self> {
+        let other = applies.then(|| self.for_action(action));
+        [self].into_iter().chain(other).collect()
+    }
+
+    /// Rejects a caller who is not allowed this.
+    pub fn check(&self, caller: &Caller) -> Result<(), Error> {
+        if self.is_on_some_resource && caller.may_be_allowed(&self.action) {
+            return Ok(());
+        }
+        self.result(caller, &self.decide(caller, &*self.keys))
+    }
+
+    /// Rejects a caller who is denied this whatever the input of the call is.
+    pub(crate) fn check_without_input(&self, caller: &Caller) -> Result<(), Error> {
+        let depends_on_input = Cell::new(self.is_on_some_resource);
+        let ruling = self.decide(caller, &|_| {
+            depends_on_input.set(true);
+            Vec::new()
+        });
+        let may_be_allowed = self.policy.is_some() || caller.may_be_allowed(&self.action);
+        if depends_on_input.get() && may_be_allowed { Ok(()) } else { self.result(caller, &ruling) }
+    }
+
+    /// Like [`check`](Self::check), for a role that stage variables may name later.
+    pub(crate) fn check_role(&self, caller: &Caller) -> Result<(), Error> {
+        if !self.resource.contains("${") {
+            return self.check(caller);
+        }
+        self.result(caller, &caller.decide_unnamed(&self.request(&*self.keys)))
+    }
+
+    fn request<'a>(&'a self, context: &'a dyn Fn(&str) -> Vec<String>) -> AccessRequest<'a> {
+        AccessRequest { action: &self.action, resource: &self.resource, context }
+    }
+
+    fn decide(&self, caller: &Caller, keys: &dyn Fn(&str) -> Vec<String>) -> Ruling {
+        caller.decide(&self.request(keys), self.policy.as_deref())
+    }
+
+    fn result(&self, caller: &Caller, ruling: &Ruling) -> Result<(), Error> {
+        match ruling.is_allowed() {
+            true => Ok(()),
+            false => {
+                Err(Error::access_denied(denial(caller, &self.action, &self.resource, ruling)))
+            }
+        }
+    }
+}
+
+/// The condition keys of a call that adds and removes tags of a resource that has `present`.
+pub fn tag_conditions(present: &Strings, added: &Strings, removed: &[String]) -> Conditions {
+    let mut conditions = Conditions::new();
+    for (prefix, tags) in [("aws:resourcetag", present), ("aws:requesttag", added)] {
+        for (key, value) in tags {
+            let name = format!("{prefix}/{}", key.to_ascii_lowercase());
+            conditions.entry(name).or_default().push(value.clone());
+        }
+    }
+    conditions.insert("aws:tagkeys".to_owned(), added.keys().chain(removed).cloned().collect());
+    conditions
+}
 
 impl Control {
-    /// Refuses a caller whose policies don't allow an action on a resource.
-    pub fn authorize(
-        &self,
-        caller: &Caller,
-        action: &str,
-        resource: &str,
-        conditions: &Conditions,
-    ) -> Result<(), Error> {
-        let context = |key: &str| conditions.get(key).cloned().unwrap_or_default();
-        authorize(caller, &AccessRequest { action, resource, context: &context }, None)
-    }
-
-    /// Refuses a caller whose policies don't allow an action of the node's own, which no service of
-    /// AWS has: `turnpike:{action}` on what a path names.
-    pub fn authorize_own(&self, caller: &Caller, action: &str, path: &str) -> Result<(), Error> {
+    /// An action of the node's own, which no AWS service has: `turnpike:{action}` on a path.
+    pub fn own_need(&self, action: &str, path: &str) -> Need {
         let (region, account) = (&self.settings.region, &self.settings.account);
-        let partition = arn::partition(region);
-        let resource = format!("arn:{partition}:turnpike:{region}:{account}:{path}");
-        self.authorize(caller, &format!("turnpike:{action}"), &resource, &Conditions::new())
+        let resource = format!("arn:{}:turnpike:{region}:{account}:{path}", arn::partition(region));
+        Need::new(format!("turnpike:{action}"), resource)
     }
-}
 
-/// Refuses a caller whose policies don't allow a request, together with the policy of the resource
-/// if that has one (docs/aws-behaviour/control-plane.md#permissions).
-pub(crate) fn authorize(
-    caller: &Caller,
-    request: &AccessRequest<'_>,
-    of_resource: Option<&ResourcePolicy>,
-) -> Result<(), Error> {
-    check(caller, request, &caller.decide(request, of_resource))
-}
-
-/// Refuses a caller who may not pass a role to a service. Stage variables may name the role later.
-pub(crate) fn authorize_role(caller: &Caller, request: &AccessRequest<'_>) -> Result<(), Error> {
-    let ruling = match request.resource.contains("${") {
-        true => caller.decide_unnamed(request),
-        false => caller.decide(request, None),
-    };
-    check(caller, request, &ruling)
-}
-
-fn check(caller: &Caller, request: &AccessRequest<'_>, ruling: &Ruling) -> Result<(), Error> {
-    if ruling.is_allowed() {
-        return Ok(());
+    /// Rejects a caller who is not allowed an action of the node's own.
+    pub fn authorize_own(&self, caller: &Caller, action: &str, path: &str) -> Result<(), Error> {
+        self.own_need(action, path).check(caller)
     }
-    Err(Error::access_denied(denial(caller, request.action, request.resource, ruling)))
 }
 
 /// AWS's message for an action that a caller's policies do not allow.

@@ -1,7 +1,7 @@
 //! Who calls a management plane.
 
 use super::wire::{Call, Error};
-use super::{Authentication, Control, audit, identities, lambda, service_of};
+use super::{Authentication, Control, audit};
 use turnpike_iam::Caller;
 use turnpike_identity::circumstances::Circumstances;
 use turnpike_identity::sigv4::{self, Credentials, ReceivedSignature, Request, Service};
@@ -38,7 +38,20 @@ impl Control {
             true => claim.check_s3(&request, &credentials.secret_access_key)?,
             false => claim.check(&request, &credentials.secret_access_key)?,
         }
-        self.signer(call, &claim, &request)
+        self.claimed_caller(call).map(noted)
+    }
+
+    /// Verifies the signature of a call whose body had this hash, and was not kept.
+    pub(crate) fn verify(&self, head: &Call, hash: &str) -> Result<(), Error> {
+        let headers = head.header_pairs();
+        let request = head.signed(&headers);
+        match self.claim(head, &request)? {
+            Some((claim, credentials)) if claim.service != Service::S3.name => {
+                let key = claim.signing_key(&credentials.secret_access_key);
+                Ok(claim.check_with_hash(&request, hash, &key)?)
+            }
+            _ => self.admit(head),
+        }
     }
 
     /// Checks who says that they call, before their body is read: a stranger is not worth its
@@ -64,19 +77,17 @@ impl Control {
         };
         let secret = &credentials.secret_access_key;
         let hash = claim.check_before_body(&request, secret)?.to_owned();
-        Ok((self.signer(head, &claim, &request)?, Some(hash)))
+        Ok((noted(self.claimed_caller(head)?), Some(hash)))
     }
 
-    /// The caller who has signed a call, with the permissions that it has now.
-    fn signer(
-        &self,
-        call: &Call,
-        claim: &ReceivedSignature,
-        request: &Request<'_>,
-    ) -> Result<Caller, Error> {
-        let token = sigv4::session_token(request);
+    /// The caller whose key a signature names, with its current permissions. The signature is not
+    /// verified.
+    pub(crate) fn claimed_caller(&self, call: &Call) -> Result<Caller, Error> {
+        let headers = call.header_pairs();
+        let request = call.signed(&headers);
+        let (claim, token) = (ReceivedSignature::parse(&request)?, sigv4::session_token(&request));
         let caller = self.iam.caller(&claim.access_key_id, token.as_deref())?;
-        Ok(noted(caller.with_request(self.circumstances(call))))
+        Ok(caller.with_request(self.circumstances(call)))
     }
 
     /// What a call's signature claims, as far as it can be checked without the body, and the
@@ -90,13 +101,7 @@ impl Control {
             return Ok(None);
         }
         let claim = ReceivedSignature::parse(request)?;
-        let service = match service_of(call) {
-            Some(service) => service.signature,
-            None if identities::is_meant(call) => identities::service(call, &claim.service),
-            None if lambda::is_meant(call) => Service::LAMBDA,
-            None => Service::API_GATEWAY,
-        };
-        claim.check_scope(service, self.clock.seconds())?;
+        claim.check_scope(self.service_of(call)?.signature, self.clock.seconds())?;
         let token = sigv4::session_token(request);
         let credentials = self.iam.credentials(&claim.access_key_id, token.as_deref())?;
         Ok(Some((claim, credentials)))

@@ -1,89 +1,74 @@
-//! How operators change an API: AWS's management planes, told apart by signature and path.
+//! The frame of the control plane: it serves AWS's management operations from the tables of
+//! services.
 //!
-//! A call is authenticated, finds its operation, and is answered. An operation reads what the
-//! cluster has agreed on, decides, and commits; when another change came between, it is run again
-//! from the start.
+//! A [`Service`] is a table of [`Operation`]s. The frame takes every call through the same steps
+//! (`frame.rs`), so no operation can skip authorization or the audit trail.
 
-mod access;
-mod acm;
+pub mod access;
+pub mod acm;
 pub mod apigateway;
-mod apigatewayv2;
+pub mod apigatewayv2;
 mod arns;
 mod audit;
 mod authentication;
+pub mod auto_deploy;
 mod blobs;
 pub mod bodies;
-mod cloudformation;
-mod cloudtrail;
-mod cloudwatch;
+pub mod cloudtrail;
+pub mod cloudwatch;
+mod condition_keys;
+mod context;
 mod conversion;
-mod ecr;
-mod iam;
-mod identities;
+pub mod ecr;
+mod frame;
+pub mod iam;
 mod jwt_configuration;
-mod lambda;
+pub mod lambda;
 pub mod listener;
-mod logs;
+pub mod logs;
 pub mod openapi;
 mod permissions;
+pub mod protocols;
 mod public_url;
-mod s3;
+pub mod s3;
 mod sdk;
 mod service;
-mod ssm;
-mod sts;
-mod tag_conditions;
+pub mod ssm;
+pub mod sts;
 pub mod tag_limits;
 pub mod text_file;
+mod unsupported;
 pub mod wire;
-mod xray;
+pub mod xray;
 
-use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::LocalBoxFuture;
 use uuid::Uuid;
 
 use bodies::Bodies;
-use permissions::gateway::{self, Found};
-use service::Service;
 use turnpike_audit::Audit;
 use turnpike_aws::client::Aws;
 use turnpike_aws::client::issuers::Issuers;
-use turnpike_catalog::{Catalog, Witness, witnessed};
+use turnpike_catalog::Catalog;
 use turnpike_cloudwatch::Metrics;
 use turnpike_functions::Functions;
-use turnpike_iam::{Caller, Iam};
+use turnpike_iam::Iam;
 use turnpike_identity::sigv4::Credentials;
 use turnpike_logs::Logs;
 use turnpike_model::rest::{ROLLOUT_TAG, Strings};
-use turnpike_model::work;
 use turnpike_observe::clock::Clock;
 use turnpike_rollouts::ROLLOUT_LEVEL;
-use turnpike_traffic::execute::invoke;
-use wire::{Answer, Call, Error};
+use wire::Error;
 
-pub use audit::Audited;
-pub use cloudformation::StackOperations;
+pub use audit::{Audited, vouched_for};
+pub use condition_keys::is_listed;
+pub use context::Context;
+pub use frame::retry_on_conflict;
 pub use public_url::{ApiAddress, PublicUrl};
-
-/// Maximum number of attempts at an operation whose edit meets a conflict.
-const TRIES: u32 = 20;
-
-/// The services beside API Gateway, Lambda, IAM and STS.
-const SERVICES: &[Service] = &[
-    // First, since its keys may look like the paths of others.
-    s3::SERVICE,
-    acm::SERVICE,
-    cloudformation::SERVICE,
-    cloudtrail::SERVICE,
-    cloudwatch::SERVICE,
-    ecr::SERVICE,
-    logs::SERVICE,
-    ssm::SERVICE,
-    xray::SERVICE,
-];
+pub use service::{
+    Callers, Consistency, Effect, Operation, Output, Parsed, Protocol, Route, Run, Service,
+};
 
 /// The control plane of one node. Cheap to clone.
 #[derive(Clone)]
@@ -94,8 +79,6 @@ pub struct Control {
     pub clock: Clock,
     /// Who may call, and what.
     pub iam: Iam,
-    /// The data plane's door for test invocations.
-    pub(crate) invoker: invoke::Invoker,
     /// Calls AWS's services with the node's credentials.
     pub aws: Aws,
     /// The keys of token issuers.
@@ -111,9 +94,8 @@ pub struct Control {
     /// What runs functions, where that is wanted.
     functions: Option<Functions>,
     /// The events of log groups.
-    logs: Logs,
-    /// CloudFormation, which is built on a control plane without it.
-    stacks: Option<Arc<dyn StackOperations>>,
+    pub logs: Logs,
+    services: Arc<[frame::Registered]>,
 }
 
 /// What a node keeps of what has happened. Cheap to clone.
@@ -181,12 +163,12 @@ pub enum Authentication {
 }
 
 impl Control {
-    /// A control plane over a catalog.
+    /// A control plane without services; see [`Control::with`].
     pub fn new(
         catalog: Catalog,
         clock: Clock,
         iam: Iam,
-        (invoker, aws, issuers): (invoke::Invoker, Aws, Issuers),
+        (aws, issuers): (Aws, Issuers),
         Stores { logs, metrics, audit }: Stores,
         settings: Settings,
         functions: Option<Functions>,
@@ -195,7 +177,6 @@ impl Control {
             catalog,
             clock,
             iam,
-            invoker,
             aws,
             issuers,
             metrics,
@@ -204,14 +185,8 @@ impl Control {
             settings,
             functions,
             logs,
-            stacks: None,
+            services: Arc::default(),
         }
-    }
-
-    /// The same, which serves CloudFormation too.
-    #[must_use]
-    pub fn with_stacks(self, stacks: Arc<dyn StackOperations>) -> Self {
-        Self { stacks: Some(stacks), ..self }
     }
 
     /// What runs functions, where that is wanted.
@@ -219,80 +194,9 @@ impl Control {
         self.functions.as_ref()
     }
 
-    /// Answers a call, in every case.
-    pub async fn serve(&self, call: Call) -> Answer {
-        let request = request_id();
-        let result = self.audited((&call, request), Audited::of(&call), self.answer(&call)).await;
-        result.unwrap_or_else(|error| refuse(&call, &error)).of_request(request)
-    }
-
-    /// Carries out an unsigned call for a caller who is known already, with that caller's permissions
-    /// and in its name. The `witness` is told of the operation's commits.
-    pub fn serve_for<'a>(
-        &'a self,
-        call: &'a Call,
-        caller: Caller,
-        witness: Rc<dyn Witness>,
-    ) -> LocalBoxFuture<'a, Result<Answer, Error>> {
-        let caller = caller.with_request(self.circumstances(call));
-        Box::pin(self.audited((call, request_id()), Audited::of(call), async move {
-            audit::signed_by(&caller);
-            let answer = witnessed(witness, Box::pin(self.run(call, caller))).await?;
-            Ok(answer.buffered().await)
-        }))
-    }
-
-    async fn answer(&self, call: &Call) -> Result<Answer, Error> {
-        if let Some(answer) = identities::answer_by_token(self, call, audit::vouched_for).await? {
-            return Ok(answer);
-        }
-        self.catch_up(call).await?;
-        let caller = self.authenticate(call)?;
-        if !self.needs_identities(call) {
-            return self.run(call, caller).await;
-        }
-        let (catalog, _flag) = self.catalog.caught_up();
-        Box::pin(Self { catalog, ..self.clone() }.run(call, caller)).await
-    }
-
-    /// Runs a call within one work budget.
-    async fn run(&self, call: &Call, caller: Caller) -> Result<Answer, Error> {
-        work::metered(async { self.dispatch(call, caller).await.map_err(Error::or_exhausted) })
-            .await
-    }
-
-    async fn dispatch(&self, call: &Call, caller: Caller) -> Result<Answer, Error> {
-        if let Some(service) = service_of(call) {
-            return (service.answer)(self, call, &caller).await;
-        }
-        if identities::is_meant(call) {
-            return identities::answer(self, call, &caller).await;
-        }
-        if lambda::is_meant(call) {
-            return lambda::answer(self, call, caller).await;
-        }
-        if apigatewayv2::is_meant(call) {
-            let found = apigatewayv2::find(call)?;
-            let path = Found { path: found.path, takes_document: found.operation.takes_document() };
-            let allowed = gateway::permissions(self, call, caller, &apigatewayv2::PLANE, path);
-            let limited = self.limited_by(&allowed);
-            return repeated(async || {
-                apigatewayv2::perform(&limited, call, &found, &allowed).await
-            })
-            .await
-            .map_err(Error::in_v2);
-        }
-        let found = apigateway::route(call)?;
-        let takes_document = found.operation.takes_document();
-        let path = Found { path: found.path, takes_document };
-        let allowed = gateway::permissions(self, call, caller, &apigateway::PLANE, path);
-        let limited = self.limited_by(&allowed);
-        repeated(async || apigateway::perform(&limited, call, &found, &allowed).await).await
-    }
-
     /// Whether new deployments of a stage with these tags are rolled out step by step. Nodes of
     /// earlier releases would forget what is rolled out, so they have to be replaced first.
-    pub(crate) fn rolls_out(&self, tags: &Strings) -> bool {
+    pub fn rolls_out(&self, tags: &Strings) -> bool {
         tags.contains_key(ROLLOUT_TAG) && self.catalog.level() >= ROLLOUT_LEVEL
     }
 
@@ -316,36 +220,6 @@ impl Control {
             settled.lagging,
             within.as_secs()
         )))
-    }
-}
-
-fn service_of(call: &Call) -> Option<&'static Service> {
-    SERVICES.iter().find(|service| (service.is_meant)(call))
-}
-
-/// Carries out what reads, decides and commits; once more from the start, when another change came
-/// between.
-async fn repeated<T>(perform: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
-    for attempt in 1.. {
-        match perform().await {
-            Err(Error::Overtaken) if attempt < TRIES => {
-                // A moment of rest, another for each, so that two that met don't meet again.
-                let pause = rand::random_range(1..=5 * u64::from(attempt));
-                tokio::time::sleep(Duration::from_millis(pause)).await;
-            }
-            result => return result,
-        }
-    }
-    Err(Error::Overtaken)
-}
-
-/// The answer to a call that fails, in the protocol of the service that it is for.
-pub(crate) fn refuse(call: &Call, error: &Error) -> Answer {
-    match service_of(call) {
-        Some(service) => (service.refuse)(call, error),
-        None if identities::is_meant(call) => identities::refuse(call, error),
-        None if lambda::is_meant(call) => lambda::refuse(error),
-        None => error.answer(),
     }
 }
 

@@ -12,10 +12,16 @@ use futures_util::StreamExt;
 use futures_util::future::LocalBoxFuture;
 
 use super::bodies::{self, BODY_DEADLINE, Expected, Format};
-use super::wire::{Answer, Call, Error, MAX_BODY};
-use super::{
-    Audited, Control, apigateway, apigatewayv2, identities, lambda, refuse, request_id, service_of,
-};
+use super::wire::{Answer, Call, Error};
+use super::{Audited, Callers, Control, audit, request_id};
+use turnpike_identity::sigv4::{BodyHash, Refusal};
+
+/// Maximum size of the body of a call without a signature, in bytes: a token and a session's
+/// policies.
+const MAX_UNSIGNED_BODY: usize = 64 << 10;
+/// Size up to which a body is read before the caller's permissions are checked, in bytes. A denial
+/// can then name the resource that the body names.
+const MAX_UNAUTHORIZED_BODY: u64 = 16 << 10;
 
 /// What the paths of the node's own endpoints start with.
 pub const OWN_PATHS: &str = "/_turnpike/";
@@ -24,22 +30,24 @@ pub const OWN_PATHS: &str = "/_turnpike/";
 #[derive(Debug)]
 pub struct Https;
 
-/// Answers a request to the control plane.
+/// Serves a request to a service of the control plane.
 pub fn handle<'r>(
     request: &'r HttpRequest,
     payload: Payload,
     control: &'r Control,
 ) -> LocalBoxFuture<'r, HttpResponse> {
     Box::pin(async move {
-        match call(request, payload, control, Audited::of).await {
-            Ok(call) => respond(control.serve(call).await),
-            Err(answer) => respond(answer),
-        }
+        let head = head(request);
+        let audited = Audited::of(control, &head);
+        respond(match control.receive(&head, audited, control.body(&head, payload)).await {
+            Ok(call) => control.serve(call).await,
+            Err(rejection) => rejection,
+        })
     })
 }
 
-/// Reads a request whole, or says why not: who is certainly a stranger is told so before the body.
-/// A refusal is recorded if the call is `audited`.
+/// Reads a request to one of the node's own endpoints. A stranger is rejected before the body is
+/// read. A rejection is recorded if the call is `audited`.
 pub async fn call(
     request: &HttpRequest,
     payload: Payload,
@@ -47,46 +55,69 @@ pub async fn call(
     audited: fn(&Call) -> Option<Audited>,
 ) -> Result<Call, Answer> {
     let head = head(request);
-    let whole = match control.admit(&head) {
-        Ok(()) => control.bodies.read(payload, &head, expected_body(&head)).await,
-        Err(error) if identities::may_have_token(&head) => {
-            let expected = Expected::new(Format::Form, identities::MAX_UNSIGNED_BODY);
-            control.bodies.read(payload, &head, expected).await.map_err(|_| error)
-        }
-        Err(error) => Err(error),
+    let body = async {
+        control.admit(&head)?;
+        control.bodies.read(payload, &head, Expected::JSON).await
     };
-    match whole {
-        Ok(body) => Ok(Call { body, ..head }),
-        Err(error) => {
-            let (answer, request) = (refuse(&head, &error), request_id());
-            let refused =
-                control.audited((&head, request), audited(&head), async { Err(error) }).await;
-            refused.map_err(|_| answer.of_request(request))
-        }
-    }
+    control.receive(&head, audited(&head), body).await
 }
 
-/// What the body of a call must be like. Services are tried in the order in which calls are routed:
-/// the format must be the one that the body will be parsed as.
-fn expected_body(head: &Call) -> Expected {
-    let usual = |format| Expected::new(format, MAX_BODY);
-    if head.path.starts_with(OWN_PATHS) {
-        return usual(Format::Json);
+impl Control {
+    /// Completes a call with its body, or records and encodes the error.
+    async fn receive(
+        &self,
+        head: &Call,
+        audited: Option<Audited>,
+        body: impl Future<Output = Result<Bytes, Error>>,
+    ) -> Result<Call, Answer> {
+        let request = request_id();
+        match self.audited_on_error((head, request), audited, body).await {
+            Ok(body) => Ok(Call { body, ..head.clone() }),
+            Err(error) => Err(self.reject(head, &error).of_request(request)),
+        }
     }
-    if let Some(service) = service_of(head) {
-        return (service.body)(head);
+
+    /// Reads the body of a call, unless its head shows that the call will be rejected.
+    async fn body(&self, head: &Call, payload: Payload) -> Result<Bytes, Error> {
+        let service = self.service_of(head)?;
+        let own = service.route(head).ok().and_then(|route| route.operation.body);
+        let expected = service.protocol.body(head, own.unwrap_or(service.body));
+        if let Err(error) = self.admit(head) {
+            let takes_tokens = service.operations.iter().any(|it| it.callers == Callers::WithToken);
+            if !takes_tokens || error != Refusal::Missing.into() {
+                return Err(error);
+            }
+            let unsigned = Expected::new(Format::Form, MAX_UNSIGNED_BODY);
+            return self.bodies.read(payload, head, unsigned).await.map_err(|_| error);
+        }
+        let length = bodies::declared_length(head, expected.limit as u64)?;
+        let is_small = head.header("content-encoding").is_none()
+            && length.is_some_and(|length| length <= MAX_UNAUTHORIZED_BODY);
+        if !is_small && self.needs_identities(head) && self.check_claimed(head).is_err() {
+            return Err(self.deny(head, payload, expected).await?);
+        }
+        self.bodies.read(payload, head, expected).await
     }
-    identities::expected_body(head).or_else(|| lambda::expected_body(head)).unwrap_or_else(|| {
-        usual(match apigatewayv2::is_meant(head) {
-            true if apigatewayv2::find(head).is_ok_and(|it| it.operation.takes_document()) => {
-                Format::JsonWithDocument
-            }
-            false if apigateway::route(head).is_ok_and(|it| it.operation.takes_document()) => {
-                Format::Document
-            }
-            _ => Format::Json,
-        })
-    })
+
+    fn check_claimed(&self, head: &Call) -> Result<(), Error> {
+        self.authorize_head(head, self.claimed_caller(head)?)
+    }
+
+    /// Discards the body of a call that is denied. The denial names the caller, so it is returned
+    /// only after the signature is verified with the body's hash.
+    async fn deny(&self, head: &Call, payload: Payload, body: Expected) -> Result<Error, Error> {
+        let mut hash = BodyHash::default();
+        let discarding = stream(payload, head, body.limit as u64, |piece| {
+            hash.update(piece);
+            Ok(())
+        });
+        tokio::time::timeout(body.within, discarding).await.map_err(|_| Error::too_slow())??;
+        self.verify(head, &hash.finish())?;
+        self.catch_up(head).await?;
+        audit::signed_by(&self.claimed_caller(head)?);
+        self.check_claimed(head)?;
+        Ok(Error::unavailable("The caller's permissions have just changed. Try again.".to_owned()))
+    }
 }
 
 /// A call without its body.

@@ -88,6 +88,11 @@ impl Caller {
         })
     }
 
+    /// Returns `false` if its own policies allow an action on no resource, under no condition.
+    pub fn may_be_allowed(&self, action: &str) -> bool {
+        self.principal.kind == Kind::Root || self.grants.may_allow(action)
+    }
+
     /// What its policies say about a request on a resource whose name is not known yet, such as
     /// `role/${stageVariables.name}`: a denial that may concern it counts, also one that depends on
     /// the resource's tags.

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use turnpike_catalog::{Catalog, ChangeListener, keys};
-use turnpike_identity::principal::Principal;
+use turnpike_identity::principal::{Kind, Principal};
 use turnpike_identity::sigv4::{Credentials, Refusal};
 use turnpike_model::arn;
 use turnpike_observe::clock::Clock;
@@ -121,6 +121,15 @@ impl Iam {
     pub fn root(&self) -> Caller {
         let principal = Principal::root(self.0.partition, &self.0.account);
         Caller::new(principal, self.0.root.clone(), caller::Permissions::default())
+    }
+
+    /// A caller without credentials, who is allowed nothing.
+    pub fn anonymous(&self) -> Caller {
+        let (kind, root) = (Kind::User(String::new()), self.root().principal);
+        let principal = Principal { kind, arn: String::new(), source_arn: String::new(), ..root };
+        let (access_key_id, secret_access_key) = Default::default();
+        let credentials = Credentials { access_key_id, secret_access_key };
+        Caller::new(principal, credentials, caller::Permissions::default())
     }
 
     /// The ARN of an identity or a policy of the account: `kind` is `user`, `group`, `role` or

@@ -25,6 +25,7 @@ mod permissions;
 mod request_traces;
 mod rollouts;
 mod service;
+mod services;
 mod shared;
 mod shutdown;
 mod stacks;
@@ -163,12 +164,12 @@ impl Node {
         let (reach, functions) =
             backends(&config, &cluster, &catalog, &clock, &plane, (&iam, &sockets))?;
         let invoker = invoker(&config, &plane.tls, &reach, &clock, &owner);
-        let clients = (invoker, reach.aws.clone(), reach.issuers.clone());
+        let clients = (reach.aws.clone(), reach.issuers.clone());
         let (stores, departure) = (plane.telemetry.stores.clone(), Departure::default());
         let service = service(&config, &cluster, &plane.connections, &clock);
         let control =
             Control::new(catalog, clock.clone(), iam, clients, stores, settings, functions.clone());
-        let (control, stacks) = stacks::add(control, sockets.admin_address()?);
+        let (control, stacks) = services::add(control, invoker, sockets.admin_address()?);
         let shared = Shared {
             management: plane.management(&config, &owner),
             monitor: plane.telemetry.monitor(request_traces::serve(&cluster, &clock), &clock),

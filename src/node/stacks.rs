@@ -1,7 +1,5 @@
 //! CloudFormation's place in a node.
 
-use std::sync::Arc;
-
 use actix_web::web::Payload;
 use actix_web::{HttpRequest, HttpResponse};
 
@@ -9,12 +7,6 @@ use turnpike_cloudformation::{MAX_SIGNAL, Stacks};
 use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_control::{Control, listener};
-
-/// The control plane with CloudFormation, and that by itself.
-pub(super) fn add(control: Control, admin: std::net::SocketAddr) -> (Control, Arc<Stacks>) {
-    let stacks = Arc::new(Stacks::new(control.clone(), admin));
-    (control.with_stacks(Arc::clone(&stacks) as _), stacks)
-}
 
 /// Takes the response of a custom resource, or a signal for a wait condition.
 pub(super) async fn signal(

@@ -183,7 +183,7 @@ impl<'a> Step<'a> {
         if let Some(api) =
             below_apis.as_ref().and_then(|rest| rest.split('/').nth(1).or(made.as_deref()))
         {
-            client.control.resume_auto_deploy(ApiId::new(api)).await?;
+            (self.context.stacks.deploy)(client.control, ApiId::new(api)).await?;
         }
         Ok(made)
     }

@@ -8,6 +8,7 @@ use crate::client::SERVICE;
 use crate::stack::{Stack, last_part};
 use crate::store::Store;
 use turnpike_catalog::{Stored, keys};
+use turnpike_control::access::{Need, Needs};
 use turnpike_control::wire::Error;
 use turnpike_control::wire::query::Form;
 
@@ -48,12 +49,13 @@ pub(super) fn named_stack(store: &Store, form: &Form) -> Result<Option<Stored<St
 }
 
 impl Target<'_> {
-    pub(super) fn authorize(&self) -> Result<(), Error> {
-        self.authorize_action(self.form.text("Action"))
+    /// The operation's action on the stack that the call names.
+    pub(super) fn named(&self) -> Needs {
+        Ok(vec![self.need(self.context.operation())?])
     }
 
-    /// Refuses a caller who may not use an action on the call's stack.
-    pub(super) fn authorize_action(&self, action: &str) -> Result<(), Error> {
+    /// An action on the call's stack.
+    pub(super) fn need(&self, action: &str) -> Result<Need, Error> {
         let resource = match (
             &self.found,
             self.form.get("StackName").filter(|_| !ABOUT_ALL.contains(&action)),
@@ -86,20 +88,20 @@ impl Target<'_> {
             add(format!("aws:RequestTag/{key}"), value);
             add("aws:TagKeys".to_owned(), key);
         }
-        self.stacks.control.authorize(
-            self.caller,
-            &format!("cloudformation:{action}"),
-            &resource,
-            &conditions,
-        )
+        if read.contains(&"TemplateURL") {
+            let types = self.list("ResourceTypes")?.unwrap_or_default();
+            conditions.insert("cloudformation:resourcetypes".to_owned(), types);
+        }
+        Ok(Need::new(format!("cloudformation:{action}"), resource).with(conditions))
     }
 
     /// The role that the call passes, or else that of the stack.
     pub(super) fn role(&self, stack: &Stack) -> Result<Option<String>, Error> {
         let passed = self.form.get("RoleARN");
         if let Some(arn) = passed {
-            let conditions = [("iam:passedtoservice".to_owned(), vec![SERVICE.to_owned()])].into();
-            self.stacks.control.authorize(self.caller, "iam:PassRole", arn, &conditions)?;
+            let need = Need::new("iam:PassRole", arn);
+            need.with_key("iam:passedtoservice", [SERVICE.to_owned()])
+                .check(&self.context.caller)?;
         }
         let role = passed.map(str::to_owned).or_else(|| stack.role.clone());
         self.client.with_role(role.as_ref()).caller().map(|_| role)

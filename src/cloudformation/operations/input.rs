@@ -73,7 +73,7 @@ impl Target<'_> {
     /// A stack policy that the call has, which needs the permission to set one.
     pub(super) async fn policy(&self, name: &str) -> Result<Option<String>, Error> {
         let Some(body) = self.document(name).await? else { return Ok(None) };
-        self.authorize_action("SetStackPolicy")?;
+        self.need("SetStackPolicy")?.check(&self.context.caller)?;
         policy::parse(&body).map(|_| Some(body))
     }
 

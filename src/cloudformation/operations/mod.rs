@@ -6,9 +6,11 @@ mod descriptions;
 mod drift;
 mod input;
 mod stacks;
+mod table;
 mod templates;
 
-use futures_util::future::LocalBoxFuture;
+use std::sync::Arc;
+
 use serde_json::Value;
 
 use crate::Stacks;
@@ -17,93 +19,54 @@ use crate::stack::Stack;
 use crate::store::Store;
 use crate::template::members;
 use turnpike_catalog::Stored;
-use turnpike_control::StackOperations;
-use turnpike_control::wire::query::{Form, Output};
-use turnpike_control::wire::{Call, Error};
-use turnpike_iam::Caller;
+use turnpike_control::bodies::{Expected, Format};
+use turnpike_control::protocols::Query;
+use turnpike_control::wire::query::{Form, Protocol};
+use turnpike_control::wire::{Error, MAX_BODY};
+use turnpike_control::{Context, Service, is_listed};
+use turnpike_identity::sigv4;
+
+const XML: Protocol = Protocol {
+    namespace: "http://cloudformation.amazonaws.com/doc/2010-05-15/",
+    version: "2010-05-15",
+};
+
+/// This service. Its state is an `Arc<Stacks>`.
+pub const SERVICE: Service = Service {
+    signature: sigv4::Service { name: "cloudformation", skew_minutes: 15 },
+    prefix: "cloudformation",
+    matches: |call| call.path == "/" && call.scope().as_deref() == Some("cloudformation"),
+    protocol: &Query { xml: XML, validates: false },
+    body: Expected::new(Format::FormWithTemplate, MAX_BODY),
+    supplies: |key| {
+        is_listed("changesetname resourcetypes rolearn stackpolicyurl templateurl", key)
+    },
+    operations: table::OPERATIONS,
+};
 
 /// The members of an operation's result; null if it has none.
 type Reply = Result<Value, Error>;
-type Operation = for<'a> fn(&'a Target<'a>) -> LocalBoxFuture<'a, Reply>;
 
 /// A call of an operation.
 struct Target<'a> {
     stacks: &'a Stacks,
     store: &'a Store,
     form: &'a Form,
-    caller: &'a Caller,
+    context: &'a Context,
     /// With the caller's own permissions.
     client: Client<'a>,
-    /// The stack that the call names, if it exists. The caller is authorized for this one.
+    /// The stack that the call names, if it exists.
     found: Option<Stored<Stack>>,
 }
 
-macro_rules! operations {
-    ($($name:ident => $method:ident() $(.$await:tt)?,)+) => {
-        &[$((stringify!($name), |target| Box::pin(async move { target.$method() $(.$await)? })),)+]
-    };
-}
-
-const OPERATIONS: &[(&str, Operation)] = operations! {
-    CancelUpdateStack => cancel_update_stack().await,
-    ContinueUpdateRollback => continue_update_rollback().await,
-    CreateChangeSet => create_change_set().await,
-    CreateStack => create_stack().await,
-    DeleteChangeSet => delete_change_set().await,
-    DeleteStack => delete_stack().await,
-    DescribeAccountLimits => describe_account_limits(),
-    DescribeChangeSet => describe_change_set(),
-    DescribeEvents => describe_events(),
-    DescribeStackDriftDetectionStatus => describe_stack_drift_detection_status(),
-    DescribeStackEvents => describe_stack_events(),
-    DescribeStackResource => describe_stack_resource(),
-    DescribeStackResourceDrifts => describe_stack_resource_drifts(),
-    DescribeStackResources => describe_stack_resources(),
-    DescribeStacks => describe_stacks(),
-    DetectStackDrift => detect_stack_drift().await,
-    DetectStackResourceDrift => detect_stack_resource_drift().await,
-    ExecuteChangeSet => execute_change_set().await,
-    GetStackPolicy => get_stack_policy(),
-    GetTemplate => get_template(),
-    GetTemplateSummary => get_template_summary().await,
-    ListChangeSets => list_change_sets(),
-    ListExports => list_exports(),
-    ListImports => list_imports(),
-    ListStackResources => list_stack_resources(),
-    ListStacks => list_stacks(),
-    RollbackStack => rollback_stack().await,
-    SetStackPolicy => set_stack_policy().await,
-    SignalResource => signal_resource().await,
-    UpdateStack => update_stack().await,
-    UpdateTerminationProtection => update_termination_protection().await,
-    ValidateTemplate => validate_template().await,
-};
-
-impl StackOperations for Stacks {
-    fn perform<'a>(
-        &'a self,
-        call: &'a Call,
-        form: &'a Form,
-        caller: &'a Caller,
-    ) -> LocalBoxFuture<'a, Option<Output>> {
-        let perform = async move |operation: &Operation| {
-            self.store.catalog.fresh().await?;
-            let (client, found) =
-                (Client::of(&self.control, call, caller), access::named_stack(&self.store, form)?);
-            let target = Target { stacks: self, store: &self.store, form, caller, client, found };
-            target.authorize()?;
-            let result = operation(&target).await?;
-            Ok((!result.is_null()).then(|| turnpike_control::wire::without_nulls(result).into()))
-        };
-        Box::pin(async move {
-            let (_, operation) =
-                OPERATIONS.iter().find(|(name, _)| *name == form.text("Action"))?;
-            Some(perform(operation).await)
-        })
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let (stacks, form) = (context.state::<Arc<Stacks>>()?, &context.input.form);
+        let client = Client::of(&stacks.control, &context.call, &context.caller);
+        let store = &stacks.store;
+        Ok(Self { stacks, store, form, context, client, found: access::named_stack(store, form)? })
     }
-}
 
-impl Target<'_> {
     /// The stack that the call names. Clients know the words for a missing one, which differ by
     /// operation.
     fn stored(&self) -> Result<&Stored<Stack>, Error> {

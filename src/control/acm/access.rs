@@ -1,49 +1,42 @@
-//! What calls for ACM need: `acm:{Operation}` on the certificate that they name
-//! (docs/aws-behaviour/control-plane.md#permissions).
+//! The permissions of ACM's operations (docs/aws-behaviour/control-plane.md#permissions).
 
 use super::{Target, tags};
-use crate::access::Conditions;
+use crate::access::{Need, Needs};
 use crate::wire::Error;
-use turnpike_iam::Caller;
-
-/// Operations that are about no certificate that there is: an ARN in their calls says nothing.
-const OF_ACCOUNT: &[&str] = &["ListCertificates", "RequestCertificate"];
-/// Operations that have tags.
-const WITH_TAGS: &[&str] = &[
-    "ImportCertificate",
-    "RequestCertificate",
-    "AddTagsToCertificate",
-    "RemoveTagsFromCertificate",
-];
+use turnpike_model::rest::Strings;
 
 impl Target<'_> {
-    /// Refuses a caller whose policies don't allow an operation.
-    pub(super) fn authorize(&self, caller: &Caller, operation: &str) -> Result<(), Error> {
-        let named = match OF_ACCOUNT.contains(&operation) {
-            true => None,
-            false => self.given_arn()?,
-        };
-        let conditions = self.conditions(operation, named.as_deref())?;
-        let resource = named.as_deref().unwrap_or("*");
-        self.control.authorize(caller, &format!("acm:{operation}"), resource, &conditions)
+    pub(super) fn account(&self) -> Needs {
+        Ok(vec![self.context.need("*")])
     }
 
-    fn conditions(&self, operation: &str, named: Option<&str>) -> Result<Conditions, Error> {
-        let mut all = Conditions::new();
-        let mut set = |key: String, value: String| all.entry(key).or_default().push(value);
-        if let Some(arn) = named {
-            let found = self.control.catalog.read(|documents| self.find(documents, arn)).ok();
-            for (key, value) in found.into_iter().flat_map(|found| found.value.tags) {
-                set(format!("aws:resourcetag/{}", key.to_ascii_lowercase()), value);
-            }
-        }
-        if WITH_TAGS.contains(&operation) {
-            for (key, value) in tags::pairs(self.body)? {
-                let name = format!("aws:requesttag/{}", key.to_ascii_lowercase());
-                set(name, value.unwrap_or_default());
-                set("aws:tagkeys".to_owned(), key);
-            }
-        }
-        Ok(all)
+    pub(super) fn certificate(&self) -> Needs {
+        Ok(vec![self.need(self.given_arn()?, &Strings::new())])
+    }
+
+    /// The certificate, for an operation that has tags.
+    pub(super) fn tagged(&self) -> Needs {
+        Ok(vec![self.need(self.given_arn()?, &self.given_tags()?)])
+    }
+
+    pub(super) fn new_request(&self) -> Needs {
+        let (need, request) = (self.need(None, &self.given_tags()?), self.requested()?);
+        let need = need
+            .with_key("acm:domainnames", request.names)
+            .with_key("acm:keyalgorithm", [request.key.name().to_owned()])
+            .with_key("acm:validationmethod", [request.validation]);
+        Ok(vec![need])
+    }
+
+    fn given_tags(&self) -> Result<Strings, Error> {
+        let pairs = tags::pairs(self.body)?.into_iter();
+        Ok(pairs.map(|(key, value)| (key, value.unwrap_or_default())).collect())
+    }
+
+    fn need(&self, arn: Option<String>, given: &Strings) -> Need {
+        let arn = arn.as_deref().unwrap_or("*");
+        let found = self.control.catalog.read(|documents| self.find(documents, arn));
+        let present = found.map(|found| found.value.tags).unwrap_or_default();
+        self.context.need(arn).with_tags(&present, given, &[])
     }
 }

@@ -8,63 +8,49 @@ mod details;
 mod errors;
 mod imports;
 mod lists;
+mod operations;
 mod requests;
 mod shown;
 mod tags;
 mod uses;
 
-use super::service::Service;
-use super::wire::aws_json::{self, answer as json, operation};
-use super::wire::{Answer, Call, Error, Input, Members};
-use super::{Control, repeated};
+use crate::bodies::Expected;
+use crate::protocols::Json;
+use crate::wire::aws_json::{self, answer as json};
+use crate::wire::{Answer, Call, Error, Input, Members};
+use crate::{Context, Control, Service, is_listed};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
-use turnpike_iam::Caller;
 use turnpike_identity::sigv4;
 use turnpike_model::arn;
 use turnpike_model::certificate::ImportedCertificate;
 
 /// This service.
-pub(super) const SERVICE: Service = Service {
+pub const SERVICE: Service = Service {
     signature: sigv4::Service { name: "acm", skew_minutes: 5 },
-    is_meant: |call| operation(call, TARGET).is_some(),
-    body: super::service::json_body,
-    operation: |call| operation(call, TARGET).map(str::to_owned),
-    answer: |control, call, caller| Box::pin(answer(control, call, caller)),
-    refuse: |_, error| aws_json::refuse(error, errors::renamed),
+    prefix: "acm",
+    matches: |call| operation(call).is_some(),
+    protocol: &Json::new(operation, errors::unknown_operation, errors::renamed),
+    body: Expected::JSON,
+    supplies: |key| is_listed("domainnames keyalgorithm validationmethod", key),
+    operations: operations::OPERATIONS,
 };
-/// What the names of operations follow in `X-Amz-Target`.
-const TARGET: &str = "CertificateManager.";
 
-async fn answer(control: &Control, call: &Call, caller: &Caller) -> Result<Answer, Error> {
-    let operation = operation(call, TARGET).unwrap_or_default();
-    let target = Target { control, body: &Input::read(&call.body)? };
-    target.authorize(caller, operation)?;
-    repeated(async || {
-        // What is read below has all that was committed before this call.
-        control.catalog.fresh().await?;
-        match operation {
-            "ImportCertificate" => target.import_certificate().await,
-            "DescribeCertificate" => target.describe_certificate(),
-            "GetCertificate" => target.get_certificate(),
-            "ListCertificates" => target.list_certificates(),
-            "DeleteCertificate" => target.delete_certificate().await,
-            "AddTagsToCertificate" => target.add_tags().await,
-            "RemoveTagsFromCertificate" => target.remove_tags().await,
-            "ListTagsForCertificate" => target.list_tags(),
-            "RequestCertificate" => target.request_certificate().await,
-            other => Err(errors::unknown_operation(other)),
-        }
-    })
-    .await
+fn operation(call: &Call) -> Option<&str> {
+    aws_json::operation(call, "CertificateManager.")
 }
 
 /// A call that has found its operation.
 struct Target<'a> {
+    context: &'a Context,
     control: &'a Control,
     body: &'a Input,
 }
 
-impl Target<'_> {
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        Ok(Self { context, control: &context.control, body: &context.input.members })
+    }
+
     fn arn(&self, id: &str) -> String {
         let settings = &self.control.settings;
         arn::certificate(&settings.region, &settings.account, id)

@@ -63,7 +63,7 @@ impl Target<'_> {
         Ok(json(Members::new().set("CertificateArn", self.arn(&request.id))))
     }
 
-    fn requested(&self) -> Result<CertificateRequest, Error> {
+    pub(super) fn requested(&self) -> Result<CertificateRequest, Error> {
         if self.body.has("CertificateAuthorityArn") {
             return Err(errors::invalid_parameter(
                 "Turnpike has no private certificate authorities: leave out CertificateAuthorityArn.",

@@ -12,9 +12,9 @@ use time::format_description::well_known::Rfc3339;
 use super::merge::{self, Before, Mode, Plan};
 use super::rest_apis::{self, Tags};
 use super::{Target, integrations};
-use crate::Control;
+use crate::Context;
 use crate::openapi::import::{self, BasePath, Description, Options, Report};
-use crate::wire::{Answer, Call, Error, Members};
+use crate::wire::{Answer, Error, Members};
 use turnpike_catalog::keys;
 use turnpike_model::id::{ApiId, ResourceId};
 use turnpike_model::rest::{ApiKeySource, Endpoint, EndpointType, IpAddressType, RestApi};
@@ -23,7 +23,7 @@ use turnpike_model::rest::{ApiKeySource, Endpoint, EndpointType, IpAddressType, 
 const DRY_RUN: &str = "turnpike-dry-run";
 
 /// What policies can ask about an imported document: the members that single calls would have.
-pub(super) fn describe(control: &Control, call: &Call) -> Value {
+pub(super) fn describe(Context { control, call, .. }: &Context) -> Value {
     let options = Options::new(ApiId::new(""), &control.settings.region, &control.settings.account);
     let Ok((read, _)) = import::read(&call.body, &options) else { return Value::Null };
     let authorizers = read.authorizers.values();

@@ -1,8 +1,9 @@
 //! API Gateway's management plane for REST APIs (V1): a file a resource, a function an operation,
 //! AWS's names.
 //!
-//! The table of operations is in [`operations`]; [`perform`] carries one out.
+//! The table of operations is in [`operations`].
 
+pub(crate) mod access;
 mod access_associations;
 mod account;
 mod api;
@@ -65,49 +66,68 @@ mod usage_plan_quotas;
 mod usage_plans;
 mod vpc_links;
 
-use futures_util::FutureExt;
-use serde_json::Value;
-
-use super::Control;
-use super::permissions::Permissions;
-use super::permissions::gateway::Plane;
-use super::wire::{Answer, Call, Error, Input};
+use crate::bodies::Expected;
+use crate::protocols::Rest;
+use crate::wire::{Call, Error, Input};
+use crate::{Context, Control, Service};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
+use turnpike_identity::sigv4;
 use turnpike_model::id::{ApiId, ResourceId};
 use turnpike_model::rest::{Method, Resource, RestApi, Verb};
 
-pub(super) use operations::{Route, route};
+/// This service. It matches every call, so it is added first. Its state is the data plane's invoker.
+pub const SERVICE: Service = Service {
+    signature: sigv4::Service::API_GATEWAY,
+    prefix: "apigateway",
+    matches: |_| true,
+    protocol: &PROTOCOL,
+    body: Expected::JSON,
+    supplies: access::supplies,
+    operations: operations::OPERATIONS,
+};
 
-/// This plane as policies see it.
-pub(super) const PLANE: Plane =
-    Plane { tags: "PUT", answer: answer_now, describe: imports::describe };
+/// The protocol of this plane, on which that of V2 is based.
+pub(crate) const PROTOCOL: Rest = Rest {
+    labels: LABELS,
+    unknown: |call| {
+        Error::unknown_operation(format!("There is no operation {} {}", call.method, call.path))
+    },
+    reject: Error::answer,
+    translate: |error| error,
+    nests_input: true,
+};
 
-/// The answer to a call that reads, if it waits for nothing.
-fn answer_now(control: &Control, call: &Call) -> Option<Value> {
-    let route = route(call).ok()?;
-    let body = Input::default();
-    let target = Target { control, call, body: &body };
-    let answer = target.carry_out(&route).now_or_never()?.ok()?;
-    serde_json::from_slice(&answer.body).ok()
-}
-
-/// Carries out the operation that a call is for.
-pub(super) async fn perform(
-    control: &Control,
-    call: &Call,
-    route: &Route,
-    permissions: &Permissions,
-) -> Result<Answer, Error> {
-    let has_members = call.method != "GET" && !route.operation.takes_document();
-    let body = if has_members { Input::read(&call.body)? } else { Input::default() };
-    // Everything below reads local documents: first they have all that was committed before this
-    // call.
-    control.catalog.fresh().await?;
-    permissions.check()?;
-    let target = Target { control, call, body: &body };
-    target.authorize_test(route, &permissions.caller)?;
-    target.carry_out(route).await
-}
+/// The parameters in paths, by the segment before them.
+const LABELS: &[(&str, &str)] = &[
+    ("apikeys", "apiKey"),
+    ("apimappings", "apiMappingId"),
+    ("apis", "apiId"),
+    ("authorizers", "authorizerId"),
+    ("basepathmappings", "basePath"),
+    ("clientcertificates", "clientCertificateId"),
+    ("deployments", "deploymentId"),
+    ("domainnames", "domainName"),
+    ("gatewayresponses", "responseType"),
+    ("integrationresponses", "integrationResponseId"),
+    ("integrations", "integrationId"),
+    ("keys", "keyId"),
+    ("methods", "httpMethod"),
+    ("models", "modelName"),
+    ("parts", "documentationPartId"),
+    ("portalproducts", "portalProductId"),
+    ("portals", "portalId"),
+    ("requestvalidators", "requestValidatorId"),
+    ("resources", "resourceId"),
+    ("responses", "statusCode"),
+    ("restapis", "restApiId"),
+    ("routeresponses", "routeResponseId"),
+    ("routes", "routeId"),
+    ("routingrules", "routingRuleId"),
+    ("stages", "stageName"),
+    ("tags", "resourceArn"),
+    ("usageplans", "usagePlanId"),
+    ("vpclinks", "vpcLinkId"),
+];
 
 /// A call that has found its operation.
 pub(crate) struct Target<'a> {
@@ -123,7 +143,11 @@ struct Place {
     verb: String,
 }
 
-impl Target<'_> {
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        Ok(Self { control: &context.control, call: &context.call, body: &context.input.members })
+    }
+
     /// A list of repeated `embed` parameters has this one.
     fn embeds(&self, what: &str) -> bool {
         let values = self.call.parameters("embed");

@@ -3,270 +3,219 @@
 //! Source: the service model `apigateway/2015-07-09`; a scenario compares this table with
 //! botocore's.
 
+use super::access::path;
 use super::{Place, Target};
-use crate::wire::{self, Answer, Call, Error, find_operation, operation_table};
+use crate::bodies::{Expected, Format};
+use crate::wire::MAX_BODY;
+use crate::{Context, operations};
 use turnpike_model::id::ResourceId;
 
-/// A call that has found its operation.
-pub(crate) type Route = wire::Route<Operation>;
+/// A body that is a document to import, and not a JSON object of members.
+const DOCUMENT: Option<Expected> = Some(Expected::new(Format::Document, MAX_BODY));
 
-impl Route {
+/// The names in a path, as the arguments of operations.
+trait Names {
+    fn resource(&self) -> ResourceId;
+    fn place(&self) -> Place;
+}
+
+impl Names for Context {
     fn resource(&self) -> ResourceId {
         ResourceId::new(self.second())
     }
 
-    pub(super) fn place(&self) -> Place {
+    fn place(&self) -> Place {
         Place { api: self.api(), resource: self.resource(), verb: self.third().to_owned() }
     }
 }
 
-operation_table! {
-    GetAccount: GET "/account" => get_account();
-    UpdateAccount: PATCH "/account" => update_account().await;
-    CreateApiKey: POST "/apikeys" => create_api_key().await;
-    GetApiKeys: GET "/apikeys" => get_api_keys().await;
-    ImportApiKeys: POST "/apikeys" => import_api_keys().await;
-    GetApiKey: GET "/apikeys/{}" => get_api_key(first);
-    UpdateApiKey: PATCH "/apikeys/{}" => update_api_key(first).await;
-    DeleteApiKey: DELETE "/apikeys/{}" => delete_api_key(first).await;
-    GenerateClientCertificate: POST "/clientcertificates" => generate_client_certificate().await;
-    GetClientCertificates: GET "/clientcertificates" => get_client_certificates();
-    GetClientCertificate: GET "/clientcertificates/{}" => get_client_certificate(first);
-    UpdateClientCertificate: PATCH "/clientcertificates/{}"
+operations! {
+    GetAccount: Read GET "/account", path => get_account();
+    UpdateAccount: Write PATCH "/account", path => update_account().await;
+    ImportApiKeys: Write POST "/apikeys?mode=import", path, body: DOCUMENT
+        => import_api_keys().await;
+    CreateApiKey: Write POST "/apikeys", path => create_api_key().await;
+    GetApiKeys: Read GET "/apikeys", path => get_api_keys().await;
+    GetApiKey: Read GET "/apikeys/{}", path => get_api_key(first);
+    UpdateApiKey: Write PATCH "/apikeys/{}", path => update_api_key(first).await;
+    DeleteApiKey: Write DELETE "/apikeys/{}", path => delete_api_key(first).await;
+    GenerateClientCertificate: Write POST "/clientcertificates", path
+        => generate_client_certificate().await;
+    GetClientCertificates: Read GET "/clientcertificates", path => get_client_certificates();
+    GetClientCertificate: Read GET "/clientcertificates/{}", path => get_client_certificate(first);
+    UpdateClientCertificate: Write PATCH "/clientcertificates/{}", path
         => update_client_certificate(first).await;
-    DeleteClientCertificate: DELETE "/clientcertificates/{}"
+    DeleteClientCertificate: Write DELETE "/clientcertificates/{}", path
         => delete_client_certificate(first).await;
-    CreateDomainName: POST "/domainnames" => create_domain_name().await;
-    GetDomainNames: GET "/domainnames" => get_domain_names();
-    GetDomainName: GET "/domainnames/{}" => get_domain_name(first);
-    UpdateDomainName: PATCH "/domainnames/{}" => update_domain_name(first).await;
-    DeleteDomainName: DELETE "/domainnames/{}" => delete_domain_name(first).await;
-    CreateBasePathMapping: POST "/domainnames/{}/basepathmappings"
+    CreateDomainName: Write POST "/domainnames", path => create_domain_name().await;
+    GetDomainNames: Read GET "/domainnames", path => get_domain_names();
+    GetDomainName: Read GET "/domainnames/{}", path => get_domain_name(first);
+    UpdateDomainName: Write PATCH "/domainnames/{}", path => update_domain_name(first).await;
+    DeleteDomainName: Write DELETE "/domainnames/{}", path => delete_domain_name(first).await;
+    CreateBasePathMapping: Write POST "/domainnames/{}/basepathmappings", path
         => create_base_path_mapping(first).await;
-    GetBasePathMappings: GET "/domainnames/{}/basepathmappings" => get_base_path_mappings(first);
-    GetBasePathMapping: GET "/domainnames/{}/basepathmappings/{}"
+    GetBasePathMappings: Read GET "/domainnames/{}/basepathmappings", path
+        => get_base_path_mappings(first);
+    GetBasePathMapping: Read GET "/domainnames/{}/basepathmappings/{}", path
         => get_base_path_mapping(first, second);
-    UpdateBasePathMapping: PATCH "/domainnames/{}/basepathmappings/{}"
+    UpdateBasePathMapping: Write PATCH "/domainnames/{}/basepathmappings/{}", path
         => update_base_path_mapping(first, second).await;
-    DeleteBasePathMapping: DELETE "/domainnames/{}/basepathmappings/{}"
+    DeleteBasePathMapping: Write DELETE "/domainnames/{}/basepathmappings/{}", path
         => delete_base_path_mapping(first, second).await;
-    CreateDomainNameAccessAssociation: POST "/domainnameaccessassociations"
+    CreateDomainNameAccessAssociation: Write POST "/domainnameaccessassociations", path
         => create_domain_name_access_association().await;
-    GetDomainNameAccessAssociations: GET "/domainnameaccessassociations"
+    GetDomainNameAccessAssociations: Read GET "/domainnameaccessassociations", path
         => get_domain_name_access_associations();
-    DeleteDomainNameAccessAssociation: DELETE "/domainnameaccessassociations/{}"
+    DeleteDomainNameAccessAssociation: Write DELETE "/domainnameaccessassociations/{}", path
         => delete_domain_name_access_association(first).await;
-    RejectDomainNameAccessAssociation: POST "/rejectdomainnameaccessassociations"
+    RejectDomainNameAccessAssociation: Write POST "/rejectdomainnameaccessassociations", path
         => reject_domain_name_access_association().await;
-    CreateRestApi: POST "/restapis" => create_rest_api().await;
-    GetRestApis: GET "/restapis" => get_rest_apis();
-    ImportRestApi: POST "/restapis" => import_rest_api().await;
-    PutRestApi: PUT "/restapis/{}" => put_rest_api(api).await;
-    GetRestApi: GET "/restapis/{}" => get_rest_api(api);
-    UpdateRestApi: PATCH "/restapis/{}" => update_rest_api(api).await;
-    DeleteRestApi: DELETE "/restapis/{}" => delete_rest_api(api).await;
-    CreateAuthorizer: POST "/restapis/{}/authorizers" => create_authorizer(api).await;
-    GetAuthorizers: GET "/restapis/{}/authorizers" => get_authorizers(api);
-    TestInvokeAuthorizer: POST "/restapis/{}/authorizers/{}"
-        => test_invoke_authorizer(api, second).await;
-    GetAuthorizer: GET "/restapis/{}/authorizers/{}" => get_authorizer(api, second);
-    UpdateAuthorizer: PATCH "/restapis/{}/authorizers/{}" => update_authorizer(api, second).await;
-    DeleteAuthorizer: DELETE "/restapis/{}/authorizers/{}" => delete_authorizer(api, second).await;
-    CreateDeployment: POST "/restapis/{}/deployments" => create_deployment(api).await;
-    GetDeployments: GET "/restapis/{}/deployments" => get_deployments(api);
-    GetDeployment: GET "/restapis/{}/deployments/{}" => get_deployment(api, deployment);
-    UpdateDeployment: PATCH "/restapis/{}/deployments/{}"
+    ImportRestApi: Write POST "/restapis?mode=import", path, body: DOCUMENT
+        => import_rest_api().await;
+    CreateRestApi: Write POST "/restapis", path => create_rest_api().await;
+    GetRestApis: Read GET "/restapis", path => get_rest_apis();
+    PutRestApi: Write PUT "/restapis/{}", path, body: DOCUMENT => put_rest_api(api).await;
+    GetRestApi: Read GET "/restapis/{}", path => get_rest_api(api);
+    UpdateRestApi: Write PATCH "/restapis/{}", path => update_rest_api(api).await;
+    DeleteRestApi: Write DELETE "/restapis/{}", path => delete_rest_api(api).await;
+    CreateAuthorizer: Write POST "/restapis/{}/authorizers", path => create_authorizer(api).await;
+    GetAuthorizers: Read GET "/restapis/{}/authorizers", path => get_authorizers(api);
+    TestInvokeAuthorizer: Data POST "/restapis/{}/authorizers/{}", path
+        => test_invoke_authorizer(context, api, second).await;
+    GetAuthorizer: Read GET "/restapis/{}/authorizers/{}", path => get_authorizer(api, second);
+    UpdateAuthorizer: Write PATCH "/restapis/{}/authorizers/{}", path
+        => update_authorizer(api, second).await;
+    DeleteAuthorizer: Write DELETE "/restapis/{}/authorizers/{}", path
+        => delete_authorizer(api, second).await;
+    CreateDeployment: Write POST "/restapis/{}/deployments", path => create_deployment(api).await;
+    GetDeployments: Read GET "/restapis/{}/deployments", path => get_deployments(api);
+    GetDeployment: Read GET "/restapis/{}/deployments/{}", path => get_deployment(api, deployment);
+    UpdateDeployment: Write PATCH "/restapis/{}/deployments/{}", path
         => update_deployment(api, deployment).await;
-    DeleteDeployment: DELETE "/restapis/{}/deployments/{}"
+    DeleteDeployment: Write DELETE "/restapis/{}/deployments/{}", path
         => delete_deployment(api, deployment).await;
-    CreateDocumentationPart: POST "/restapis/{}/documentation/parts"
+    CreateDocumentationPart: Write POST "/restapis/{}/documentation/parts", path
         => create_documentation_part(api).await;
-    ImportDocumentationParts: PUT "/restapis/{}/documentation/parts"
+    ImportDocumentationParts: Write PUT "/restapis/{}/documentation/parts", path, body: DOCUMENT
         => import_documentation_parts(api).await;
-    GetDocumentationParts: GET "/restapis/{}/documentation/parts" => get_documentation_parts(api);
-    GetDocumentationPart: GET "/restapis/{}/documentation/parts/{}"
+    GetDocumentationParts: Read GET "/restapis/{}/documentation/parts", path
+        => get_documentation_parts(api);
+    GetDocumentationPart: Read GET "/restapis/{}/documentation/parts/{}", path
         => get_documentation_part(api, second);
-    UpdateDocumentationPart: PATCH "/restapis/{}/documentation/parts/{}"
+    UpdateDocumentationPart: Write PATCH "/restapis/{}/documentation/parts/{}", path
         => update_documentation_part(api, second).await;
-    DeleteDocumentationPart: DELETE "/restapis/{}/documentation/parts/{}"
+    DeleteDocumentationPart: Write DELETE "/restapis/{}/documentation/parts/{}", path
         => delete_documentation_part(api, second).await;
-    CreateDocumentationVersion: POST "/restapis/{}/documentation/versions"
+    CreateDocumentationVersion: Write POST "/restapis/{}/documentation/versions", path
         => create_documentation_version(api).await;
-    GetDocumentationVersions: GET "/restapis/{}/documentation/versions"
+    GetDocumentationVersions: Read GET "/restapis/{}/documentation/versions", path
         => get_documentation_versions(api);
-    GetDocumentationVersion: GET "/restapis/{}/documentation/versions/{}"
+    GetDocumentationVersion: Read GET "/restapis/{}/documentation/versions/{}", path
         => get_documentation_version(api, second);
-    UpdateDocumentationVersion: PATCH "/restapis/{}/documentation/versions/{}"
+    UpdateDocumentationVersion: Write PATCH "/restapis/{}/documentation/versions/{}", path
         => update_documentation_version(api, second).await;
-    DeleteDocumentationVersion: DELETE "/restapis/{}/documentation/versions/{}"
+    DeleteDocumentationVersion: Write DELETE "/restapis/{}/documentation/versions/{}", path
         => delete_documentation_version(api, second).await;
-    GetGatewayResponses: GET "/restapis/{}/gatewayresponses" => get_gateway_responses(api);
-    PutGatewayResponse: PUT "/restapis/{}/gatewayresponses/{}"
+    GetGatewayResponses: Read GET "/restapis/{}/gatewayresponses", path
+        => get_gateway_responses(api);
+    PutGatewayResponse: Write PUT "/restapis/{}/gatewayresponses/{}", path
         => put_gateway_response(api, second).await;
-    GetGatewayResponse: GET "/restapis/{}/gatewayresponses/{}" => get_gateway_response(api, second);
-    UpdateGatewayResponse: PATCH "/restapis/{}/gatewayresponses/{}"
+    GetGatewayResponse: Read GET "/restapis/{}/gatewayresponses/{}", path
+        => get_gateway_response(api, second);
+    UpdateGatewayResponse: Write PATCH "/restapis/{}/gatewayresponses/{}", path
         => update_gateway_response(api, second).await;
-    DeleteGatewayResponse: DELETE "/restapis/{}/gatewayresponses/{}"
+    DeleteGatewayResponse: Write DELETE "/restapis/{}/gatewayresponses/{}", path
         => delete_gateway_response(api, second).await;
-    CreateModel: POST "/restapis/{}/models" => create_model(api).await;
-    GetModels: GET "/restapis/{}/models" => get_models(api);
-    GetModel: GET "/restapis/{}/models/{}" => get_model(api, second);
-    UpdateModel: PATCH "/restapis/{}/models/{}" => update_model(api, second).await;
-    DeleteModel: DELETE "/restapis/{}/models/{}" => delete_model(api, second).await;
-    GetModelTemplate: GET "/restapis/{}/models/{}/default_template"
+    CreateModel: Write POST "/restapis/{}/models", path => create_model(api).await;
+    GetModels: Read GET "/restapis/{}/models", path => get_models(api);
+    GetModel: Read GET "/restapis/{}/models/{}", path => get_model(api, second);
+    UpdateModel: Write PATCH "/restapis/{}/models/{}", path => update_model(api, second).await;
+    DeleteModel: Write DELETE "/restapis/{}/models/{}", path => delete_model(api, second).await;
+    GetModelTemplate: Read GET "/restapis/{}/models/{}/default_template", path
         => get_model_template(api, second);
-    CreateRequestValidator: POST "/restapis/{}/requestvalidators"
+    CreateRequestValidator: Write POST "/restapis/{}/requestvalidators", path
         => create_request_validator(api).await;
-    GetRequestValidators: GET "/restapis/{}/requestvalidators" => get_request_validators(api);
-    GetRequestValidator: GET "/restapis/{}/requestvalidators/{}"
+    GetRequestValidators: Read GET "/restapis/{}/requestvalidators", path
+        => get_request_validators(api);
+    GetRequestValidator: Read GET "/restapis/{}/requestvalidators/{}", path
         => get_request_validator(api, second);
-    UpdateRequestValidator: PATCH "/restapis/{}/requestvalidators/{}"
+    UpdateRequestValidator: Write PATCH "/restapis/{}/requestvalidators/{}", path
         => update_request_validator(api, second).await;
-    DeleteRequestValidator: DELETE "/restapis/{}/requestvalidators/{}"
+    DeleteRequestValidator: Write DELETE "/restapis/{}/requestvalidators/{}", path
         => delete_request_validator(api, second).await;
-    GetResources: GET "/restapis/{}/resources" => get_resources(api);
-    CreateResource: POST "/restapis/{}/resources/{}" => create_resource(api, resource).await;
-    GetResource: GET "/restapis/{}/resources/{}" => get_resource(api, resource);
-    UpdateResource: PATCH "/restapis/{}/resources/{}" => update_resource(api, resource).await;
-    DeleteResource: DELETE "/restapis/{}/resources/{}" => delete_resource(api, resource).await;
-    TestInvokeMethod: POST "/restapis/{}/resources/{}/methods/{}"
-        => test_invoke_method(place).await;
-    PutMethod: PUT "/restapis/{}/resources/{}/methods/{}" => put_method(place).await;
-    GetMethod: GET "/restapis/{}/resources/{}/methods/{}" => get_method(place);
-    UpdateMethod: PATCH "/restapis/{}/resources/{}/methods/{}" => update_method(place).await;
-    DeleteMethod: DELETE "/restapis/{}/resources/{}/methods/{}" => delete_method(place).await;
-    PutIntegration: PUT "/restapis/{}/resources/{}/methods/{}/integration"
+    GetResources: Read GET "/restapis/{}/resources", path => get_resources(api);
+    CreateResource: Write POST "/restapis/{}/resources/{}", path
+        => create_resource(api, resource).await;
+    GetResource: Read GET "/restapis/{}/resources/{}", path => get_resource(api, resource);
+    UpdateResource: Write PATCH "/restapis/{}/resources/{}", path
+        => update_resource(api, resource).await;
+    DeleteResource: Write DELETE "/restapis/{}/resources/{}", path
+        => delete_resource(api, resource).await;
+    TestInvokeMethod: Data POST "/restapis/{}/resources/{}/methods/{}", path
+        => test_invoke_method(context, place).await;
+    PutMethod: Write PUT "/restapis/{}/resources/{}/methods/{}", path => put_method(place).await;
+    GetMethod: Read GET "/restapis/{}/resources/{}/methods/{}", path => get_method(place);
+    UpdateMethod: Write PATCH "/restapis/{}/resources/{}/methods/{}", path
+        => update_method(place).await;
+    DeleteMethod: Write DELETE "/restapis/{}/resources/{}/methods/{}", path
+        => delete_method(place).await;
+    PutIntegration: Write PUT "/restapis/{}/resources/{}/methods/{}/integration", path
         => put_integration(place).await;
-    GetIntegration: GET "/restapis/{}/resources/{}/methods/{}/integration"
+    GetIntegration: Read GET "/restapis/{}/resources/{}/methods/{}/integration", path
         => get_integration(place);
-    UpdateIntegration: PATCH "/restapis/{}/resources/{}/methods/{}/integration"
+    UpdateIntegration: Write PATCH "/restapis/{}/resources/{}/methods/{}/integration", path
         => update_integration(place).await;
-    DeleteIntegration: DELETE "/restapis/{}/resources/{}/methods/{}/integration"
+    DeleteIntegration: Write DELETE "/restapis/{}/resources/{}/methods/{}/integration", path
         => delete_integration(place).await;
-    PutIntegrationResponse: PUT "/restapis/{}/resources/{}/methods/{}/integration/responses/{}"
+    PutIntegrationResponse: Write PUT "/restapis/{}/resources/{}/methods/{}/integration/responses/{}", path
         => put_integration_response(place, fourth).await;
-    GetIntegrationResponse: GET "/restapis/{}/resources/{}/methods/{}/integration/responses/{}"
+    GetIntegrationResponse: Read GET "/restapis/{}/resources/{}/methods/{}/integration/responses/{}", path
         => get_integration_response(place, fourth);
-    UpdateIntegrationResponse: PATCH "/restapis/{}/resources/{}/methods/{}/integration/responses/{}"
+    UpdateIntegrationResponse: Write PATCH "/restapis/{}/resources/{}/methods/{}/integration/responses/{}", path
         => update_integration_response(place, fourth).await;
-    DeleteIntegrationResponse: DELETE "/restapis/{}/resources/{}/methods/{}/integration/responses/{}"
+    DeleteIntegrationResponse: Write DELETE "/restapis/{}/resources/{}/methods/{}/integration/responses/{}", path
         => delete_integration_response(place, fourth).await;
-    PutMethodResponse: PUT "/restapis/{}/resources/{}/methods/{}/responses/{}"
+    PutMethodResponse: Write PUT "/restapis/{}/resources/{}/methods/{}/responses/{}", path
         => put_method_response(place, fourth).await;
-    GetMethodResponse: GET "/restapis/{}/resources/{}/methods/{}/responses/{}"
+    GetMethodResponse: Read GET "/restapis/{}/resources/{}/methods/{}/responses/{}", path
         => get_method_response(place, fourth);
-    UpdateMethodResponse: PATCH "/restapis/{}/resources/{}/methods/{}/responses/{}"
+    UpdateMethodResponse: Write PATCH "/restapis/{}/resources/{}/methods/{}/responses/{}", path
         => update_method_response(place, fourth).await;
-    DeleteMethodResponse: DELETE "/restapis/{}/resources/{}/methods/{}/responses/{}"
+    DeleteMethodResponse: Write DELETE "/restapis/{}/resources/{}/methods/{}/responses/{}", path
         => delete_method_response(place, fourth).await;
-    CreateStage: POST "/restapis/{}/stages" => create_stage(api).await;
-    GetStages: GET "/restapis/{}/stages" => get_stages(api);
-    GetStage: GET "/restapis/{}/stages/{}" => get_stage(api, stage);
-    UpdateStage: PATCH "/restapis/{}/stages/{}" => update_stage(api, stage).await;
-    DeleteStage: DELETE "/restapis/{}/stages/{}" => delete_stage(api, stage).await;
-    FlushStageAuthorizersCache: DELETE "/restapis/{}/stages/{}/cache/authorizers"
+    CreateStage: Write POST "/restapis/{}/stages", path => create_stage(api).await;
+    GetStages: Read GET "/restapis/{}/stages", path => get_stages(api);
+    GetStage: Read GET "/restapis/{}/stages/{}", path => get_stage(api, stage);
+    UpdateStage: Write PATCH "/restapis/{}/stages/{}", path => update_stage(api, stage).await;
+    DeleteStage: Write DELETE "/restapis/{}/stages/{}", path => delete_stage(api, stage).await;
+    FlushStageAuthorizersCache: Write DELETE "/restapis/{}/stages/{}/cache/authorizers", path
         => flush_stage_authorizers_cache(api, stage).await;
-    FlushStageCache: DELETE "/restapis/{}/stages/{}/cache/data"
+    FlushStageCache: Write DELETE "/restapis/{}/stages/{}/cache/data", path
         => flush_stage_cache(api, stage).await;
-    GetExport: GET "/restapis/{}/stages/{}/exports/{}" => get_export(api, stage, third);
-    GetSdk: GET "/restapis/{}/stages/{}/sdks/{}" => get_sdk(api, stage, third);
-    GetSdkTypes: GET "/sdktypes" => get_sdk_types();
-    GetSdkType: GET "/sdktypes/{}" => get_sdk_type(first);
-    TagResource: PUT "/tags/{}" => tag_resource(first).await;
-    GetTags: GET "/tags/{}" => get_tags(first);
-    UntagResource: DELETE "/tags/{}" => untag_resource(first).await;
-    CreateUsagePlan: POST "/usageplans" => create_usage_plan().await;
-    GetUsagePlans: GET "/usageplans" => get_usage_plans().await;
-    GetUsagePlan: GET "/usageplans/{}" => get_usage_plan(first);
-    UpdateUsagePlan: PATCH "/usageplans/{}" => update_usage_plan(first).await;
-    DeleteUsagePlan: DELETE "/usageplans/{}" => delete_usage_plan(first).await;
-    CreateUsagePlanKey: POST "/usageplans/{}/keys" => create_usage_plan_key(first).await;
-    GetUsagePlanKeys: GET "/usageplans/{}/keys" => get_usage_plan_keys(first).await;
-    GetUsagePlanKey: GET "/usageplans/{}/keys/{}" => get_usage_plan_key(first, second);
-    DeleteUsagePlanKey: DELETE "/usageplans/{}/keys/{}"
+    GetExport: Read GET "/restapis/{}/stages/{}/exports/{}", path => get_export(api, stage, third);
+    GetSdk: Read GET "/restapis/{}/stages/{}/sdks/{}", path => get_sdk(api, stage, third);
+    GetSdkTypes: Read GET "/sdktypes", path => get_sdk_types();
+    GetSdkType: Read GET "/sdktypes/{}", path => get_sdk_type(first);
+    TagResource: Write PUT "/tags/{}", path => tag_resource(first).await;
+    GetTags: Read GET "/tags/{}", path => get_tags(first);
+    UntagResource: Write DELETE "/tags/{}", path => untag_resource(first).await;
+    CreateUsagePlan: Write POST "/usageplans", path => create_usage_plan().await;
+    GetUsagePlans: Read GET "/usageplans", path => get_usage_plans().await;
+    GetUsagePlan: Read GET "/usageplans/{}", path => get_usage_plan(first);
+    UpdateUsagePlan: Write PATCH "/usageplans/{}", path => update_usage_plan(first).await;
+    DeleteUsagePlan: Write DELETE "/usageplans/{}", path => delete_usage_plan(first).await;
+    CreateUsagePlanKey: Write POST "/usageplans/{}/keys", path
+        => create_usage_plan_key(first).await;
+    GetUsagePlanKeys: Read GET "/usageplans/{}/keys", path => get_usage_plan_keys(first).await;
+    GetUsagePlanKey: Read GET "/usageplans/{}/keys/{}", path => get_usage_plan_key(first, second);
+    DeleteUsagePlanKey: Write DELETE "/usageplans/{}/keys/{}", path
         => delete_usage_plan_key(first, second).await;
-    UpdateUsage: PATCH "/usageplans/{}/keys/{}/usage" => update_usage(first, second).await;
-    GetUsage: GET "/usageplans/{}/usage" => get_usage(first).await;
-    CreateVpcLink: POST "/vpclinks" => create_vpc_link().await;
-    GetVpcLinks: GET "/vpclinks" => get_vpc_links();
-    GetVpcLink: GET "/vpclinks/{}" => get_vpc_link(first);
-    UpdateVpcLink: PATCH "/vpclinks/{}" => update_vpc_link(first).await;
-    DeleteVpcLink: DELETE "/vpclinks/{}" => delete_vpc_link(first).await;
-}
-
-/// Finds the operation that a call is for; a call that is certainly for none is refused here.
-pub(crate) fn route(call: &Call) -> Result<Route, Error> {
-    let mut route = find_operation(TABLE, call).ok_or_else(|| {
-        Error::unknown_operation(format!("There is no operation {} {}", call.method, call.path))
-    })?;
-    if call.parameter("mode").as_deref() == Some("import") {
-        route.operation = match route.operation {
-            Operation::CreateRestApi => Operation::ImportRestApi,
-            Operation::CreateApiKey => Operation::ImportApiKeys,
-            other => other,
-        };
-    }
-    Ok(route)
-}
-
-impl Operation {
-    /// Whether the body is a document of its own, and no JSON object of members.
-    pub(crate) fn takes_document(self) -> bool {
-        matches!(
-            self,
-            Self::ImportRestApi
-                | Self::PutRestApi
-                | Self::ImportApiKeys
-                | Self::ImportDocumentationParts
-        )
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn found(method: &str, path: &str, query: &str) -> Option<(Operation, Vec<String>)> {
-        let call = Call {
-            method: method.into(),
-            path: path.into(),
-            query: query.into(),
-            ..Call::default()
-        };
-        route(&call).ok().map(|route| (route.operation, route.names))
-    }
-
-    #[test]
-    fn verb_path_and_mode_name_an_operation() {
-        let names =
-            |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
-        assert_eq!(TABLE.len(), 124);
-        for (method, path, query, expected) in [
-            ("POST", "/restapis", "", Some((Operation::CreateRestApi, names(&[])))),
-            (
-                "POST",
-                "/restapis",
-                "mode=import&failonwarnings=true",
-                Some((Operation::ImportRestApi, names(&[]))),
-            ),
-            ("PUT", "/restapis/a/", "mode=merge", Some((Operation::PutRestApi, names(&["a"])))),
-            (
-                "GET",
-                "/tags/arn%3Aaws%3A%2Frestapis%2Fa",
-                "",
-                Some((Operation::GetTags, names(&["arn:aws:/restapis/a"]))),
-            ),
-            (
-                "GET",
-                "/domainnames/d/basepathmappings/%28none%29",
-                "",
-                Some((Operation::GetBasePathMapping, names(&["d", "(none)"]))),
-            ),
-            ("GET", "/restapis/a/nothing", "", None),
-            ("PUT", "/restapis", "", None),
-            ("GET", "/", "", None),
-        ] {
-            assert_eq!(found(method, path, query), expected, "{method} {path}?{query}");
-        }
-    }
+    UpdateUsage: Write PATCH "/usageplans/{}/keys/{}/usage", path
+        => update_usage(first, second).await;
+    GetUsage: Read GET "/usageplans/{}/usage", path => get_usage(first).await;
+    CreateVpcLink: Write POST "/vpclinks", path => create_vpc_link().await;
+    GetVpcLinks: Read GET "/vpclinks", path => get_vpc_links();
+    GetVpcLink: Read GET "/vpclinks/{}", path => get_vpc_link(first);
+    UpdateVpcLink: Write PATCH "/vpclinks/{}", path => update_vpc_link(first).await;
+    DeleteVpcLink: Write DELETE "/vpclinks/{}", path => delete_vpc_link(first).await;
 }

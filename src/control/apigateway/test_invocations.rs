@@ -7,47 +7,37 @@
 use serde_json::{Map, Value};
 
 use super::api::Tree;
-use super::operations::{Operation, Route};
 use super::stage_variables;
 use super::{Place, Target, client_certificates, deployments, find_resource};
+use crate::Context;
 use crate::wire::{Answer, Error, Members};
 use turnpike_catalog::{Backend, Documents, keys};
-use turnpike_iam::Caller;
 use turnpike_model::id::{ApiId, AuthorizerId, ClientCertificateId};
 use turnpike_model::rest::{Method, Snapshot, SnapshotResource, Strings, Verb};
-use turnpike_traffic::execute::invoke::{Asked, Invoked, Malformed, Sample, Trial};
+use turnpike_traffic::execute::invoke::{Asked, Invoked, Invoker, Malformed, Sample, Trial};
 
 /// Maximum number of header fields of a test invocation's request.
 const MAX_HEADERS: usize = 100;
 
 impl Target<'_> {
     /// Rejects a test invocation whose stage variables select a function that the caller may not
-    /// invoke. Other operations pass.
-    pub(super) fn authorize_test(&self, route: &Route, caller: &Caller) -> Result<(), Error> {
-        let catalog = &self.control.catalog;
-        let backend = match route.operation {
-            Operation::TestInvokeAuthorizer => {
-                let key = keys::authorizer(&route.api(), &AuthorizerId::new(route.second()));
-                let found = catalog.read(|documents| documents.get(&key))?;
-                found.and_then(|found| Backend::of_authorizer(&found.value))
-            }
-            Operation::TestInvokeMethod => {
-                // The operation reports a missing method, in its own order of errors.
-                let method =
-                    catalog.read(|documents| tested_method(documents, &route.place())).ok();
-                method.and_then(|method| Backend::of_integration(&method.integration?))
-            }
-            _ => None,
-        };
+    /// invoke.
+    fn authorize_test(&self, context: &Context, backend: Option<Backend>) -> Result<(), Error> {
         let Some(backend) = backend else { return Ok(()) };
-        let (api, variables) = (route.api(), self.sample()?.variables);
-        Ok(self.control.invocations().use_variables(caller, &api, vec![backend], &variables)?)
+        let (caller, variables) = (&context.caller, self.sample()?.variables);
+        Ok(self.control.invocations().use_variables(
+            caller,
+            &context.api(),
+            vec![backend],
+            &variables,
+        )?)
     }
 
     /// Asks the authorizer as it is now, deployed or not. The call succeeds even if the authorizer
     /// refuses.
     pub(super) async fn test_invoke_authorizer(
         &self,
+        context: &Context,
         api: &ApiId,
         id: &str,
     ) -> Result<Answer, Error> {
@@ -59,14 +49,23 @@ impl Target<'_> {
                 found.ok_or_else(|| Error::not_found("Invalid Authorizer identifier specified"))?;
             Ok::<_, Error>((deployments::snapshot(documents, card, Vec::new())?, found))
         })?;
-        Ok(Answer::json(
-            200,
-            asked(self.control.invoker.authorizer(&api, &found.value, sample).await?),
-        ))
+        self.authorize_test(context, Backend::of_authorizer(&found.value))?;
+        let tested = context.state::<Invoker>()?.authorizer(&api, &found.value, sample).await;
+        Ok(Answer::json(200, asked(tested.map_err(malformed)?)))
     }
 
     /// Runs the method as it is now, deployed or not. The call succeeds even if the request fails.
-    pub(super) async fn test_invoke_method(&self, place: &Place) -> Result<Answer, Error> {
+    pub(super) async fn test_invoke_method(
+        &self,
+        context: &Context,
+        place: &Place,
+    ) -> Result<Answer, Error> {
+        // A missing method is reported below, in AWS's order of errors.
+        let method = self.control.catalog.read(|documents| tested_method(documents, place)).ok();
+        self.authorize_test(
+            context,
+            method.and_then(|it| Backend::of_integration(&it.integration?)),
+        )?;
         let sample = self.sample()?;
         let api = self.control.catalog.read(|documents| {
             let api = self.take(documents, place)?;
@@ -74,7 +73,8 @@ impl Target<'_> {
             Ok::<_, Error>(api)
         })?;
         let trial = Trial { api, verb: place.verb.clone(), sample };
-        Ok(Answer::json(200, invoked(&self.control.invoker.method(trial).await?)))
+        let tested = context.state::<Invoker>()?.method(trial).await;
+        Ok(Answer::json(200, invoked(&tested.map_err(malformed)?)))
     }
 
     /// The request that the body describes.
@@ -144,10 +144,8 @@ fn tested_method(documents: &Documents<'_>, place: &Place) -> Result<Method, Err
     Ok(found.ok_or_else(|| Error::not_found("Invalid Method identifier specified"))?.value)
 }
 
-impl From<Malformed> for Error {
-    fn from(malformed: Malformed) -> Self {
-        Self::bad_request(malformed.to_string())
-    }
+fn malformed(malformed: Malformed) -> Error {
+    Error::bad_request(malformed.to_string())
 }
 
 fn invoked(invoked: &Invoked) -> Members {

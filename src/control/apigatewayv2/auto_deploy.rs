@@ -4,13 +4,11 @@
 //! At AWS it happens some time after the change; here it is done when the call that changed the API
 //! is answered.
 
-use std::cell::Cell;
-
 use futures_util::future::LocalBoxFuture;
 
 use super::{Target, deployments, stages};
 use crate::wire::Error;
-use crate::{Control, repeated};
+use crate::{Control, auto_deploy, retry_on_conflict};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_model::http::{Deployment, Stage};
 use turnpike_model::id::{ApiId, DeploymentId};
@@ -23,20 +21,14 @@ const BY: &str = "the stage itself";
 /// deployments that people made are all kept.
 const KEPT: usize = 25;
 
-tokio::task_local! {
-    /// Whether a deployment is owed, in work that defers them.
-    static IS_OWED: Cell<bool>;
-}
-
 impl Target<'_> {
     /// Has the stages that deploy by themselves serve what the API is now, and waits until they do.
     pub(super) async fn deploy_by_itself(&self, api: &ApiId) -> Result<(), Error> {
-        if !self.control.deploys_by_itself(api)? || IS_OWED.try_with(|owed| owed.set(true)).is_ok()
-        {
+        if !deploys_by_itself(self.control, api)? || auto_deploy::postpone() {
             return Ok(());
         }
         // On its own, not as a part of the operation: the change that was made is not made again.
-        match repeated(async || self.control.deploy_once(api).await).await {
+        match retry_on_conflict(async || deploy_once(self.control, api).await).await {
             Ok(index) => self.control.settle(index).await,
             Err(error) => Err(Error::conflict(format!(
                 "The change is stored, but stages could not deploy it by themselves: {error}"
@@ -45,60 +37,51 @@ impl Target<'_> {
     }
 }
 
-impl Control {
-    /// Runs calls on one API without their automatic deployments, so that several can share one.
-    /// Also returns whether one is owed: see [`Self::resume_auto_deploy`].
-    pub async fn defer_auto_deploy<T>(calls: impl Future<Output = T>) -> (T, bool) {
-        IS_OWED.scope(Cell::new(false), async { (calls.await, IS_OWED.with(Cell::get)) }).await
-    }
+/// Makes the automatic deployment that calls have deferred, or were cut short before. It waits for
+/// the nodes, but one that lags is no error.
+pub fn resume(control: &Control, api: ApiId) -> LocalBoxFuture<'_, Result<(), Error>> {
+    Box::pin(async move {
+        if deploys_by_itself(control, &api)? {
+            let index = retry_on_conflict(async || deploy_once(control, &api).await).await?;
+            control.catalog.settled(index, control.settings.settle_within).await;
+        }
+        Ok(())
+    })
+}
 
-    /// Makes the automatic deployment that calls have deferred, or were cut short before. It waits for
-    /// the nodes, but one that lags is no error.
-    pub fn resume_auto_deploy(&self, api: ApiId) -> LocalBoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move {
-            if self.deploys_by_itself(&api)? {
-                let index = repeated(async || self.deploy_once(&api).await).await?;
-                self.catalog.settled(index, self.settings.settle_within).await;
-            }
-            Ok(())
-        })
-    }
+fn deploys_by_itself(control: &Control, api: &ApiId) -> Result<bool, Error> {
+    control.catalog.read(|documents| Ok(!waiting(documents, api)?.is_empty()))
+}
 
-    fn deploys_by_itself(&self, api: &ApiId) -> Result<bool, Error> {
-        self.catalog.read(|documents| Ok(!waiting(documents, api)?.is_empty()))
-    }
-
-    async fn deploy_once(&self, api: &ApiId) -> Result<u64, Error> {
-        let deployment = Deployment {
-            id: DeploymentId::random(),
-            description: Some(DESCRIPTION.to_owned()),
-            created: self.clock.seconds(),
-            auto_deployed: true,
-        };
-        let edit = self.catalog.read(|documents| {
-            // Somebody may have deleted the API meanwhile.
-            let Some(found) = documents.get(&keys::api(api))? else { return Ok(Edit::new()) };
-            let stages = waiting(documents, api)?;
-            if documents.count(&keys::routes(api)) == 0 {
-                let told = format!("Deployment attempt failed: {}", deployments::NO_ROUTES);
-                return Ok(tell(api, &stages, Edit::new(), |stage| {
-                    stage.last_deployment_status = Some(told.clone())
-                }));
-            }
-            let edit = deployments::create(
-                forget(documents, api)?,
-                &deployment,
-                &deployments::take(documents, found.value)?,
-            );
-            let told =
-                format!("Successfully deployed stage with deployment ID '{}'", deployment.id);
-            Ok::<_, Error>(tell(api, &stages, edit, |stage| {
-                *stage = deployments::pointed_at(self, stage, &deployment, BY);
-                stage.last_deployment_status = Some(told.clone());
-            }))
-        })?;
-        Ok(self.catalog.commit(edit).await?)
-    }
+async fn deploy_once(control: &Control, api: &ApiId) -> Result<u64, Error> {
+    let deployment = Deployment {
+        id: DeploymentId::random(),
+        description: Some(DESCRIPTION.to_owned()),
+        created: control.clock.seconds(),
+        auto_deployed: true,
+    };
+    let edit = control.catalog.read(|documents| {
+        // Somebody may have deleted the API meanwhile.
+        let Some(found) = documents.get(&keys::api(api))? else { return Ok(Edit::new()) };
+        let stages = waiting(documents, api)?;
+        if documents.count(&keys::routes(api)) == 0 {
+            let told = format!("Deployment attempt failed: {}", deployments::NO_ROUTES);
+            return Ok(tell(api, &stages, Edit::new(), |stage| {
+                stage.last_deployment_status = Some(told.clone())
+            }));
+        }
+        let edit = deployments::create(
+            forget(documents, api)?,
+            &deployment,
+            &deployments::take(documents, found.value)?,
+        );
+        let told = format!("Successfully deployed stage with deployment ID '{}'", deployment.id);
+        Ok::<_, Error>(tell(api, &stages, edit, |stage| {
+            *stage = deployments::pointed_at(control, stage, &deployment, BY);
+            stage.last_deployment_status = Some(told.clone());
+        }))
+    })?;
+    Ok(control.catalog.commit(edit).await?)
 }
 
 /// The stages of an API that deploy by themselves.

@@ -1,7 +1,7 @@
 //! API Gateway's management plane for HTTP and WebSocket APIs (V2): a file a resource, a function
 //! an operation, AWS's names.
 //!
-//! The table of operations is in [`operations`]; [`perform`] carries one out. Domain names,
+//! The table of operations is in [`operations`]. Domain names,
 //! mappings and tags are the same documents as V1's, shown in this plane's words.
 
 mod api_mappings;
@@ -37,58 +37,37 @@ mod routing_rules;
 mod stages;
 mod vpc_links;
 
-use std::sync::Arc;
-
-use futures_util::FutureExt;
 use serde_json::Value;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::permissions::Permissions;
-use super::permissions::gateway::{self, Plane};
-use super::wire::{Answer, Call, Error, Input, Members, Page};
-use super::{Control, apigateway};
+use crate::access::Needs;
+use crate::apigateway;
+use crate::protocols::Rest;
+use crate::wire::{Answer, Call, Error, Input, Members, Page};
+use crate::{Context, Control, Service};
 use turnpike_catalog::{Document, Documents, Edit, Key, Prefix, Stored, keys};
 use turnpike_model::http::{Api, Stage};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Flags;
 
-pub(super) use operations::{Route, find, is_meant};
+pub use auto_deploy::resume as resume_auto_deploy;
 
-/// This plane as policies see it.
-pub(super) const PLANE: Plane =
-    Plane { tags: "POST", answer: answer_now, describe: imports::describe };
+/// This service. V1's paths don't start with `/v2`, but both sign as the same service.
+pub const SERVICE: Service = Service {
+    matches: |call| call.path.trim_start_matches('/').split('/').next() == Some("v2"),
+    protocol: &Rest { translate: Error::in_v2, nests_input: false, ..apigateway::PROTOCOL },
+    operations: operations::OPERATIONS,
+    ..apigateway::SERVICE
+};
 
 /// The release level from which on all nodes know routing rules, HTTP APIs, VPC links and portals.
 const LEVEL: u32 = 2;
 const MISSING_STAGE: &str = "Invalid stage identifier specified";
 
-/// Carries out the operation that a call is for.
-pub(super) async fn perform(
-    control: &Control,
-    call: &Call,
-    route: &Route,
-    permissions: &Arc<Permissions>,
-) -> Result<Answer, Error> {
-    let body = if call.method == "GET" { Input::default() } else { Input::read(&call.body)? };
-    // Everything below reads local documents: first they have all that was committed before this
-    // call.
-    control.catalog.fresh().await?;
-    permissions.check()?;
-    if route.operation.takes_document() {
-        gateway::check_imported_tags(Arc::clone(permissions)).await?;
-    }
-    let target = Target { control, call, body: &body };
-    target.carry_out(route).await
-}
-
-/// The answer to a call that reads, if it waits for nothing.
-fn answer_now(control: &Control, call: &Call) -> Option<Value> {
-    let route = find(call).ok()?;
-    let body = Input::default();
-    let target = Target { control, call, body: &body };
-    let answer = target.carry_out(&route).now_or_never()?.ok()?;
-    serde_json::from_slice(&answer.body).ok()
+/// The permissions of all operations of this plane.
+fn path(context: &Context) -> Needs {
+    apigateway::access::needs(context, "POST", imports::describe)
 }
 
 /// A call that has found its operation.
@@ -98,7 +77,11 @@ struct Target<'a> {
     body: &'a Input,
 }
 
-impl Target<'_> {
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        Ok(Self { control: &context.control, call: &context.call, body: &context.input.members })
+    }
+
     /// The same call as one of V1, where the two differ in nothing but the status.
     fn as_v1(&self) -> apigateway::Target<'_> {
         apigateway::Target { control: self.control, call: self.call, body: self.body }

@@ -3,16 +3,25 @@
 //! Source: the service model `apigatewayv2/2018-11-29`; a scenario compares this table with
 //! botocore's.
 
-use super::Target;
-use crate::wire::{self, Answer, Call, Error, find_operation, operation_table};
+use super::{Target, path};
+use crate::bodies::{Expected, Format};
+use crate::wire::MAX_BODY;
+use crate::{Context, operations};
 use turnpike_model::id::{
     AuthorizerId, IntegrationId, IntegrationResponseId, ModelId, RouteId, RouteResponseId,
 };
 
-/// A call that has found its operation.
-pub(crate) type Route = wire::Route<Operation>;
+/// The names in a path, as the arguments of operations.
+trait Names {
+    fn authorizer(&self) -> AuthorizerId;
+    fn integration(&self) -> IntegrationId;
+    fn model(&self) -> ModelId;
+    fn route(&self) -> RouteId;
+    fn integration_response(&self) -> IntegrationResponseId;
+    fn route_response(&self) -> RouteResponseId;
+}
 
-impl Route {
+impl Names for Context {
     fn authorizer(&self) -> AuthorizerId {
         AuthorizerId::new(self.second())
     }
@@ -38,214 +47,157 @@ impl Route {
     }
 }
 
-impl Operation {
-    /// Whether the body has an OpenAPI document, which policies can ask about.
-    pub(crate) fn takes_document(self) -> bool {
-        matches!(self, Self::ImportApi | Self::ReimportApi)
-    }
-}
+/// A body with an OpenAPI document in a member.
+const DOCUMENT: Option<Expected> = Some(Expected::new(Format::JsonWithDocument, MAX_BODY));
 
-operation_table! {
-    CreateApi: POST "/v2/apis" => create_api().await;
-    GetApis: GET "/v2/apis" => get_apis();
-    ImportApi: PUT "/v2/apis" => import_api().await;
-    GetApi: GET "/v2/apis/{}" => get_api(api);
-    UpdateApi: PATCH "/v2/apis/{}" => update_api(api).await;
-    ReimportApi: PUT "/v2/apis/{}" => reimport_api(api).await;
-    DeleteApi: DELETE "/v2/apis/{}" => delete_api(api).await;
-    ExportApi: GET "/v2/apis/{}/exports/{}" => export_api(api, second);
-    CreateAuthorizer: POST "/v2/apis/{}/authorizers" => create_authorizer(api).await;
-    GetAuthorizers: GET "/v2/apis/{}/authorizers" => get_authorizers(api);
-    GetAuthorizer: GET "/v2/apis/{}/authorizers/{}" => get_authorizer(api, authorizer);
-    UpdateAuthorizer: PATCH "/v2/apis/{}/authorizers/{}"
+operations! {
+    CreateApi: Write POST "/v2/apis", path => create_api().await;
+    GetApis: Read GET "/v2/apis", path => get_apis();
+    ImportApi: Write PUT "/v2/apis", path, body: DOCUMENT => import_api(context).await;
+    GetApi: Read GET "/v2/apis/{}", path => get_api(api);
+    UpdateApi: Write PATCH "/v2/apis/{}", path => update_api(api).await;
+    ReimportApi: Write PUT "/v2/apis/{}", path, body: DOCUMENT => reimport_api(context, api).await;
+    DeleteApi: Write DELETE "/v2/apis/{}", path => delete_api(api).await;
+    ExportApi: Read GET "/v2/apis/{}/exports/{}", path => export_api(api, second);
+    CreateAuthorizer: Write POST "/v2/apis/{}/authorizers", path => create_authorizer(api).await;
+    GetAuthorizers: Read GET "/v2/apis/{}/authorizers", path => get_authorizers(api);
+    GetAuthorizer: Read GET "/v2/apis/{}/authorizers/{}", path => get_authorizer(api, authorizer);
+    UpdateAuthorizer: Write PATCH "/v2/apis/{}/authorizers/{}", path
         => update_authorizer(api, authorizer).await;
-    DeleteAuthorizer: DELETE "/v2/apis/{}/authorizers/{}"
+    DeleteAuthorizer: Write DELETE "/v2/apis/{}/authorizers/{}", path
         => delete_authorizer(api, authorizer).await;
-    DeleteCorsConfiguration: DELETE "/v2/apis/{}/cors" => delete_cors_configuration(api).await;
-    CreateDeployment: POST "/v2/apis/{}/deployments" => create_deployment(api).await;
-    GetDeployments: GET "/v2/apis/{}/deployments" => get_deployments(api);
-    GetDeployment: GET "/v2/apis/{}/deployments/{}" => get_deployment(api, deployment);
-    UpdateDeployment: PATCH "/v2/apis/{}/deployments/{}"
+    DeleteCorsConfiguration: Write DELETE "/v2/apis/{}/cors", path
+        => delete_cors_configuration(api).await;
+    CreateDeployment: Write POST "/v2/apis/{}/deployments", path => create_deployment(api).await;
+    GetDeployments: Read GET "/v2/apis/{}/deployments", path => get_deployments(api);
+    GetDeployment: Read GET "/v2/apis/{}/deployments/{}", path => get_deployment(api, deployment);
+    UpdateDeployment: Write PATCH "/v2/apis/{}/deployments/{}", path
         => update_deployment(api, deployment).await;
-    DeleteDeployment: DELETE "/v2/apis/{}/deployments/{}"
+    DeleteDeployment: Write DELETE "/v2/apis/{}/deployments/{}", path
         => delete_deployment(api, deployment).await;
-    CreateIntegration: POST "/v2/apis/{}/integrations" => create_integration(api).await;
-    GetIntegrations: GET "/v2/apis/{}/integrations" => get_integrations(api);
-    GetIntegration: GET "/v2/apis/{}/integrations/{}" => get_integration(api, integration);
-    UpdateIntegration: PATCH "/v2/apis/{}/integrations/{}"
+    CreateIntegration: Write POST "/v2/apis/{}/integrations", path => create_integration(api).await;
+    GetIntegrations: Read GET "/v2/apis/{}/integrations", path => get_integrations(api);
+    GetIntegration: Read GET "/v2/apis/{}/integrations/{}", path
+        => get_integration(api, integration);
+    UpdateIntegration: Write PATCH "/v2/apis/{}/integrations/{}", path
         => update_integration(api, integration).await;
-    DeleteIntegration: DELETE "/v2/apis/{}/integrations/{}"
+    DeleteIntegration: Write DELETE "/v2/apis/{}/integrations/{}", path
         => delete_integration(api, integration).await;
-    CreateIntegrationResponse: POST "/v2/apis/{}/integrations/{}/integrationresponses"
+    CreateIntegrationResponse: Write POST "/v2/apis/{}/integrations/{}/integrationresponses", path
         => create_integration_response(api, integration).await;
-    GetIntegrationResponses: GET "/v2/apis/{}/integrations/{}/integrationresponses"
+    GetIntegrationResponses: Read GET "/v2/apis/{}/integrations/{}/integrationresponses", path
         => get_integration_responses(api, integration);
-    GetIntegrationResponse: GET "/v2/apis/{}/integrations/{}/integrationresponses/{}"
+    GetIntegrationResponse: Read GET "/v2/apis/{}/integrations/{}/integrationresponses/{}", path
         => get_integration_response(api, integration, integration_response);
-    UpdateIntegrationResponse: PATCH "/v2/apis/{}/integrations/{}/integrationresponses/{}"
+    UpdateIntegrationResponse: Write PATCH "/v2/apis/{}/integrations/{}/integrationresponses/{}", path
         => update_integration_response(api, integration, integration_response).await;
-    DeleteIntegrationResponse: DELETE "/v2/apis/{}/integrations/{}/integrationresponses/{}"
+    DeleteIntegrationResponse: Write DELETE "/v2/apis/{}/integrations/{}/integrationresponses/{}", path
         => delete_integration_response(api, integration, integration_response).await;
-    CreateModel: POST "/v2/apis/{}/models" => create_model(api).await;
-    GetModels: GET "/v2/apis/{}/models" => get_models(api);
-    GetModel: GET "/v2/apis/{}/models/{}" => get_model(api, model);
-    UpdateModel: PATCH "/v2/apis/{}/models/{}" => update_model(api, model).await;
-    DeleteModel: DELETE "/v2/apis/{}/models/{}" => delete_model(api, model).await;
-    GetModelTemplate: GET "/v2/apis/{}/models/{}/template" => get_model_template(api, model);
-    CreateRoute: POST "/v2/apis/{}/routes" => create_route(api).await;
-    GetRoutes: GET "/v2/apis/{}/routes" => get_routes(api);
-    GetRoute: GET "/v2/apis/{}/routes/{}" => get_route(api, route);
-    UpdateRoute: PATCH "/v2/apis/{}/routes/{}" => update_route(api, route).await;
-    DeleteRoute: DELETE "/v2/apis/{}/routes/{}" => delete_route(api, route).await;
-    DeleteRouteRequestParameter: DELETE "/v2/apis/{}/routes/{}/requestparameters/{}"
+    CreateModel: Write POST "/v2/apis/{}/models", path => create_model(api).await;
+    GetModels: Read GET "/v2/apis/{}/models", path => get_models(api);
+    GetModel: Read GET "/v2/apis/{}/models/{}", path => get_model(api, model);
+    UpdateModel: Write PATCH "/v2/apis/{}/models/{}", path => update_model(api, model).await;
+    DeleteModel: Write DELETE "/v2/apis/{}/models/{}", path => delete_model(api, model).await;
+    GetModelTemplate: Read GET "/v2/apis/{}/models/{}/template", path
+        => get_model_template(api, model);
+    CreateRoute: Write POST "/v2/apis/{}/routes", path => create_route(api).await;
+    GetRoutes: Read GET "/v2/apis/{}/routes", path => get_routes(api);
+    GetRoute: Read GET "/v2/apis/{}/routes/{}", path => get_route(api, route);
+    UpdateRoute: Write PATCH "/v2/apis/{}/routes/{}", path => update_route(api, route).await;
+    DeleteRoute: Write DELETE "/v2/apis/{}/routes/{}", path => delete_route(api, route).await;
+    DeleteRouteRequestParameter: Write DELETE "/v2/apis/{}/routes/{}/requestparameters/{}", path
         => delete_route_request_parameter(api, route, third).await;
-    CreateRouteResponse: POST "/v2/apis/{}/routes/{}/routeresponses"
+    CreateRouteResponse: Write POST "/v2/apis/{}/routes/{}/routeresponses", path
         => create_route_response(api, route).await;
-    GetRouteResponses: GET "/v2/apis/{}/routes/{}/routeresponses"
+    GetRouteResponses: Read GET "/v2/apis/{}/routes/{}/routeresponses", path
         => get_route_responses(api, route);
-    GetRouteResponse: GET "/v2/apis/{}/routes/{}/routeresponses/{}"
+    GetRouteResponse: Read GET "/v2/apis/{}/routes/{}/routeresponses/{}", path
         => get_route_response(api, route, route_response);
-    UpdateRouteResponse: PATCH "/v2/apis/{}/routes/{}/routeresponses/{}"
+    UpdateRouteResponse: Write PATCH "/v2/apis/{}/routes/{}/routeresponses/{}", path
         => update_route_response(api, route, route_response).await;
-    DeleteRouteResponse: DELETE "/v2/apis/{}/routes/{}/routeresponses/{}"
+    DeleteRouteResponse: Write DELETE "/v2/apis/{}/routes/{}/routeresponses/{}", path
         => delete_route_response(api, route, route_response).await;
-    CreateStage: POST "/v2/apis/{}/stages" => create_stage(api).await;
-    GetStages: GET "/v2/apis/{}/stages" => get_stages(api);
-    GetStage: GET "/v2/apis/{}/stages/{}" => get_stage(api, stage);
-    UpdateStage: PATCH "/v2/apis/{}/stages/{}" => update_stage(api, stage).await;
-    DeleteStage: DELETE "/v2/apis/{}/stages/{}" => delete_stage(api, stage).await;
-    DeleteAccessLogSettings: DELETE "/v2/apis/{}/stages/{}/accesslogsettings"
+    CreateStage: Write POST "/v2/apis/{}/stages", path => create_stage(api).await;
+    GetStages: Read GET "/v2/apis/{}/stages", path => get_stages(api);
+    GetStage: Read GET "/v2/apis/{}/stages/{}", path => get_stage(api, stage);
+    UpdateStage: Write PATCH "/v2/apis/{}/stages/{}", path => update_stage(api, stage).await;
+    DeleteStage: Write DELETE "/v2/apis/{}/stages/{}", path => delete_stage(api, stage).await;
+    DeleteAccessLogSettings: Write DELETE "/v2/apis/{}/stages/{}/accesslogsettings", path
         => delete_access_log_settings(api, stage).await;
-    ResetAuthorizersCache: DELETE "/v2/apis/{}/stages/{}/cache/authorizers"
+    ResetAuthorizersCache: Write DELETE "/v2/apis/{}/stages/{}/cache/authorizers", path
         => reset_authorizers_cache(api, stage).await;
-    DeleteRouteSettings: DELETE "/v2/apis/{}/stages/{}/routesettings/{}"
+    DeleteRouteSettings: Write DELETE "/v2/apis/{}/stages/{}/routesettings/{}", path
         => delete_route_settings(api, stage, third).await;
-    CreateDomainName: POST "/v2/domainnames" => create_domain_name().await;
-    GetDomainNames: GET "/v2/domainnames" => get_domain_names();
-    GetDomainName: GET "/v2/domainnames/{}" => get_domain_name(first);
-    UpdateDomainName: PATCH "/v2/domainnames/{}" => update_domain_name(first).await;
-    DeleteDomainName: DELETE "/v2/domainnames/{}" => delete_domain_name(first).await;
-    CreateApiMapping: POST "/v2/domainnames/{}/apimappings" => create_api_mapping(first).await;
-    GetApiMappings: GET "/v2/domainnames/{}/apimappings" => get_api_mappings(first);
-    GetApiMapping: GET "/v2/domainnames/{}/apimappings/{}" => get_api_mapping(first, second);
-    UpdateApiMapping: PATCH "/v2/domainnames/{}/apimappings/{}"
+    CreateDomainName: Write POST "/v2/domainnames", path => create_domain_name().await;
+    GetDomainNames: Read GET "/v2/domainnames", path => get_domain_names();
+    GetDomainName: Read GET "/v2/domainnames/{}", path => get_domain_name(first);
+    UpdateDomainName: Write PATCH "/v2/domainnames/{}", path => update_domain_name(first).await;
+    DeleteDomainName: Write DELETE "/v2/domainnames/{}", path => delete_domain_name(first).await;
+    CreateApiMapping: Write POST "/v2/domainnames/{}/apimappings", path
+        => create_api_mapping(first).await;
+    GetApiMappings: Read GET "/v2/domainnames/{}/apimappings", path => get_api_mappings(first);
+    GetApiMapping: Read GET "/v2/domainnames/{}/apimappings/{}", path
+        => get_api_mapping(first, second);
+    UpdateApiMapping: Write PATCH "/v2/domainnames/{}/apimappings/{}", path
         => update_api_mapping(first, second).await;
-    DeleteApiMapping: DELETE "/v2/domainnames/{}/apimappings/{}"
+    DeleteApiMapping: Write DELETE "/v2/domainnames/{}/apimappings/{}", path
         => delete_api_mapping(first, second).await;
-    CreateRoutingRule: POST "/v2/domainnames/{}/routingrules" => create_routing_rule(first).await;
-    ListRoutingRules: GET "/v2/domainnames/{}/routingrules" => list_routing_rules(first);
-    GetRoutingRule: GET "/v2/domainnames/{}/routingrules/{}" => get_routing_rule(first, second);
-    PutRoutingRule: PUT "/v2/domainnames/{}/routingrules/{}"
+    CreateRoutingRule: Write POST "/v2/domainnames/{}/routingrules", path
+        => create_routing_rule(first).await;
+    ListRoutingRules: Read GET "/v2/domainnames/{}/routingrules", path => list_routing_rules(first);
+    GetRoutingRule: Read GET "/v2/domainnames/{}/routingrules/{}", path
+        => get_routing_rule(first, second);
+    PutRoutingRule: Write PUT "/v2/domainnames/{}/routingrules/{}", path
         => put_routing_rule(first, second).await;
-    DeleteRoutingRule: DELETE "/v2/domainnames/{}/routingrules/{}"
+    DeleteRoutingRule: Write DELETE "/v2/domainnames/{}/routingrules/{}", path
         => delete_routing_rule(first, second).await;
-    CreateVpcLink: POST "/v2/vpclinks" => create_vpc_link().await;
-    GetVpcLinks: GET "/v2/vpclinks" => get_vpc_links();
-    GetVpcLink: GET "/v2/vpclinks/{}" => get_vpc_link(first);
-    UpdateVpcLink: PATCH "/v2/vpclinks/{}" => update_vpc_link(first).await;
-    DeleteVpcLink: DELETE "/v2/vpclinks/{}" => delete_vpc_link(first).await;
-    CreatePortal: POST "/v2/portals" => create_portal().await;
-    ListPortals: GET "/v2/portals" => list_portals();
-    GetPortal: GET "/v2/portals/{}" => get_portal(first);
-    UpdatePortal: PATCH "/v2/portals/{}" => update_portal(first).await;
-    DeletePortal: DELETE "/v2/portals/{}" => delete_portal(first).await;
-    PublishPortal: POST "/v2/portals/{}/publish" => publish_portal(first).await;
-    DisablePortal: DELETE "/v2/portals/{}/publish" => disable_portal(first).await;
-    PreviewPortal: POST "/v2/portals/{}/preview" => preview_portal(first).await;
-    CreatePortalProduct: POST "/v2/portalproducts" => create_portal_product().await;
-    ListPortalProducts: GET "/v2/portalproducts" => list_portal_products();
-    GetPortalProduct: GET "/v2/portalproducts/{}" => get_portal_product(first);
-    UpdatePortalProduct: PATCH "/v2/portalproducts/{}" => update_portal_product(first).await;
-    DeletePortalProduct: DELETE "/v2/portalproducts/{}" => delete_portal_product(first).await;
-    PutPortalProductSharingPolicy: PUT "/v2/portalproducts/{}/sharingpolicy"
+    CreateVpcLink: Write POST "/v2/vpclinks", path => create_vpc_link().await;
+    GetVpcLinks: Read GET "/v2/vpclinks", path => get_vpc_links();
+    GetVpcLink: Read GET "/v2/vpclinks/{}", path => get_vpc_link(first);
+    UpdateVpcLink: Write PATCH "/v2/vpclinks/{}", path => update_vpc_link(first).await;
+    DeleteVpcLink: Write DELETE "/v2/vpclinks/{}", path => delete_vpc_link(first).await;
+    CreatePortal: Write POST "/v2/portals", path => create_portal().await;
+    ListPortals: Read GET "/v2/portals", path => list_portals();
+    GetPortal: Read GET "/v2/portals/{}", path => get_portal(first);
+    UpdatePortal: Write PATCH "/v2/portals/{}", path => update_portal(first).await;
+    DeletePortal: Write DELETE "/v2/portals/{}", path => delete_portal(first).await;
+    PublishPortal: Write POST "/v2/portals/{}/publish", path => publish_portal(first).await;
+    DisablePortal: Write DELETE "/v2/portals/{}/publish", path => disable_portal(first).await;
+    PreviewPortal: Write POST "/v2/portals/{}/preview", path => preview_portal(first).await;
+    CreatePortalProduct: Write POST "/v2/portalproducts", path => create_portal_product().await;
+    ListPortalProducts: Read GET "/v2/portalproducts", path => list_portal_products();
+    GetPortalProduct: Read GET "/v2/portalproducts/{}", path => get_portal_product(first);
+    UpdatePortalProduct: Write PATCH "/v2/portalproducts/{}", path
+        => update_portal_product(first).await;
+    DeletePortalProduct: Write DELETE "/v2/portalproducts/{}", path
+        => delete_portal_product(first).await;
+    PutPortalProductSharingPolicy: Write PUT "/v2/portalproducts/{}/sharingpolicy", path
         => put_sharing_policy(first).await;
-    GetPortalProductSharingPolicy: GET "/v2/portalproducts/{}/sharingpolicy"
+    GetPortalProductSharingPolicy: Read GET "/v2/portalproducts/{}/sharingpolicy", path
         => get_sharing_policy(first);
-    DeletePortalProductSharingPolicy: DELETE "/v2/portalproducts/{}/sharingpolicy"
+    DeletePortalProductSharingPolicy: Write DELETE "/v2/portalproducts/{}/sharingpolicy", path
         => delete_sharing_policy(first).await;
-    CreateProductPage: POST "/v2/portalproducts/{}/productpages"
+    CreateProductPage: Write POST "/v2/portalproducts/{}/productpages", path
         => create_product_page(first).await;
-    ListProductPages: GET "/v2/portalproducts/{}/productpages" => list_product_pages(first);
-    GetProductPage: GET "/v2/portalproducts/{}/productpages/{}" => get_product_page(first, second);
-    UpdateProductPage: PATCH "/v2/portalproducts/{}/productpages/{}"
+    ListProductPages: Read GET "/v2/portalproducts/{}/productpages", path
+        => list_product_pages(first);
+    GetProductPage: Read GET "/v2/portalproducts/{}/productpages/{}", path
+        => get_product_page(first, second);
+    UpdateProductPage: Write PATCH "/v2/portalproducts/{}/productpages/{}", path
         => update_product_page(first, second).await;
-    DeleteProductPage: DELETE "/v2/portalproducts/{}/productpages/{}"
+    DeleteProductPage: Write DELETE "/v2/portalproducts/{}/productpages/{}", path
         => delete_product_page(first, second).await;
-    CreateProductRestEndpointPage: POST "/v2/portalproducts/{}/productrestendpointpages"
+    CreateProductRestEndpointPage: Write POST "/v2/portalproducts/{}/productrestendpointpages", path
         => create_endpoint_page(first).await;
-    ListProductRestEndpointPages: GET "/v2/portalproducts/{}/productrestendpointpages"
+    ListProductRestEndpointPages: Read GET "/v2/portalproducts/{}/productrestendpointpages", path
         => list_endpoint_pages(first);
-    GetProductRestEndpointPage: GET "/v2/portalproducts/{}/productrestendpointpages/{}"
+    GetProductRestEndpointPage: Read GET "/v2/portalproducts/{}/productrestendpointpages/{}", path
         => get_endpoint_page(first, second);
-    UpdateProductRestEndpointPage: PATCH "/v2/portalproducts/{}/productrestendpointpages/{}"
+    UpdateProductRestEndpointPage: Write PATCH "/v2/portalproducts/{}/productrestendpointpages/{}", path
         => update_endpoint_page(first, second).await;
-    DeleteProductRestEndpointPage: DELETE "/v2/portalproducts/{}/productrestendpointpages/{}"
+    DeleteProductRestEndpointPage: Write DELETE "/v2/portalproducts/{}/productrestendpointpages/{}", path
         => delete_endpoint_page(first, second).await;
-    GetTags: GET "/v2/tags/{}" => get_tags(first);
-    TagResource: POST "/v2/tags/{}" => tag_resource(first).await;
-    UntagResource: DELETE "/v2/tags/{}" => untag_resource(first).await;
-}
-
-/// Whether a call is for this plane: V1's paths don't begin so, though both sign as the same
-/// service.
-pub(crate) fn is_meant(call: &Call) -> bool {
-    call.path.trim_start_matches('/').split('/').next() == Some("v2")
-}
-
-/// Finds the operation that a call is for.
-pub(crate) fn find(call: &Call) -> Result<Route, Error> {
-    match find_operation(TABLE, call) {
-        Some(route) => Ok(route),
-        None => Err(Error::unknown_operation(format!(
-            "There is no operation {} {}",
-            call.method, call.path
-        ))),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn call(method: &str, path: &str) -> Call {
-        Call { method: method.into(), path: path.into(), ..Call::default() }
-    }
-
-    #[test]
-    fn verb_and_path_name_an_operation() {
-        let names =
-            |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
-        for (method, path, expected) in [
-            ("POST", "/v2/apis", Some((Operation::CreateApi, names(&[])))),
-            (
-                "GET",
-                "/v2/apis/a/stages/%24default",
-                Some((Operation::GetStage, names(&["a", "$default"]))),
-            ),
-            (
-                "DELETE",
-                "/v2/apis/a/stages/s/routesettings/send%2Fall",
-                Some((Operation::DeleteRouteSettings, names(&["a", "s", "send/all"]))),
-            ),
-            (
-                "POST",
-                "/v2/tags/arn%3Aaws%3A%2Fapis%2Fa",
-                Some((Operation::TagResource, names(&["arn:aws:/apis/a"]))),
-            ),
-            ("POST", "/v2/apis/a", None),
-            ("GET", "/restapis", None),
-        ] {
-            let found = find(&call(method, path)).ok().map(|found| (found.operation, found.names));
-            assert_eq!(found, expected, "{method} {path}");
-        }
-    }
-
-    #[test]
-    fn paths_of_the_two_versions_are_told_apart() {
-        for (path, expected) in
-            [("/v2/apis", true), ("/v2", true), ("/restapis", false), ("/v2x/apis", false)]
-        {
-            assert_eq!(is_meant(&call("GET", path)), expected, "{path}");
-        }
-    }
+    GetTags: Read GET "/v2/tags/{}", path => get_tags(first);
+    TagResource: Write POST "/v2/tags/{}", path => tag_resource(first).await;
+    UntagResource: Write DELETE "/v2/tags/{}", path => untag_resource(first).await;
 }

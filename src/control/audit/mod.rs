@@ -9,6 +9,7 @@ mod resources;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
+use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -47,14 +48,33 @@ impl Control {
         audited: Option<Audited>,
         work: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
-        let work = Box::pin(work);
+        self.recorded((call, request), audited, Box::pin(work), true).await
+    }
+
+    /// Like [`audited`](Self::audited), for a step after which the call continues if it succeeds.
+    pub(crate) async fn audited_on_error<T>(
+        &self,
+        call: (&Call, Uuid),
+        audited: Option<Audited>,
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        self.recorded(call, audited, Box::pin(work), false).await
+    }
+
+    async fn recorded<T>(
+        &self,
+        (call, request): (&Call, Uuid),
+        audited: Option<Audited>,
+        work: LocalBoxFuture<'_, Result<T, Error>>,
+        is_last_step: bool,
+    ) -> Result<T, Error> {
         let Some(audited) = audited.filter(|_| self.audit.is_on()) else { return work.await };
         let recording = Rc::new(Recording::new(self, call, request, audited));
         let result = RECORDING
             .scope(Rc::clone(&recording), witnessed(Rc::clone(&recording) as _, work))
             .await;
         let error = result.as_ref().err();
-        if error.is_some() || !recording.has_committed.get() {
+        if error.is_some() || is_last_step && !recording.has_committed.get() {
             let (event, is_known) = (recording.event(error), recording.known.borrow().is_some());
             // Strangers cost the cluster no commit each, and nobody waits for one that is unwell.
             match is_known && error.is_none_or(|error| error.parts().0 < 500) {
@@ -72,7 +92,7 @@ pub(crate) fn signed_by(caller: &Caller) {
 }
 
 /// Notes whose token the call that is being answered has.
-pub(crate) fn vouched_for(provider: &str, subject: &str) {
+pub fn vouched_for(provider: &str, subject: &str) {
     called_by(
         || json!({"type": "WebIdentityUser", "userName": shortened(subject), "identityProvider": provider}),
     );

@@ -3,8 +3,8 @@
 use serde_json::{Map, Value, json};
 
 use super::operation::Audited;
+use crate::bodies::Format;
 use crate::wire::Call;
-use crate::{cloudformation, cloudwatch, identities};
 use turnpike_cloudwatch::alarms::Action;
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_mapping::query::Query;
@@ -52,7 +52,7 @@ impl Parameters {
         let mut all = hiding.members(form(&call.query));
         match members(call, audited).map(|members| hiding.members(members)) {
             _ if call.body.is_empty() => {}
-            Some(members) if audited.is_nested => {
+            Some(members) if audited.row.is_some_and(|(it, _)| it.protocol.nests_input()) => {
                 drop(all.insert(in_camel_case(&audited.name) + "Input", members.into()))
             }
             Some(members) => all.extend(members),
@@ -85,15 +85,20 @@ fn form(text: &str) -> Map<String, Value> {
 }
 
 fn members(call: &Call, audited: &Audited) -> Option<Map<String, Value>> {
-    if audited.takes_document || call.body.len() > MAX_READ {
+    if call.body.len() > MAX_READ {
         return None;
     }
-    match cloudwatch::members(call) {
-        Some(Value::Object(members)) => Some(members),
-        _ if identities::is_meant(call) || cloudformation::is_meant(call) => {
-            Some(form(&String::from_utf8_lossy(&call.body)))
+    let Some((service, operation)) = audited.row else {
+        return serde_json::from_slice(&call.body).ok();
+    };
+    match operation.body.unwrap_or(service.body).format {
+        Format::Form | Format::FormWithTemplate => Some(form(&String::from_utf8_lossy(&call.body))),
+        Format::Json | Format::CompressedJson => {
+            let input = service.protocol.parse(operation, call).ok()?;
+            input.members.typed().0.as_object().cloned()
         }
-        _ => serde_json::from_slice(&call.body).ok(),
+        // A file of the caller's.
+        _ => None,
     }
 }
 

@@ -10,6 +10,9 @@ const SCALAR: usize = 128;
 const CONTAINER: usize = 512;
 /// Maximum memory for the parsed values of a body, in bytes.
 const MAX_TREE: usize = 64 << 20;
+/// Memory that any compressed body may be decoded to, and further memory for each of its bytes.
+const BASE_INFLATED: usize = 16 << 20;
+const INFLATED_PER_BYTE: usize = 4096;
 /// Nesting depth beyond which the JSON parser fails, and so allocates no more.
 const MAX_JSON_DEPTH: usize = 128;
 /// Copies of a body and of its values that exist at once: the operation, the check of permissions
@@ -55,6 +58,20 @@ pub enum Format {
 impl Format {
     /// The memory to reserve for decoding a body, in bytes. Fails if it has too many values.
     pub(super) fn cost(self, head: &Call, body: &[u8]) -> Result<usize, Error> {
+        let cost = self.unchecked_cost(head, body)?;
+        let is_compressed = head.header("content-encoding").is_some()
+            && matches!(self, Self::CompressedJson | Self::CompressedCbor | Self::CompressedForm);
+        if is_compressed && cost > BASE_INFLATED + INFLATED_PER_BYTE * body.len() {
+            return Err(Error::too_complex(
+                "The request's body has too many values for its compressed size. Send it \
+                 uncompressed, or split it into several calls."
+                    .to_owned(),
+            ));
+        }
+        Ok(cost)
+    }
+
+    fn unchecked_cost(self, head: &Call, body: &[u8]) -> Result<usize, Error> {
         let document = document_values(body.len()) * DOCUMENT_VALUE;
         let with_copies = |length: usize, tree: usize| COPIES * (length + tree);
         Ok(match self {

@@ -60,7 +60,7 @@ struct Decoding {
     permits: u32,
 }
 
-/// What a body must be like.
+/// The format and the limits of a body.
 #[derive(Clone, Copy)]
 pub struct Expected {
     /// How it will be decoded.
@@ -72,10 +72,13 @@ pub struct Expected {
 }
 
 impl Expected {
+    /// JSON with the usual limit.
+    pub const JSON: Self = Self::new(Format::Json, MAX_BODY);
+
     /// A body that may take a second longer for each MiB that its limit is above the usual one.
-    pub fn new(format: Format, limit: usize) -> Self {
+    pub const fn new(format: Format, limit: usize) -> Self {
         let more = Duration::from_secs((limit.saturating_sub(MAX_BODY) >> 20) as u64);
-        Self { format, limit, within: BODY_DEADLINE + more }
+        Self { format, limit, within: BODY_DEADLINE.saturating_add(more) }
     }
 }
 

@@ -3,7 +3,6 @@
 use serde_json::{Value, json};
 
 use super::Target;
-use crate::access::Conditions;
 use crate::wire::aws_json::told;
 use crate::wire::typed::Typed;
 use crate::wire::{Error, Members, Page};
@@ -15,7 +14,6 @@ const MAX_RESULTS: i64 = 50;
 
 impl Target<'_> {
     pub(super) async fn look_up(&self) -> Result<Value, Error> {
-        self.authorize("*", &Conditions::new())?;
         let range: (f64, f64) = (
             self.input.get("StartTime")?.unwrap_or(0.0),
             self.input.get("EndTime")?.unwrap_or(f64::MAX),
@@ -73,7 +71,6 @@ impl Target<'_> {
     }
 
     pub(super) fn list_public_keys(&self) -> Result<Value, Error> {
-        self.authorize("*", &Conditions::new())?;
         let all = self
             .control
             .catalog

@@ -3,27 +3,27 @@
 //! Source: the service model `cloudtrail/2013-11-01`.
 
 mod lookups;
+mod operations;
 mod trails;
 
-use serde_json::{Map, Value};
-
-use super::access::Conditions;
-use super::service::Service;
-use super::wire::aws_json::{self, told};
-use super::wire::typed::Typed;
-use super::wire::{Answer, Call, Error};
-use super::{Control, repeated};
-use turnpike_iam::Caller;
+use crate::access::Needs;
+use crate::bodies::Expected;
+use crate::protocols::Json;
+use crate::wire::aws_json::{self, told};
+use crate::wire::typed::Typed;
+use crate::wire::{Call, Error};
+use crate::{Context, Control, Service};
 use turnpike_identity::sigv4;
 
 /// This service.
-pub(super) const SERVICE: Service = Service {
+pub const SERVICE: Service = Service {
     signature: sigv4::Service { name: "cloudtrail", skew_minutes: 5 },
-    is_meant: |call| operation(call).is_some(),
-    body: super::service::json_body,
-    operation: |call| operation(call).map(str::to_owned),
-    answer: |control, call, caller| Box::pin(answer(control, call, caller)),
-    refuse: |_, error| aws_json::refuse(error, |code| code),
+    prefix: "cloudtrail",
+    matches: |call| operation(call).is_some(),
+    protocol: &Json::new(operation, unknown, |code| code),
+    body: Expected::JSON,
+    supplies: |_| false,
+    operations: operations::OPERATIONS,
 };
 
 /// SDKs name the service with its package or without.
@@ -33,50 +33,28 @@ fn operation(call: &Call) -> Option<&str> {
     prefixes.iter().find_map(|prefix| aws_json::operation(call, prefix))
 }
 
-async fn answer(control: &Control, call: &Call, caller: &Caller) -> Result<Answer, Error> {
-    let members: Map<String, Value> = serde_json::from_slice(&call.body)
-        .map_err(|error| Error::serialization(error.to_string()))?;
-    let operation = operation(call).unwrap_or_default();
-    let target = Target { control, call, caller, operation, input: Typed(members.into()) };
-    let output = repeated(async || {
-        control.catalog.fresh().await?;
-        match operation {
-            "LookupEvents" => target.look_up().await,
-            "ListPublicKeys" => target.list_public_keys(),
-            "CreateTrail" | "UpdateTrail" => target.put_trail().await,
-            "DeleteTrail" | "StartLogging" | "StopLogging" | "AddTags" | "RemoveTags" => {
-                target.change_trail().await
-            }
-            "GetTrail" | "GetTrailStatus" | "GetEventSelectors" | "GetInsightSelectors" => {
-                target.get_trail()
-            }
-            "DescribeTrails" | "ListTrails" => target.list_trails(),
-            "ListTags" => target.list_tags(),
-            other => Err(told(
-                "UnsupportedOperationException",
-                format!("Turnpike has no operation {other} of CloudTrail."),
-            )),
-        }
-    });
-    output.await.map(aws_json::answer)
+fn unknown(name: &str) -> Error {
+    told(
+        "UnsupportedOperationException",
+        format!("Turnpike has no operation {name} of CloudTrail."),
+    )
 }
 
 /// A call that has found its operation.
 struct Target<'a> {
+    context: &'a Context,
     control: &'a Control,
-    call: &'a Call,
-    caller: &'a Caller,
     operation: &'a str,
-    input: Typed,
+    input: &'a Typed,
 }
 
-impl Target<'_> {
-    fn authorize(&self, resource: &str, conditions: &Conditions) -> Result<(), Error> {
-        self.control.authorize(
-            self.caller,
-            &format!("cloudtrail:{}", self.operation),
-            resource,
-            conditions,
-        )
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let input = context.input.members.typed();
+        Ok(Self { context, control: &context.control, operation: context.operation(), input })
+    }
+
+    fn account(&self) -> Needs {
+        Ok(vec![self.context.need("*")])
     }
 }

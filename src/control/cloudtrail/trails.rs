@@ -3,14 +3,15 @@
 use serde_json::{Value, json};
 
 use super::Target;
-use crate::access::Conditions;
+use crate::access::{Need, Needs};
+use crate::tag_limits;
 use crate::wire::aws_json::told;
 use crate::wire::typed::tag_list;
 use crate::wire::{Error, Members};
-use crate::{tag_conditions, tag_limits};
 use turnpike_audit::{Chain, Destination, Trail};
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_model::arn;
+use turnpike_model::rest::Strings;
 
 /// Maximum number of trails: AWS's quota.
 const MAX_TRAILS: u64 = 5;
@@ -34,57 +35,63 @@ fn missing(name: &str) -> Error {
 
 impl Target<'_> {
     fn arn(&self, name: &str) -> String {
-        let (region, account) = (&self.control.settings.region, &self.control.settings.account);
-        format!("arn:{}:cloudtrail:{region}:{account}:trail/{name}", arn::partition(region))
+        self.context.arn(&format!("trail/{name}"))
     }
 
     /// The name of a trail that is given by name or by ARN. An ARN of another region or account is
     /// returned unchanged, and no trail has such a name.
     fn name_of<'t>(&self, text: &'t str) -> &'t str {
-        let name = text.split_once(":trail/").filter(|_| self.control.is_local(self.call, text));
+        let name =
+            text.split_once(":trail/").filter(|_| self.control.is_local(&self.context.call, text));
         name.map_or(text, |(_, name)| name)
     }
 
-    /// The trail with a name, for a caller who may do the operation on it.
-    fn allowed(&self, name: &str) -> Result<Option<Stored<Trail>>, Error> {
-        let found = self
-            .control
-            .catalog
-            .read(|documents| documents.get(&keys::trails::<Trail>().key(name)))?;
-        let has_tags = matches!(self.operation, "CreateTrail" | "AddTags" | "RemoveTags");
-        let given = if has_tags { self.input.tags("TagsList")? } else { Default::default() };
-        let conditions = tag_conditions::of(
-            &found.as_ref().map(|found| found.value.tags.clone()).unwrap_or_default(),
-            &given,
-            &[],
-        );
-        self.authorize(&self.arn(name), &conditions)?;
-        if found.is_none() && !given.is_empty() {
-            self.control.authorize(
-                self.caller,
-                "cloudtrail:AddTags",
-                &self.arn(name),
-                &conditions,
-            )?;
-        }
-        Ok(found)
+    fn find(&self, name: &str) -> Result<Option<Stored<Trail>>, Error> {
+        Ok(self.control.catalog.read(|it| it.get(&keys::trails().key(self.name_of(name))))?)
     }
 
-    /// The trail that the call is about.
-    fn named(&self) -> Result<Stored<Trail>, Error> {
-        let name: String = self.input.required(match self.operation {
+    /// The name or ARN of the trail that the call is about.
+    fn given_name(&self) -> Result<String, Error> {
+        self.input.required(match self.operation {
             "AddTags" | "RemoveTags" => "ResourceId",
             "GetEventSelectors" | "GetInsightSelectors" => "TrailName",
             _ => "Name",
-        })?;
-        self.allowed(self.name_of(&name))?.ok_or_else(|| missing(&name))
+        })
+    }
+
+    fn named(&self) -> Result<Stored<Trail>, Error> {
+        let name = self.given_name()?;
+        self.find(&name)?.ok_or_else(|| missing(&name))
+    }
+
+    fn need(&self, name: &str, given: &Strings) -> Result<Need, Error> {
+        let present = self.find(name)?.map(|found| found.value.tags).unwrap_or_default();
+        Ok(self.context.need(self.arn(self.name_of(name))).with_tags(&present, given, &[]))
+    }
+
+    pub(super) fn trail(&self) -> Needs {
+        Ok(vec![self.need(&self.given_name()?, &Strings::new())?])
+    }
+
+    /// The trail, for an operation that has tags.
+    pub(super) fn tagged_trail(&self) -> Needs {
+        let given = self.input.tags("TagsList")?;
+        let tags_new = self.operation == "CreateTrail" && !given.is_empty();
+        Ok(self.need(&self.given_name()?, &given)?.and_if(tags_new, "cloudtrail:AddTags"))
+    }
+
+    pub(super) fn listed_trails(&self) -> Needs {
+        self.listed()?.map(|name| self.need(&name, &Strings::new())).collect()
+    }
+
+    fn listed(&self) -> Result<impl Iterator<Item = String>, Error> {
+        Ok(self.input.list("ResourceIdList")?.into_iter().take(MAX_TAGGED))
     }
 
     pub(super) async fn put_trail(&self) -> Result<Value, Error> {
-        let (given, all, catalog) =
-            (self.input.required::<String>("Name")?, keys::trails(), &self.control.catalog);
+        let (given, all, catalog) = (self.given_name()?, keys::trails(), &self.control.catalog);
         let name = self.name_of(&given);
-        let found = self.allowed(name)?;
+        let found = self.find(&given)?;
         let mut trail = match (&found, self.operation) {
             (Some(_), "CreateTrail") => {
                 return Err(told(
@@ -154,7 +161,7 @@ impl Target<'_> {
             "arn:{}:s3:::{folder}/AWSLogs/*",
             arn::partition(&self.control.settings.region)
         );
-        self.control.authorize(self.caller, "s3:PutObject", &objects, &Conditions::new())
+        Need::new("s3:PutObject", objects).check(&self.context.caller)
     }
 
     pub(super) async fn change_trail(&self) -> Result<Value, Error> {
@@ -208,7 +215,6 @@ impl Target<'_> {
     }
 
     pub(super) fn list_trails(&self) -> Result<Value, Error> {
-        self.authorize("*", &Conditions::new())?;
         let names: Vec<String> = self.input.list("trailNameList")?;
         let all =
             self.control.catalog.read(|documents| documents.list(&keys::trails::<Trail>()))?;
@@ -229,16 +235,10 @@ impl Target<'_> {
 
     pub(super) fn list_tags(&self) -> Result<Value, Error> {
         let of = |arn: String| {
-            let found = self.allowed(self.name_of(&arn))?.ok_or_else(|| missing(&arn))?;
+            let found = self.find(&arn)?.ok_or_else(|| missing(&arn))?;
             Ok(json!({"ResourceId": arn, "TagsList": tag_list(&found.value.tags)}))
         };
-        let all: Value = self
-            .input
-            .list("ResourceIdList")?
-            .into_iter()
-            .take(MAX_TAGGED)
-            .map(of)
-            .collect::<Result<_, Error>>()?;
+        let all: Value = self.listed()?.map(of).collect::<Result<_, Error>>()?;
         Ok(json!({"ResourceTagList": all}))
     }
 

@@ -3,73 +3,39 @@
 use serde_json::{Value, json};
 
 use super::Target;
-use crate::access::Conditions;
+use crate::tag_limits;
 use crate::wire::Error;
 use crate::wire::aws_json::told;
 use crate::wire::typed::tag_list;
-use crate::{tag_conditions, tag_limits};
 use turnpike_catalog::{Edit, Stored};
-use turnpike_cloudwatch::alarms::{Action, Alarm, Condition, Definition};
-use turnpike_model::arn;
+use turnpike_cloudwatch::alarms::{Alarm, Condition, Definition};
+use turnpike_model::rest::Strings;
 
 /// Maximum number of alarms that a call names.
 const MAX_NAMES: usize = 100;
 
 impl Target<'_> {
     pub(super) fn arn(&self, name: &str) -> String {
-        let (region, account) = (&self.control.settings.region, &self.control.settings.account);
-        format!("arn:{}:cloudwatch:{region}:{account}:alarm:{name}", arn::partition(region))
+        self.context.arn(&format!("alarm:{name}"))
     }
 
-    /// The alarm with a name, for a caller who may do the operation on it.
-    pub(super) fn allowed(&self, name: &str) -> Result<Option<Stored<Alarm>>, Error> {
-        let found = Alarm::find(&self.control.catalog, name)?;
-        self.authorize(&self.arn(name), &self.conditions(found.as_ref())?)?;
-        Ok(found)
-    }
-
-    fn conditions(&self, found: Option<&Stored<Alarm>>) -> Result<Conditions, Error> {
-        let (given, removed) = match self.operation {
-            "UntagResource" => (Default::default(), self.input.list("TagKeys")?),
-            "TagResource" => (self.input.tags("Tags")?, Vec::new()),
-            "PutMetricAlarm" | "PutCompositeAlarm" if found.is_none() => {
-                (self.input.tags("Tags")?, Vec::new())
-            }
-            _ => Default::default(),
-        };
-        Ok(tag_conditions::of(
-            &found.map(|found| found.value.tags.clone()).unwrap_or_default(),
-            &given,
-            &removed,
-        ))
-    }
-
-    /// The names in `AlarmNames`, for a caller who may do the operation on all.
-    pub(super) fn allowed_names(&self) -> Result<Vec<String>, Error> {
+    /// The names in `AlarmNames`.
+    pub(super) fn names(&self) -> Result<Vec<String>, Error> {
         let names: Vec<String> = self.input.list("AlarmNames")?;
         match names.len() {
-            0 => self.authorize(&self.arn("*"), &Conditions::new())?,
-            1..=MAX_NAMES => names.iter().try_for_each(|name| self.allowed(name).map(drop))?,
-            _ => {
-                return Err(Error::validation(format!(
-                    "AlarmNames has at most {MAX_NAMES} members."
-                )));
-            }
+            ..=MAX_NAMES => Ok(names),
+            _ => Err(Error::validation(format!("AlarmNames has at most {MAX_NAMES} members."))),
         }
-        Ok(names)
     }
 
-    pub(super) fn put_alarm(&self) -> Result<Edit, Error> {
+    async fn commit(&self, edit: Edit) -> Result<Value, Error> {
+        self.control.catalog.commit(edit).await?;
+        Ok(json!({}))
+    }
+
+    pub(super) async fn put_alarm(&self) -> Result<Value, Error> {
         let definition: Definition = self.input.whole()?;
         let (arn, tags) = (self.arn(&definition.alarm_name), self.input.tags("Tags")?);
-        if self.allowed(&definition.alarm_name)?.is_none() && !tags.is_empty() {
-            self.control.authorize(
-                self.caller,
-                "cloudwatch:TagResource",
-                &arn,
-                &self.conditions(None)?,
-            )?;
-        }
         tag_limits::check(&tags).map_err(Error::validation)?;
         if let Some(member) = ["ThresholdMetricId", "ActionsSuppressor"]
             .iter()
@@ -77,47 +43,24 @@ impl Target<'_> {
         {
             return Err(Error::validation(format!("Turnpike's alarms have no {member}.")));
         }
-        // The node acts by its own rights, so the caller must be allowed what the alarm will do.
-        for action in definition.actions() {
-            match Action::parse(action)? {
-                Action::Topic(topic, _) => {
-                    self.control.authorize(self.caller, "sns:Publish", topic, &Conditions::new())
-                }
-                Action::Webhook(_) => {
-                    self.control.authorize_own(self.caller, "CallWebhook", "/webhooks")
-                }
-                Action::RollBack(..) if !self.control.is_local(self.call, action) => {
-                    Err(Error::validation(format!(
-                        "The stage {action} is in another partition or region."
-                    )))
-                }
-                Action::RollBack(api, stage) => self.control.authorize_own(
-                    self.caller,
-                    "ManageDeployments",
-                    &format!("/rollouts/{api}/{stage}/rollback"),
-                ),
-            }?;
-        }
         let condition = match self.operation {
             "PutMetricAlarm" => Condition::Metric(self.input.whole()?),
             _ => Condition::Composite(self.input.required("AlarmRule")?),
         };
         let now = self.control.clock.since_epoch();
-        Ok(Alarm::new(arn, definition, condition, tags, now).put(&self.control.catalog, now)?)
+        let alarm = Alarm::new(arn, definition, condition, tags, now);
+        self.commit(alarm.put(&self.control.catalog, now)?).await
     }
 
-    pub(super) fn delete_alarms(&self) -> Result<Edit, Error> {
-        Ok(Alarm::delete(
-            &self.control.catalog,
-            &self.allowed_names()?,
-            self.control.clock.since_epoch(),
-        )?)
+    pub(super) async fn delete_alarms(&self) -> Result<Value, Error> {
+        let now = self.control.clock.since_epoch();
+        self.commit(Alarm::delete(&self.control.catalog, &self.names()?, now)?).await
     }
 
-    pub(super) fn set_state(&self) -> Result<Edit, Error> {
-        let found = self
-            .allowed(&self.input.required::<String>("AlarmName")?)?
-            .ok_or_else(|| missing("ResourceNotFound"))?;
+    pub(super) async fn set_state(&self) -> Result<Value, Error> {
+        let found =
+            Alarm::find(&self.control.catalog, &self.input.required::<String>("AlarmName")?)?
+                .ok_or_else(|| missing("ResourceNotFound"))?;
         let mut alarm = found.value.clone();
         alarm.state = self.input.required("StateValue")?;
         alarm.reason = self.input.required("StateReason")?;
@@ -130,25 +73,40 @@ impl Target<'_> {
                 "StateReason has up to 1023 characters, and StateReasonData 4000 of JSON.",
             ));
         }
-        Ok(alarm.replace(&found, self.control.clock.since_epoch()))
+        self.commit(alarm.replace(&found, self.control.clock.since_epoch())).await
     }
 
-    pub(super) fn switch_actions(&self, is_on: bool) -> Result<Edit, Error> {
+    pub(super) async fn switch_actions(&self) -> Result<Value, Error> {
         let switch = |name: &String| {
             let Some(found) = Alarm::find(&self.control.catalog, name)? else {
                 return Ok(Edit::new());
             };
             let mut alarm = found.value.clone();
-            alarm.definition.actions_enabled = Some(is_on);
+            alarm.definition.actions_enabled = Some(self.operation == "EnableAlarmActions");
             Ok(alarm.replace(&found, self.control.clock.since_epoch()))
         };
-        self.allowed_names()?.iter().map(switch).collect()
+        self.commit(self.names()?.iter().map(switch).collect::<Result<_, Error>>()?).await
+    }
+
+    /// The name of the alarm in `ResourceARN`.
+    pub(super) fn tagged_name(&self) -> Result<String, Error> {
+        let arn: String = self.input.required("ResourceARN")?;
+        Ok(arn.split_once(":alarm:").unwrap_or_default().1.to_owned())
+    }
+
+    /// The tags that the call adds, and the keys of those that it removes.
+    pub(super) fn tag_changes(&self) -> Result<(Strings, Vec<String>), Error> {
+        Ok(match self.operation {
+            "TagResource" => (self.input.tags("Tags")?, Vec::new()),
+            "UntagResource" => (Strings::new(), self.input.list("TagKeys")?),
+            _ => Default::default(),
+        })
     }
 
     fn tagged(&self) -> Result<Stored<Alarm>, Error> {
         let arn: String = self.input.required("ResourceARN")?;
-        self.allowed(arn.split_once(":alarm:").unwrap_or_default().1)?
-            .filter(|_| self.control.is_local(self.call, &arn))
+        Alarm::find(&self.control.catalog, &self.tagged_name()?)?
+            .filter(|_| self.control.is_local(&self.context.call, &arn))
             .ok_or_else(|| missing("ResourceNotFoundException"))
     }
 
@@ -156,17 +114,13 @@ impl Target<'_> {
         Ok(json!({"Tags": tag_list(&self.tagged()?.value.tags)}))
     }
 
-    pub(super) fn change_tags(&self) -> Result<Edit, Error> {
-        let found = self.tagged()?;
+    pub(super) async fn change_tags(&self) -> Result<Value, Error> {
+        let (found, (added, removed)) = (self.tagged()?, self.tag_changes()?);
         let mut alarm = found.value.clone();
-        if self.operation == "TagResource" {
-            alarm.tags.extend(self.input.tags("Tags")?);
-        } else {
-            let removed: Vec<String> = self.input.list("TagKeys")?;
-            alarm.tags.retain(|key, _| !removed.contains(key));
-        }
+        alarm.tags.extend(added);
+        alarm.tags.retain(|key, _| !removed.contains(key));
         tag_limits::check(&alarm.tags).map_err(Error::validation)?;
-        Ok(alarm.replace(&found, self.control.clock.since_epoch()))
+        self.commit(alarm.replace(&found, self.control.clock.since_epoch())).await
     }
 }
 

@@ -3,7 +3,6 @@
 use serde_json::{Value, json};
 
 use super::{Target, invalid_token};
-use crate::access::Conditions;
 use crate::wire::aws_json::told;
 use crate::wire::typed::Typed;
 use crate::wire::{Error, Page};
@@ -49,7 +48,6 @@ impl Target<'_> {
     }
 
     pub(super) async fn list_metrics(&self) -> Result<Value, Error> {
-        self.authorize("*", &Conditions::new())?;
         let hours = if self.input.0["RecentlyActive"] == "PT3H" { 3 } else { 14 * 24 };
         let after = self.page(PAGE)?.after().unwrap_or_default().to_owned();
         let mut found =
@@ -60,7 +58,6 @@ impl Target<'_> {
     }
 
     pub(super) async fn get_statistics(&self) -> Result<Value, Error> {
-        self.authorize("*", &Conditions::new())?;
         let metric: Metric = self.input.whole()?;
         metric.check().map_err(refused)?;
         let (range, period) = (self.range()?, self.input.required("Period")?);
@@ -106,7 +103,6 @@ impl Target<'_> {
 
     /// A page has whole times, and its token is the first time of the next.
     pub(super) async fn get_data(&self) -> Result<Value, Error> {
-        self.authorize("*", &Conditions::new())?;
         let page =
             self.page(self.input.get("MaxDatapoints")?.unwrap_or(MAX_POINTS).clamp(1, MAX_POINTS))?;
         let from = page.after().map_or(Ok(i64::MIN), str::parse).map_err(|_| invalid_token())?;
@@ -140,10 +136,6 @@ impl Target<'_> {
 
     pub(super) async fn put_data(&self) -> Result<Value, Error> {
         let namespace: String = self.input.required("Namespace")?;
-        self.authorize(
-            "*",
-            &[("cloudwatch:namespace".to_owned(), vec![namespace.clone()])].into(),
-        )?;
         if namespace.starts_with("AWS/") {
             return Err(invalid("The value AWS/ for parameter Namespace is invalid."));
         }

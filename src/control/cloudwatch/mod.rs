@@ -2,102 +2,84 @@
 //!
 //! Source: the service model `cloudwatch/2010-08-01`.
 
+mod access;
 mod alarm_lists;
 mod alarms;
 mod metrics;
+mod operations;
 mod protocol;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::access::Conditions;
-use super::bodies::{Expected, Format};
-use super::service::Service;
-use super::wire::aws_json::told;
-use super::wire::typed::Typed;
-use super::wire::{Answer, Call, Error, MAX_BODY, Page};
-use super::{Control, repeated};
+use crate::bodies::{Expected, Format};
+use crate::wire::aws_json::told;
+use crate::wire::typed::Typed;
+use crate::wire::{Answer, Call, Error, MAX_BODY, Page};
+use crate::{Context, Control, Operation, Parsed, Route, Service, is_listed};
 use protocol::Protocol;
-use turnpike_iam::Caller;
 use turnpike_identity::sigv4;
 
 /// This service.
-pub(super) const SERVICE: Service = Service {
+pub const SERVICE: Service = Service {
     signature: sigv4::Service { name: "monitoring", skew_minutes: 15 },
-    is_meant: |call| Protocol::of(call).is_some(),
-    body: expected_body,
-    operation: |call| Protocol::of(call)?.operation(call),
-    answer: |control, call, caller| Box::pin(answer(control, call, caller)),
-    refuse: |call, error| Protocol::of(call).unwrap_or(Protocol::Json).refuse(call, error),
+    prefix: "cloudwatch",
+    matches: |call| Protocol::of(call).is_some(),
+    protocol: &Negotiated,
+    body: Expected::new(Format::CompressedJson, MAX_BODY),
+    supplies: |key| is_listed("alarmactions namespace", key),
+    operations: operations::OPERATIONS,
 };
 
-fn expected_body(head: &Call) -> Expected {
-    let format = match Protocol::of(head) {
-        Some(Protocol::Query) => Format::CompressedForm,
-        Some(Protocol::Cbor) => Format::CompressedCbor,
-        Some(Protocol::Json) | None => Format::CompressedJson,
-    };
-    Expected::new(format, MAX_BODY)
+/// The protocol that each call chooses.
+struct Negotiated;
+
+fn protocol_of(call: &Call) -> Protocol {
+    Protocol::of(call).unwrap_or(Protocol::Json)
 }
 
-/// The members of a call, if it is for this service and can be read.
-pub(super) fn members(call: &Call) -> Option<Value> {
-    Protocol::of(call)?.input(call).ok()
-}
+impl crate::Protocol for Negotiated {
+    fn route(&self, operations: &'static [Operation], call: &Call) -> Result<Route, Error> {
+        let name = protocol_of(call).operation(call).unwrap_or_default();
+        let message = || format!("Turnpike has no operation {name} of CloudWatch.");
+        Route::named(operations, &name).ok_or_else(|| told("InvalidAction", message()))
+    }
 
-async fn answer(control: &Control, call: &Call, caller: &Caller) -> Result<Answer, Error> {
-    let protocol = Protocol::of(call).unwrap_or(Protocol::Json);
-    let operation = &protocol.operation(call).unwrap_or_default();
-    let target = Target { control, call, caller, operation, input: Typed(protocol.input(call)?) };
-    // Metrics need no majority of the cluster.
-    let output = match operation.as_str() {
-        "ListMetrics" => target.list_metrics().await,
-        "GetMetricStatistics" => target.get_statistics().await,
-        "GetMetricData" => target.get_data().await,
-        "PutMetricData" => target.put_data().await,
-        _ => repeated(async || target.of_alarms().await).await,
-    };
-    Ok(protocol.answer(call, operation, output?))
+    fn body(&self, head: &Call, json: Expected) -> Expected {
+        match protocol_of(head) {
+            Protocol::Query => Expected { format: Format::CompressedForm, ..json },
+            Protocol::Cbor => Expected { format: Format::CompressedCbor, ..json },
+            Protocol::Json => json,
+        }
+    }
+
+    fn parse(&self, _: &Operation, call: &Call) -> Result<Parsed, Error> {
+        let Value::Object(members) = protocol_of(call).input(call)? else {
+            return Ok(Parsed::default());
+        };
+        Ok(Parsed { members: members.into(), ..Parsed::default() })
+    }
+
+    fn respond(&self, operation: &Operation, call: &Call, members: Value) -> Answer {
+        protocol_of(call).answer(call, operation.name, members)
+    }
+
+    fn reject(&self, call: &Call, error: &Error) -> Answer {
+        protocol_of(call).refuse(call, error)
+    }
 }
 
 /// A call that has found its operation.
 struct Target<'a> {
+    context: &'a Context,
     control: &'a Control,
-    call: &'a Call,
-    caller: &'a Caller,
     operation: &'a str,
-    input: Typed,
+    input: &'a Typed,
 }
 
-impl Target<'_> {
-    async fn of_alarms(&self) -> Result<Value, Error> {
-        self.control.catalog.fresh().await?;
-        let edit = match self.operation {
-            "DescribeAlarms" => return self.describe_alarms(),
-            "DescribeAlarmsForMetric" => return self.describe_for_metric(),
-            "DescribeAlarmHistory" => return self.describe_history(),
-            "ListTagsForResource" => return self.list_tags(),
-            "PutMetricAlarm" | "PutCompositeAlarm" => self.put_alarm(),
-            "DeleteAlarms" => self.delete_alarms(),
-            "SetAlarmState" => self.set_state(),
-            "EnableAlarmActions" => self.switch_actions(true),
-            "DisableAlarmActions" => self.switch_actions(false),
-            "TagResource" | "UntagResource" => self.change_tags(),
-            other => Err(told(
-                "InvalidAction",
-                format!("Turnpike has no operation {other} of CloudWatch."),
-            )),
-        };
-        self.control.catalog.commit(edit?).await?;
-        Ok(json!({}))
-    }
-
-    fn authorize(&self, resource: &str, conditions: &Conditions) -> Result<(), Error> {
-        self.control.authorize(
-            self.caller,
-            &format!("cloudwatch:{}", self.operation),
-            resource,
-            conditions,
-        )
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let input = context.input.members.typed();
+        Ok(Self { context, control: &context.control, operation: context.operation(), input })
     }
 
     /// The page of this size that `NextToken` asks for.

@@ -3,8 +3,8 @@
 
 use super::entities::{Bounded, Entity, Tagged};
 use super::subject::Subject;
-use super::{Operation, Target, linked_roles, tags};
-use crate::access::Conditions;
+use super::{Target, linked_roles, tags};
+use crate::access::{Conditions, Needs};
 use crate::wire::Error;
 use turnpike_catalog::{Documents, keys};
 use turnpike_model::iam::{OpenIdProvider, Role, User};
@@ -19,19 +19,12 @@ struct Resource {
 }
 
 impl Target<'_> {
-    /// Refuses a caller whose policies don't allow an operation.
-    pub(super) fn authorize(&self, operation: Operation) -> Result<(), Error> {
-        let action = format!("iam:{}", operation.name());
-        let subject = operation.subject();
+    /// The operation's action on what it is about. A rename needs it under both names.
+    pub(super) fn on(&self, subject: Subject) -> Needs {
         let found = self.read(|documents| self.resource(documents, subject))?;
         let conditions = self.conditions(&found)?;
-        let allow = |arn: &str| self.control.authorize(self.caller, &action, arn, &conditions);
-        allow(&found.arn)?;
-        // Who renames something must be allowed to do so under both names.
-        match (subject, self.new_arn(&found.arn, subject)) {
-            (Subject::User | Subject::Group, Some(new)) if new != found.arn => allow(&new),
-            _ => Ok(()),
-        }
+        let arns = [Some(found.arn.clone()), self.new_arn(&found.arn, subject)].into_iter();
+        Ok(arns.flatten().map(|arn| self.context.need(arn).with(conditions.clone())).collect())
     }
 
     fn resource(&self, documents: &Documents<'_>, subject: Subject) -> Result<Resource, Error> {

@@ -28,58 +28,74 @@ pub(crate) mod trust;
 mod unserved;
 mod users;
 
-use super::wire::query::{Form, Output, Protocol, check};
-use super::wire::{Error, Members};
-use super::{Control, repeated};
+use crate::bodies::{Expected, Format};
+use crate::protocols::Query;
+use crate::wire::query::{Form, Output, Protocol};
+use crate::wire::{Call, Error, Members};
+use crate::{Context, Control, Route, Service, is_listed};
 use turnpike_catalog::{Documents, Edit};
 use turnpike_iam::Caller;
 use turnpike_identity::principal::Kind;
-use turnpike_identity::sigv4::Refusal;
+use turnpike_identity::sigv4::{self, Refusal};
 
 use entities::Entity;
 
-pub(super) use operations::Operation;
 pub(crate) use show::time;
 pub(crate) use tags::read as read_tags;
 
 /// The release level from which on all nodes know users, groups, roles and policies.
 const LEVEL: u32 = 2;
 
-/// How IAM answers.
-pub(super) const PROTOCOL: Protocol =
+/// The body of a call of IAM or STS: a policy may have 131,072 characters, each of which may need six
+/// bytes in a form.
+pub(crate) const FORM: Expected = Expected::new(Format::Form, 1024 * 1024);
+const XML: Protocol =
     Protocol { namespace: "https://iam.amazonaws.com/doc/2010-05-08/", version: "2010-05-08" };
+
+/// This service. It shares its path with STS, and is added after it.
+pub const SERVICE: Service = Service {
+    signature: sigv4::Service::IAM,
+    prefix: "iam",
+    matches: is_meant,
+    protocol: &Query { xml: XML, validates: true },
+    body: FORM,
+    supplies: |key| {
+        is_listed("awsservicename passedtoservice permissionsboundary policyarn resourcetag/", key)
+    },
+    operations: operations::OPERATIONS,
+};
+
+/// The signature names the service. Without a signature, the operation or the version does.
+fn is_meant(call: &Call) -> bool {
+    let is_ours = |action: String| Route::named(operations::OPERATIONS, &action).is_some();
+    call.path.trim_matches('/').is_empty()
+        && call.scope().map_or_else(
+            || {
+                Form::single(call, "Action").is_some_and(is_ours)
+                    || Form::single(call, "Version").as_deref() == Some(XML.version)
+            },
+            |scope| scope == "iam",
+        )
+}
 
 /// A call of an operation.
 struct Target<'a> {
+    context: &'a Context,
     control: &'a Control,
     caller: &'a Caller,
     form: &'a Form,
 }
 
-/// Carries out an operation, if the caller may use it.
-pub(super) async fn perform(
-    control: &Control,
-    caller: &Caller,
-    operation: Operation,
-    form: &Form,
-) -> Output {
-    // As at AWS: whoever has temporary credentials only could make permanent ones otherwise.
-    if caller.principal.issued.is_some() && caller.principal.kind != Kind::AssumedRole {
-        return Err(Refusal::UnknownKey.into());
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let caller = &*context.caller;
+        // As at AWS: a caller with temporary credentials could otherwise make permanent ones.
+        if caller.principal.issued.is_some() && caller.principal.kind != Kind::AssumedRole {
+            return Err(Refusal::UnknownKey.into());
+        }
+        Ok(Self { context, control: &context.control, caller, form: &context.input.form })
     }
-    let form = &check(form, operation.parameters())?;
-    let target = Target { control, caller, form };
-    repeated(async || {
-        // Everything below reads local documents: first they have all that was committed before
-        // this call.
-        control.catalog.fresh().await?;
-        target.authorize(operation)?;
-        target.carry_out(operation).await
-    })
-    .await
-}
 
-impl Target<'_> {
     fn text(&self, parameter: &str) -> &str {
         self.form.text(parameter)
     }
@@ -111,6 +127,11 @@ impl Target<'_> {
             return Err(Error::conflict(
                 "Some nodes are of an earlier release, which has no users and roles: replace them first.",
             ));
+        }
+        if let Some(text) =
+            self.form.get("PolicyDocument").or(self.form.get("AssumeRolePolicyDocument"))
+        {
+            self.context.review_policy(text);
         }
         Ok(self.control.catalog.commit(edit).await?)
     }

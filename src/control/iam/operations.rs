@@ -1,148 +1,172 @@
 //! The table of IAM's operations. Other ones are answered as unknown.
 
 use super::Target;
-use super::subject::Subject;
-use crate::wire::query::{Output, query_table};
-use turnpike_model::iam::{Group, ManagedPolicy, OpenIdProvider, Role, User};
+use super::subject::Subject::*;
+use crate::operations;
+use turnpike_model::iam;
 
-query_table! {
-    CreateUser: NewUser "UserName! Path PermissionsBoundary Tags" => create_user().await;
-    GetUser: User "UserName" => get_user();
-    ListUsers: Users "PathPrefix Marker MaxItems" => list_users();
-    UpdateUser: User "UserName! NewPath NewUserName" => update_user().await;
-    DeleteUser: User "UserName!" => delete_user().await;
-    TagUser: User "UserName! Tags!" => tag::<User>().await;
-    UntagUser: User "UserName! TagKeys!" => untag::<User>().await;
-    ListUserTags: User "UserName! Marker MaxItems" => list_tags::<User>();
-    PutUserPermissionsBoundary: User "UserName! PermissionsBoundary!"
-        => put_boundary::<User>().await;
-    DeleteUserPermissionsBoundary: User "UserName!" => delete_boundary::<User>().await;
+operations! {
+    CreateUser: Write, on(NewUser) "UserName! Path PermissionsBoundary Tags" => create_user().await;
+    GetUser: Read, on(User) "UserName" => get_user();
+    ListUsers: Read, on(Users) "PathPrefix Marker MaxItems" => list_users();
+    UpdateUser: Write, on(User) "UserName! NewPath NewUserName" => update_user().await;
+    DeleteUser: Write, on(User) "UserName!" => delete_user().await;
+    TagUser: Write, on(User) "UserName! Tags!" => tag::<iam::User>().await;
+    UntagUser: Write, on(User) "UserName! TagKeys!" => untag::<iam::User>().await;
+    ListUserTags: Read, on(User) "UserName! Marker MaxItems" => list_tags::<iam::User>();
+    PutUserPermissionsBoundary: Write, on(User) "UserName! PermissionsBoundary!"
+        => put_boundary::<iam::User>().await;
+    DeleteUserPermissionsBoundary: Write, on(User) "UserName!"
+        => delete_boundary::<iam::User>().await;
 
-    CreateAccessKey: User "UserName ExpiresInSeconds" => create_access_key().await;
-    ListAccessKeys: User "UserName Marker MaxItems" => list_access_keys();
-    UpdateAccessKey: User "UserName AccessKeyId! Status!" => update_access_key().await;
-    DeleteAccessKey: User "UserName AccessKeyId!" => delete_access_key().await;
-    GetAccessKeyLastUsed: KeyOwner "AccessKeyId!" => get_access_key_last_used();
+    CreateAccessKey: Write, on(User) "UserName ExpiresInSeconds" => create_access_key().await;
+    ListAccessKeys: Read, on(User) "UserName Marker MaxItems" => list_access_keys();
+    UpdateAccessKey: Write, on(User) "UserName AccessKeyId! Status!" => update_access_key().await;
+    DeleteAccessKey: Write, on(User) "UserName AccessKeyId!" => delete_access_key().await;
+    GetAccessKeyLastUsed: Read, on(KeyOwner) "AccessKeyId!" => get_access_key_last_used();
 
-    CreateLoginProfile: User "UserName Password PasswordResetRequired"
+    CreateLoginProfile: Write, on(User) "UserName Password PasswordResetRequired"
         => create_login_profile().await;
-    GetLoginProfile: User "UserName" => get_login_profile();
-    UpdateLoginProfile: User "UserName! Password PasswordResetRequired"
+    GetLoginProfile: Read, on(User) "UserName" => get_login_profile();
+    UpdateLoginProfile: Write, on(User) "UserName! Password PasswordResetRequired"
         => update_login_profile().await;
-    DeleteLoginProfile: User "UserName" => delete_login_profile().await;
-    ChangePassword: User "OldPassword! NewPassword!" => change_password().await;
+    DeleteLoginProfile: Write, on(User) "UserName" => delete_login_profile().await;
+    ChangePassword: Write, on(User) "OldPassword! NewPassword!" => change_password().await;
 
-    CreateGroup: NewGroup "Path GroupName!" => create_group().await;
-    GetGroup: Group "GroupName! Marker MaxItems" => get_group();
-    ListGroups: Groups "PathPrefix Marker MaxItems" => list_groups();
-    UpdateGroup: Group "GroupName! NewPath NewGroupName" => update_group().await;
-    DeleteGroup: Group "GroupName!" => delete_group().await;
-    AddUserToGroup: Group "GroupName! UserName!" => add_user_to_group().await;
-    RemoveUserFromGroup: Group "GroupName! UserName!" => remove_user_from_group().await;
-    ListGroupsForUser: User "UserName! Marker MaxItems" => list_groups_for_user();
+    CreateGroup: Write, on(NewGroup) "Path GroupName!" => create_group().await;
+    GetGroup: Read, on(Group) "GroupName! Marker MaxItems" => get_group();
+    ListGroups: Read, on(Groups) "PathPrefix Marker MaxItems" => list_groups();
+    UpdateGroup: Write, on(Group) "GroupName! NewPath NewGroupName" => update_group().await;
+    DeleteGroup: Write, on(Group) "GroupName!" => delete_group().await;
+    AddUserToGroup: Write, on(Group) "GroupName! UserName!" => add_user_to_group().await;
+    RemoveUserFromGroup: Write, on(Group) "GroupName! UserName!" => remove_user_from_group().await;
+    ListGroupsForUser: Read, on(User) "UserName! Marker MaxItems" => list_groups_for_user();
 
-    CreateRole: NewRole
+    CreateRole: Write, on(NewRole)
         "Path RoleName! AssumeRolePolicyDocument! Description MaxSessionDuration PermissionsBoundary Tags"
         => create_role().await;
-    GetRole: Role "RoleName!" => get_role();
-    ListRoles: Roles "PathPrefix Marker MaxItems" => list_roles();
-    UpdateRole: Role "RoleName! Description MaxSessionDuration" => update_role().await;
-    UpdateRoleDescription: Role "RoleName! Description!" => update_role_description().await;
-    UpdateAssumeRolePolicy: Role "RoleName! PolicyDocument!" => update_assume_role_policy().await;
-    DeleteRole: Role "RoleName!" => delete_role().await;
-    TagRole: Role "RoleName! Tags!" => tag::<Role>().await;
-    UntagRole: Role "RoleName! TagKeys!" => untag::<Role>().await;
-    ListRoleTags: Role "RoleName! Marker MaxItems" => list_tags::<Role>();
-    PutRolePermissionsBoundary: Role "RoleName! PermissionsBoundary!"
-        => put_boundary::<Role>().await;
-    DeleteRolePermissionsBoundary: Role "RoleName!" => delete_boundary::<Role>().await;
-    CreateServiceLinkedRole: LinkedRole "AWSServiceName! Description CustomSuffix"
+    GetRole: Read, on(Role) "RoleName!" => get_role();
+    ListRoles: Read, on(Roles) "PathPrefix Marker MaxItems" => list_roles();
+    UpdateRole: Write, on(Role) "RoleName! Description MaxSessionDuration" => update_role().await;
+    UpdateRoleDescription: Write, on(Role) "RoleName! Description!"
+        => update_role_description().await;
+    UpdateAssumeRolePolicy: Write, on(Role) "RoleName! PolicyDocument!"
+        => update_assume_role_policy().await;
+    DeleteRole: Write, on(Role) "RoleName!" => delete_role().await;
+    TagRole: Write, on(Role) "RoleName! Tags!" => tag::<iam::Role>().await;
+    UntagRole: Write, on(Role) "RoleName! TagKeys!" => untag::<iam::Role>().await;
+    ListRoleTags: Read, on(Role) "RoleName! Marker MaxItems" => list_tags::<iam::Role>();
+    PutRolePermissionsBoundary: Write, on(Role) "RoleName! PermissionsBoundary!"
+        => put_boundary::<iam::Role>().await;
+    DeleteRolePermissionsBoundary: Write, on(Role) "RoleName!"
+        => delete_boundary::<iam::Role>().await;
+    CreateServiceLinkedRole: Write, on(LinkedRole) "AWSServiceName! Description CustomSuffix"
         => create_service_linked_role().await;
-    DeleteServiceLinkedRole: Role "RoleName!" => delete_service_linked_role().await;
-    GetServiceLinkedRoleDeletionStatus: Account "DeletionTaskId!"
+    DeleteServiceLinkedRole: Write, on(Role) "RoleName!" => delete_service_linked_role().await;
+    GetServiceLinkedRoleDeletionStatus: Read, on(Account) "DeletionTaskId!"
         => get_service_linked_role_deletion_status();
 
-    PutUserPolicy: User "UserName! PolicyName! PolicyDocument!" => put_policy::<User>().await;
-    GetUserPolicy: User "UserName! PolicyName!" => get_inline_policy::<User>();
-    ListUserPolicies: User "UserName! Marker MaxItems" => list_inline_policies::<User>();
-    DeleteUserPolicy: User "UserName! PolicyName!" => delete_inline_policy::<User>().await;
-    PutGroupPolicy: Group "GroupName! PolicyName! PolicyDocument!" => put_policy::<Group>().await;
-    GetGroupPolicy: Group "GroupName! PolicyName!" => get_inline_policy::<Group>();
-    ListGroupPolicies: Group "GroupName! Marker MaxItems" => list_inline_policies::<Group>();
-    DeleteGroupPolicy: Group "GroupName! PolicyName!" => delete_inline_policy::<Group>().await;
-    PutRolePolicy: Role "RoleName! PolicyName! PolicyDocument!" => put_policy::<Role>().await;
-    GetRolePolicy: Role "RoleName! PolicyName!" => get_inline_policy::<Role>();
-    ListRolePolicies: Role "RoleName! Marker MaxItems" => list_inline_policies::<Role>();
-    DeleteRolePolicy: Role "RoleName! PolicyName!" => delete_inline_policy::<Role>().await;
+    PutUserPolicy: Write, on(User) "UserName! PolicyName! PolicyDocument!"
+        => put_policy::<iam::User>().await;
+    GetUserPolicy: Read, on(User) "UserName! PolicyName!" => get_inline_policy::<iam::User>();
+    ListUserPolicies: Read, on(User) "UserName! Marker MaxItems"
+        => list_inline_policies::<iam::User>();
+    DeleteUserPolicy: Write, on(User) "UserName! PolicyName!"
+        => delete_inline_policy::<iam::User>().await;
+    PutGroupPolicy: Write, on(Group) "GroupName! PolicyName! PolicyDocument!"
+        => put_policy::<iam::Group>().await;
+    GetGroupPolicy: Read, on(Group) "GroupName! PolicyName!" => get_inline_policy::<iam::Group>();
+    ListGroupPolicies: Read, on(Group) "GroupName! Marker MaxItems"
+        => list_inline_policies::<iam::Group>();
+    DeleteGroupPolicy: Write, on(Group) "GroupName! PolicyName!"
+        => delete_inline_policy::<iam::Group>().await;
+    PutRolePolicy: Write, on(Role) "RoleName! PolicyName! PolicyDocument!"
+        => put_policy::<iam::Role>().await;
+    GetRolePolicy: Read, on(Role) "RoleName! PolicyName!" => get_inline_policy::<iam::Role>();
+    ListRolePolicies: Read, on(Role) "RoleName! Marker MaxItems"
+        => list_inline_policies::<iam::Role>();
+    DeleteRolePolicy: Write, on(Role) "RoleName! PolicyName!"
+        => delete_inline_policy::<iam::Role>().await;
 
-    CreatePolicy: Policy "PolicyName! Path PolicyDocument! Description Tags"
+    CreatePolicy: Write, on(Policy) "PolicyName! Path PolicyDocument! Description Tags"
         => create_policy().await;
-    GetPolicy: Policy "PolicyArn!" => get_policy();
-    ListPolicies: Policies "Scope OnlyAttached PathPrefix PolicyUsageFilter Marker MaxItems"
+    GetPolicy: Read, on(Policy) "PolicyArn!" => get_policy();
+    ListPolicies: Read, on(Policies)
+        "Scope OnlyAttached PathPrefix PolicyUsageFilter Marker MaxItems"
         => list_policies();
-    DeletePolicy: Policy "PolicyArn!" => delete_policy().await;
-    CreatePolicyVersion: Policy "PolicyArn! PolicyDocument! SetAsDefault"
+    DeletePolicy: Write, on(Policy) "PolicyArn!" => delete_policy().await;
+    CreatePolicyVersion: Write, on(Policy) "PolicyArn! PolicyDocument! SetAsDefault"
         => create_policy_version().await;
-    GetPolicyVersion: Policy "PolicyArn! VersionId!" => get_policy_version();
-    ListPolicyVersions: Policy "PolicyArn! Marker MaxItems" => list_policy_versions();
-    SetDefaultPolicyVersion: Policy "PolicyArn! VersionId!" => set_default_policy_version().await;
-    DeletePolicyVersion: Policy "PolicyArn! VersionId!" => delete_policy_version().await;
-    TagPolicy: Policy "PolicyArn! Tags!" => tag::<ManagedPolicy>().await;
-    UntagPolicy: Policy "PolicyArn! TagKeys!" => untag::<ManagedPolicy>().await;
-    ListPolicyTags: Policy "PolicyArn! Marker MaxItems" => list_tags::<ManagedPolicy>();
-    ListEntitiesForPolicy: Policy
+    GetPolicyVersion: Read, on(Policy) "PolicyArn! VersionId!" => get_policy_version();
+    ListPolicyVersions: Read, on(Policy) "PolicyArn! Marker MaxItems" => list_policy_versions();
+    SetDefaultPolicyVersion: Write, on(Policy) "PolicyArn! VersionId!"
+        => set_default_policy_version().await;
+    DeletePolicyVersion: Write, on(Policy) "PolicyArn! VersionId!" => delete_policy_version().await;
+    TagPolicy: Write, on(Policy) "PolicyArn! Tags!" => tag::<iam::ManagedPolicy>().await;
+    UntagPolicy: Write, on(Policy) "PolicyArn! TagKeys!" => untag::<iam::ManagedPolicy>().await;
+    ListPolicyTags: Read, on(Policy) "PolicyArn! Marker MaxItems"
+        => list_tags::<iam::ManagedPolicy>();
+    ListEntitiesForPolicy: Read, on(Policy)
         "PolicyArn! EntityFilter PathPrefix PolicyUsageFilter Marker MaxItems"
         => list_entities_for_policy();
 
-    AttachUserPolicy: User "UserName! PolicyArn!" => attach::<User>().await;
-    DetachUserPolicy: User "UserName! PolicyArn!" => detach::<User>().await;
-    ListAttachedUserPolicies: User "UserName! PathPrefix Marker MaxItems"
-        => list_attached::<User>();
-    AttachGroupPolicy: Group "GroupName! PolicyArn!" => attach::<Group>().await;
-    DetachGroupPolicy: Group "GroupName! PolicyArn!" => detach::<Group>().await;
-    ListAttachedGroupPolicies: Group "GroupName! PathPrefix Marker MaxItems"
-        => list_attached::<Group>();
-    AttachRolePolicy: Role "RoleName! PolicyArn!" => attach::<Role>().await;
-    DetachRolePolicy: Role "RoleName! PolicyArn!" => detach::<Role>().await;
-    ListAttachedRolePolicies: Role "RoleName! PathPrefix Marker MaxItems"
-        => list_attached::<Role>();
+    AttachUserPolicy: Write, on(User) "UserName! PolicyArn!" => attach::<iam::User>().await;
+    DetachUserPolicy: Write, on(User) "UserName! PolicyArn!" => detach::<iam::User>().await;
+    ListAttachedUserPolicies: Read, on(User) "UserName! PathPrefix Marker MaxItems"
+        => list_attached::<iam::User>();
+    AttachGroupPolicy: Write, on(Group) "GroupName! PolicyArn!" => attach::<iam::Group>().await;
+    DetachGroupPolicy: Write, on(Group) "GroupName! PolicyArn!" => detach::<iam::Group>().await;
+    ListAttachedGroupPolicies: Read, on(Group) "GroupName! PathPrefix Marker MaxItems"
+        => list_attached::<iam::Group>();
+    AttachRolePolicy: Write, on(Role) "RoleName! PolicyArn!" => attach::<iam::Role>().await;
+    DetachRolePolicy: Write, on(Role) "RoleName! PolicyArn!" => detach::<iam::Role>().await;
+    ListAttachedRolePolicies: Read, on(Role) "RoleName! PathPrefix Marker MaxItems"
+        => list_attached::<iam::Role>();
 
-    CreateOpenIDConnectProvider: Provider "Url! ClientIDList ThumbprintList Tags"
+    CreateOpenIDConnectProvider: Write, on(Provider) "Url! ClientIDList ThumbprintList Tags"
         => create_provider().await;
-    GetOpenIDConnectProvider: Provider "OpenIDConnectProviderArn!" => get_provider();
-    ListOpenIDConnectProviders: Provider "" => list_providers();
-    DeleteOpenIDConnectProvider: Provider "OpenIDConnectProviderArn!" => delete_provider().await;
-    AddClientIDToOpenIDConnectProvider: Provider "OpenIDConnectProviderArn! ClientID!"
+    GetOpenIDConnectProvider: Read, on(Provider) "OpenIDConnectProviderArn!" => get_provider();
+    ListOpenIDConnectProviders: Read, on(Provider) "" => list_providers();
+    DeleteOpenIDConnectProvider: Write, on(Provider) "OpenIDConnectProviderArn!"
+        => delete_provider().await;
+    AddClientIDToOpenIDConnectProvider: Write, on(Provider) "OpenIDConnectProviderArn! ClientID!"
         => add_client_id().await;
-    RemoveClientIDFromOpenIDConnectProvider: Provider "OpenIDConnectProviderArn! ClientID!"
+    RemoveClientIDFromOpenIDConnectProvider: Write, on(Provider)
+        "OpenIDConnectProviderArn! ClientID!"
         => remove_client_id().await;
-    UpdateOpenIDConnectProviderThumbprint: Provider "OpenIDConnectProviderArn! ThumbprintList!"
+    UpdateOpenIDConnectProviderThumbprint: Write, on(Provider)
+        "OpenIDConnectProviderArn! ThumbprintList!"
         => update_thumbprints().await;
-    TagOpenIDConnectProvider: Provider "OpenIDConnectProviderArn! Tags!"
-        => tag::<OpenIdProvider>().await;
-    UntagOpenIDConnectProvider: Provider "OpenIDConnectProviderArn! TagKeys!"
-        => untag::<OpenIdProvider>().await;
-    ListOpenIDConnectProviderTags: Provider "OpenIDConnectProviderArn! Marker MaxItems"
-        => list_tags::<OpenIdProvider>();
+    TagOpenIDConnectProvider: Write, on(Provider) "OpenIDConnectProviderArn! Tags!"
+        => tag::<iam::OpenIdProvider>().await;
+    UntagOpenIDConnectProvider: Write, on(Provider) "OpenIDConnectProviderArn! TagKeys!"
+        => untag::<iam::OpenIdProvider>().await;
+    ListOpenIDConnectProviderTags: Read, on(Provider) "OpenIDConnectProviderArn! Marker MaxItems"
+        => list_tags::<iam::OpenIdProvider>();
 
-    SimulatePrincipalPolicy: Source
+    SimulatePrincipalPolicy: Read, on(Source)
         "PolicySourceArn! PolicyInputList PermissionsBoundaryPolicyInputList ActionNames! ResourceArns ResourcePolicy ResourceOwner CallerArn ContextEntries ResourceHandlingOption MaxItems Marker"
         => simulate_principal_policy();
-    SimulateCustomPolicy: Account
+    SimulateCustomPolicy: Read, on(Account)
         "PolicyInputList! PermissionsBoundaryPolicyInputList ActionNames! ResourceArns ResourcePolicy ResourceOwner CallerArn ContextEntries ResourceHandlingOption MaxItems Marker"
         => simulate_custom_policy();
 
-    ListMFADevices: User "UserName Marker MaxItems" => list_mfa_devices();
-    ListVirtualMFADevices: Account "AssignmentStatus Marker MaxItems" => list_virtual_mfa_devices();
-    ListSSHPublicKeys: User "UserName Marker MaxItems" => list_ssh_public_keys();
-    ListSigningCertificates: User "UserName Marker MaxItems" => list_signing_certificates();
-    ListServerCertificates: Account "PathPrefix Marker MaxItems" => list_server_certificates();
-    ListServiceSpecificCredentials: User "UserName ServiceName AllUsers Marker MaxItems"
+    ListMFADevices: Read, on(User) "UserName Marker MaxItems" => list_mfa_devices();
+    ListVirtualMFADevices: Read, on(Account) "AssignmentStatus Marker MaxItems"
+        => list_virtual_mfa_devices();
+    ListSSHPublicKeys: Read, on(User) "UserName Marker MaxItems" => list_ssh_public_keys();
+    ListSigningCertificates: Read, on(User) "UserName Marker MaxItems"
+        => list_signing_certificates();
+    ListServerCertificates: Read, on(Account) "PathPrefix Marker MaxItems"
+        => list_server_certificates();
+    ListServiceSpecificCredentials: Read, on(User) "UserName ServiceName AllUsers Marker MaxItems"
         => list_service_specific_credentials();
-    ListInstanceProfiles: Account "PathPrefix Marker MaxItems" => list_instance_profiles();
-    ListInstanceProfilesForRole: Role "RoleName! Marker MaxItems" => list_instance_profiles();
-    ListAccountAliases: Account "Marker MaxItems" => list_account_aliases();
-    ListSAMLProviders: Account "" => list_saml_providers();
-    GetAccountSummary: Account "" => get_account_summary();
-    GetAccountPasswordPolicy: Account "" => no_password_policy();
+    ListInstanceProfiles: Read, on(Account) "PathPrefix Marker MaxItems"
+        => list_instance_profiles();
+    ListInstanceProfilesForRole: Read, on(Role) "RoleName! Marker MaxItems"
+        => list_instance_profiles();
+    ListAccountAliases: Read, on(Account) "Marker MaxItems" => list_account_aliases();
+    ListSAMLProviders: Read, on(Account) "" => list_saml_providers();
+    GetAccountSummary: Read, on(Account) "" => get_account_summary();
+    GetAccountPasswordPolicy: Read, on(Account) "" => no_password_policy();
 }

@@ -3,65 +3,69 @@
 
 use std::sync::Arc;
 
-use serde_json::Value;
-
 use super::Target;
-use super::operations::{Operation, Route};
-use crate::permissions::{Context, Permissions, entries, texts};
+use crate::access::{Need, Needs};
 use crate::wire::Error;
 use turnpike_catalog::keys;
 use turnpike_functions::{Reference, policy};
-use turnpike_iam::Caller;
 use turnpike_identity::policy::ResourcePolicy;
 use turnpike_model::function::LATEST;
-
-/// Condition keys of Lambda's with the member of a request that has their value.
-const MEMBERS: &[(&str, &str)] =
-    &[("lambda:principal", "/Principal"), ("lambda:functionurlauthtype", "/FunctionUrlAuthType")];
+use turnpike_model::rest::Strings;
 
 impl Target<'_> {
-    /// The call as its caller's policies see it.
-    pub(super) fn permissions(
-        &self,
-        route: &Route,
-        caller: Caller,
-    ) -> Result<Arc<Permissions>, Error> {
-        let named = match route.operation {
-            Operation::GetAccountSettings | Operation::ListFunctions => None,
-            Operation::CreateFunction => match self.body.text("FunctionName")? {
-                Some(name) => {
-                    self.check_region(route.operation, &name)?;
-                    Some(self.functions.arn_scope().parse(&name, None)?)
-                }
-                None => None,
-            },
-            operation => {
-                self.check_region(operation, route.first())?;
-                let named = self.read(route.first())?;
-                let qualifier = named.qualifier.filter(|_| operation.is_of_qualifier());
-                Some(Reference { qualifier, ..named })
+    pub(super) fn account(&self) -> Needs {
+        Ok(vec![self.context.need("*")])
+    }
+
+    pub(super) fn new_function(&self) -> Needs {
+        let Some(name) = self.body.text("FunctionName")? else { return self.account() };
+        self.check_region(&name)?;
+        let need = self.need(&self.functions.arn_scope().parse(&name, None)?)?;
+        Ok(need.and_if(self.body.has("Tags"), "lambda:TagResource"))
+    }
+
+    /// The function in the path, whichever version or alias the call names.
+    pub(super) fn function(&self) -> Needs {
+        Ok(vec![self.need(&Reference { qualifier: None, ..self.named()? })?])
+    }
+
+    /// The function in the path, with its version or alias.
+    pub(super) fn qualified(&self) -> Needs {
+        Ok(vec![self.need(&self.named()?)?])
+    }
+
+    fn named(&self) -> Result<Reference, Error> {
+        self.check_region(self.context.first())?;
+        self.read(self.context.first())
+    }
+
+    /// Members that an operation ignores are not values of condition keys.
+    fn need(&self, named: &Reference) -> Result<Need, Error> {
+        let mut need = self.context.need(self.arn(&named.name, named.qualifier.as_deref()));
+        need.policy = self.policy_of(named)?.map(Arc::new);
+        let (mut added, mut removed) = (Strings::new(), Vec::new());
+        match self.context.operation() {
+            "CreateFunction" | "TagResource" => {
+                added = self.body.strings("Tags")?.unwrap_or_default()
             }
-        };
-        let arn = |named: &Reference| self.arn(&named.name, named.qualifier.as_deref());
-        let resource = named.as_ref().map_or_else(|| "*".to_owned(), arn);
-        let mut needed = vec![(action(route.operation), resource.clone())];
-        if route.operation == Operation::CreateFunction && self.body.has("Tags") {
-            needed.push(("lambda:TagResource".to_owned(), resource.clone()));
+            "UntagResource" => removed = self.call.parameters("tagKeys"),
+            "AddPermission" => {
+                need = need
+                    .with_key("lambda:principal", self.body.text("Principal")?)
+                    .with_key("lambda:functionurlauthtype", self.body.text("FunctionUrlAuthType")?);
+            }
+            _ => {}
         }
-        let of_resource = match &named {
-            Some(named) => self.policy_of(named)?,
-            None => None,
-        };
-        let context = self.context(named, route.operation);
-        Ok(Arc::new(Permissions { caller, resource, needed, of_resource, context }))
+        let found = self.control.catalog.read(|it| it.get(&keys::function(&named.name)))?;
+        Ok(need.with_tags(&found.map(|it| it.value.tags).unwrap_or_default(), &added, &removed))
     }
 
     /// Rejects the ARN of a function in another region than the call's. Responses have ARNs of the
     /// cluster's region, so clients of all regions may use those, except to delete a function.
-    fn check_region(&self, operation: Operation, function: &str) -> Result<(), Error> {
+    fn check_region(&self, function: &str) -> Result<(), Error> {
         let called = self.control.region_of(self.call);
         let mut scope = self.functions.arn_scope().clone();
-        if operation == Operation::DeleteFunction {
+        if self.context.operation() == "DeleteFunction" {
             scope.region.clone_from(&called);
         }
         Ok(scope.check_region(function, &called)?)
@@ -79,51 +83,5 @@ impl Target<'_> {
             tracing::error!(%error, function = %named.name, "a function's policy can't be read");
             Error::internal()
         })
-    }
-
-    /// What policies can ask about the call, and about the function.
-    fn context(&self, named: Option<Reference>, operation: Operation) -> Context {
-        let (catalog, call) = (self.control.catalog.clone(), self.call.clone());
-        let tags = move || {
-            let found = catalog.read(|it| it.get(&keys::function(&named.as_ref()?.name)).ok()?);
-            serde_json::json!(found.map(|found| found.value.tags))
-        };
-        Box::new(move |key: &str| {
-            // An event is nothing that a policy could ask about, nor is what an operation ignores.
-            let has_member = match key {
-                "lambda:principal" | "lambda:functionurlauthtype" => {
-                    operation == Operation::AddPermission
-                }
-                _ => operation.has_tags(),
-            };
-            let body = || match has_member {
-                true => serde_json::from_slice::<Value>(&call.body).unwrap_or_default(),
-                false => Value::Null,
-            };
-            if let Some(name) = key.strip_prefix("aws:resourcetag/") {
-                return entries(&tags(), name);
-            }
-            if let Some(name) = key.strip_prefix("aws:requesttag/") {
-                return entries(&body()["Tags"], name);
-            }
-            if key == "aws:tagkeys" {
-                let body = body();
-                let given = body["Tags"].as_object().into_iter().flatten();
-                let removed = call.parameters("tagKeys").into_iter().filter(|_| has_member);
-                return given.map(|(name, _)| name.clone()).chain(removed).collect();
-            }
-            let member = MEMBERS.iter().find(|(known, _)| *known == key);
-            member.map(|(_, path)| texts(&body(), path)).unwrap_or_default()
-        })
-    }
-}
-
-/// The action that an operation is. All but one way to invoke a function are the same action.
-fn action(operation: Operation) -> String {
-    match operation {
-        Operation::Invoke | Operation::InvokeWithResponseStream => {
-            "lambda:InvokeFunction".to_owned()
-        }
-        other => format!("lambda:{other:?}"),
     }
 }

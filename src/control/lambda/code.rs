@@ -6,13 +6,11 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use turnpike_cluster::BlobId;
 
-use super::operations::Operation;
 use super::{Target, errors};
 use crate::wire::{Answer, Error, Input};
 use crate::{Authentication, Control, blobs, s3};
 use turnpike_catalog::{Catalog, Stored, keys};
 use turnpike_functions::archive;
-use turnpike_iam::Caller;
 use turnpike_identity::sigv4;
 use turnpike_model::function::{Code, FunctionName, LATEST};
 
@@ -26,15 +24,9 @@ pub(super) struct Package(pub(super) Code);
 
 impl Target<'_> {
     /// Checks and stores the package of a call.
-    pub(super) async fn take_package(
-        &self,
-        operation: Operation,
-        caller: &Caller,
-    ) -> Result<Option<Package>, Error> {
-        let source = match operation {
-            Operation::CreateFunction => self.body.object("Code")?,
-            _ => None,
-        };
+    pub(super) async fn take_package(&self) -> Result<Option<Package>, Error> {
+        let is_new = self.context.operation() == "CreateFunction";
+        let source = if is_new { self.body.object("Code")? } else { None };
         let source = source.as_ref().unwrap_or(self.body);
         if source.has("ImageUri") {
             return Err(errors::invalid(
@@ -43,7 +35,7 @@ impl Target<'_> {
         }
         let bytes = match (source.blob("ZipFile")?, source.has("S3Bucket") || source.has("S3Key")) {
             (None, false) => return Ok(None),
-            (None, true) => self.read_object(source, caller).await?,
+            (None, true) => self.read_object(source).await?,
             (Some(_), true) => {
                 return Err(errors::invalid(
                     "Please do not provide other FunctionCode parameters when providing a ZipFile.",
@@ -61,8 +53,7 @@ impl Target<'_> {
         let checked = tokio::task::spawn_blocking(check).await.map_err(|_| Error::internal())?;
         checked.map_err(|error| errors::invalid(error.to_string()))?;
         // That it is enough of a package to be kept says nothing of a call that is only tried.
-        if operation == Operation::UpdateFunctionCode && self.body.boolean("DryRun")? == Some(true)
-        {
+        if !is_new && self.body.boolean("DryRun")? == Some(true) {
             let sha256 = sigv4::hex_sha256(&bytes);
             return Ok(Some(Package(Code { sha256, size: bytes.len() as u64 })));
         }
@@ -77,14 +68,14 @@ impl Target<'_> {
     }
 
     /// Reads a package from one of the cluster's buckets, with the caller's permissions.
-    async fn read_object(&self, source: &Input, caller: &Caller) -> Result<Bytes, Error> {
+    async fn read_object(&self, source: &Input) -> Result<Bytes, Error> {
         let (Some(bucket), Some(key)) = (source.text("S3Bucket")?, source.text("S3Key")?) else {
             return Err(errors::invalid(
                 "S3 Bucket and Key are required for uploading with S3 parameters.",
             ));
         };
         let address = s3::Address { bucket, key, version: source.text("S3ObjectVersion")? };
-        s3::read(self.control, self.call, caller, &address).await.map_err(|error| match error.parts() {
+        s3::read(self.context, address).await.map_err(|error| match error.parts() {
             (400 | 404, code, message) => errors::invalid(format!(
                 "Error occurred while GetObject. S3 Error Code: {code}. S3 Error Message: {message}"
             )),

@@ -24,7 +24,7 @@ impl Target<'_> {
         violations.present(self.body.has("Code"), "code");
         violations.check()?;
         let name = self.functions.arn_scope().parse(&named, None)?.name;
-        let Some(Package(code)) = &self.package else {
+        let Some(Package(code)) = self.context.once(self.take_package()).await? else {
             return Err(errors::invalid("Please provide a source for function code."));
         };
         let mut latest = self.blank(code.clone());

@@ -7,7 +7,7 @@ use futures_util::StreamExt;
 use futures_util::stream::unfold;
 use serde_json::Value;
 
-use super::{Target, errors, event_stream, refuse};
+use super::{Target, errors, event_stream};
 use crate::wire::{Answer, BodyStream, Error, Members, Violations};
 use turnpike_functions::{Invocation, InvocationKind, InvokeError, Invoked, Response};
 
@@ -36,7 +36,7 @@ impl Target<'_> {
                 violations.one_of(other, "invocationType", &["Event", "RequestResponse", "DryRun"]);
                 return violations
                     .check()
-                    .map_or_else(|error| refuse(&error), |()| Answer::empty(204));
+                    .map_or_else(|error| errors::answer(&error), |()| Answer::empty(204));
             }
         };
         let invocation = Invocation {
@@ -97,7 +97,7 @@ impl Target<'_> {
                 let body = Bytes::from(serde_json::json!({"Status": invoked.status}).to_string());
                 Answer { body, ..Answer::empty(invoked.status) }
             }
-            Err(error) => refuse(&Error::from(error)),
+            Err(error) => errors::answer(&Error::from(error)),
         })
     }
 }

@@ -24,22 +24,47 @@ mod versions;
 
 use uuid::Uuid;
 
-use super::bodies::{Expected, Format};
-use super::wire::{Answer, Call, Error, Input};
-use super::{Control, repeated};
-use code::Package;
-use operations::Operation;
-pub(super) use operations::route;
+use crate::bodies::{Expected, Format};
+use crate::protocols::Rest;
+use crate::wire::{Call, Error, Input};
+use crate::{Context, Control, Service, is_listed};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_functions::{Functions, MAX_EVENT, Reference};
-use turnpike_iam::Caller;
+use turnpike_identity::sigv4;
 use turnpike_model::function::{Function, FunctionName};
 
-/// Maximum size of a request with a package, in bytes: AWS's limit for 50 MB in base64.
-const MAX_UPLOAD: usize = 70_167_211;
+/// Maximum size of a request without a package, in bytes. An event that is a little too large gets an
+/// error of its own.
+const MAX_REQUEST: usize = MAX_EVENT + 1024 * 1024;
+
+/// This service.
+pub const SERVICE: Service = Service {
+    signature: sigv4::Service::LAMBDA,
+    prefix: "lambda",
+    matches: is_meant,
+    protocol: &Rest {
+        labels: &[
+            ("aliases", "name"),
+            ("functions", "functionName"),
+            ("policy", "statementId"),
+            ("tags", "resourceArn"),
+        ],
+        unknown: |Call { method, path, .. }| {
+            let message =
+                format!("Lambda's operation {method} {path} is not one that is served here");
+            Error::unknown_operation(message)
+        },
+        reject: errors::answer,
+        translate: |error| error,
+        nests_input: false,
+    },
+    body: Expected::new(Format::Json, MAX_REQUEST),
+    supplies: |key| is_listed("functionurlauthtype principal", key),
+    operations: operations::OPERATIONS,
+};
 
 /// Whether a call is for Lambda: its paths begin with a date, and no other service's here do.
-pub(super) fn is_meant(call: &Call) -> bool {
+fn is_meant(call: &Call) -> bool {
     let first = call.path.trim_start_matches('/').split('/').next().unwrap_or_default().as_bytes();
     first.len() == 10
         && first.iter().enumerate().all(|(at, byte)| match at {
@@ -48,74 +73,27 @@ pub(super) fn is_meant(call: &Call) -> bool {
         })
 }
 
-/// What the body of a call for Lambda must be like.
-pub(super) fn expected_body(call: &Call) -> Option<Expected> {
-    if !is_meant(call) {
-        return None;
-    }
-    let is_code = call.path.ends_with("/functions")
-        || call.path.ends_with("/functions/")
-        || call.path.ends_with("/code");
-    // An event that is a little too large is refused with words of its own.
-    let limit = if is_code { MAX_UPLOAD } else { MAX_EVENT + 1024 * 1024 };
-    let is_event = route(call).is_ok_and(|route| route.operation.is_invocation());
-    Some(Expected::new(if is_event { Format::Opaque } else { Format::Json }, limit))
-}
-
-/// The answer to a call that fails.
-pub(super) fn refuse(error: &Error) -> Answer {
-    errors::answer(error)
-}
-
-/// Answers a call for Lambda.
-pub(super) async fn answer(
-    control: &Control,
-    call: &Call,
-    caller: Caller,
-) -> Result<Answer, Error> {
-    let Some(functions) = &control.functions else {
-        return Err(Error::unknown_operation(
-            "Functions are off on this node. Start it with --functions DIR, or with TURNPIKE_FUNCTIONS=on in its \
-             environment.",
-        ));
-    };
-    let route = route(call)?;
-    let operation = route.operation;
-    let has_members = call.method != "GET" && !operation.is_invocation();
-    let body = if has_members { Input::read(&call.body)? } else { Input::default() };
-    let target = Target { control, functions, call, body: &body, package: None };
-    let permissions = target.permissions(&route, caller)?;
-    permissions.check()?;
-    let control = &control.limited_by(&permissions);
-    let mut target = Target { control, ..target };
-    // Whoever invokes finds what was made before on every node: changes are settled before they are
-    // answered.
-    if operation.is_invocation() {
-        return target.carry_out(&route).await;
-    }
-    if matches!(operation, Operation::CreateFunction | Operation::UpdateFunctionCode) {
-        target.package = target.take_package(operation, &permissions.caller).await?;
-    }
-    repeated(async || {
-        // Everything below reads local documents: first they have all that was committed before
-        // this call.
-        control.catalog.fresh().await?;
-        target.carry_out(&route).await
-    })
-    .await
-}
-
 /// A call that has found its operation.
 struct Target<'a> {
+    context: &'a Context,
     control: &'a Control,
     functions: &'a Functions,
     call: &'a Call,
     body: &'a Input,
-    /// The package that the call brought, checked and stored.
-    package: Option<Package>,
 }
 
-impl Target<'_> {
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let Context { control, call, input, .. } = context;
+        let functions = control.functions().ok_or_else(|| {
+            Error::unknown_operation(
+                "Functions are off on this node. Start it with --functions DIR, or with \
+                 TURNPIKE_FUNCTIONS=on in its environment.",
+            )
+        })?;
+        Ok(Self { context, control, functions, call, body: &input.members })
+    }
+
     /// The function that a path names, and the qualifier in it or in the query.
     fn read(&self, text: &str) -> Result<Reference, Error> {
         let qualifier = self.call.parameter("Qualifier");

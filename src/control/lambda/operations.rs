@@ -2,126 +2,74 @@
 //!
 //! Source: the service model `lambda/2015-03-31`; a scenario compares this table with botocore's.
 
-use super::Target;
-use crate::wire::{self, Answer, Call, Error, find_operation, operation_table};
+use super::{MAX_REQUEST, Target};
+use crate::Consistency::Local;
+use crate::bodies::{Expected, Format};
+use crate::operations;
 
-operation_table! {
-    GetAccountSettings: GET "/2016-08-19/account-settings" => get_account_settings();
-    CreateFunction: POST "/2015-03-31/functions" => create_function().await;
-    ListFunctions: GET "/2015-03-31/functions" => list_functions();
-    GetFunction: GET "/2015-03-31/functions/{}" => get_function(first);
-    DeleteFunction: DELETE "/2015-03-31/functions/{}" => delete_function(first).await;
-    GetFunctionConfiguration: GET "/2015-03-31/functions/{}/configuration"
+/// A request with a package: AWS's limit for 50 MB in base64.
+const PACKAGE: Option<Expected> = Some(Expected::new(Format::Json, 70_167_211));
+/// An event. An invocation needs no catch-up, because changes return only when all nodes have them.
+const EVENT: Option<Expected> = Some(Expected::new(Format::Opaque, MAX_REQUEST));
+
+operations! {
+    GetAccountSettings: Read GET "/2016-08-19/account-settings", account()
+        => get_account_settings();
+    CreateFunction: Write POST "/2015-03-31/functions", new_function(),
+        body: PACKAGE, resource_in_head: false
+        => create_function().await;
+    ListFunctions: Read GET "/2015-03-31/functions", account() => list_functions();
+    GetFunction: Read GET "/2015-03-31/functions/{}", qualified() => get_function(first);
+    DeleteFunction: Write DELETE "/2015-03-31/functions/{}", qualified()
+        => delete_function(first).await;
+    GetFunctionConfiguration: Read GET "/2015-03-31/functions/{}/configuration", qualified()
         => get_function_configuration(first);
-    UpdateFunctionConfiguration: PUT "/2015-03-31/functions/{}/configuration"
+    UpdateFunctionConfiguration: Write PUT "/2015-03-31/functions/{}/configuration", function()
         => update_function_configuration(first).await;
-    UpdateFunctionCode: PUT "/2015-03-31/functions/{}/code" => update_function_code(first).await;
-    PublishVersion: POST "/2015-03-31/functions/{}/versions" => publish_version(first).await;
-    ListVersionsByFunction: GET "/2015-03-31/functions/{}/versions"
+    UpdateFunctionCode: Write PUT "/2015-03-31/functions/{}/code", function(), body: PACKAGE
+        => update_function_code(first).await;
+    PublishVersion: Write POST "/2015-03-31/functions/{}/versions", function()
+        => publish_version(first).await;
+    ListVersionsByFunction: Read GET "/2015-03-31/functions/{}/versions", function()
         => list_versions_by_function(first);
-    CreateAlias: POST "/2015-03-31/functions/{}/aliases" => create_alias(first).await;
-    ListAliases: GET "/2015-03-31/functions/{}/aliases" => list_aliases(first);
-    GetAlias: GET "/2015-03-31/functions/{}/aliases/{}" => get_alias(first, second);
-    UpdateAlias: PUT "/2015-03-31/functions/{}/aliases/{}" => update_alias(first, second).await;
-    DeleteAlias: DELETE "/2015-03-31/functions/{}/aliases/{}" => delete_alias(first, second).await;
-    AddPermission: POST "/2015-03-31/functions/{}/policy" => add_permission(first).await;
-    GetPolicy: GET "/2015-03-31/functions/{}/policy" => get_policy(first);
-    RemovePermission: DELETE "/2015-03-31/functions/{}/policy/{}"
+    CreateAlias: Write POST "/2015-03-31/functions/{}/aliases", function()
+        => create_alias(first).await;
+    ListAliases: Read GET "/2015-03-31/functions/{}/aliases", function() => list_aliases(first);
+    GetAlias: Read GET "/2015-03-31/functions/{}/aliases/{}", function()
+        => get_alias(first, second);
+    UpdateAlias: Write PUT "/2015-03-31/functions/{}/aliases/{}", function()
+        => update_alias(first, second).await;
+    DeleteAlias: Write DELETE "/2015-03-31/functions/{}/aliases/{}", function()
+        => delete_alias(first, second).await;
+    AddPermission: Write POST "/2015-03-31/functions/{}/policy", qualified()
+        => add_permission(first).await;
+    GetPolicy: Read GET "/2015-03-31/functions/{}/policy", qualified() => get_policy(first);
+    RemovePermission: Write DELETE "/2015-03-31/functions/{}/policy/{}", qualified()
         => remove_permission(first, second).await;
-    Invoke: POST "/2015-03-31/functions/{}/invocations" => invoke(first).await;
-    InvokeWithResponseStream: POST "/2021-11-15/functions/{}/response-streaming-invocations"
+    Invoke: Data POST "/2015-03-31/functions/{}/invocations", qualified(),
+        action: "InvokeFunction", body: EVENT, consistency: Local
+        => invoke(first).await;
+    InvokeWithResponseStream: Data POST "/2021-11-15/functions/{}/response-streaming-invocations", qualified(),
+        action: "InvokeFunction", body: EVENT, consistency: Local
         => invoke_with_response_stream(first).await;
-    InvokeAsync: POST "/2014-11-13/functions/{}/invoke-async" => invoke_async(first).await;
-    PutFunctionConcurrency: PUT "/2017-10-31/functions/{}/concurrency"
+    InvokeAsync: Data POST "/2014-11-13/functions/{}/invoke-async", qualified(),
+        body: EVENT, consistency: Local
+        => invoke_async(first).await;
+    PutFunctionConcurrency: Write PUT "/2017-10-31/functions/{}/concurrency", function()
         => put_function_concurrency(first).await;
-    DeleteFunctionConcurrency: DELETE "/2017-10-31/functions/{}/concurrency"
+    DeleteFunctionConcurrency: Write DELETE "/2017-10-31/functions/{}/concurrency", function()
         => delete_function_concurrency(first).await;
-    GetFunctionConcurrency: GET "/2019-09-30/functions/{}/concurrency"
+    GetFunctionConcurrency: Read GET "/2019-09-30/functions/{}/concurrency", function()
         => get_function_concurrency(first);
-    GetFunctionCodeSigningConfig: GET "/2020-06-30/functions/{}/code-signing-config"
+    GetFunctionCodeSigningConfig: Read GET "/2020-06-30/functions/{}/code-signing-config", function()
         => get_function_code_signing_config(first);
-    GetRuntimeManagementConfig: GET "/2021-07-20/functions/{}/runtime-management-config"
+    GetRuntimeManagementConfig: Read GET "/2021-07-20/functions/{}/runtime-management-config", function()
         => get_runtime_management_config(first);
-    PutRuntimeManagementConfig: PUT "/2021-07-20/functions/{}/runtime-management-config"
+    PutRuntimeManagementConfig: Write PUT "/2021-07-20/functions/{}/runtime-management-config", function()
         => put_runtime_management_config(first).await;
-    GetFunctionRecursionConfig: GET "/2024-08-31/functions/{}/recursion-config"
+    GetFunctionRecursionConfig: Read GET "/2024-08-31/functions/{}/recursion-config", function()
         => get_function_recursion_config(first);
-    TagResource: POST "/2017-03-31/tags/{}" => tag_resource(first).await;
-    ListTags: GET "/2017-03-31/tags/{}" => list_tags(first);
-    UntagResource: DELETE "/2017-03-31/tags/{}" => untag_resource(first).await;
-}
-
-/// A call that has found its operation.
-pub(super) type Route = wire::Route<Operation>;
-
-/// Finds the operation that a call is for.
-pub(crate) fn route(call: &Call) -> Result<Route, Error> {
-    find_operation(TABLE, call).ok_or_else(|| {
-        Error::unknown_operation(format!(
-            "Lambda's operation {} {} is not one that is served here",
-            call.method, call.path
-        ))
-    })
-}
-
-impl Operation {
-    /// Whether it is about the version or alias that a call may name, and not about the function
-    /// whichever is named.
-    pub(super) fn is_of_qualifier(self) -> bool {
-        matches!(
-            self,
-            Self::GetFunction
-                | Self::GetFunctionConfiguration
-                | Self::DeleteFunction
-                | Self::AddPermission
-                | Self::GetPolicy
-                | Self::RemovePermission
-                | Self::Invoke
-                | Self::InvokeWithResponseStream
-                | Self::InvokeAsync
-        )
-    }
-
-    /// Whether it has tags.
-    pub(super) fn has_tags(self) -> bool {
-        matches!(self, Self::CreateFunction | Self::TagResource | Self::UntagResource)
-    }
-
-    /// Whether the body is an event.
-    pub(super) fn is_invocation(self) -> bool {
-        matches!(self, Self::Invoke | Self::InvokeWithResponseStream | Self::InvokeAsync)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn verb_and_path_name_an_operation() {
-        for (method, path, expected) in [
-            ("POST", "/2015-03-31/functions/", Some((Operation::CreateFunction, vec![]))),
-            ("GET", "/2015-03-31/functions/f", Some((Operation::GetFunction, vec!["f"]))),
-            (
-                "POST",
-                "/2015-03-31/functions/f%3Alive/invocations",
-                Some((Operation::Invoke, vec!["f:live"])),
-            ),
-            (
-                "DELETE",
-                "/2015-03-31/functions/f/policy/s",
-                Some((Operation::RemovePermission, vec!["f", "s"])),
-            ),
-            ("GET", "/2018-10-31/layers", None),
-            ("PATCH", "/2015-03-31/functions/f", None),
-        ] {
-            let (method, path) = (method.to_owned(), path.to_owned());
-            let call = Call { method, path, ..Call::default() };
-            let expected = expected.map(|(operation, names)| {
-                (operation, names.into_iter().map(str::to_owned).collect::<Vec<_>>())
-            });
-            let found = route(&call).ok().map(|route| (route.operation, route.names));
-            assert_eq!(found, expected, "{}", call.path);
-        }
-    }
+    TagResource: Write POST "/2017-03-31/tags/{}", function() => tag_resource(first).await;
+    ListTags: Read GET "/2017-03-31/tags/{}", function() => list_tags(first);
+    UntagResource: Write DELETE "/2017-03-31/tags/{}", function() => untag_resource(first).await;
 }

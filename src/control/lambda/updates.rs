@@ -12,7 +12,7 @@ impl Target<'_> {
     /// the commit. `DryRun` checks everything and writes nothing.
     pub(super) async fn update_function_code(&self, text: &str) -> Result<Answer, Error> {
         let name = self.read(text)?.name;
-        let Some(Package(code)) = &self.package else {
+        let Some(Package(code)) = self.context.once(self.take_package()).await? else {
             return Err(errors::invalid("Please provide a source for function code."));
         };
         let found = self.control.catalog.read(|documents| self.find(documents, &name))?;

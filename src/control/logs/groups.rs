@@ -95,7 +95,7 @@ impl Target<'_> {
     }
 
     /// The days that the call asks for.
-    pub(super) fn retention(&self) -> Result<u16, Error> {
+    fn retention(&self) -> Result<u16, Error> {
         let given = self.body.integer("retentionInDays")?;
         let found = RETENTIONS.into_iter().find(|days| Some(i64::from(*days)) == given);
         found.ok_or_else(|| {
@@ -104,10 +104,9 @@ impl Target<'_> {
     }
 
     /// Sets or removes the retention.
-    pub(super) async fn set_retention(
-        &self,
-        retention_days: Option<u16>,
-    ) -> Result<Members, Error> {
+    pub(super) async fn set_retention(&self) -> Result<Members, Error> {
+        let is_set = self.context.operation() == "PutRetentionPolicy";
+        let retention_days = is_set.then(|| self.retention()).transpose()?;
         self.update(|group| Ok(LogGroup { retention_days, ..group })).await
     }
 

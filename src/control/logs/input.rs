@@ -36,14 +36,7 @@ impl About {
                 about.stream =
                     name(body.text("logStreamName")?, "logStreamName", is_valid, "[^:*]*")?;
             }
-            "DeleteLogGroup"
-            | "PutRetentionPolicy"
-            | "DeleteRetentionPolicy"
-            | "ListTagsForResource"
-            | "ListTagsLogGroup"
-            | "DescribeLogStreams"
-            | "FilterLogEvents" => {}
-            other => return Err(unknown_operation(other)),
+            _ => {}
         }
         let other =
             if operation.ends_with("Resource") { "resourceArn" } else { "logGroupIdentifier" };

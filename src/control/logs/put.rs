@@ -30,7 +30,8 @@ struct Event {
 
 impl Target<'_> {
     /// Stores a batch on this node, without the events that are too old or too new.
-    pub(super) async fn put_events(&self, body: &[u8]) -> Result<Members, Error> {
+    pub(super) async fn put_events(&self) -> Result<Members, Error> {
+        let body = &self.context.call.body;
         let mut events = read(body).map_err(Error::bad_request)?;
         let (scope, now) = (self.stream().await?, self.control.clock.millis());
         let before = |time: i64| events.partition_point(|event| event.timestamp < time);

@@ -1,68 +1,65 @@
-//! What a call needs of its caller's policies: for the operation, and for guarded values that its
-//! edits change (docs/aws-behaviour/control-plane.md#permissions).
+//! The permissions for the values that an edit stores, which are checked when it is committed
+//! (docs/aws-behaviour/control-plane.md#permissions).
 
-pub(crate) mod gateway;
 mod invocations;
-mod members;
-mod portals;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+
+use super::access::Need;
 use super::wire::Error;
-use super::{Control, access};
+use super::{Context, Control};
 use turnpike_catalog::{Edit, Guarded, GuardedChange, keys};
-use turnpike_iam::Caller;
-use turnpike_identity::policy::{AccessRequest, ResourcePolicy};
 
-pub(crate) use members::{entries, texts};
-
-/// The values of a condition key that the service has, given its lowercase name. They are looked up
-/// only if a policy has the key.
-pub(crate) type Context = Box<dyn Fn(&str) -> Vec<String> + Send + Sync>;
-
-/// A call as its caller's policies see it.
-pub(crate) struct Permissions {
-    /// Who calls.
-    pub(crate) caller: Caller,
-    /// The ARN of what the call is about.
-    pub(crate) resource: String,
-    /// The actions that the call needs, each with the ARN of its resource.
-    pub(crate) needed: Vec<(String, String)>,
-    /// The policy of what the call is about, which may allow it as well.
-    pub(crate) of_resource: Option<ResourcePolicy>,
-    /// What policies can ask about the call and what it is about.
-    pub(crate) context: Context,
+/// An authorized call.
+struct Permissions {
+    context: Context,
+    /// The settings that were checked: an import stores the same ones many times.
+    checked: Mutex<HashSet<(&'static str, String)>>,
 }
 
 impl Permissions {
-    /// Refuses a caller who may not do all that the call needs.
-    pub(crate) fn check(&self) -> Result<(), Error> {
-        self.needed.iter().try_for_each(|(action, resource)| self.require(action, resource))
-    }
-
-    fn require(&self, action: &str, resource: &str) -> Result<(), Error> {
-        let request = AccessRequest { action, resource, context: &self.context };
-        access::authorize(&self.caller, &request, self.of_resource.as_ref())
+    /// Checks the call's action again with a setting as it is stored. The request may have spelled
+    /// it differently, left it to a default, or copied it from elsewhere.
+    fn require_setting(&self, name: &'static str, value: &str) -> Result<(), Error> {
+        let Some(own) = self.context.granted.first() else { return Ok(()) };
+        if !self.checked.lock().insert((name, value.to_owned())) {
+            return Ok(());
+        }
+        let (key, value, keys) =
+            (format!("apigateway:request/{name}"), value.to_owned(), Arc::clone(&own.keys));
+        let mut need = own.clone();
+        need.keys = Arc::new(move |asked: &str| match keys(asked) {
+            given if asked == key && !given.contains(&value) => vec![value.clone()],
+            given => given,
+        });
+        need.check(&self.context.caller)
     }
 
     /// Refuses a change of a guarded value.
     fn require_for(&self, change: &GuardedChange) -> Result<(), Error> {
         let action = match change {
             GuardedChange::Set(Guarded::Role { arn, service }) => {
-                let context = |key: &str| match key {
-                    "iam:passedtoservice" => vec![(*service).to_owned()],
-                    _ => Vec::new(),
-                };
-                let request =
-                    AccessRequest { action: "iam:PassRole", resource: arn, context: &context };
-                return access::authorize_role(&self.caller, &request);
+                let need = Need::new("iam:PassRole", arn);
+                let need = need.with_key("iam:passedtoservice", [(*service).to_owned()]);
+                return need.check_role(&self.context.caller);
+            }
+            GuardedChange::Set(Guarded::Setting(name, value)) => {
+                return self.require_setting(name, value);
             }
             // `invocations` checks backends and variables that are set.
             GuardedChange::Set(Guarded::Backend(_) | Guarded::StageVariables(_))
             | GuardedChange::Removed(
-                Guarded::Role { .. } | Guarded::Backend(_) | Guarded::StageVariables(_),
+                Guarded::Role { .. }
+                | Guarded::Backend(_)
+                | Guarded::StageVariables(_)
+                | Guarded::Setting(..),
             ) => return Ok(()),
-            GuardedChange::Set(Guarded::Object(arn)) => return self.require("s3:GetObject", arn),
+            GuardedChange::Set(Guarded::Object(arn)) => {
+                return Need::new("s3:GetObject", arn).check(&self.context.caller);
+            }
             GuardedChange::Set(Guarded::TrustStore(_)) => "apigateway:AddCertificateToDomain",
             GuardedChange::Removed(Guarded::TrustStore(_)) => {
                 "apigateway:RemoveCertificateFromDomain"
@@ -73,18 +70,24 @@ impl Permissions {
                 _ => "apigateway:UpdateRestApiPolicy",
             },
         };
-        self.require(action, &self.resource)
+        self.context
+            .granted
+            .first()
+            .ok_or_else(Error::internal)?
+            .for_action(action)
+            .check(&self.context.caller)
     }
 }
 
-impl Control {
-    /// The same control plane, whose edits change guarded values only as a caller may.
-    pub(crate) fn limited_by(&self, permissions: &Arc<Permissions>) -> Self {
-        let (permissions, invocations) = (Arc::clone(permissions), self.invocations());
+impl Context {
+    /// The control plane for this call: its edits change guarded values only as the caller may.
+    pub(crate) fn guarded_control(&self) -> Control {
+        let permissions = Permissions { context: self.clone(), checked: Mutex::default() };
+        let invocations = self.control.invocations();
         let guard = move |key: &str, change: &GuardedChange| {
             let denied = |error: Error| turnpike_catalog::Error::Denied(error.to_string());
             permissions.require_for(change).map_err(denied)?;
-            let caller = &permissions.caller;
+            let caller = &permissions.context.caller;
             match change {
                 GuardedChange::Set(Guarded::Backend(backend)) => {
                     return invocations.set_backend(caller, backend);
@@ -94,10 +97,16 @@ impl Control {
                         invocations.set_variables(caller, &api, variables)?;
                     }
                 }
+                GuardedChange::Set(Guarded::ApiPolicy(text) | Guarded::DomainPolicy(text)) => {
+                    permissions.context.review_policy(text);
+                }
                 _ => {}
             }
             Ok(Edit::new())
         };
-        Self { catalog: self.catalog.guarded_by(Arc::new(guard)), ..self.clone() }
+        Control {
+            catalog: self.control.catalog.guarded_by(Arc::new(guard)),
+            ..self.control.clone()
+        }
     }
 }

@@ -29,7 +29,8 @@ fn is_name(name: &str) -> bool {
 }
 
 impl Target<'_> {
-    pub(super) async fn create_bucket(&self, body: &[u8]) -> Result<Answer, Error> {
+    pub(super) async fn create_bucket(&self) -> Result<Answer, Error> {
+        let body = &self.payload().await?.bytes;
         let (name, catalog, region) =
             (&self.address.bucket, &self.control.catalog, &self.control.settings.region);
         if !is_name(name) {

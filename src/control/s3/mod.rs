@@ -14,6 +14,7 @@ mod lists;
 mod objects;
 mod operations;
 mod payload;
+mod protocol;
 mod records;
 mod settings;
 mod uploads;
@@ -21,16 +22,13 @@ mod xml;
 
 use bytes::Bytes;
 
-use super::bodies::{Expected, Format};
-use super::service::Service;
-use super::wire::{Answer, Call, Error};
-use super::{Control, repeated};
-pub(super) use address::{Address, is_meant};
-use operations::Operation;
+use crate::bodies::{Expected, Format};
+use crate::wire::{Call, Error};
+use crate::{Context, Control, Service, is_listed};
+pub(crate) use address::Address;
 use payload::Payload;
 use records::{Bucket, Object};
 use turnpike_catalog::{Stored, keys};
-use turnpike_iam::Caller;
 use turnpike_identity::sigv4;
 
 /// Maximum size of an object, in bytes: a node has it in memory while it takes it in.
@@ -39,95 +37,47 @@ pub(super) const MAX_OBJECT: usize = 128 << 20;
 const MAX_DOCUMENT: usize = 2 << 20;
 
 /// This service.
-pub(super) const SERVICE: Service = Service {
+pub const SERVICE: Service = Service {
     signature: sigv4::Service::S3,
-    is_meant,
-    body: expected_body,
-    operation: |call| Operation::of(call).ok().map(Operation::name),
-    answer: |control, call, caller| Box::pin(answer(control, call, caller)),
-    refuse: |_, error| errors::answer(error),
+    prefix: "s3",
+    matches: address::is_meant,
+    protocol: &protocol::RestXml,
+    body: Expected::new(Format::Xml, MAX_DOCUMENT),
+    supplies: |key| is_listed(access::KEYS, key),
+    operations: operations::OPERATIONS,
 };
 
-/// What the body of a call for S3 must be like. The limit includes the framing of chunks.
-fn expected_body(head: &Call) -> Expected {
-    match Operation::of(head) {
-        Ok(Operation::PutObject | Operation::UploadPart) => {
-            let format = if payload::is_chunked(head) { Format::Chunks } else { Format::Opaque };
-            Expected::new(format, MAX_OBJECT + MAX_OBJECT / 64)
-        }
-        _ => Expected::new(Format::Xml, MAX_DOCUMENT),
-    }
-}
-
 /// The bytes of an object, for a caller of another service who may get it. Errors are S3's.
-pub(super) async fn read(
-    control: &Control,
-    call: &Call,
-    caller: &Caller,
-    address: &Address,
-) -> Result<Bytes, Error> {
-    control.catalog.fresh().await?;
-    let target = Target { control, call, caller, address };
+pub(super) async fn read(context: &Context, address: Address) -> Result<Bytes, Error> {
+    let target = Target { context, control: &context.control, call: &context.call, address };
     target.authorize("GetObject")?;
     let content = target.object()?.value.content;
     target.read(&content, 0..content.size).await
 }
 
-async fn answer(control: &Control, call: &Call, caller: &Caller) -> Result<Answer, Error> {
-    let operation = Operation::of(call)?;
-    let target = Target { control, call, caller, address: &Address::of(call)? };
-    control.catalog.fresh().await?;
-    if let Some(action) = operation.action() {
-        target.authorize(&action)?;
-    }
-    // Its checksums are those of the whole object.
-    let payload =
-        Payload::read(call, !matches!(operation, Operation::CompleteMultipartUpload)).await?;
-    repeated(async || {
-        let result = Box::pin(target.carry_out(operation, &payload)).await;
-        if matches!(result, Err(Error::Overtaken)) {
-            control.catalog.fresh().await?;
-        }
-        result
-    })
-    .await
-}
-
 /// A call, and the bucket or object that it is about.
-#[derive(Clone, Copy)]
 struct Target<'a> {
+    context: &'a Context,
     control: &'a Control,
     call: &'a Call,
-    caller: &'a Caller,
-    address: &'a Address,
+    address: Address,
 }
 
-impl Target<'_> {
-    async fn carry_out(&self, operation: Operation, payload: &Payload) -> Result<Answer, Error> {
-        let body = &payload.bytes;
-        match operation {
-            Operation::ListBuckets => self.list_buckets(),
-            Operation::CreateBucket => self.create_bucket(body).await,
-            Operation::HeadBucket => self.head_bucket(),
-            Operation::GetBucketLocation => self.get_bucket_location(),
-            Operation::DeleteBucket => self.delete_bucket().await,
-            Operation::GetSetting(setting) => self.get_setting(setting),
-            Operation::PutSetting(setting) => self.change_setting(setting, Some(body)).await,
-            Operation::DeleteSetting(setting) => self.change_setting(setting, None).await,
-            Operation::ListObjects => self.list_objects(),
-            Operation::ListObjectsV2 => self.list_objects_v2(),
-            Operation::ListObjectVersions => self.list_object_versions(),
-            Operation::PutObject => self.put_object(payload).await,
-            Operation::CopyObject => self.copy_object().await,
-            Operation::GetObject | Operation::HeadObject => self.get_object().await,
-            Operation::DeleteObject => self.delete_object().await,
-            Operation::DeleteObjects => self.delete_objects(body).await,
-            Operation::CreateMultipartUpload => self.create_upload().await,
-            Operation::UploadPart => self.upload_part(payload).await,
-            Operation::CompleteMultipartUpload => self.complete_upload(body).await,
-            Operation::AbortMultipartUpload => self.abort_upload().await,
-            Operation::ListMultipartUploads => self.list_uploads(),
-        }
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let call = &context.call;
+        Ok(Self { context, control: &context.control, call, address: Address::of(call)? })
+    }
+
+    /// The same call about another bucket or object.
+    fn at(&self, address: Address) -> Self {
+        Self { address, ..*self }
+    }
+
+    async fn payload(&self) -> Result<&'a Payload, Error> {
+        // The checksums of a completion are those of the whole object.
+        let has_checksums = self.context.operation() != "CompleteMultipartUpload";
+        self.context.once(Payload::read(self.call, has_checksums)).await
     }
 
     fn find_bucket(&self) -> Result<Option<Stored<Bucket>>, Error> {
@@ -141,7 +91,7 @@ impl Target<'_> {
     }
 
     fn find_object(&self) -> Result<Option<Stored<Object>>, Error> {
-        let Address { bucket, key, version } = self.address;
+        let Address { bucket, key, version } = &self.address;
         // Objects have one version, as in a bucket that never had versioning.
         if version.as_ref().is_some_and(|version| version != "null") {
             return Err(errors::invalid("Invalid version id specified"));
@@ -154,7 +104,7 @@ impl Target<'_> {
         let Some(found) = self.find_object()? else {
             // Only who may list a bucket learns what is not in it.
             let bucket = Address { key: String::new(), ..self.address.clone() };
-            Target { address: &bucket, ..*self }.authorize("ListBucket")?;
+            self.at(bucket).authorize("ListBucket")?;
             return Err(errors::told(404, "NoSuchKey", "The specified key does not exist."));
         };
         Ok(found)

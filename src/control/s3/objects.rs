@@ -26,7 +26,8 @@ pub(super) fn receipt(payload: &Payload) -> Answer {
 }
 
 impl Target<'_> {
-    pub(super) async fn put_object(&self, payload: &Payload) -> Result<Answer, Error> {
+    pub(super) async fn put_object(&self) -> Result<Answer, Error> {
+        let payload = self.payload().await?;
         self.store(payload, self.metadata()?, Change::default()).await?;
         Ok(receipt(payload))
     }
@@ -37,7 +38,7 @@ impl Target<'_> {
             Some((path, version)) => Address::parse(path, Some(version.to_owned()))?,
             None => Address::parse(source, None)?,
         };
-        let source = Target { address: &address, ..*self };
+        let source = self.at(address);
         source.authorize("GetObject")?;
         let Object { content, mut metadata, .. } = source.object()?.value;
         if !self.is_wanted(&content, "x-amz-copy-source-")? {
@@ -116,7 +117,8 @@ impl Target<'_> {
         Ok(Answer::empty(204))
     }
 
-    pub(super) async fn delete_objects(&self, body: &[u8]) -> Result<Answer, Error> {
+    pub(super) async fn delete_objects(&self) -> Result<Answer, Error> {
+        let body = &self.payload().await?.bytes;
         let (bucket, document) = (self.bucket()?.value.name, xml::parse(body, "Delete")?);
         let root = document.root_element();
         if !(1..=MAX_DELETED).contains(&xml::all(root, "Object").count()) {
@@ -127,10 +129,10 @@ impl Target<'_> {
             let key = xml::text(object, "Key").ok_or_else(xml::malformed)?;
             let version = xml::text(object, "VersionId").map(str::to_owned);
             let address = Address { bucket: bucket.clone(), key: key.to_owned(), version };
-            let target = Target { address: &address, ..*self };
+            let target = self.at(address.clone());
             match target
                 .authorize("DeleteObject")
-                .and_then(|()| target.removal(xml::text(object, "ETag")))
+                .and_then(|_| target.removal(xml::text(object, "ETag")))
             {
                 Ok(Change { edit, removed }) => {
                     change = change.and(edit, removed);

@@ -1,148 +1,74 @@
-//! Which operation a call asks for, and which action of IAM that is.
+//! The table of S3's operations. A path has a bucket and a key, wherever the request has them.
 
-use super::address::Address;
-use super::errors;
-use super::settings::{SETTINGS, Setting};
-use crate::wire::{Call, Error};
-use turnpike_mapping::query::Query;
+use super::{MAX_OBJECT, Target};
+use crate::bodies::{Expected, Format};
+use crate::operations;
 
-/// Query parameters that don't choose an operation. Every other one does, so that a call of an
-/// operation that is not served is never taken for `PutObject` or `DeleteBucket`.
-const ARGUMENTS: [&str; 16] = [
-    "bucket-region",
-    "continuation-token",
-    "delimiter",
-    "encoding-type",
-    "fetch-owner",
-    "key-marker",
-    "marker",
-    "max-buckets",
-    "max-keys",
-    "max-uploads",
-    "prefix",
-    "start-after",
-    "upload-id-marker",
-    "version-id-marker",
-    "versionId",
-    "x-id",
-];
-/// Beginnings of headers that ask for what must not be ignored.
-const UNSERVED_HEADERS: [&str; 3] =
-    ["x-amz-object-lock-", "x-amz-server-side-encryption-customer-", "x-amz-write-offset-"];
+/// The body of an upload. The limit includes the framing of chunks.
+const OBJECT: Option<Expected> = Some(Expected::new(Format::Opaque, MAX_OBJECT + MAX_OBJECT / 64));
 
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Operation {
-    ListBuckets,
-    CreateBucket,
-    HeadBucket,
-    GetBucketLocation,
-    DeleteBucket,
-    GetSetting(&'static Setting),
-    PutSetting(&'static Setting),
-    DeleteSetting(&'static Setting),
-    ListObjects,
-    ListObjectsV2,
-    ListObjectVersions,
-    PutObject,
-    CopyObject,
-    GetObject,
-    HeadObject,
-    DeleteObject,
-    DeleteObjects,
-    CreateMultipartUpload,
-    UploadPart,
-    CompleteMultipartUpload,
-    AbortMultipartUpload,
-    ListMultipartUploads,
-}
-
-impl Operation {
-    pub(super) fn of(call: &Call) -> Result<Self, Error> {
-        let is_unserved = |name: &str| UNSERVED_HEADERS.iter().any(|start| name.starts_with(start));
-        if let Some((name, _)) = call.headers.iter().find(|(name, _)| is_unserved(name)) {
-            return Err(errors::not_implemented(name));
-        }
-        let (address, query, method) =
-            (Address::of(call)?, Query::parse(&call.query), call.method.as_str());
-        let chooses = |name: &&str| {
-            !ARGUMENTS.contains(name)
-                && !["X-Amz-", "x-amz-", "response-"].iter().any(|it| name.starts_with(it))
-        };
-        let mut names: Vec<&str> = query.iter().map(|(name, _)| name).filter(chooses).collect();
-        names.sort_unstable();
-        let choice = names.join("&");
-        let found = match (address.bucket.as_str(), address.key.as_str()) {
-            ("", _) => (method == "GET" && choice.is_empty()).then_some(Self::ListBuckets),
-            (_, "") => Self::of_bucket(method, &choice),
-            _ => Self::of_object(method, &choice, call.header("x-amz-copy-source").is_some()),
-        };
-        found.ok_or_else(|| errors::not_implemented(&format!("this operation: {method} ?{choice}")))
-    }
-
-    fn of_bucket(method: &str, choice: &str) -> Option<Self> {
-        let setting = SETTINGS.iter().find(|setting| setting.query == choice);
-        Some(match (method, choice) {
-            ("PUT", "") => Self::CreateBucket,
-            ("HEAD", "") => Self::HeadBucket,
-            ("DELETE", "") => Self::DeleteBucket,
-            ("GET", "") => Self::ListObjects,
-            ("GET", "list-type") => Self::ListObjectsV2,
-            ("GET", "versions") => Self::ListObjectVersions,
-            ("GET", "uploads") => Self::ListMultipartUploads,
-            ("GET", "location") => Self::GetBucketLocation,
-            ("POST", "delete") => Self::DeleteObjects,
-            ("GET", _) => Self::GetSetting(setting?),
-            ("PUT", _) => Self::PutSetting(setting?),
-            ("DELETE", _) => Self::DeleteSetting(setting?),
-            _ => return None,
-        })
-    }
-
-    fn of_object(method: &str, choice: &str, copies: bool) -> Option<Self> {
-        Some(match (method, choice) {
-            ("PUT", "") if copies => Self::CopyObject,
-            ("PUT", "") => Self::PutObject,
-            ("GET", "") => Self::GetObject,
-            ("HEAD", "") => Self::HeadObject,
-            ("DELETE", "") => Self::DeleteObject,
-            ("POST", "uploads") => Self::CreateMultipartUpload,
-            ("PUT", "partNumber&uploadId") if !copies => Self::UploadPart,
-            ("POST", "uploadId") => Self::CompleteMultipartUpload,
-            ("DELETE", "uploadId") => Self::AbortMultipartUpload,
-            _ => return None,
-        })
-    }
-
-    /// Its name in the audit trail.
-    pub(super) fn name(self) -> String {
-        match self {
-            Self::GetSetting(setting) => format!("GetBucket{}", setting.name),
-            Self::PutSetting(setting) => format!("PutBucket{}", setting.name),
-            Self::DeleteSetting(setting) => format!("DeleteBucket{}", setting.name),
-            other => format!("{other:?}"),
-        }
-    }
-
-    /// The action that it needs on what its path names. `DeleteObjects` asks for each object.
-    pub(super) fn action(self) -> Option<String> {
-        Some(match self {
-            Self::DeleteObjects => return None,
-            Self::ListBuckets => "ListAllMyBuckets".to_owned(),
-            Self::HeadBucket | Self::ListObjects | Self::ListObjectsV2 => "ListBucket".to_owned(),
-            Self::ListObjectVersions => "ListBucketVersions".to_owned(),
-            Self::ListMultipartUploads => "ListBucketMultipartUploads".to_owned(),
-            Self::HeadObject => "GetObject".to_owned(),
-            Self::CopyObject
-            | Self::CreateMultipartUpload
-            | Self::UploadPart
-            | Self::CompleteMultipartUpload => "PutObject".to_owned(),
-            Self::GetSetting(setting) => format!("Get{}", setting.action),
-            Self::PutSetting(setting) | Self::DeleteSetting(setting)
-                if setting.query != "policy" =>
-            {
-                format!("Put{}", setting.action)
-            }
-            other => other.name(),
-        })
-    }
+operations! {
+    ListBuckets: Read GET "/", addressed(), action: "ListAllMyBuckets" => list_buckets();
+    CreateBucket: Write PUT "/{}", addressed() => create_bucket().await;
+    HeadBucket: Read HEAD "/{}", addressed(), action: "ListBucket" => head_bucket();
+    GetBucketLocation: Read GET "/{}?location", addressed() => get_bucket_location();
+    DeleteBucket: Write DELETE "/{}", addressed() => delete_bucket().await;
+    ListObjects: Read GET "/{}", addressed(), action: "ListBucket" => list_objects();
+    ListObjectsV2: Read GET "/{}?list-type", addressed(), action: "ListBucket" => list_objects_v2();
+    ListObjectVersions: Read GET "/{}?versions", addressed(), action: "ListBucketVersions"
+        => list_object_versions();
+    PutObject: Write PUT "/{}/{}", addressed(), body: OBJECT => put_object().await;
+    CopyObject: Write PUT "/{}/{} (copy)", addressed(), action: "PutObject" => copy_object().await;
+    GetObject: Read GET "/{}/{}", addressed() => get_object().await;
+    HeadObject: Read HEAD "/{}/{}", addressed(), action: "GetObject" => get_object().await;
+    DeleteObject: Write DELETE "/{}/{}", addressed() => delete_object().await;
+    DeleteObjects: Write POST "/{}?delete", each_object(), action: "DeleteObject"
+        => delete_objects().await;
+    CreateMultipartUpload: Write POST "/{}/{}?uploads", addressed(), action: "PutObject"
+        => create_upload().await;
+    UploadPart: Write PUT "/{}/{}?partNumber&uploadId", addressed(), action: "PutObject", body: OBJECT
+        => upload_part().await;
+    CompleteMultipartUpload: Write POST "/{}/{}?uploadId", addressed(), action: "PutObject"
+        => complete_upload().await;
+    AbortMultipartUpload: Write DELETE "/{}/{}?uploadId", addressed() => abort_upload().await;
+    ListMultipartUploads: Read GET "/{}?uploads", addressed(), action: "ListBucketMultipartUploads"
+        => list_uploads();
+    GetBucketCors: Read GET "/{}?cors", addressed(), action: "GetBucketCORS" => get_setting();
+    PutBucketCors: Write PUT "/{}?cors", addressed(), action: "PutBucketCORS"
+        => change_setting().await;
+    DeleteBucketCors: Write DELETE "/{}?cors", addressed(), action: "PutBucketCORS"
+        => change_setting().await;
+    GetBucketEncryption: Read GET "/{}?encryption", addressed(), action: "GetEncryptionConfiguration"
+        => get_setting();
+    PutBucketEncryption: Write PUT "/{}?encryption", addressed(), action: "PutEncryptionConfiguration"
+        => change_setting().await;
+    DeleteBucketEncryption: Write DELETE "/{}?encryption", addressed(), action: "PutEncryptionConfiguration"
+        => change_setting().await;
+    GetBucketLifecycle: Read GET "/{}?lifecycle", addressed(), action: "GetLifecycleConfiguration"
+        => get_setting();
+    PutBucketLifecycle: Write PUT "/{}?lifecycle", addressed(), action: "PutLifecycleConfiguration"
+        => change_setting().await;
+    DeleteBucketLifecycle: Write DELETE "/{}?lifecycle", addressed(), action: "PutLifecycleConfiguration"
+        => change_setting().await;
+    GetBucketOwnershipControls: Read GET "/{}?ownershipControls", addressed() => get_setting();
+    PutBucketOwnershipControls: Write PUT "/{}?ownershipControls", addressed()
+        => change_setting().await;
+    DeleteBucketOwnershipControls: Write DELETE "/{}?ownershipControls", addressed(), action: "PutBucketOwnershipControls"
+        => change_setting().await;
+    GetBucketPolicy: Read GET "/{}?policy", addressed() => get_setting();
+    PutBucketPolicy: Write PUT "/{}?policy", addressed() => change_setting().await;
+    DeleteBucketPolicy: Write DELETE "/{}?policy", addressed() => change_setting().await;
+    GetBucketPublicAccessBlock: Read GET "/{}?publicAccessBlock", addressed() => get_setting();
+    PutBucketPublicAccessBlock: Write PUT "/{}?publicAccessBlock", addressed()
+        => change_setting().await;
+    DeleteBucketPublicAccessBlock: Write DELETE "/{}?publicAccessBlock", addressed(), action: "PutBucketPublicAccessBlock"
+        => change_setting().await;
+    GetBucketTagging: Read GET "/{}?tagging", addressed() => get_setting();
+    PutBucketTagging: Write PUT "/{}?tagging", addressed() => change_setting().await;
+    DeleteBucketTagging: Write DELETE "/{}?tagging", addressed(), action: "PutBucketTagging"
+        => change_setting().await;
+    GetBucketVersioning: Read GET "/{}?versioning", addressed() => get_setting();
+    PutBucketVersioning: Write PUT "/{}?versioning", addressed() => change_setting().await;
+    DeleteBucketVersioning: Write DELETE "/{}?versioning", addressed(), action: "PutBucketVersioning"
+        => change_setting().await;
 }

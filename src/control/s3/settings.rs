@@ -7,77 +7,44 @@ use turnpike_catalog::{Edit, keys};
 /// Maximum size of a setting, in bytes: AWS's for a policy.
 const MAX_SETTING: usize = 20 * 1024;
 
-#[derive(Debug)]
-pub(super) struct Setting {
+struct Setting {
     /// The query parameter that names it.
-    pub(super) query: &'static str,
-    /// Its name in operations, behind `GetBucket`.
-    pub(super) name: &'static str,
-    /// Its name in actions, behind `Get`.
-    pub(super) action: &'static str,
+    query: &'static str,
     /// The outer element of its XML; a policy is JSON.
     root: Option<&'static str>,
     /// The error where it is not set; without one the element is empty then.
     absent: Option<&'static str>,
 }
 
-pub(super) const SETTINGS: &[Setting] = &[
+const SETTINGS: &[Setting] = &[
     Setting {
         query: "cors",
-        name: "Cors",
-        action: "BucketCORS",
         root: Some("CORSConfiguration"),
         absent: Some("NoSuchCORSConfiguration"),
     },
     Setting {
         query: "encryption",
-        name: "Encryption",
-        action: "EncryptionConfiguration",
         root: Some("ServerSideEncryptionConfiguration"),
         absent: Some("ServerSideEncryptionConfigurationNotFoundError"),
     },
     Setting {
         query: "lifecycle",
-        name: "Lifecycle",
-        action: "LifecycleConfiguration",
         root: Some("LifecycleConfiguration"),
         absent: Some("NoSuchLifecycleConfiguration"),
     },
     Setting {
         query: "ownershipControls",
-        name: "OwnershipControls",
-        action: "BucketOwnershipControls",
         root: Some("OwnershipControls"),
         absent: Some("OwnershipControlsNotFoundError"),
     },
-    Setting {
-        query: "policy",
-        name: "Policy",
-        action: "BucketPolicy",
-        root: None,
-        absent: Some("NoSuchBucketPolicy"),
-    },
+    Setting { query: "policy", root: None, absent: Some("NoSuchBucketPolicy") },
     Setting {
         query: "publicAccessBlock",
-        name: "PublicAccessBlock",
-        action: "BucketPublicAccessBlock",
         root: Some("PublicAccessBlockConfiguration"),
         absent: Some("NoSuchPublicAccessBlockConfiguration"),
     },
-    Setting {
-        query: "tagging",
-        name: "Tagging",
-        action: "BucketTagging",
-        root: Some("Tagging"),
-        absent: Some("NoSuchTagSet"),
-    },
-    Setting {
-        query: "versioning",
-        name: "Versioning",
-        action: "BucketVersioning",
-        root: Some("VersioningConfiguration"),
-        absent: None,
-    },
+    Setting { query: "tagging", root: Some("Tagging"), absent: Some("NoSuchTagSet") },
+    Setting { query: "versioning", root: Some("VersioningConfiguration"), absent: None },
 ];
 
 impl Setting {
@@ -96,7 +63,14 @@ impl Setting {
 }
 
 impl Target<'_> {
-    pub(super) fn get_setting(&self, setting: &Setting) -> Result<Answer, Error> {
+    /// The setting that the operation's path names.
+    fn setting(&self) -> Result<&Setting, Error> {
+        let name = self.context.route.operation.path.trim_start_matches("/{}?");
+        SETTINGS.iter().find(|setting| setting.query == name).ok_or_else(Error::internal)
+    }
+
+    pub(super) fn get_setting(&self) -> Result<Answer, Error> {
+        let setting = self.setting()?;
         let content_type = setting.root.map_or("application/json", |_| "application/xml");
         match (self.bucket()?.value.settings.remove(setting.query), setting.absent) {
             (Some(text), _) => Ok(downloads::inert(Answer {
@@ -112,11 +86,12 @@ impl Target<'_> {
     }
 
     /// Sets a setting, or removes it.
-    pub(super) async fn change_setting(
-        &self,
-        setting: &Setting,
-        body: Option<&[u8]>,
-    ) -> Result<Answer, Error> {
+    pub(super) async fn change_setting(&self) -> Result<Answer, Error> {
+        let (setting, payload) = (self.setting()?, self.payload().await?);
+        let body = (self.call.method == "PUT").then_some(&payload.bytes[..]);
+        if setting.root.is_none() && payload.bytes.len() <= MAX_SETTING {
+            self.context.review_policy(&String::from_utf8_lossy(&payload.bytes));
+        }
         let found = self.bucket()?;
         let mut bucket = found.value.clone();
         match body {

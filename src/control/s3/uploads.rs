@@ -52,7 +52,8 @@ impl Target<'_> {
         Ok(xml::answer("InitiateMultipartUploadResult", members))
     }
 
-    pub(super) async fn upload_part(&self, payload: &Payload) -> Result<Answer, Error> {
+    pub(super) async fn upload_part(&self) -> Result<Answer, Error> {
+        let payload = self.payload().await?;
         let (catalog, bucket, id) =
             (&self.control.catalog, &self.address.bucket, self.upload()?.id);
         let key = keys::upload_part::<Content>(
@@ -81,7 +82,8 @@ impl Target<'_> {
         Ok(objects::receipt(payload))
     }
 
-    pub(super) async fn complete_upload(&self, body: &[u8]) -> Result<Answer, Error> {
+    pub(super) async fn complete_upload(&self) -> Result<Answer, Error> {
+        let body = &self.payload().await?.bytes;
         let upload = self.upload()?;
         let change = self.end_upload(Change::default(), &upload)?;
         let parts = self.named_parts(&upload, body)?;

@@ -112,7 +112,7 @@ impl Target<'_> {
             kind: text("Type")?.unwrap_or(before.kind),
             version: before.version + 1,
             modified: self.control.clock.seconds(),
-            user: self.caller.principal.arn.clone(),
+            user: self.context.caller.principal.arn.clone(),
             description: text("Description")?.or(before.description),
             allowed_pattern: text("AllowedPattern")?
                 .or(before.allowed_pattern)

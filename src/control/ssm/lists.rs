@@ -5,7 +5,6 @@ use serde_json::{Value, json};
 
 use super::Target;
 use super::records::Parameter;
-use crate::access::Conditions;
 use crate::wire::aws_json::told;
 use crate::wire::{Error, Members, Page};
 use turnpike_catalog::keys;
@@ -71,23 +70,18 @@ fn below<'n>(name: &'n str, path: &str) -> Option<&'n str> {
 }
 
 impl Target<'_> {
-    /// As at AWS, who may read a path may read all that is below it.
     pub(super) fn get_parameters_by_path(&self) -> Result<Value, Error> {
         let (path, is_recursive): (String, _) =
             (self.input.required("Path")?, self.is_set("Recursive")?);
         if !path.starts_with('/') || path.contains("//") {
             return Err(Error::validation("A Path begins with a slash, and has no empty levels."));
         }
-        let conditions =
-            Conditions::from([("ssm:recursive".to_owned(), vec![is_recursive.to_string()])]);
-        self.authorize(self.operation, &self.arn(&path), &conditions)?;
         let option = is_recursive.then(|| "Recursive".to_owned());
         let filter = Filter { key: "Path".to_owned(), option, values: vec![path] };
         self.page(vec![filter], MAX_VALUES, |it| self.show_value(&it.name, it.version))
     }
 
     pub(super) fn describe_parameters(&self) -> Result<Value, Error> {
-        self.authorize(self.operation, &self.arn_of("*"), &Conditions::new())?;
         let mut filters: Vec<Filter> = self.input.list("Filters")?;
         for filter in filters.iter_mut().filter(|it| it.key == "Name") {
             filter.option = Some("BeginsWith".to_owned());

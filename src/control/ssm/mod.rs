@@ -4,52 +4,42 @@
 
 mod changes;
 mod lists;
+mod operations;
 mod records;
 mod tags;
 mod values;
 
-use serde_json::{Map, Value};
-
-use super::access::Conditions;
-use super::service::Service;
-use super::wire::aws_json::{self, told};
-use super::wire::typed::Typed;
-use super::wire::{Answer, Call, Error};
-use super::{Control, repeated, tag_conditions};
+use crate::access::Needs;
+use crate::bodies::Expected;
+use crate::protocols::Json;
+use crate::wire::aws_json::{self, told};
+use crate::wire::typed::Typed;
+use crate::wire::{Call, Error};
+use crate::{Context, Control, Service, is_listed};
 use records::Parameter;
 use turnpike_catalog::{Stored, keys};
-use turnpike_iam::Caller;
 use turnpike_identity::sigv4;
-use turnpike_model::arn;
 
 /// Maximum number of names in one call: AWS's.
 const MAX_NAMES: usize = 10;
 
 /// This service.
-pub(super) const SERVICE: Service = Service {
+pub const SERVICE: Service = Service {
     signature: sigv4::Service { name: "ssm", skew_minutes: 5 },
-    is_meant: |call| operation(call).is_some(),
-    body: super::service::json_body,
-    operation: |call| operation(call).map(str::to_owned),
-    answer: |control, call, caller| Box::pin(answer(control, call, caller)),
-    refuse: |_, error| {
-        aws_json::refuse(
-            error,
-            |code| if code == "ConflictException" { "TooManyUpdates" } else { code },
-        )
-    },
+    prefix: "ssm",
+    matches: |call| operation(call).is_some(),
+    protocol: &Json::new(
+        operation,
+        |name| Error::unknown_operation(format!("Turnpike has no operation {name} of SSM.")),
+        |code| if code == "ConflictException" { "TooManyUpdates" } else { code },
+    ),
+    body: Expected::JSON,
+    supplies: |key| is_listed("overwrite recursive resourcetag/", key),
+    operations: operations::OPERATIONS,
 };
 
 fn operation(call: &Call) -> Option<&str> {
     aws_json::operation(call, "AmazonSSM.")
-}
-
-async fn answer(control: &Control, call: &Call, caller: &Caller) -> Result<Answer, Error> {
-    let members = serde_json::from_slice::<Map<String, Value>>(&call.body);
-    let input =
-        Typed(members.map_err(|_| Error::serialization("The body is no JSON object."))?.into());
-    let target = Target { control, caller, operation: operation(call).unwrap_or_default(), input };
-    repeated(async || target.carry_out().await).await.map(aws_json::answer)
 }
 
 fn not_found(name: &str) -> Error {
@@ -58,70 +48,65 @@ fn not_found(name: &str) -> Error {
 
 /// A call of an operation.
 struct Target<'a> {
+    context: &'a Context,
     control: &'a Control,
-    caller: &'a Caller,
     operation: &'a str,
-    input: Typed,
+    input: &'a Typed,
 }
 
-impl Target<'_> {
-    async fn carry_out(&self) -> Result<Value, Error> {
-        self.control.catalog.fresh().await?;
-        match self.operation {
-            "PutParameter" => self.put_parameter().await,
-            "DeleteParameter" => self.delete_parameter().await,
-            "DeleteParameters" => self.delete_parameters().await,
-            "GetParameter" => self.get_parameter(),
-            "GetParameters" => self.get_parameters(),
-            "GetParametersByPath" => self.get_parameters_by_path(),
-            "DescribeParameters" => self.describe_parameters(),
-            "AddTagsToResource" | "RemoveTagsFromResource" => self.change_tags().await,
-            "ListTagsForResource" => self.list_tags(),
-            other => {
-                Err(Error::unknown_operation(format!("Turnpike has no operation {other} of SSM.")))
-            }
-        }
-    }
-
-    fn arn_of(&self, resource: &str) -> String {
-        let (region, account) = (&self.control.settings.region, &self.control.settings.account);
-        format!("arn:{}:ssm:{region}:{account}:{resource}", arn::partition(region))
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let input = context.input.members.typed();
+        Ok(Self { context, control: &context.control, operation: context.operation(), input })
     }
 
     fn arn(&self, name: &str) -> String {
-        self.arn_of(&format!("parameter/{}", name.strip_prefix('/').unwrap_or(name)))
+        self.context.arn(&format!("parameter/{}", name.strip_prefix('/').unwrap_or(name)))
     }
 
-    fn authorize(
-        &self,
-        action: &str,
-        resource: &str,
-        conditions: &Conditions,
-    ) -> Result<(), Error> {
-        self.control.authorize(self.caller, &format!("ssm:{action}"), resource, conditions)
-    }
-
-    /// Looks for a parameter, if the caller may use the operation on it.
     fn find(&self, name: &str) -> Result<Option<Stored<Parameter>>, Error> {
-        let found = self.control.catalog.read(|it| it.get(&keys::parameter::<Parameter>(name)))?;
-        let present = found.as_ref().map(|it| it.value.tags.clone()).unwrap_or_default();
-        let (added, removed) = self.tag_changes()?;
-        let mut conditions = tag_conditions::of(&present, &added, &removed);
+        Ok(self.control.catalog.read(|it| it.get(&keys::parameter(name)))?)
+    }
+
+    /// Splits a name or an ARN from its `:{version}`, if the operation reads values.
+    fn selector<'t>(&self, text: &'t str) -> (&'t str, Option<&'t str>) {
+        if !self.operation.starts_with("GetParameter") {
+            return (text, None);
+        }
+        let text = text.strip_prefix(&self.context.arn("parameter")).unwrap_or(text);
+        text.split_once(':').map_or((text, None), |(name, version)| (name, Some(version)))
+    }
+
+    fn account(&self) -> Needs {
+        Ok(vec![self.context.need(self.context.arn("*"))])
+    }
+
+    /// As at AWS, a caller who may read a path may read everything below it.
+    fn path(&self) -> Needs {
+        let need = self.context.need(self.arn(&self.input.required::<String>("Path")?));
+        Ok(vec![need.with_key("ssm:recursive", [self.is_set("Recursive")?.to_string()])])
+    }
+
+    fn parameter(&self, member: &str) -> Needs {
+        self.needs(&self.input.required::<String>(member)?)
+    }
+
+    fn parameters(&self) -> Needs {
+        let all: Result<Vec<_>, _> = self.names()?.iter().map(|name| self.needs(name)).collect();
+        Ok(all?.concat())
+    }
+
+    fn needs(&self, text: &str) -> Needs {
+        let (name, (added, removed)) = (self.selector(text).0, self.tag_changes()?);
+        let present = self.find(name)?.map(|found| found.value.tags).unwrap_or_default();
+        let mut need = self.context.need(self.arn(name)).with_tags(&present, &added, &removed);
         for (key, value) in present {
-            conditions
-                .entry(format!("ssm:resourcetag/{}", key.to_ascii_lowercase()))
-                .or_default()
-                .push(value);
+            need = need.with_key(&format!("ssm:resourcetag/{}", key.to_ascii_lowercase()), [value]);
         }
         if self.operation == "PutParameter" {
-            conditions
-                .insert("ssm:overwrite".to_owned(), vec![self.is_set("Overwrite")?.to_string()]);
+            need = need.with_key("ssm:overwrite", [self.is_set("Overwrite")?.to_string()]);
         }
-        self.authorize(self.operation, &self.arn(name), &conditions)?;
-        if !added.is_empty() {
-            self.authorize("AddTagsToResource", &self.arn(name), &conditions)?;
-        }
-        Ok(found)
+        Ok(need.and_if(!added.is_empty(), "ssm:AddTagsToResource"))
     }
 
     fn is_set(&self, flag: &str) -> Result<bool, Error> {

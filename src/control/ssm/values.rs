@@ -30,9 +30,7 @@ impl Target<'_> {
 
     /// What a name or an ARN stands for, which may end in `:{version}`.
     fn select(&self, text: &str) -> Result<Value, Error> {
-        let text = text.strip_prefix(&self.arn_of("parameter")).unwrap_or(text);
-        let (name, selector) =
-            text.split_once(':').map_or((text, None), |(name, it)| (name, Some(it)));
+        let (name, selector) = self.selector(text);
         let parameter = self.find(name)?.ok_or_else(|| not_found(name))?.value;
         let shown = match selector.map_or(Ok(parameter.version), str::parse) {
             Ok(number) => self.show_value(&parameter.name, number)?,

@@ -12,70 +12,66 @@ mod role_request;
 mod session;
 mod trust;
 mod verified;
-pub(super) mod web_identity;
+mod web_identity;
 
-use super::Control;
-use super::access::Conditions;
-use super::iam::read_tags;
-use super::wire::Error;
-use super::wire::query::{Form, Output, Protocol, check};
+use crate::access::Needs;
+use crate::iam::{FORM, read_tags};
+use crate::protocols::Query;
+use crate::wire::Error;
+use crate::wire::query::{Form, Output, Protocol};
+use crate::{Context, Control, Service, is_listed};
 use turnpike_iam::Caller;
+use turnpike_identity::sigv4;
 use turnpike_model::rest::Strings;
 
-pub(super) use operations::Operation;
-
-/// How STS answers.
-pub(super) const PROTOCOL: Protocol =
+const XML: Protocol =
     Protocol { namespace: "https://sts.amazonaws.com/doc/2011-06-15/", version: "2011-06-15" };
 
-/// What an operation is about.
-#[derive(Clone, Copy, Debug)]
-enum Subject {
-    /// Its caller, who needs no permission.
-    Caller,
-    /// The whole account.
-    Account,
-    /// The federated user that it names.
-    FederatedUser,
-    /// A role, whose trust policy decides together with the caller's.
-    Role,
-}
+/// This service. It serves the calls to `/` that no service added later matches.
+pub const SERVICE: Service = Service {
+    signature: sigv4::Service::STS,
+    prefix: "sts",
+    matches: |call| call.path.trim_matches('/').is_empty(),
+    protocol: &Query { xml: XML, validates: true },
+    body: FORM,
+    supplies: |key| is_listed("externalid rolesessionname sourceidentity transitivetagkeys", key),
+    operations: operations::OPERATIONS,
+};
 
 /// A call of an operation.
 struct Target<'a> {
+    context: &'a Context,
     control: &'a Control,
     caller: &'a Caller,
     form: &'a Form,
 }
 
-/// Carries out an operation, if the caller may use it.
-pub(super) async fn perform(
-    control: &Control,
-    caller: &Caller,
-    operation: Operation,
-    form: &Form,
-) -> Output {
-    let form = &check(form, operation.parameters())?;
-    let target = Target { control, caller, form };
-    let resource = match operation.subject() {
-        Subject::Caller | Subject::Role => None,
-        Subject::Account => Some("*".to_owned()),
-        Subject::FederatedUser => {
-            Some(arn(control, &format!("federated-user/{}", form.text("Name"))))
-        }
-    };
-    if let Some(resource) = resource {
-        let tags = read_tags(form)?;
-        let conditions = of_tags(&tags);
-        control.authorize(caller, &format!("sts:{}", operation.name()), &resource, &conditions)?;
-        if !tags.is_empty() {
-            control.authorize(caller, "sts:TagSession", &resource, &conditions)?;
-        }
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let Context { control, caller, input, .. } = context;
+        Ok(Self { context, control, caller, form: &input.form })
     }
-    target.carry_out(operation).await
-}
 
-impl Target<'_> {
+    fn nothing(&self) -> Needs {
+        Ok(Vec::new())
+    }
+
+    fn account(&self) -> Needs {
+        Ok(vec![self.context.need("*")])
+    }
+
+    fn federated_user(&self) -> Needs {
+        let user = arn(self.control, &format!("federated-user/{}", self.text("Name")));
+        let tags = read_tags(self.form)?;
+        let need = self.context.need(user).with_tags(&Strings::new(), &tags, &[]);
+        Ok(need.and_if(!tags.is_empty(), "sts:TagSession"))
+    }
+
+    async fn assume_role_with_web_identity(&self) -> Output {
+        let circumstances = self.control.circumstances(&self.context.call);
+        web_identity::assume_role(self.control, self.form.clone(), &circumstances).await
+    }
+
     fn text(&self, parameter: &str) -> &str {
         self.form.text(parameter)
     }
@@ -84,17 +80,6 @@ impl Target<'_> {
 /// An ARN of STS's.
 fn arn(control: &Control, resource: &str) -> String {
     format!("arn:{}:sts::{}:{resource}", control.iam.partition(), control.settings.account)
-}
-
-/// The values of condition keys about the tags that a session is to have.
-fn of_tags(tags: &Strings) -> Conditions {
-    let mut all = Conditions::new();
-    for (key, value) in tags {
-        let name = format!("aws:requesttag/{}", key.to_ascii_lowercase());
-        all.entry(name).or_default().push(value.clone());
-        all.entry("aws:tagkeys".to_owned()).or_default().push(key.clone());
-    }
-    all
 }
 
 fn told(status: u16, code: &'static str, message: impl Into<String>) -> Error {

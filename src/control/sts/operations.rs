@@ -1,18 +1,27 @@
-//! The table of STS's operations that are signed: `web_identity` has the one that is not. Other
-//! ones are answered as unknown.
+//! The table of STS's operations. The operations on roles admit every caller, because the role's trust
+//! policy decides.
 
-use super::{Subject, Target};
-use crate::wire::query::{Output, query_table};
+use super::Target;
+use crate::Callers::{Signed, WithToken};
+use crate::Consistency::Local;
+use crate::operations;
 
-query_table! {
-    GetCallerIdentity: Caller "" => get_caller_identity();
-    GetAccessKeyInfo: Account "AccessKeyId!" => get_access_key_info();
-    DecodeAuthorizationMessage: Account "EncodedMessage!" => decode_authorization_message();
-    GetSessionToken: Caller "DurationSeconds SerialNumber TokenCode" => get_session_token();
-    GetFederationToken: FederatedUser "Name! Policy PolicyArns DurationSeconds Tags"
-        => get_federation_token();
-    AssumeRole: Role
-        "RoleArn! RoleSessionName! PolicyArns Policy DurationSeconds Tags TransitiveTagKeys ExternalId SerialNumber TokenCode SourceIdentity"
-        => assume_role();
-    AssumeRoleWithSAML: Caller "" => assume_role_with_saml();
+operations! {
+    GetCallerIdentity: Read, nothing() "", callers: Signed, consistency: Local
+        => get_caller_identity();
+    GetAccessKeyInfo: Read, account() "AccessKeyId!", consistency: Local => get_access_key_info();
+    DecodeAuthorizationMessage: Read, account() "EncodedMessage!", consistency: Local
+        => decode_authorization_message();
+    GetSessionToken: Write, nothing() "DurationSeconds SerialNumber TokenCode",
+        callers: Signed, consistency: Local => get_session_token();
+    GetFederationToken: Write, federated_user() "Name! Policy PolicyArns DurationSeconds Tags",
+        consistency: Local => get_federation_token();
+    AssumeRole: Write, nothing()
+        "RoleArn! RoleSessionName! PolicyArns Policy DurationSeconds Tags TransitiveTagKeys ExternalId SerialNumber TokenCode SourceIdentity",
+        callers: Signed, consistency: Local => assume_role();
+    AssumeRoleWithSAML: Write, nothing() "", callers: Signed, consistency: Local
+        => assume_role_with_saml();
+    AssumeRoleWithWebIdentity: Write, nothing()
+        "RoleArn! RoleSessionName! WebIdentityToken! ProviderId PolicyArns Policy DurationSeconds",
+        callers: WithToken, consistency: Local => assume_role_with_web_identity().await;
 }

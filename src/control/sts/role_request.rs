@@ -2,10 +2,9 @@
 
 use serde_json::json;
 
-use super::of_tags;
 use super::session::{credentials, packed_size, requested};
 use crate::Control;
-use crate::access::Conditions;
+use crate::access::{Conditions, tag_conditions};
 use crate::wire::query::Form;
 use crate::wire::{Error, Members};
 use turnpike_catalog::keys;
@@ -48,7 +47,7 @@ impl<'a> RoleRequest<'a> {
 
     /// The values of condition keys that a trust policy may ask for.
     pub(super) fn conditions(&self) -> Conditions {
-        let mut all = of_tags(&self.session.tags);
+        let mut all = tag_conditions(&Default::default(), &self.session.tags, &[]);
         let mut set = |key: &str, value: Option<&str>| {
             let value = value.filter(|value| !value.is_empty());
             all.entry(key.to_owned()).or_default().extend(value.map(str::to_owned));

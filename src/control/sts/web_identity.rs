@@ -4,30 +4,23 @@
 use super::role_request::RoleRequest;
 use super::verified::{Verified, invalid};
 use super::{aws_token, open_id_token};
-use crate::Control;
 use crate::wire::Error;
 use crate::wire::query::{Form, Output, check};
+use crate::{Control, vouched_for};
 use turnpike_identity::caller_proof;
 use turnpike_identity::circumstances::Circumstances;
 use turnpike_identity::policy::{AccessRequest, Asker, Decision};
 
-/// The operation's name.
-pub(crate) const OPERATION: &str = "AssumeRoleWithWebIdentity";
 const ACTION: &str = "sts:AssumeRoleWithWebIdentity";
-/// The parameters that the caller sets.
-const OF_CALLER: &str =
-    "RoleArn! RoleSessionName! WebIdentityToken! ProviderId PolicyArns Policy DurationSeconds";
 /// The parameters that only the token's provider can set.
 const OF_PROVIDER: &str = "Tags TransitiveTagKeys SourceIdentity";
 
 /// Exchanges a token for the session of a role that trusts its provider.
-pub(crate) async fn assume_role(
+pub(super) async fn assume_role(
     control: &Control,
-    form: &Form,
+    mut form: Form,
     circumstances: &Circumstances<'_>,
-    identified: fn(&str, &str),
 ) -> Output {
-    let mut form = check(form, OF_CALLER)?;
     if form.get("ProviderId").is_some() {
         return Err(invalid("OAuth 2.0 access tokens are not supported: leave out ProviderId."));
     }
@@ -37,7 +30,7 @@ pub(crate) async fn assume_role(
         true => aws_token::verify(control, token).await?,
         false => open_id_token::verify(control, token).await?,
     };
-    identified(&identity.provider, &identity.subject);
+    vouched_for(&identity.provider, &identity.subject);
     identity.parameters.iter().for_each(|(name, value)| form.set(name.clone(), value));
     check(&form, OF_PROVIDER)?;
 

@@ -57,6 +57,13 @@ impl Call {
             .map(|(_, value)| value.as_str())
     }
 
+    /// The service that the call is signed for. The signature is not verified.
+    pub fn scope(&self) -> Option<String> {
+        let header = self.header("authorization").map(str::to_owned);
+        let credential = header.or_else(|| self.parameter("X-Amz-Credential"))?;
+        Some(credential.split_once("/aws4_request")?.0.rsplit('/').next()?.to_owned())
+    }
+
     /// Who calls, for people: the access key's id, and the name of the program.
     pub fn caller(&self) -> String {
         let credential = match self.header("authorization") {

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Map, Value};
 
 use super::Error;
+use super::typed::Typed;
 use turnpike_model::rest::{Flags, Strings};
 
 /// Maximum length of a text in a body, in bytes.
@@ -16,12 +17,18 @@ const MAX_TEXT: usize = 400 * 1024;
 const MAX_MEMBERS: usize = 1000;
 
 /// A body's members.
-#[derive(Debug, Default)]
-pub struct Input(Map<String, Value>);
+#[derive(Debug)]
+pub struct Input(Typed);
+
+impl Default for Input {
+    fn default() -> Self {
+        Map::new().into()
+    }
+}
 
 impl From<Map<String, Value>> for Input {
     fn from(members: Map<String, Value>) -> Self {
-        Self(members)
+        Self(Typed(members.into()))
     }
 }
 
@@ -33,7 +40,7 @@ impl Input {
             return Ok(Self::default());
         }
         match serde_json::from_slice(body) {
-            Ok(Value::Object(members)) => Ok(Self(members)),
+            Ok(Value::Object(members)) => Ok(members.into()),
             Ok(_) => Err(Error::serialization("Start of structure or map expected.")),
             Err(error) => Err(Error::serialization(format!(
                 "Unable to parse the request body as JSON: {error}"
@@ -41,8 +48,13 @@ impl Input {
         }
     }
 
+    /// The same members, to be read by serde.
+    pub fn typed(&self) -> &Typed {
+        &self.0
+    }
+
     fn member(&self, name: &str) -> Option<&Value> {
-        self.0.get(name).filter(|value| !value.is_null())
+        self.0.0.get(name).filter(|value| !value.is_null())
     }
 
     /// Whether there is such a member.
@@ -102,7 +114,7 @@ impl Input {
     /// An object.
     pub fn object(&self, name: &str) -> Result<Option<Self>, Error> {
         let read = |value: &Value| match value {
-            Value::Object(members) => Ok(Self(members.clone())),
+            Value::Object(members) => Ok(members.clone().into()),
             other => Err(mismatch(other, "structure")),
         };
         self.member(name).map(read).transpose()
@@ -110,18 +122,19 @@ impl Input {
 
     /// All members, each an object: what AWS calls a map of structures.
     pub fn entries(&self) -> Result<Vec<(String, Self)>, Error> {
-        bounded(self.0.len())?;
+        let Value::Object(members) = &self.0.0 else { return Ok(Default::default()) };
+        bounded(members.len())?;
         let read = |(name, value): (&String, &Value)| match value {
-            Value::Object(members) => Ok((name.clone(), Self(members.clone()))),
+            Value::Object(members) => Ok((name.clone(), members.clone().into())),
             other => Err(mismatch(other, "structure")),
         };
-        self.0.iter().map(read).collect()
+        members.iter().map(read).collect()
     }
 
     /// A list of objects.
     pub fn objects(&self, name: &str) -> Result<Vec<Self>, Error> {
         let read = |value: &Value| match value {
-            Value::Object(members) => Ok(Self(members.clone())),
+            Value::Object(members) => Ok(members.clone().into()),
             other => Err(mismatch(other, "structure")),
         };
         self.list(name)?.into_iter().flatten().map(read).collect()

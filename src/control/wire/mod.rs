@@ -10,7 +10,6 @@ mod json;
 mod page;
 mod patch;
 pub mod query;
-mod table;
 pub(crate) mod typed;
 
 /// Maximum size of a call's body, in bytes: AWS's limit for an imported file
@@ -26,5 +25,4 @@ pub use json::Input;
 pub use page::Page;
 pub use patch::{Op, Operation, operations, operations_and};
 pub(crate) use patch::{any_of, as_boolean, as_number};
-pub(crate) use table::{Route, find_operation, operation_table};
 pub use typed::{tag_list, without_nulls};

@@ -8,7 +8,8 @@ use super::Error;
 use turnpike_model::rest::Strings;
 
 /// The members of a call. What does not fit its type is a `ValidationException`.
-pub(crate) struct Typed(pub(crate) Value);
+#[derive(Debug)]
+pub struct Typed(pub Value);
 
 impl Typed {
     /// All members.

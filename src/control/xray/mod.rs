@@ -2,49 +2,44 @@
 //!
 //! Source: the service model `xray/2016-04-12`.
 
+mod operations;
 mod rule;
 
-use super::access::Conditions;
-use super::service::Service;
-use super::tag_limits::{self, MAX_TAGS};
-use super::wire::aws_json::{self, told};
-use super::wire::typed::tag_list;
-use super::wire::{Answer, Call, Error, Input, Members};
-use super::{Control, repeated, tag_conditions};
+use crate::access::Needs;
+use crate::bodies::Expected;
+use crate::protocols::Json;
+use crate::tag_limits::{self, MAX_TAGS};
+use crate::wire::aws_json::told;
+use crate::wire::typed::tag_list;
+use crate::wire::{Call, Error, Input, Members};
+use crate::{Context, Control, Route, Service};
 use turnpike_catalog::{Edit, Stored, keys};
-use turnpike_iam::Caller;
 use turnpike_identity::sigv4;
-use turnpike_model::arn;
 use turnpike_model::rest::Strings;
 use turnpike_model::sampling::{self, DEFAULT_RULE, SamplingRule};
 
 /// This service.
-pub(super) const SERVICE: Service = Service {
+pub const SERVICE: Service = Service {
     signature: sigv4::Service { name: "xray", skew_minutes: 5 },
-    is_meant: |call| operation(call).is_some(),
-    body: super::service::json_body,
-    operation: |call| operation(call).map(str::to_owned),
-    answer: |control, call, caller| Box::pin(answer(control, call, caller)),
-    refuse: |_, error| Answer {
-        content_type: "application/json",
-        ..aws_json::refuse(error, renamed)
+    prefix: "xray",
+    matches: |call| {
+        operation(call).is_some_and(|it| Route::named(operations::OPERATIONS, it).is_some())
     },
+    protocol: &Json {
+        operation,
+        unknown: |name| Error::unknown_operation(name),
+        rename: renamed,
+        content_type: "application/json",
+    },
+    body: Expected::JSON,
+    supplies: |_| false,
+    operations: operations::OPERATIONS,
 };
-/// The operations; each is posted to a path of its name.
-const OPERATIONS: [&str; 7] = [
-    "CreateSamplingRule",
-    "UpdateSamplingRule",
-    "DeleteSamplingRule",
-    "GetSamplingRules",
-    "TagResource",
-    "UntagResource",
-    "ListTagsForResource",
-];
 /// Maximum number of stored rules: each request of a traced stage may try them all.
 const MAX_RULES: usize = 100;
 
 fn operation(call: &Call) -> Option<&str> {
-    call.path.strip_prefix('/').filter(|name| call.method == "POST" && OPERATIONS.contains(name))
+    call.path.strip_prefix('/').filter(|_| call.method == "POST")
 }
 
 fn renamed(code: &'static str) -> &'static str {
@@ -55,32 +50,13 @@ fn renamed(code: &'static str) -> &'static str {
     }
 }
 
-async fn answer(control: &Control, call: &Call, caller: &Caller) -> Result<Answer, Error> {
-    let (operation, body) = (operation(call).unwrap_or_default(), Input::read(&call.body)?);
-    let (region, account) = (&control.settings.region, &control.settings.account);
-    let arns = format!("arn:{}:xray:{region}:{account}:sampling-rule/", arn::partition(region));
-    let members = repeated(async || {
-        control.catalog.fresh().await?;
-        if operation == "GetSamplingRules" {
-            control.authorize(caller, "xray:GetSamplingRules", "*", &Conditions::new())?;
-            let stored = control.catalog.read(|it| it.list(&keys::sampling_rules()))?;
-            let rules = sampling::in_force(stored.into_iter().map(|it| it.value));
-            let records: Vec<_> = rules.iter().map(|rule| rule::record(rule, &arns)).collect();
-            return Ok(Members::new().set("SamplingRuleRecords", records));
-        }
-        let target = Target::read(control, operation, &body, &arns)?;
-        target.authorize(caller)?;
-        target.perform().await
-    });
-    Ok(Answer::json(200, members.await?))
-}
-
 /// A call about one rule.
 struct Target<'a> {
+    context: &'a Context,
     control: &'a Control,
     operation: &'a str,
     /// What the ARNs of all rules begin with.
-    arns: &'a str,
+    arns: String,
     name: String,
     stored: Option<Stored<SamplingRule>>,
     /// The members of the rule that the call sets.
@@ -90,19 +66,19 @@ struct Target<'a> {
 }
 
 impl<'a> Target<'a> {
-    fn read(
-        control: &'a Control,
-        operation: &'a str,
-        body: &Input,
-        arns: &'a str,
-    ) -> Result<Self, Error> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let (control, operation) = (&context.control, context.operation());
+        let (body, arns) = (&context.input.members, context.arn("sampling-rule/"));
         let fields = match operation {
             "CreateSamplingRule" => body.object("SamplingRule")?,
             "UpdateSamplingRule" => body.object("SamplingRuleUpdate")?,
             _ => None,
         };
         let by_arn = if operation.ends_with("Resource") { "ResourceARN" } else { "RuleARN" };
-        let name = rule::name(fields.as_ref().unwrap_or(body), by_arn, arns)?;
+        let name = match operation {
+            "GetSamplingRules" => DEFAULT_RULE.to_owned(),
+            _ => rule::name(fields.as_ref().unwrap_or(body), by_arn, &arns)?,
+        };
         let stored = control.catalog.read(|it| it.get(&keys::sampling_rule(&name)))?;
         let (mut added_tags, mut removed_tags) = (Strings::new(), Vec::new());
         if matches!(operation, "CreateSamplingRule" | "TagResource") {
@@ -116,6 +92,7 @@ impl<'a> Target<'a> {
             removed_tags = body.texts("TagKeys")?.unwrap_or_default();
         }
         Ok(Self {
+            context,
             control,
             operation,
             arns,
@@ -127,30 +104,34 @@ impl<'a> Target<'a> {
         })
     }
 
-    fn authorize(&self, caller: &Caller) -> Result<(), Error> {
-        let present = self.rule().map(|rule| rule.tags).unwrap_or_default();
-        let conditions = tag_conditions::of(&present, &self.added_tags, &self.removed_tags);
-        let resource = format!("{}{}", self.arns, self.name);
-        let tagging = (!self.added_tags.is_empty()).then_some("TagResource");
-        [self.operation].into_iter().chain(tagging).try_for_each(|operation| {
-            self.control.authorize(caller, &format!("xray:{operation}"), &resource, &conditions)
-        })
+    fn account(&self) -> Needs {
+        Ok(vec![self.context.need("*")])
     }
 
-    async fn perform(&self) -> Result<Members, Error> {
-        let now = self.control.clock.seconds();
-        let rule = match self.operation {
-            "CreateSamplingRule" => self.create(now).await?,
-            "UpdateSamplingRule" => {
-                self.write(rule::changed(self.rule()?, &self.fields, now)?).await?
-            }
-            "DeleteSamplingRule" => self.delete().await?,
-            "ListTagsForResource" => {
-                return Ok(Members::new().set("Tags", tag_list(&self.rule()?.tags)));
-            }
-            _ => return self.write(self.rule()?).await.map(|_| Members::new()),
-        };
-        Ok(Members::new().set("SamplingRuleRecord", rule::record(&rule, self.arns)))
+    fn named_rule(&self) -> Needs {
+        let present = self.rule().map(|rule| rule.tags).unwrap_or_default();
+        let need = self.context.need(format!("{}{}", self.arns, self.name));
+        let need = need.with_tags(&present, &self.added_tags, &self.removed_tags);
+        Ok(need.and_if(!self.added_tags.is_empty(), "xray:TagResource"))
+    }
+
+    fn list(&self) -> Result<Members, Error> {
+        let stored = self.control.catalog.read(|it| it.list(&keys::sampling_rules()))?;
+        let rules = sampling::in_force(stored.into_iter().map(|it| it.value));
+        let records: Vec<_> = rules.iter().map(|rule| rule::record(rule, &self.arns)).collect();
+        Ok(Members::new().set("SamplingRuleRecords", records))
+    }
+
+    async fn update(&self) -> Result<Members, Error> {
+        self.write(rule::changed(self.rule()?, &self.fields, self.control.clock.seconds())?).await
+    }
+
+    fn list_tags(&self) -> Result<Members, Error> {
+        Ok(Members::new().set("Tags", tag_list(&self.rule()?.tags)))
+    }
+
+    async fn retag(&self) -> Result<Members, Error> {
+        self.write(self.rule()?).await.map(|_| Members::new())
     }
 
     /// The rule as it is. The default one is stored only once it is changed.
@@ -164,7 +145,7 @@ impl<'a> Target<'a> {
         }
     }
 
-    async fn create(&self, now: i64) -> Result<SamplingRule, Error> {
+    async fn create(&self) -> Result<Members, Error> {
         if self.rule().is_ok() {
             return Err(Error::bad_request("Sampling rule already exists"));
         }
@@ -174,20 +155,19 @@ impl<'a> Target<'a> {
                 format!("There can be at most {MAX_RULES} sampling rules"),
             ));
         }
-        self.write(rule::new(self.name.clone(), &self.fields, now)?).await
+        self.write(rule::new(self.name.clone(), &self.fields, self.control.clock.seconds())?).await
     }
 
-    async fn delete(&self) -> Result<SamplingRule, Error> {
+    async fn delete(&self) -> Result<Members, Error> {
         let rule = self.rule()?;
         let stored = self.stored.as_ref().filter(|_| self.name != DEFAULT_RULE);
         let stored = stored
             .ok_or_else(|| Error::bad_request("The default sampling rule cannot be deleted"))?;
-        self.commit(Edit::new().delete(&keys::sampling_rule(&self.name), stored)).await?;
-        Ok(rule)
+        self.commit(Edit::new().delete(&keys::sampling_rule(&self.name), stored), &rule).await
     }
 
     /// Stores a rule, with the call's changes of its tags.
-    async fn write(&self, mut rule: SamplingRule) -> Result<SamplingRule, Error> {
+    async fn write(&self, mut rule: SamplingRule) -> Result<Members, Error> {
         rule.tags.extend(self.added_tags.clone());
         rule.tags.retain(|key, _| !self.removed_tags.contains(key));
         if rule.tags.len() > MAX_TAGS {
@@ -204,11 +184,12 @@ impl<'a> Target<'a> {
             Some(stored) => Edit::new().update(&key, stored, &rule),
             None => Edit::new().create(&key, &rule),
         };
-        self.commit(edit).await.map(|()| rule)
+        self.commit(edit, &rule).await
     }
 
     /// All nodes sample by the change when it returns.
-    async fn commit(&self, edit: Edit) -> Result<(), Error> {
-        self.control.settle(self.control.catalog.commit(edit).await?).await
+    async fn commit(&self, edit: Edit, rule: &SamplingRule) -> Result<Members, Error> {
+        self.control.settle(self.control.catalog.commit(edit).await?).await?;
+        Ok(Members::new().set("SamplingRuleRecord", rule::record(rule, &self.arns)))
     }
 }

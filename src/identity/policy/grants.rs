@@ -162,6 +162,16 @@ impl Grants {
         }
     }
 
+    /// Returns `true` if each layer has a statement that allows an action on some resource.
+    pub fn may_allow(&self, action: &str) -> bool {
+        self.layers().into_iter().filter_map(|(_, policies)| policies).all(|policies| {
+            policies
+                .iter()
+                .flat_map(|named| &named.policy.statements)
+                .any(|it| it.may_allow(action))
+        })
+    }
+
     /// The ruling of the first statement that denies a request on some resource, or allows it on all
     /// but some. A resource that isn't known yet may be that one.
     pub fn exception(&self, request: &AccessRequest<'_>) -> Option<Ruling> {

@@ -109,6 +109,11 @@ impl Statement {
             && self.conditions.iter().all(|condition| condition.holds(context))
     }
 
+    /// Whether it allows an action on some resource.
+    pub(super) fn may_allow(&self, action: &str) -> bool {
+        self.allows && self.actions.matches(|pattern| pattern.matches_any_case(action))
+    }
+
     /// Whether it keeps a request from some resources, whichever they are.
     pub(super) fn makes_exceptions(&self, asked: &Asked<'_>) -> bool {
         let AccessRequest { action, context, .. } = *asked.request;

@@ -12,22 +12,22 @@ use serde_json::{Value, json};
 use super::changes::missing;
 use super::vpc_links::rely_on_link;
 use super::{Target, apis, deployments, find_api};
-use crate::Control;
+use crate::Context;
+use crate::apigateway::access::check_imported_tags;
 use crate::openapi::import::{Options, http};
-use crate::wire::{Answer, Call, Error, Members};
+use crate::wire::{Answer, Error, Members};
 use difference::Difference;
 use turnpike_catalog::{Edit, keys};
 use turnpike_model::http::{Protocol, Snapshot};
 use turnpike_model::id::ApiId;
 
 /// What policies can ask about an imported document: the members that single calls would have.
-pub(super) fn describe(control: &Control, call: &Call) -> Value {
-    let api = ApiId::new(call.segments().get(2).cloned().unwrap_or_default());
+pub(super) fn describe(context: &Context) -> Value {
+    let (control, api) = (&context.control, context.api());
     let found = control.catalog.read(|documents| find_api(documents, &api));
     let tags = found.map(|found| found.value.tags).unwrap_or_default();
     let options = Options::new(api, &control.settings.region, &control.settings.account);
-    let body: Value = serde_json::from_slice(&call.body).unwrap_or_default();
-    let text = body["body"].as_str().unwrap_or_default();
+    let text = context.input.members.typed().0["body"].as_str().unwrap_or_default();
     let Ok((read, _)) = http::read(text, &options, tags) else { return Value::Null };
     let authorizer =
         |it: &Value| json!({"type": it["authorizerType"], "authorizerUri": it["authorizerUri"]});
@@ -40,7 +40,8 @@ pub(super) fn describe(control: &Control, call: &Call) -> Value {
 
 impl Target<'_> {
     /// Makes an API without stages in one commit, and nothing if the document has a problem.
-    pub(super) async fn import_api(&self) -> Result<Answer, Error> {
+    pub(super) async fn import_api(&self, context: &Context) -> Result<Answer, Error> {
+        check_imported_tags(context)?;
         self.require_level("HTTP APIs")?;
         let api = apis::new(Protocol::Http, self.as_v1().untitled(), self.control.clock.seconds());
         Box::pin(self.import(&parts::none(api), None)).await
@@ -48,7 +49,12 @@ impl Target<'_> {
 
     /// Replaces routes, integrations, authorizers, models and CORS in one commit. Stages that deploy
     /// by themselves serve the result when the call is answered.
-    pub(super) async fn reimport_api(&self, api: &ApiId) -> Result<Answer, Error> {
+    pub(super) async fn reimport_api(
+        &self,
+        context: &Context,
+        api: &ApiId,
+    ) -> Result<Answer, Error> {
+        check_imported_tags(context)?;
         let (before, unchanged) = self.control.catalog.read(|documents| {
             let found = find_api(documents, api)?;
             if found.value.protocol == Protocol::WebSocket {

@@ -12,11 +12,11 @@ pub type Output = Result<Option<Members>, Error>;
 
 /// A service that speaks this protocol.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Protocol {
+pub struct Protocol {
     /// The namespace of its XML.
-    pub(crate) namespace: &'static str,
+    pub namespace: &'static str,
     /// The version of its model.
-    pub(crate) version: &'static str,
+    pub version: &'static str,
 }
 
 /// Whether a caller wants JSON instead of XML.

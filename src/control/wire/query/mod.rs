@@ -3,17 +3,16 @@
 
 mod answer;
 mod constraints;
-mod table;
 
 use std::collections::BTreeMap;
 
 use super::{Call, Error, Page};
-use turnpike_mapping::query::Query;
+use turnpike_mapping::query::{self, Query};
 
 pub use answer::Output;
-pub(crate) use answer::{Protocol, escape};
+pub use answer::Protocol;
+pub(crate) use answer::escape;
 pub(crate) use constraints::{check, version_number};
-pub(crate) use table::query_table;
 
 /// Maximum number of members of a list in a form.
 const MAX_MEMBERS: usize = 1000;
@@ -22,7 +21,7 @@ const MAX_ITEMS: usize = 1000;
 const DEFAULT_ITEMS: usize = 100;
 
 /// The parameters of a call, from its query string and its body.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Form(BTreeMap<String, String>);
 
 impl Form {
@@ -32,6 +31,12 @@ impl Form {
         let (first, second) = (Query::parse(&call.query), Query::parse(body));
         let pairs = first.iter().chain(second.iter());
         Self(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+    }
+
+    /// One parameter as [`read`](Self::read) would have it, without decoding the others.
+    pub fn single(call: &Call, name: &str) -> Option<String> {
+        let body = std::str::from_utf8(&call.body).unwrap_or_default();
+        query::last(body, name).or_else(|| query::last(&call.query, name)).map(Into::into)
     }
 
     /// The same without the parameters that an operation's table doesn't name: what an operation

@@ -15,7 +15,7 @@ use serde_json::Value;
 use crate::Stacks;
 use crate::client::if_found;
 use crate::handler::{Declared, Handler, Step};
-use turnpike_control::Control;
+use turnpike_control::auto_deploy;
 use turnpike_control::wire::Error;
 use turnpike_model::id::ApiId;
 
@@ -124,14 +124,14 @@ async fn alone(
 ) -> Result<(), Error> {
     let index = || stacks.store.catalog.read(|documents| documents.index());
     let turn = stacks.turns.take(name).await;
-    let (result, is_owed) = Control::defer_auto_deploy(run).await;
+    let (result, is_owed) = auto_deploy::defer(run).await;
     let changed = index();
     drop(turn);
     if is_owed {
         let mut deployed = stacks.turns.take(name).await;
         if *deployed < changed {
             let now = index();
-            stacks.control.resume_auto_deploy(ApiId::new(name)).await?;
+            (stacks.deploy)(&stacks.control, ApiId::new(name)).await?;
             *deployed = now;
         }
     }

@@ -1,16 +1,19 @@
 //! What calls to API Gateway's two planes need: `apigateway:{VERB}` on the path that they name.
 
+mod members;
+mod portals;
+
 use std::sync::{Arc, OnceLock};
 
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::Value;
 
-use super::members::{entries, patched, texts};
-use super::{Permissions, portals};
-use crate::Control;
-use crate::wire::{Call, Error};
+use super::imports;
+use crate::Context;
+use crate::access::{Keys, Need, Needs};
+use crate::wire::{self, Call, Error};
+use members::{entries, patched, texts};
 use turnpike_catalog::keys;
-use turnpike_iam::Caller;
 use turnpike_model::arn::{self, Taggable};
 use turnpike_model::rest::label;
 
@@ -22,6 +25,7 @@ const ENCODED: &AsciiSet =
 /// collections whose things have such a value, with its place in their JSON: answers have it where
 /// requests do. [`DOCUMENTS`] stands for imported documents.
 const VALUES: &[(&str, &[(&str, &str)])] = &[
+    ("accessassociationsource", &[("domainnameaccessassociations", "/accessAssociationSource")]),
     ("accessloggingdestination", &[("stages", "/accessLogSettings/destinationArn")]),
     ("accessloggingformat", &[("stages", "/accessLogSettings/format")]),
     (
@@ -54,6 +58,7 @@ const VALUES: &[(&str, &[(&str, &str)])] = &[
             (DOCUMENTS, "/disableExecuteApiEndpoint"),
         ],
     ),
+    ("domainnamearn", &[("domainnameaccessassociations", "/domainNameArn")]),
     (
         "endpointtype",
         &[
@@ -102,67 +107,54 @@ const TAGGED: &[&str] = &[
     "domainnameaccessassociations",
 ];
 
-/// What one of the two planes has of its own.
-pub(crate) struct Plane {
-    /// The verb with which tags are added.
-    pub(crate) tags: &'static str,
-    /// What a GET call is answered with now.
-    pub(crate) answer: fn(&Control, &Call) -> Option<Value>,
-    /// The members of the API that a document describes.
-    pub(crate) describe: fn(&Control, &Call) -> Value,
+/// Returns `true` for the condition keys that have values, given without `apigateway:`.
+pub(super) fn supplies(key: &str) -> bool {
+    let name = key.strip_prefix("request/").or(key.strip_prefix("resource/"));
+    VALUES.iter().chain(portals::VALUES).any(|(known, _)| Some(*known) == name)
 }
 
-/// The operation that a call has found.
-#[derive(Clone, Copy)]
-pub(crate) struct Found {
-    /// Its path, with `{}` for each name.
-    pub(crate) path: &'static str,
-    /// Whether its body is a document, and no JSON object of members.
-    pub(crate) takes_document: bool,
+/// The permissions of all operations of V1.
+pub(super) fn path(context: &Context) -> Needs {
+    needs(context, "PUT", imports::describe)
 }
 
-/// A call as its caller's policies see it.
-pub(crate) fn permissions(
-    control: &Control,
-    call: &Call,
-    caller: Caller,
-    plane: &'static Plane,
-    found: Found,
-) -> Arc<Permissions> {
-    let (control, call) = (control.clone(), call.clone());
-    let arns = Arns { region: &control.settings.region, account: &control.settings.account };
-    let resource = arns.of(&call);
-    let needed = needed(&call, &arns, plane.tags, found);
+/// The permissions of a call. `tags` is the plane's verb for adding tags, and `describe` reads the
+/// members of the API that an imported document describes.
+pub(crate) fn needs(context: &Context, tags: &str, describe: fn(&Context) -> Value) -> Needs {
+    let (settings, operation) = (&context.control.settings, context.route.operation);
+    let arns = Arns { region: &settings.region, account: &settings.account };
+    let path = operation.path.split('?').next().unwrap_or_default();
+    let collection = path.rsplit('/').find(|part| *part != "{}" && !portals::DEEDS.contains(part));
     let view = View {
-        collection: found
-            .path
-            .rsplit('/')
-            .find(|part| *part != "{}" && !portals::DEEDS.contains(part))
-            .unwrap_or_default(),
-        takes_document: found.takes_document,
-        plane,
-        request: OnceLock::new(),
+        context: context.clone(),
+        collection: collection.unwrap_or_default(),
+        describe: operation.body.map(|_| describe),
+        document: OnceLock::new(),
         resource: OnceLock::new(),
-        control,
-        call,
     };
-    let context = Box::new(move |key: &str| view.condition(key));
-    Arc::new(Permissions { caller, resource, needed, of_resource: None, context })
+    let keys: Keys = Arc::new(move |key: &str| view.condition(key));
+    let all = needed(&context.call, &context.input.members.typed().0, &arns, tags, path);
+    Ok(all.into_iter().map(|(action, arn)| Need::new(action, arn).with_keys(&keys)).collect())
 }
 
-/// The actions that a call needs, each with the ARN of its resource.
-fn needed(call: &Call, arns: &Arns<'_>, tags: &str, found: Found) -> Vec<(String, String)> {
+/// The actions that a call needs, each with the ARN of its resource. `path` is its operation's.
+fn needed(
+    call: &Call,
+    body: &Value,
+    arns: &Arns<'_>,
+    tags: &str,
+    path: &str,
+) -> Vec<(String, String)> {
     let resource = arns.of(call);
-    if found.path.contains("/routingrules") {
-        return vec![of_routing_rules(&call.method, found, resource)];
+    if path.contains("/routingrules") {
+        return vec![of_routing_rules(&call.method, path, resource)];
     }
     let by_verb = || vec![(format!("apigateway:{}", call.method), resource.clone())];
-    let mut all = portals::needed(call, found.path, &resource).unwrap_or_else(by_verb);
-    if found.takes_document || call.method != "POST" {
+    let mut all = portals::needed(call, body, path, &resource).unwrap_or_else(by_verb);
+    if call.method != "POST" {
         return all;
     }
-    let body: Value = serde_json::from_slice(&call.body).unwrap_or_default();
-    let is_new = !found.path.contains("/tags/");
+    let is_new = !path.contains("/tags/");
     if is_new && body["tags"].as_object().is_some_and(|tags| !tags.is_empty()) {
         // The new thing has no ID yet.
         let tagged = encoded(&format!("{resource}/")) + "*";
@@ -174,7 +166,7 @@ fn needed(call: &Call, arns: &Arns<'_>, tags: &str, found: Found) -> Vec<(String
         Taggable::parse(&domain)?;
         Some((format!("apigateway:{action}"), arns.canonical(&domain)))
     };
-    match found.path {
+    match path {
         "/restapis" if !text("cloneFrom").is_empty() => {
             let source = format!("restapis/{}", encoded(&text("cloneFrom")));
             all.push(("apigateway:GET".to_owned(), arns.at("", &source)));
@@ -191,24 +183,22 @@ fn needed(call: &Call, arns: &Arns<'_>, tags: &str, found: Found) -> Vec<(String
     all
 }
 
-/// The document of an HTTP API may have tags, which need the permission to tag. It is read beside
-/// the worker that answers calls.
-pub(crate) async fn check_imported_tags(permissions: Arc<Permissions>) -> Result<(), Error> {
-    let check = move || {
-        if (permissions.context)("aws:tagkeys").is_empty() {
-            return Ok(());
-        }
-        let api = &permissions.resource;
-        let (start, path) = api.split_once('/').unwrap_or_default();
-        let tagged = if path == "apis" { encoded(&format!("{api}/*")) } else { encoded(api) };
-        permissions.require("apigateway:POST", &format!("{start}/tags/{tagged}"))
-    };
-    tokio::task::spawn_blocking(check).await.map_err(|_| Error::internal())?
+/// The document of an HTTP API may have tags, which need the permission to tag.
+pub(crate) fn check_imported_tags(context: &Context) -> Result<(), Error> {
+    let own = context.granted.first().ok_or_else(Error::internal)?;
+    if (own.keys)("aws:tagkeys").is_empty() {
+        return Ok(());
+    }
+    let api = &own.resource;
+    let (start, path) = api.split_once('/').unwrap_or_default();
+    let tagged = if path == "apis" { encoded(&format!("{api}/*")) } else { encoded(api) };
+    let need = Need::new("apigateway:POST", format!("{start}/tags/{tagged}"));
+    need.with_keys(&own.keys).check(&context.caller)
 }
 
 /// Routing rules have actions of their own, in the place of verbs.
-fn of_routing_rules(verb: &str, found: Found, resource: String) -> (String, String) {
-    let is_one = found.path.ends_with("{}");
+fn of_routing_rules(verb: &str, path: &str, resource: String) -> (String, String) {
+    let is_one = path.ends_with("{}");
     let action = match verb {
         "POST" => "CreateRoutingRule",
         "PUT" => "UpdateRoutingRule",
@@ -288,14 +278,13 @@ impl Arns<'_> {
 
 /// What policies can ask about a call, and about what it names.
 struct View {
-    control: Control,
-    call: Call,
-    plane: &'static Plane,
+    context: Context,
     /// The collection that the path ends in or with a thing of.
     collection: &'static str,
-    takes_document: bool,
-    /// The members of the request.
-    request: OnceLock<Value>,
+    /// Reads the call's document, if its operation imports one.
+    describe: Option<fn(&Context) -> Value>,
+    /// The members of the API that the document describes.
+    document: OnceLock<Value>,
     /// The members of what the path names, with the tags that count.
     resource: OnceLock<Value>,
 }
@@ -304,9 +293,14 @@ impl View {
     /// The values of a condition key, given its lowercase name.
     fn condition(&self, key: &str) -> Vec<String> {
         if let Some(name) = key.strip_prefix("apigateway:request/") {
-            let collection = if self.takes_document { DOCUMENTS } else { self.collection };
-            let request = self.request();
-            let given = |path: &str| [texts(request, path), patched(request, path)].concat();
+            let collection = if self.describe.is_some() { DOCUMENTS } else { self.collection };
+            let patch = wire::operations(&self.context.input.members, "").unwrap_or_default();
+            let given = |path: &str| match self.context.route.operation.verb {
+                "PATCH" if !self.context.route.operation.path.starts_with("/v2/") => {
+                    patched(&patch, path)
+                }
+                _ => texts(self.request(), path),
+            };
             return values(name, collection, given);
         }
         if let Some(name) = key.strip_prefix("apigateway:resource/") {
@@ -320,7 +314,7 @@ impl View {
         }
         if key == "aws:tagkeys" {
             let tags = self.tags().as_object().into_iter().flatten();
-            let removed = self.call.parameters("tagKeys").into_iter();
+            let removed = self.context.call.parameters("tagKeys").into_iter();
             let removed = removed.filter(|_| self.collection == "tags");
             return tags.map(|(name, _)| name.clone()).chain(removed).collect();
         }
@@ -329,25 +323,25 @@ impl View {
 
     /// The tags of the request, where its operation has tags: others ignore them.
     fn tags(&self) -> &Value {
-        let creates = self.call.method == "POST" && TAGGED.contains(&self.collection);
-        match creates || self.takes_document || self.collection == "tags" {
+        let creates = self.context.call.method == "POST" && TAGGED.contains(&self.collection);
+        match creates || self.describe.is_some() || self.collection == "tags" {
             true => &self.request()["tags"],
             false => &Value::Null,
         }
     }
 
     fn request(&self) -> &Value {
-        self.request.get_or_init(|| match self.takes_document {
-            true => (self.plane.describe)(&self.control, &self.call),
-            false => serde_json::from_slice(&self.call.body).unwrap_or_default(),
-        })
+        match self.describe {
+            Some(describe) => self.document.get_or_init(|| describe(&self.context)),
+            None => &self.context.input.members.typed().0,
+        }
     }
 
     /// What a GET of the path is answered with. The tags of all that contains a thing count for it,
     /// too; its own go before (docs/aws-behaviour/control-plane.md#permissions).
     fn resource(&self) -> &Value {
         self.resource.get_or_init(|| {
-            let segments = portals::without_deed(self.call.segments());
+            let segments = portals::without_deed(self.context.call.segments());
             let top = if segments.first().is_some_and(|first| first == "v2") { 3 } else { 2 };
             let mut found = Value::Null;
             let mut tags = serde_json::Map::new();
@@ -366,21 +360,22 @@ impl View {
 
     /// The tags of a rule's domain name, which may be a private one that version 2 doesn't show.
     fn domain_of_rule(&self, name: &str) -> Value {
-        let id = self.call.parameter("domainNameId").filter(|id| !id.is_empty());
+        let id = self.context.call.parameter("domainNameId").filter(|id| !id.is_empty());
         let key = keys::domain_name(&label(&name.to_ascii_lowercase(), id.as_deref()));
-        let found = self.control.catalog.read(|documents| documents.get(&key)).ok().flatten();
+        let found =
+            self.context.control.catalog.read(|documents| documents.get(&key)).ok().flatten();
         serde_json::json!({"tags": found.map(|domain| domain.value.tags)})
     }
 
     fn get(&self, segments: &[String]) -> Value {
-        let id = self.call.parameter("domainNameId");
+        let id = self.context.call.parameter("domainNameId");
         let call = Call {
             method: "GET".to_owned(),
             path: segments.iter().map(|segment| format!("/{}", encoded(segment))).collect(),
             query: id.map(|id| format!("domainNameId={}", encoded(&id))).unwrap_or_default(),
             ..Call::default()
         };
-        (self.plane.answer)(&self.control, &call).unwrap_or_default()
+        self.context.peek(&call).unwrap_or_default()
     }
 }
 
@@ -404,8 +399,8 @@ mod tests {
     const ARNS: Arns<'_> = Arns { region: "us-east-1", account: "000000000000" };
 
     fn needs(call: &Call, path: &'static str, tags: &str) -> Vec<String> {
-        let found = Found { path, takes_document: false };
-        let all = needed(call, &ARNS, tags, found).into_iter();
+        let body = serde_json::from_slice(&call.body).unwrap_or_default();
+        let all = needed(call, &body, &ARNS, tags, path).into_iter();
         all.map(|(action, resource)| {
             let action = action.strip_prefix("apigateway:").unwrap_or(&action).to_owned();
             format!("{action} {}", resource.trim_start_matches("arn:aws:apigateway:us-east-1:"))

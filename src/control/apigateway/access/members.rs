@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use crate::wire::{Op, Operation};
+
 /// The texts at a path of members, `/endpointConfiguration/types`. Of a list, each item counts.
 pub(crate) fn texts(document: &Value, path: &str) -> Vec<String> {
     match (document, path.trim_start_matches('/')) {
@@ -17,15 +19,10 @@ pub(crate) fn texts(document: &Value, path: &str) -> Vec<String> {
 }
 
 /// The texts that a patch sets at a path of members or below it.
-pub(super) fn patched(patch: &Value, path: &str) -> Vec<String> {
-    let operations = patch["patchOperations"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let sets = |operation: &&Value| {
-        let at = operation["path"].as_str().unwrap_or_default();
-        let below =
-            at.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-        below && operation["op"] != "remove"
-    };
-    operations.iter().filter(sets).flat_map(|operation| texts(&operation["value"], "")).collect()
+pub(super) fn patched(patch: &[Operation], path: &str) -> Vec<String> {
+    let path: Vec<&str> = path.split('/').skip(1).collect();
+    let sets = |it: &&Operation| it.op != Op::Remove && it.parts().starts_with(&path);
+    patch.iter().filter(sets).filter_map(|operation| operation.value.clone()).collect()
 }
 
 /// The value of a map's entry, whose name is looked for in any case, as names of condition keys are.
@@ -65,11 +62,13 @@ mod tests {
     #[test]
     fn a_patch_has_the_values_that_it_sets() {
         let patch = json!({"patchOperations": [
-            {"op": "replace", "path": "/name", "value": "pets"},
+            {"op": "replace", "path": "name", "value": "pets"},
             {"op": "replace", "path": "/endpoint/types/EDGE", "value": "REGIONAL"},
             {"op": "remove", "path": "/uri", "value": "x"},
             {"op": "add", "path": "/nameless", "value": "y"},
         ]});
+        let body = crate::wire::Input::read(patch.to_string().as_bytes()).expect("a body");
+        let patch = crate::wire::operations(&body, "").expect("a patch");
         for (path, expected) in [
             ("/name", vec!["pets"]),
             ("/endpoint/types", vec!["REGIONAL"]),
@@ -78,6 +77,5 @@ mod tests {
         ] {
             assert_eq!(patched(&patch, path), expected, "{path}");
         }
-        assert!(patched(&json!({}), "/name").is_empty());
     }
 }

@@ -1,6 +1,8 @@
 //! What calls about portals need: actions with the names of their operations, in the place of verbs
 //! (docs/aws-behaviour/control-plane.md#portals).
 
+use serde_json::Value;
+
 use super::members::texts;
 use crate::wire::Call;
 
@@ -29,7 +31,12 @@ const ENDPOINTS: &str = "productrestendpointpages";
 
 /// The actions that a call needs, each with its resource; nothing if it is not about portals.
 /// `path` is its operation's, and `resource` the ARN of the thing or collection that it names.
-pub(super) fn needed(call: &Call, path: &str, resource: &str) -> Option<Vec<(String, String)>> {
+pub(super) fn needed(
+    call: &Call,
+    body: &Value,
+    path: &str,
+    resource: &str,
+) -> Option<Vec<(String, String)>> {
     let last = path.rsplit('/').find(|part| *part != "{}")?;
     let noun = match last {
         "portals" | "publish" | "preview" => "Portal",
@@ -54,8 +61,7 @@ pub(super) fn needed(call: &Call, path: &str, resource: &str) -> Option<Vec<(Str
     let resource = if is_one { resource.to_owned() } else { format!("{resource}/*") };
     let mut all = vec![(format!("apigateway:{verb}{noun}{ending}"), resource)];
     if last == "portals" {
-        let body = serde_json::from_slice(&call.body).unwrap_or_default();
-        let products = texts(&body, "/includedPortalProductArns").into_iter();
+        let products = texts(body, "/includedPortalProductArns").into_iter();
         all.extend(products.map(|arn| ("apigateway:GetPortalProduct".to_owned(), arn)));
     }
     Some(all)

@@ -1,0 +1,35 @@
+//! The AWS services of a node.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use turnpike_cloudformation::Stacks;
+use turnpike_control::Control;
+use turnpike_control::{
+    acm, apigateway, apigatewayv2, cloudtrail, cloudwatch, ecr, iam, lambda, logs, s3, ssm, sts,
+    xray,
+};
+use turnpike_traffic::execute::invoke::Invoker;
+
+/// Adds all services to the control plane. A service takes precedence over those above it.
+pub(super) fn add(control: Control, invoker: Invoker, admin: SocketAddr) -> (Control, Arc<Stacks>) {
+    let control = control
+        .with(&apigateway::SERVICE, invoker)
+        .with(&apigatewayv2::SERVICE, ())
+        .with(&lambda::SERVICE, ())
+        .with(&sts::SERVICE, ())
+        .with(&iam::SERVICE, ())
+        .with(&acm::SERVICE, ())
+        .with(&cloudtrail::SERVICE, ())
+        .with(&cloudwatch::SERVICE, ())
+        .with(&ecr::SERVICE, ())
+        .with(&logs::SERVICE, ())
+        .with(&ssm::SERVICE, ())
+        .with(&xray::SERVICE, ())
+        // The keys of objects may look like the paths of other services.
+        .with(&s3::SERVICE, ());
+    // Stacks call the services above.
+    let deploy = apigatewayv2::resume_auto_deploy;
+    let stacks = Arc::new(Stacks::new(control.clone(), admin, deploy));
+    (control.with(&turnpike_cloudformation::SERVICE, Arc::clone(&stacks)), stacks)
+}
