@@ -9,7 +9,7 @@ use super::apis::{ApiType, find_typed};
 use super::endpoint::Admin;
 use super::remote::encoded;
 use super::{block_on, output};
-use turnpike_control::openapi::export::Extensions;
+use turnpike_services::openapi::export::Extensions;
 
 /// Write what a stage serves as an OpenAPI document.
 ///

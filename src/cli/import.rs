@@ -13,8 +13,9 @@ use super::block_on;
 use super::endpoint::Admin;
 use super::output::{self, Output};
 use super::remote::Remote;
+use turnpike_control::text_file;
 use turnpike_control::wire::MAX_BODY;
-use turnpike_control::{openapi, text_file};
+use turnpike_services::openapi;
 
 /// Create an API from an OpenAPI document, or update the one that has the document's title.
 ///

@@ -7,7 +7,7 @@ use turnpike_model::arn;
 
 impl Control {
     /// The region that a call is signed for, or the cluster's if it has no signature.
-    pub(crate) fn region_of(&self, call: &Call) -> String {
+    pub fn region_of(&self, call: &Call) -> String {
         let headers = call.header_pairs();
         let signature = ReceivedSignature::parse(&call.signed(&headers));
         signature.map_or_else(|_| self.settings.region.clone(), |signature| signature.region)
@@ -15,7 +15,7 @@ impl Control {
 
     /// Returns `true` if an ARN has the cluster's account or none, and the region of the cluster or
     /// the call. Clients that build ARNs themselves use the region that they sign for.
-    pub(crate) fn is_local(&self, call: &Call, text: &str) -> bool {
+    pub fn is_local(&self, call: &Call, text: &str) -> bool {
         let ["arn", partition, _, region, account, _] = text.splitn(6, ':').collect::<Vec<_>>()[..]
         else {
             return false;

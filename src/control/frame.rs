@@ -10,6 +10,7 @@ use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 
 use crate::access::Need;
+use crate::bodies::Format;
 use crate::context::Opaque;
 use crate::wire::{Answer, Call, Error};
 use crate::{
@@ -121,10 +122,14 @@ impl Control {
     /// Rejects a caller whose call is denied whatever its body is.
     pub(crate) fn authorize_head(&self, head: &Call, caller: Caller) -> Result<(), Error> {
         let (service, caller) = (self.service_of(head)?, Arc::new(caller));
-        if let Ok(context) = self.context(head, Arc::clone(&caller)) {
-            return context.authorize_head();
+        let format = service.protocol.body(head, service.body).format;
+        let is_form =
+            matches!(format, Format::Form | Format::FormWithTemplate | Format::CompressedForm);
+        match self.context(head, Arc::clone(&caller)) {
+            // A form names its operation in the body.
+            Err(_) if is_form => {}
+            context => return context?.authorize_head(),
         }
-        // A form names its operation in the body.
         let may_call = service.operations.iter().any(|operation| {
             let action = format!("{}:{}", service.prefix, operation.action);
             operation.callers != Callers::Permitted || caller.may_be_allowed(&action)

@@ -5,41 +5,24 @@
 //! (`frame.rs`), so no operation can skip authorization or the audit trail.
 
 pub mod access;
-pub mod acm;
-pub mod apigateway;
-pub mod apigatewayv2;
 mod arns;
 mod audit;
 mod authentication;
 pub mod auto_deploy;
-mod blobs;
 pub mod bodies;
-pub mod cloudtrail;
-pub mod cloudwatch;
 mod condition_keys;
 mod context;
-mod conversion;
-pub mod ecr;
+mod errors;
 mod frame;
-pub mod iam;
-mod jwt_configuration;
-pub mod lambda;
 pub mod listener;
-pub mod logs;
-pub mod openapi;
 mod permissions;
 pub mod protocols;
 mod public_url;
-pub mod s3;
-mod sdk;
 mod service;
-pub mod ssm;
-pub mod sts;
 pub mod tag_limits;
 pub mod text_file;
 mod unsupported;
 pub mod wire;
-pub mod xray;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,7 +48,8 @@ pub use audit::{Audited, vouched_for};
 pub use condition_keys::is_listed;
 pub use context::Context;
 pub use frame::retry_on_conflict;
-pub use public_url::{ApiAddress, PublicUrl};
+pub use permissions::Invocations;
+pub use public_url::{ApiAddress, PublicUrl, stage_path};
 pub use service::{
     Callers, Consistency, Effect, Operation, Output, Parsed, Protocol, Route, Run, Service,
 };
@@ -200,11 +184,6 @@ impl Control {
         tags.contains_key(ROLLOUT_TAG) && self.catalog.level() >= ROLLOUT_LEVEL
     }
 
-    /// Refuses stage variables that AWS doesn't take.
-    pub fn check_stage_variables(&self, variables: &Strings) -> Result<(), Error> {
-        apigateway::stage_variables::check(variables)
-    }
-
     /// Waits until every live node has dealt with a commit: from then on it serves what was
     /// deployed.
     pub async fn settle(&self, index: u64) -> Result<(), Error> {
@@ -226,35 +205,4 @@ impl Control {
 /// A request id for an answer.
 pub fn request_id() -> Uuid {
     Uuid::new_v4()
-}
-
-impl From<turnpike_catalog::Error> for Error {
-    fn from(error: turnpike_catalog::Error) -> Self {
-        match &error {
-            turnpike_catalog::Error::Conflict { .. } => Self::Overtaken,
-            turnpike_catalog::Error::Unavailable(_) => {
-                Self::unavailable("The cluster can't agree on changes at the moment. Nothing was changed.".to_owned())
-            }
-            turnpike_catalog::Error::NoSpace(why) => {
-                tracing::error!(%why, "a change was refused");
-                Self::unavailable(format!("Nothing was changed: {why}."))
-            }
-            turnpike_catalog::Error::Unknown(_) => Self::unavailable(
-                "The cluster did not confirm the change in time: it may or may not have been made.".to_owned(),
-            ),
-            turnpike_catalog::Error::Restoring(_) => Self::unavailable(
-                "A backup is being restored, or its restore was cut short: nothing else is changed until it is \
-                 finished. See turnpike cluster status."
-                    .to_owned(),
-            ),
-            turnpike_catalog::Error::Denied(why) => Self::access_denied(why.clone()),
-            turnpike_catalog::Error::Invalid(why) => Self::bad_request(why.clone()),
-            turnpike_catalog::Error::TooLarge(_) => Self::bad_request("The request is too large."),
-            turnpike_catalog::Error::Corrupt { .. } => {
-                let cause = std::error::Error::source(&error).map(ToString::to_string);
-                tracing::error!(%error, cause, "the catalog can't be read");
-                Self::internal()
-            }
-        }
-    }
 }

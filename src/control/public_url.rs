@@ -31,7 +31,7 @@ pub struct ApiAddress {
 }
 
 /// What a stage adds to its API's address: `/{stage}`, and nothing for `$default`.
-pub(crate) fn stage_path(stage: &str) -> String {
+pub fn stage_path(stage: &str) -> String {
     if stage == turnpike_model::http::DEFAULT { String::new() } else { format!("/{stage}") }
 }
 

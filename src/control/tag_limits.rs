@@ -3,7 +3,7 @@
 use turnpike_model::rest::Strings;
 
 /// Maximum number of tags.
-pub(crate) const MAX_TAGS: usize = 50;
+pub const MAX_TAGS: usize = 50;
 /// Maximum length of a tag's key, in characters.
 const MAX_KEY: usize = 128;
 /// Maximum length of a tag's value, in characters.
@@ -18,7 +18,7 @@ pub fn check(tags: &Strings) -> Result<(), String> {
 }
 
 /// What is wrong with the first tag that can't be.
-pub(crate) fn fault(tags: &Strings) -> Option<String> {
+pub fn fault(tags: &Strings) -> Option<String> {
     let is_valid = |(key, value): &(&String, &String)| {
         let is_reserved =
             key.get(..RESERVED.len()).is_some_and(|start| start.eq_ignore_ascii_case(RESERVED));

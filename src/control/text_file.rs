@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use encoding_rs::Encoding;
 
 /// What web pages have in the place of a space.
-pub(crate) const NO_BREAK_SPACE: char = '\u{a0}';
+pub const NO_BREAK_SPACE: char = '\u{a0}';
 
 /// Why bytes can't be read as a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -111,7 +111,8 @@ async fn page(call: &Call, shared: &Shared) -> Result<Answer, Error> {
     match (call.method.as_str(), segments.as_slice()) {
         ("GET", [_, api, stage]) => {
             let (api, stage) = (ApiId::new(api.as_str()), StageName::new(stage.as_str()));
-            shared.control.documentation_page(call, &api, &stage).await
+            turnpike_services::apigateway::documentation_page(&shared.control, call, &api, &stage)
+                .await
         }
         _ => Err(Error::unknown_operation(format!("There is no {} {}", call.method, call.path))),
     }
@@ -184,14 +185,20 @@ async fn members(call: &Call, shared: &Shared, caller: &Caller) -> Result<Answer
         }
         ("GET", ["functions", name, "log"]) => functions::log(shared, name).await,
         ("GET", ["functions", name, "code", version]) => {
-            shared.control.package(name, version).await
+            turnpike_services::lambda::package(&shared.control, name, version).await
         }
         ("POST", ["explain"]) => request_traces::allow(&shared.monitor.explain, &call.body),
         // What this node holds of the quotas of plans that are in use here.
         ("GET", ["usage"]) => Ok(Answer::json(200, json!({"plans": shared.plans.observe().await}))),
-        ("GET", ["usage", plan]) => shared.control.usage_report(call, plan).await,
-        (_, ["truststores", name]) => shared.control.trust_store(call, name).await,
-        ("GET", ["conversions", api]) => shared.control.conversion(call, api).await,
+        ("GET", ["usage", plan]) => {
+            turnpike_services::apigateway::usage_report(&shared.control, call, plan).await
+        }
+        (_, ["truststores", name]) => {
+            turnpike_services::apigateway::trust_store(&shared.control, call, name).await
+        }
+        ("GET", ["conversions", api]) => {
+            turnpike_services::conversion::conversion(&shared.control, call, api).await
+        }
         ("POST", ["templates", "eval"]) => try_template(&call.body),
         (_, ["rollouts", place @ ..]) => {
             rollouts::answer(call, place, &shared.rollouts, &shared.control, caller).await

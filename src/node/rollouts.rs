@@ -28,7 +28,7 @@ pub(super) async fn answer(
         }
         ("POST", None) => {
             let start = read_start(&body(call)?, by()).map_err(refused)?;
-            control.check_stage_variables(&start.variables)?;
+            turnpike_services::apigateway::check_stage_variables(&start.variables)?;
             control.authorize_stage_variables(caller, (&api, &stage), &start.variables).await?;
             rollouts.start(&api, &stage, start).await
         }

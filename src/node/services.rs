@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use turnpike_cloudformation::Stacks;
 use turnpike_control::Control;
-use turnpike_control::{
+use turnpike_services::{
     acm, apigateway, apigatewayv2, cloudtrail, cloudwatch, ecr, iam, lambda, logs, s3, ssm, sts,
     xray,
 };

@@ -110,12 +110,12 @@ impl Format {
 }
 
 /// The maximum number of values of an imported document of `length` bytes.
-pub(crate) fn document_values(length: usize) -> usize {
+pub fn document_values(length: usize) -> usize {
     (BASE_DOCUMENT_VALUES + DOCUMENT_VALUES_PER_BYTE * length).min(MAX_DOCUMENT_VALUES)
 }
 
 /// Checks that an imported JSON document fits the memory that was reserved for it.
-pub(crate) fn check_document(json: &str) -> Result<(), String> {
+pub fn check_document(json: &str) -> Result<(), String> {
     let limit = MAX_DOCUMENT_VALUES * DOCUMENT_VALUE;
     match JsonSize::of(json.as_bytes()).tree <= limit {
         true => Ok(()),

@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::wire::{Call, Error, MAX_BODY};
 pub use cost::Format;
-pub(crate) use cost::{check_document, document_values};
+pub use cost::{check_document, document_values};
 use turnpike_observe::metrics;
 use uploads::{Lease, Uploads};
 
@@ -83,7 +83,7 @@ impl Expected {
 }
 
 /// Memory that is charged to the budget until this is dropped.
-pub(crate) struct Reservation(OwnedSemaphorePermit);
+pub struct Reservation(OwnedSemaphorePermit);
 
 impl Drop for Reservation {
     fn drop(&mut self) {
@@ -136,7 +136,7 @@ impl Bodies {
     }
 
     /// Waits for memory to work on a body. A call that needs more than there is takes all of it.
-    pub(crate) async fn reserve(&self, bytes: usize) -> Result<Option<Reservation>, Error> {
+    pub async fn reserve(&self, bytes: usize) -> Result<Option<Reservation>, Error> {
         let pool = match bytes {
             _ if bytes <= FREE_COST => return Ok(None),
             ..=SMALL_COST => &self.0.small_decoding,

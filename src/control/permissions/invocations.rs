@@ -26,7 +26,7 @@ use turnpike_model::rest::{self, Served, Strings};
 const VARIABLE: &str = "${stageVariables.";
 
 /// Checks the functions that a caller makes an API invoke.
-pub(crate) struct Invocations {
+pub struct Invocations {
     catalog: Catalog,
     iam: Iam,
     scope: ArnScope,
@@ -35,7 +35,8 @@ pub(crate) struct Invocations {
 }
 
 impl Control {
-    pub(crate) fn invocations(&self) -> Invocations {
+    /// The checks for the functions that a caller makes an API invoke.
+    pub fn invocations(&self) -> Invocations {
         let (account, region) = (self.settings.account.clone(), self.settings.region.clone());
         Invocations {
             catalog: self.catalog.clone(),
@@ -107,7 +108,7 @@ impl Invocations {
 
     /// Checks the functions and roles that variables select for some of an API's backends. A
     /// selection that one of its stages already makes needs no permission.
-    pub(crate) fn use_variables(
+    pub fn use_variables(
         &self,
         caller: &Caller,
         api: &ApiId,

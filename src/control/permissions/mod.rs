@@ -3,6 +3,8 @@
 
 mod invocations;
 
+pub use invocations::Invocations;
+
 use std::collections::HashSet;
 use std::sync::Arc;
 

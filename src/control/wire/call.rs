@@ -82,7 +82,7 @@ impl Call {
     }
 
     /// All header fields, borrowed.
-    pub(crate) fn header_pairs(&self) -> Vec<(&str, &str)> {
+    pub fn header_pairs(&self) -> Vec<(&str, &str)> {
         self.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
     }
 

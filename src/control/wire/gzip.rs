@@ -8,7 +8,7 @@ use flate2::read::GzDecoder;
 use super::{Call, Error, MAX_BODY};
 
 /// A body without the compression that its head declares.
-pub(crate) fn decompressed<'b>(head: &Call, body: &'b [u8]) -> Result<Cow<'b, [u8]>, Error> {
+pub fn decompressed<'b>(head: &Call, body: &'b [u8]) -> Result<Cow<'b, [u8]>, Error> {
     if head.header("content-encoding") != Some("gzip") {
         return Ok(body.into());
     }

@@ -1,7 +1,7 @@
 //! What the planes share: calls and answers, AWS's error bodies, JSON bodies, patches, pages.
 
 mod answer;
-pub(crate) mod aws_json;
+pub mod aws_json;
 mod call;
 mod constraint;
 mod error;
@@ -10,7 +10,7 @@ mod json;
 mod page;
 mod patch;
 pub mod query;
-pub(crate) mod typed;
+pub mod typed;
 
 /// Maximum size of a call's body, in bytes: AWS's limit for an imported file
 /// (docs/aws-behaviour/openapi.md#imports).
@@ -20,9 +20,9 @@ pub use answer::{Answer, BodyStream, Members};
 pub use call::Call;
 pub use constraint::Violations;
 pub use error::Error;
-pub(crate) use gzip::decompressed;
+pub use gzip::decompressed;
 pub use json::Input;
 pub use page::Page;
 pub use patch::{Op, Operation, operations, operations_and};
-pub(crate) use patch::{any_of, as_boolean, as_number};
+pub use patch::{any_of, as_boolean, as_number};
 pub use typed::{tag_list, without_nulls};

@@ -126,12 +126,12 @@ fn split(path: &str) -> Vec<String> {
 }
 
 /// Truth values in patches: only `true` is true.
-pub(crate) fn as_boolean(operation: &Operation) -> bool {
+pub fn as_boolean(operation: &Operation) -> bool {
     operation.value.as_deref() == Some("true")
 }
 
 /// A number in a patch.
-pub(crate) fn as_number<T: std::str::FromStr>(operation: &Operation) -> Result<T, Error> {
+pub fn as_number<T: std::str::FromStr>(operation: &Operation) -> Result<T, Error> {
     operation.text().trim().parse().map_err(|_| {
         Error::bad_request(format!(
             "Invalid value '{}' specified for path '{}'",
@@ -142,7 +142,7 @@ pub(crate) fn as_number<T: std::str::FromStr>(operation: &Operation) -> Result<T
 }
 
 /// Refusals of resources, models and others whose paths are few: the paths are listed.
-pub(crate) fn any_of(operation: &Operation, paths: &[&str]) -> Error {
+pub fn any_of(operation: &Operation, paths: &[&str]) -> Error {
     let (path, op) = (&operation.path, operation.op.as_str());
     if operation.op == Op::Replace {
         return Error::bad_request(format!(

@@ -13,30 +13,30 @@ pub struct Typed(pub Value);
 
 impl Typed {
     /// All members.
-    pub(crate) fn whole<T: DeserializeOwned>(&self) -> Result<T, Error> {
+    pub fn whole<T: DeserializeOwned>(&self) -> Result<T, Error> {
         T::deserialize(&self.0)
             .map_err(|error| Error::validation(format!("Invalid request: {error}.")))
     }
 
     /// A member that may be absent.
-    pub(crate) fn get<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Error> {
+    pub fn get<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Error> {
         Option::deserialize(&self.0[name])
             .map_err(|error| Error::validation(format!("Invalid {name}: {error}.")))
     }
 
     /// A member that must be there.
-    pub(crate) fn required<T: DeserializeOwned>(&self, name: &str) -> Result<T, Error> {
+    pub fn required<T: DeserializeOwned>(&self, name: &str) -> Result<T, Error> {
         self.get(name)?
             .ok_or_else(|| Error::validation(format!("The parameter {name} is required.")))
     }
 
     /// A list, which is empty if it is absent.
-    pub(crate) fn list<T: DeserializeOwned>(&self, name: &str) -> Result<Vec<T>, Error> {
+    pub fn list<T: DeserializeOwned>(&self, name: &str) -> Result<Vec<T>, Error> {
         Ok(self.get(name)?.unwrap_or_default())
     }
 
     /// Tags that are a list of `Key` and `Value`.
-    pub(crate) fn tags(&self, name: &str) -> Result<Strings, Error> {
+    pub fn tags(&self, name: &str) -> Result<Strings, Error> {
         let pair = |tag: Self| Ok((tag.required("Key")?, tag.get("Value")?.unwrap_or_default()));
         self.list(name)?.into_iter().map(Self).map(pair).collect()
     }

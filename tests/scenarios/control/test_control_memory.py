@@ -17,7 +17,6 @@ import pytest
 from conftest import KEY, Node, eventually
 from consoles import Visitor
 from functions import ECHO, PYTHON, ROLE
-from identities import user
 from signatures import ROOT, sign, signed
 
 MIB = 1 << 20
@@ -95,13 +94,9 @@ SWELLING = {
 
 def test_bodies_with_too_many_values_are_rejected_before_they_are_parsed(node):
     before = peak(node)
-    with user(node.client("iam"), "nobody") as keys:
-        nobody = botocore.credentials.Credentials(keys["key"], keys["secret"])
-        for name, (service, path, headers, body) in SWELLING.items():
-            answer = signed(
-                node.admin + path, nobody, "POST", body(), headers=headers, service=service
-            )
-            assert answer.status in (400, 413) and b"too many values" in answer.body, name
+    for name, (service, path, headers, body) in SWELLING.items():
+        answer = signed(node.admin + path, ROOT, "POST", body(), headers=headers, service=service)
+        assert answer.status in (400, 413) and b"too many values" in answer.body, name
     form = Visitor(node).as_root().post("/_console/keys?do=create", json.loads(maps(3)))
     assert form.status == 413 and "too many values" in form.text
     assert peak(node) - before < 100

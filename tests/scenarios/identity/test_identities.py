@@ -18,7 +18,7 @@ from releases import FIRST, needs_first
 from terraform import configurations
 from workload import leader_of
 
-OPERATIONS = pathlib.Path(__file__).parents[3] / "src/control/iam/operations.rs"
+OPERATIONS = pathlib.Path(__file__).parents[3] / "src/services/iam/operations.rs"
 ALL = statement("*")
 ADMINISTRATOR = "arn:aws:iam::aws:policy/AdministratorAccess"
 
@@ -31,7 +31,9 @@ def iam(three):
 
 def test_operations_have_the_parameters_of_the_service_model():
     model = botocore.session.get_session().get_service_model("iam")
-    table = re.findall(r'^ {4}(\w+): \w+\s+"([^"]*)"\s+=>', OPERATIONS.read_text(), re.MULTILINE)
+    table = re.findall(
+        r'^ {4}(\w+): \w+, on\(\w+\)\s+"([^"]*)"', OPERATIONS.read_text(), re.MULTILINE
+    )
     assert len(table) > 80
     for name, parameters in table:
         shape = model.operation_model(name).input_shape

@@ -26,7 +26,7 @@ fn wants_json(call: &Call) -> bool {
 
 impl Protocol {
     /// The answer of an operation.
-    pub(crate) fn answer(self, call: &Call, action: &str, result: Option<Members>) -> Answer {
+    pub fn answer(self, call: &Call, action: &str, result: Option<Members>) -> Answer {
         let members = Members::new()
             .some(&format!("{action}Result"), result)
             .set("ResponseMetadata", json!({"RequestId": request_id().to_string()}));
@@ -34,7 +34,7 @@ impl Protocol {
     }
 
     /// The answer to a call that fails.
-    pub(crate) fn refuse(self, call: &Call, error: &Error) -> Answer {
+    pub fn refuse(self, call: &Call, error: &Error) -> Answer {
         let (status, code, message) = match error {
             Error::Told { status, code, message } => renamed(*status, code, message),
             Error::Overtaken => (
@@ -119,7 +119,7 @@ fn write_element(out: &mut String, name: &str, namespace: Option<&str>, value: &
 
 /// Readers of XML make a line feed of a carriage return that is not escaped, and refuse other
 /// control characters.
-pub(crate) fn escape(out: &mut String, text: &str) {
+pub fn escape(out: &mut String, text: &str) {
     for char in text.chars() {
         match char {
             '&' => out.push_str("&amp;"),

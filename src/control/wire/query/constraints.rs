@@ -70,7 +70,7 @@ fn is_enclosed(text: &str) -> bool {
 }
 
 /// The number of a version `v1`.
-pub(crate) fn version_number(text: &str) -> Option<u32> {
+pub fn version_number(text: &str) -> Option<u32> {
     text.strip_prefix('v')?.parse().ok().filter(|number| *number > 0)
 }
 
@@ -128,7 +128,7 @@ fn rule(parameter: &str) -> Rule {
 
 /// Checks the parameters of an operation, as its table names them, and tells all violations.
 /// Returns the form without all others.
-pub(crate) fn check(form: &Form, parameters: &str) -> Result<Form, Error> {
+pub fn check(form: &Form, parameters: &str) -> Result<Form, Error> {
     let mut violations = Violations::new();
     for parameter in parameters.split_whitespace() {
         let (name, required) =

@@ -11,8 +11,8 @@ use turnpike_mapping::query::{self, Query};
 
 pub use answer::Output;
 pub use answer::Protocol;
-pub(crate) use answer::escape;
-pub(crate) use constraints::{check, version_number};
+pub use answer::escape;
+pub use constraints::{check, version_number};
 
 /// Maximum number of members of a list in a form.
 const MAX_MEMBERS: usize = 1000;
@@ -26,7 +26,7 @@ pub struct Form(BTreeMap<String, String>);
 
 impl Form {
     /// Reads a call's parameters. Those of the body count where both have one.
-    pub(crate) fn read(call: &Call) -> Self {
+    pub fn read(call: &Call) -> Self {
         let body = std::str::from_utf8(&call.body).unwrap_or_default();
         let (first, second) = (Query::parse(&call.query), Query::parse(body));
         let pairs = first.iter().chain(second.iter());
@@ -51,7 +51,7 @@ impl Form {
     }
 
     /// Sets a parameter.
-    pub(crate) fn set(&mut self, name: String, value: &str) {
+    pub fn set(&mut self, name: String, value: &str) {
         self.0.insert(name, value.to_owned());
     }
 
@@ -97,7 +97,7 @@ impl Form {
     }
 
     /// Which part of a list is asked for.
-    pub(crate) fn page(&self) -> Result<Page, Error> {
+    pub fn page(&self) -> Result<Page, Error> {
         let limit = self.number("MaxItems").and_then(|number| usize::try_from(number).ok());
         let limit = limit.unwrap_or(DEFAULT_ITEMS).min(MAX_ITEMS);
         Page::behind(self.get("Marker"), limit)

@@ -1,0 +1,42 @@
+//! The permissions of ACM's operations (docs/aws-behaviour/control-plane.md#permissions).
+
+use super::{Target, tags};
+use turnpike_control::access::{Need, Needs};
+use turnpike_control::wire::Error;
+use turnpike_model::rest::Strings;
+
+impl Target<'_> {
+    pub(super) fn account(&self) -> Needs {
+        Ok(vec![self.context.need("*")])
+    }
+
+    pub(super) fn certificate(&self) -> Needs {
+        Ok(vec![self.need(self.given_arn()?, &Strings::new())])
+    }
+
+    /// The certificate, for an operation that has tags.
+    pub(super) fn tagged(&self) -> Needs {
+        Ok(vec![self.need(self.given_arn()?, &self.given_tags()?)])
+    }
+
+    pub(super) fn new_request(&self) -> Needs {
+        let (need, request) = (self.need(None, &self.given_tags()?), self.requested()?);
+        let need = need
+            .with_key("acm:domainnames", request.names)
+            .with_key("acm:keyalgorithm", [request.key.name().to_owned()])
+            .with_key("acm:validationmethod", [request.validation]);
+        Ok(vec![need])
+    }
+
+    fn given_tags(&self) -> Result<Strings, Error> {
+        let pairs = tags::pairs(self.body)?.into_iter();
+        Ok(pairs.map(|(key, value)| (key, value.unwrap_or_default())).collect())
+    }
+
+    fn need(&self, arn: Option<String>, given: &Strings) -> Need {
+        let arn = arn.as_deref().unwrap_or("*");
+        let found = self.control.catalog.read(|documents| self.find(documents, arn));
+        let present = found.map(|found| found.value.tags).unwrap_or_default();
+        self.context.need(arn).with_tags(&present, given, &[])
+    }
+}

@@ -1,0 +1,36 @@
+//! What stage variables may be.
+
+use turnpike_control::wire::Error;
+use turnpike_model::rest::Strings;
+
+const MAX_VARIABLES: usize = 100;
+
+/// Refuses names, values and numbers of variables that AWS doesn't take.
+pub fn check(variables: &Strings) -> Result<(), Error> {
+    let name_is_legal = |name: &str| {
+        (1..=64).contains(&name.len())
+            && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+    };
+    let value_is_legal = |value: &str| {
+        let legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~:/?#&=,".contains(&byte);
+        (1..=512).contains(&value.len()) && value.bytes().all(legal)
+    };
+    if variables.len() > MAX_VARIABLES {
+        return Err(Error::bad_request(format!(
+            "A stage may have at most {MAX_VARIABLES} variables"
+        )));
+    }
+    for (name, value) in variables {
+        if !name_is_legal(name) {
+            return Err(Error::bad_request(format!(
+                "Stage variable name '{name}' is invalid. Please use values with alphanumeric characters and underscores only."
+            )));
+        }
+        if !value_is_legal(value) {
+            return Err(Error::bad_request(format!(
+                "Stage variable value '{value}' is invalid. Please use values with alphanumeric characters and the symbols ' ', -', '.', '_', ':', '/', '?', '&', '=', and ','."
+            )));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,141 @@
+//! What tags may be, and how answers show them.
+
+use turnpike_control::wire::{Error, Input, Members};
+use turnpike_model::http::{CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature};
+use turnpike_model::rest::{ROLLOUT_TAG, STICKY_TAG, Sticky, Strings};
+use turnpike_rollouts::plan::Plan;
+
+/// Maximum number of tags of a resource.
+pub(super) const MAX_TAGS: usize = 50;
+/// Maximum length of a tag's key, in characters.
+const MAX_KEY: usize = 128;
+/// Maximum length of a tag's value, in characters.
+const MAX_VALUE: usize = 256;
+/// Keys that begin so, in any case, are AWS's own.
+const RESERVED: &str = "aws:";
+
+/// Whether an answer has `tags` when there are none: AWS's operations differ
+/// (docs/aws-behaviour/control-plane.md#tags).
+#[derive(Clone, Copy)]
+pub(super) enum Shown {
+    Always,
+    UnlessEmpty,
+}
+
+/// `tags` of something that is created.
+pub(crate) fn read(body: &Input) -> Result<Strings, Error> {
+    let tags = body.strings("tags")?.unwrap_or_default();
+    check(&tags)?;
+    Ok(tags)
+}
+
+/// `tags` of a stage that is created.
+pub(crate) fn read_of_stage(body: &Input) -> Result<Strings, Error> {
+    let tags = read(body)?;
+    check_of_stage(&tags)?;
+    Ok(tags)
+}
+
+/// A stage may have these tags: some of them say how its canary is served.
+pub(super) fn check_of_stage(tags: &Strings) -> Result<(), Error> {
+    if let Some(Err(error)) = tags.get(ROLLOUT_TAG).map(|plan| Plan::of_tag(plan)) {
+        return Err(Error::bad_request(format!("Invalid value of tag '{ROLLOUT_TAG}': {error}")));
+    }
+    match tags.get(STICKY_TAG) {
+        Some(value) if Sticky::parse(value).is_none() => Err(Error::bad_request(format!(
+            "Invalid value '{value}' of tag '{STICKY_TAG}': it must be {}",
+            Sticky::VALUES
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// An HTTP API may have these tags: one of them names features.
+pub(crate) fn check_of_http_api(tags: &Strings) -> Result<(), Error> {
+    let mut names = tags.get(FEATURES_TAG).into_iter().flat_map(|names| names.split(' '));
+    match names.find(|name| !name.is_empty() && RestFeature::parse(name).is_none()) {
+        Some(name) => Err(Error::bad_request(format!(
+            "Invalid value '{name}' of tag '{FEATURES_TAG}': it takes any of '{}', with spaces between them",
+            RestFeature::NAMES.join(" ")
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// The stage of an HTTP API may have these tags: one of them describes its cache.
+pub(crate) fn check_of_http_stage(tags: &Strings) -> Result<(), Error> {
+    let cache = tags.get(CACHE_TAG).map(|value| ResponseCache::parse(value));
+    cache.transpose().map(drop).map_err(Error::bad_request)
+}
+
+/// Something may have these tags.
+pub(crate) fn check(tags: &Strings) -> Result<(), Error> {
+    if tags.len() > MAX_TAGS {
+        return Err(Error::bad_request(format!("Tags exceed limit of {MAX_TAGS}")));
+    }
+    for (key, value) in tags {
+        if key.is_empty() || key.chars().count() > MAX_KEY || value.chars().count() > MAX_VALUE {
+            return Err(Error::bad_request(format!(
+                "Invalid tag '{key}': keys have 1 to {MAX_KEY} characters, values at most {MAX_VALUE}"
+            )));
+        }
+        if key.get(..RESERVED.len()).is_some_and(|start| start.eq_ignore_ascii_case(RESERVED)) {
+            return Err(Error::bad_request(format!(
+                "Invalid tag '{key}': keys that begin with {RESERVED} are reserved"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Shows tags as the operation does it.
+pub(super) fn show(members: Members, tags: &Strings, shown: Shown) -> Members {
+    let map = serde_json::json!(tags);
+    match shown {
+        Shown::Always => members.set("tags", map),
+        Shown::UnlessEmpty => members.unless_empty("tags", map),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stage_has_no_tag_that_its_canary_can_not_follow() {
+        for (key, value, expected) in [
+            (STICKY_TAG, "header:X-User", true),
+            (STICKY_TAG, "cookie", false),
+            (STICKY_TAG, "", false),
+            ("sticky", "cookie", true),
+            (ROLLOUT_TAG, "steps=1/50 hold=5m", true),
+            (ROLLOUT_TAG, "steps=50/1", false),
+        ] {
+            let tags = Strings::from([(key.to_owned(), value.to_owned())]);
+            assert_eq!(check_of_stage(&tags).is_ok(), expected, "{key} {value}");
+        }
+    }
+
+    #[test]
+    fn tags_are_bounded_and_some_keys_reserved() {
+        let one = |key: &str, value: &str| Strings::from([(key.to_owned(), value.to_owned())]);
+        let many = |count: usize| {
+            (0..count).map(|number| (number.to_string(), String::new())).collect::<Strings>()
+        };
+        for (tags, expected) in [
+            (one("k", ""), true),
+            (one("ключ", "значение"), true),
+            (one("", "v"), false),
+            (one(&"k".repeat(128), &"v".repeat(256)), true),
+            (one(&"k".repeat(129), ""), false),
+            (one("k", &"v".repeat(257)), false),
+            (one("aws:x", "v"), false),
+            (one("AWS:x", "v"), false),
+            (one("awsx", "v"), true),
+            (many(50), true),
+            (many(51), false),
+        ] {
+            assert_eq!(check(&tags).is_ok(), expected, "{tags:?}");
+        }
+    }
+}

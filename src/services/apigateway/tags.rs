@@ -1,0 +1,182 @@
+//! Tags: TagResource, GetTags, UntagResource, of everything that can be tagged.
+
+use super::tagging::{check, check_of_http_api, check_of_http_stage, check_of_stage};
+use super::{
+    Target, access_associations, api_keys, client_certificates, domain_name_lookup, kinds,
+    usage_plans, vpc_links,
+};
+use turnpike_catalog::{Document, Documents, Edit, Key, keys};
+use turnpike_control::wire::{Answer, Error, Members, Page};
+use turnpike_model::arn::{self, Taggable};
+use turnpike_model::http::Protocol;
+use turnpike_model::rest::Strings;
+
+/// The tags of something that was found, and the edit that gives it others.
+struct Tagged {
+    tags: Strings,
+    retag: Box<dyn FnOnce(Strings) -> Edit + Send>,
+}
+
+impl Target<'_> {
+    /// Adds to the tags that are there; keys that are there get the new value.
+    pub(crate) async fn tag_resource(&self, resource_arn: &str) -> Result<Answer, Error> {
+        let added = self.body.strings("tags")?.unwrap_or_default();
+        check(&added)?;
+        self.retag(resource_arn, |tags| tags.extend(added)).await
+    }
+
+    /// Keys that the thing doesn't have are no error; a call without keys is.
+    pub(crate) async fn untag_resource(&self, resource_arn: &str) -> Result<Answer, Error> {
+        let removed = self.call.parameters("tagKeys");
+        if removed.is_empty() {
+            return Err(Error::bad_request("Tag keys must be specified"));
+        }
+        self.retag(resource_arn, |tags| tags.retain(|key, _| !removed.contains(key))).await
+    }
+
+    /// All tags, unless a page of them is asked for.
+    pub(crate) fn get_tags(&self, resource_arn: &str) -> Result<Answer, Error> {
+        let thing = self.taggable(resource_arn)?;
+        let tags = self.control.catalog.read(|documents| self.find_tagged(documents, &thing))?.tags;
+        let is_page = ["limit", "position"].iter().any(|name| self.call.parameter(name).is_some());
+        let (tags, position) = match is_page {
+            true => Page::read(self.call)?
+                .take(tags.into_iter().collect(), |(key, _): &(String, String)| key),
+            false => (tags.into_iter().collect(), None),
+        };
+        let tags: Strings = tags.into_iter().collect();
+        Ok(Answer::json(
+            200,
+            Members::new().set("tags", serde_json::json!(tags)).some("position", position),
+        ))
+    }
+
+    /// Changes something's tags. Those of stages say how canaries are served, so every node has
+    /// them when the call is answered. Nobody who serves requests looks at others.
+    async fn retag(
+        &self,
+        resource_arn: &str,
+        change: impl FnOnce(&mut Strings),
+    ) -> Result<Answer, Error> {
+        let thing = self.taggable(resource_arn)?;
+        let found = self.control.catalog.read(|documents| self.find_tagged(documents, &thing))?;
+        let mut tags = found.tags.clone();
+        change(&mut tags);
+        check(&tags)?;
+        let is_stage = matches!(thing, Taggable::Stage(..) | Taggable::ApiStage(..));
+        if is_stage {
+            check_of_stage(&tags)?;
+        }
+        if let Taggable::Api(api) | Taggable::ApiStage(api, _) = &thing
+            && self.control.catalog.read(|documents| kinds::protocol(documents, api))?
+                == Some(Protocol::Http)
+        {
+            match is_stage {
+                true => check_of_http_stage(&tags)?,
+                false => check_of_http_api(&tags)?,
+            }
+        }
+        if tags != found.tags {
+            let index = self.control.catalog.commit((found.retag)(tags)).await?;
+            if is_stage {
+                self.control.settle(index).await?;
+            }
+        }
+        Ok(Answer::empty(204))
+    }
+
+    /// The resource of this cluster that an ARN names.
+    fn taggable(&self, text: &str) -> Result<Taggable, Error> {
+        let thing = read(text)?;
+        if !self.control.is_local(self.call, text) {
+            return Err(Error::not_found(format!(
+                "The resource {text} is in another partition, region or account"
+            )));
+        }
+        Ok(thing)
+    }
+
+    /// Where each kind of thing keeps its tags: a line for each.
+    fn find_tagged(&self, documents: &Documents<'_>, thing: &Taggable) -> Result<Tagged, Error> {
+        let absent = |message: &'static str| move || Error::not_found(message);
+        match thing {
+            Taggable::RestApi(api) => {
+                found(documents, keys::rest_api(api), |api| &mut api.tags, || self.unknown_api(api))
+            }
+            Taggable::Stage(api, stage) => {
+                let unknown = absent("Invalid stage identifier specified");
+                found(documents, keys::stage(api, stage), |stage| &mut stage.tags, unknown)
+            }
+            Taggable::Api(api) => {
+                let unknown =
+                    || Error::not_found(format!("Invalid API identifier specified {api}"));
+                found(documents, keys::api(api), |api| &mut api.tags, unknown)
+            }
+            Taggable::ApiStage(api, stage) => {
+                let unknown = absent("Invalid stage identifier specified");
+                found(documents, keys::api_stage(api, stage), |stage| &mut stage.tags, unknown)
+            }
+            Taggable::ApiKey(key) => {
+                let unknown = absent(api_keys::MISSING);
+                found(documents, keys::api_key(key), |key| &mut key.tags, unknown)
+            }
+            Taggable::UsagePlan(plan) => {
+                let unknown = absent(usage_plans::MISSING);
+                found(documents, keys::usage_plan(plan), |plan| &mut plan.tags, unknown)
+            }
+            Taggable::ClientCertificate(id) => {
+                let unknown = absent(client_certificates::MISSING);
+                found(documents, keys::client_certificate(id), |it| &mut it.tags, unknown)
+            }
+            Taggable::Portal(id) => {
+                let unknown = absent("Invalid Portal identifier specified");
+                found(documents, keys::portal(id), |portal| &mut portal.tags, unknown)
+            }
+            Taggable::PortalProduct(id) => {
+                let unknown = absent("Invalid PortalProduct identifier specified");
+                found(documents, keys::portal_product(id), |product| &mut product.tags, unknown)
+            }
+            Taggable::VpcLink(link) => {
+                let unknown = absent(vpc_links::MISSING);
+                match documents.exists(&keys::vpc_link(link)) {
+                    true => found(documents, keys::vpc_link(link), |link| &mut link.tags, unknown),
+                    false => {
+                        found(documents, keys::vpc_link_v2(link), |link| &mut link.tags, unknown)
+                    }
+                }
+            }
+            Taggable::DomainName(label) => {
+                let unknown = absent(domain_name_lookup::MISSING);
+                found(documents, keys::domain_name(label), |domain| &mut domain.tags, unknown)
+            }
+            Taggable::AccessAssociation(arn) => {
+                let unknown = absent(access_associations::MISSING);
+                found(documents, keys::access_association(arn), |it| &mut it.tags, unknown)
+            }
+        }
+    }
+}
+
+fn found<T: Document + Clone + Send + 'static>(
+    documents: &Documents<'_>,
+    key: Key<T>,
+    tags: impl Fn(&mut T) -> &mut Strings + Send + 'static,
+    unknown: impl FnOnce() -> Error,
+) -> Result<Tagged, Error> {
+    let stored = documents.get(&key)?.ok_or_else(unknown)?;
+    let mut changed = stored.value.clone();
+    let found = tags(&mut changed).clone();
+    let retag = move |new| {
+        *tags(&mut changed) = new;
+        Edit::new().update(&key, &stored, &changed)
+    };
+    Ok(Tagged { tags: found, retag: Box::new(retag) })
+}
+
+fn read(text: &str) -> Result<Taggable, Error> {
+    if !arn::well_formed(text) {
+        return Err(Error::bad_request("Invalid ARN specified in the request"));
+    }
+    Taggable::parse(text)
+        .ok_or_else(|| Error::bad_request(format!("The resource {text} can't be tagged")))
+}

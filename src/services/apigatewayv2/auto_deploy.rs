@@ -1,0 +1,121 @@
+//! Stages that deploy by themselves: every change of their API makes a deployment, and they serve
+//! it.
+//!
+//! At AWS it happens some time after the change; here it is done when the call that changed the API
+//! is answered.
+
+use futures_util::future::LocalBoxFuture;
+
+use super::{Target, deployments, stages};
+use turnpike_catalog::{Documents, Edit, Stored, keys};
+use turnpike_control::wire::Error;
+use turnpike_control::{Control, auto_deploy, retry_on_conflict};
+use turnpike_model::http::{Deployment, Stage};
+use turnpike_model::id::{ApiId, DeploymentId};
+use turnpike_model::rest::ROLLOUT_TAG;
+
+const DESCRIPTION: &str = "Automatic deployment triggered by changes to the Api configuration";
+/// Who has deployed, as the stage's history shows it.
+const BY: &str = "the stage itself";
+/// Maximum number of automatic deployments that are kept though no stage serves them any longer;
+/// deployments that people made are all kept.
+const KEPT: usize = 25;
+
+impl Target<'_> {
+    /// Has the stages that deploy by themselves serve what the API is now, and waits until they do.
+    pub(super) async fn deploy_by_itself(&self, api: &ApiId) -> Result<(), Error> {
+        if !deploys_by_itself(self.control, api)? || auto_deploy::postpone() {
+            return Ok(());
+        }
+        // On its own, not as a part of the operation: the change that was made is not made again.
+        match retry_on_conflict(async || deploy_once(self.control, api).await).await {
+            Ok(index) => self.control.settle(index).await,
+            Err(error) => Err(Error::conflict(format!(
+                "The change is stored, but stages could not deploy it by themselves: {error}"
+            ))),
+        }
+    }
+}
+
+/// Makes the automatic deployment that calls have deferred, or were cut short before. It waits for
+/// the nodes, but one that lags is no error.
+pub fn resume(control: &Control, api: ApiId) -> LocalBoxFuture<'_, Result<(), Error>> {
+    Box::pin(async move {
+        if deploys_by_itself(control, &api)? {
+            let index = retry_on_conflict(async || deploy_once(control, &api).await).await?;
+            control.catalog.settled(index, control.settings.settle_within).await;
+        }
+        Ok(())
+    })
+}
+
+fn deploys_by_itself(control: &Control, api: &ApiId) -> Result<bool, Error> {
+    control.catalog.read(|documents| Ok(!waiting(documents, api)?.is_empty()))
+}
+
+async fn deploy_once(control: &Control, api: &ApiId) -> Result<u64, Error> {
+    let deployment = Deployment {
+        id: DeploymentId::random(),
+        description: Some(DESCRIPTION.to_owned()),
+        created: control.clock.seconds(),
+        auto_deployed: true,
+    };
+    let edit = control.catalog.read(|documents| {
+        // Somebody may have deleted the API meanwhile.
+        let Some(found) = documents.get(&keys::api(api))? else { return Ok(Edit::new()) };
+        let stages = waiting(documents, api)?;
+        if documents.count(&keys::routes(api)) == 0 {
+            let told = format!("Deployment attempt failed: {}", deployments::NO_ROUTES);
+            return Ok(tell(api, &stages, Edit::new(), |stage| {
+                stage.last_deployment_status = Some(told.clone())
+            }));
+        }
+        let edit = deployments::create(
+            forget(documents, api)?,
+            &deployment,
+            &deployments::take(documents, found.value)?,
+        );
+        let told = format!("Successfully deployed stage with deployment ID '{}'", deployment.id);
+        Ok::<_, Error>(tell(api, &stages, edit, |stage| {
+            *stage = deployments::pointed_at(control, stage, &deployment, BY);
+            stage.last_deployment_status = Some(told.clone());
+        }))
+    })?;
+    Ok(control.catalog.commit(edit).await?)
+}
+
+/// The stages of an API that deploy by themselves.
+fn waiting(documents: &Documents<'_>, api: &ApiId) -> Result<Vec<Stored<Stage>>, Error> {
+    let stages = documents.list(&keys::api_stages(api))?;
+    Ok(stages.into_iter().filter(|stage| stage.value.auto_deploy).collect())
+}
+
+fn tell(api: &ApiId, stages: &[Stored<Stage>], edit: Edit, change: impl Fn(&mut Stage)) -> Edit {
+    stages.iter().fold(edit, |edit, stage| {
+        let mut changed = stage.value.clone();
+        change(&mut changed);
+        edit.update(&keys::api_stage(api, &changed.name), stage, &changed)
+    })
+}
+
+/// Forgets the oldest deployments that stages made by themselves and no stage serves, if there are
+/// too many.
+fn forget(documents: &Documents<'_>, api: &ApiId) -> Result<Edit, Error> {
+    // Those that deploy by themselves leave what they serve now, unless the new deployment is
+    // rolled out step by step.
+    let stages = documents.list(&keys::api_stages(api))?;
+    let is_kept = |stage: &Stage| !stage.auto_deploy || stage.tags.contains_key(ROLLOUT_TAG);
+    let stages: Vec<_> = stages.into_iter().filter(|stage| is_kept(&stage.value)).collect();
+    let is_served = |id: &DeploymentId| stages.iter().any(|stage| stages::serves(&stage.value, id));
+    let deployments = documents.list(&keys::api_deployments(api))?;
+    let mut old: Vec<_> = deployments
+        .into_iter()
+        .filter(|found| found.value.auto_deployed && !is_served(&found.value.id))
+        .collect();
+    old.sort_by_key(|found| std::cmp::Reverse(found.value.created));
+    let edit = Edit::new().unchanged(documents, &keys::api_stages(api));
+    Ok(old.iter().skip(KEPT).fold(edit, |edit, found| {
+        let id = &found.value.id;
+        edit.delete(&keys::api_deployment(api, id), found).discard(&keys::api_snapshot(api, id))
+    }))
+}

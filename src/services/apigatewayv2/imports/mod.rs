@@ -1,0 +1,116 @@
+//! Imports of HTTP APIs: ImportApi, ReimportApi.
+//!
+//! The document is read beside the worker that answers calls. Its [`parts`] are checked as single
+//! calls are, take the [`ids`] of those that they replace, and their [`difference`] is one edit.
+
+mod difference;
+mod ids;
+mod parts;
+
+use serde_json::{Value, json};
+
+use super::changes::missing;
+use super::vpc_links::rely_on_link;
+use super::{Target, apis, deployments, find_api};
+use crate::apigateway::access::check_imported_tags;
+use crate::openapi::import::{Options, http};
+use difference::Difference;
+use turnpike_catalog::{Edit, keys};
+use turnpike_control::Context;
+use turnpike_control::wire::{Answer, Error, Members};
+use turnpike_model::http::{Protocol, Snapshot};
+use turnpike_model::id::ApiId;
+
+/// What policies can ask about an imported document: the members that single calls would have.
+pub(super) fn describe(context: &Context) -> Value {
+    let (control, api) = (&context.control, context.api());
+    let found = control.catalog.read(|documents| find_api(documents, &api));
+    let tags = found.map(|found| found.value.tags).unwrap_or_default();
+    let options = Options::new(api, &control.settings.region, &control.settings.account);
+    let text = context.input.members.typed().0["body"].as_str().unwrap_or_default();
+    let Ok((read, _)) = http::read(text, &options, tags) else { return Value::Null };
+    let authorizer =
+        |it: &Value| json!({"type": it["authorizerType"], "authorizerUri": it["authorizerUri"]});
+    let mut members = read.api;
+    members["tags"] = json!(read.tags);
+    members["authorizers"] = read.authorizers.values().map(authorizer).collect();
+    members["methods"] = read.routes.into_values().map(|route| route.body).collect();
+    members
+}
+
+impl Target<'_> {
+    /// Makes an API without stages in one commit, and nothing if the document has a problem.
+    pub(super) async fn import_api(&self, context: &Context) -> Result<Answer, Error> {
+        check_imported_tags(context)?;
+        self.require_level("HTTP APIs")?;
+        let api = apis::new(Protocol::Http, self.as_v1().untitled(), self.control.clock.seconds());
+        Box::pin(self.import(&parts::none(api), None)).await
+    }
+
+    /// Replaces routes, integrations, authorizers, models and CORS in one commit. Stages that deploy
+    /// by themselves serve the result when the call is answered.
+    pub(super) async fn reimport_api(
+        &self,
+        context: &Context,
+        api: &ApiId,
+    ) -> Result<Answer, Error> {
+        check_imported_tags(context)?;
+        let (before, unchanged) = self.control.catalog.read(|documents| {
+            let found = find_api(documents, api)?;
+            if found.value.protocol == Protocol::WebSocket {
+                return Err(Error::bad_request(
+                    "Reimport is not supported for WEBSOCKET protocol Apis.",
+                ));
+            }
+            let unchanged = Edit::new()
+                .rely_on(&keys::api(api), &found)
+                .unchanged(documents, &keys::routes(api))
+                .unchanged(documents, &keys::integrations(api))
+                .unchanged(documents, &keys::api_authorizers(api))
+                .unchanged(documents, &keys::api_models(api));
+            Ok((deployments::current(documents, found.value)?, unchanged))
+        })?;
+        Box::pin(self.import(&before, Some(unchanged))).await
+    }
+
+    /// `unchanged` relies on the API being as `before` has it; a new API has none.
+    async fn import(&self, before: &Snapshot, unchanged: Option<Edit>) -> Result<Answer, Error> {
+        let (v1, settings, api) = (self.as_v1(), &self.control.settings, &before.api.id);
+        let text = self.body.text("body")?.ok_or_else(|| missing("body"))?;
+        let options = Options::new(api.clone(), &settings.region, &settings.account);
+        let options = Options { base_path: v1.base_path()?, ..options };
+        let tags = before.api.tags.clone();
+        // The body holds the memory that is reserved for this work, even if the call is cancelled.
+        let body = self.call.body.clone();
+        let reading = tokio::task::spawn_blocking(move || {
+            let _reserved = body;
+            http::read(&text, &options, tags)
+        });
+        let reading = reading.await;
+        let (described, mut report) =
+            reading.map_err(|_| Error::internal())?.map_err(Error::bad_request)?;
+        let mut after = self.make_parts(&before.api, &described, &mut report).await;
+        let links = after.integrations.iter().filter_map(|found| {
+            let link = self
+                .control
+                .catalog
+                .read(|documents| rely_on_link(documents, &after.api, &found.integration));
+            link.map_err(|error| report.refuse("Unable to create integration", error)).ok()
+        });
+        let links: Edit = links.collect();
+        let warnings = report.accept(v1.is_set("failOnWarnings")).map_err(Error::bad_request)?;
+        ids::keep(before, &mut after);
+        let Difference { edit, changes } = Difference::between(before, &after, unchanged);
+        let (status, members) = if v1.is_dry_run() {
+            (200, Members::new().set("name", after.api.name.as_str()).set("changes", changes))
+        } else {
+            if !changes.is_empty() {
+                self.control.catalog.commit(edit.and(links)).await?;
+                self.deploy_by_itself(api).await?;
+            }
+            (201, self.api_members(&after.api))
+        };
+        let members = members.unless_empty("importInfo", report.information());
+        Ok(Answer::json(status, members.unless_empty("warnings", warnings)))
+    }
+}

@@ -1,0 +1,239 @@
+//! API Gateway's management plane for HTTP and WebSocket APIs (V2): a file a resource, a function
+//! an operation, AWS's names.
+//!
+//! The table of operations is in [`operations`]. Domain names,
+//! mappings and tags are the same documents as V1's, shown in this plane's words.
+
+mod api_mappings;
+pub(crate) mod apis;
+mod authorizers;
+mod auto_deploy;
+mod changes;
+pub(crate) mod cors;
+pub(crate) mod deployments;
+mod domain_names;
+mod exports;
+mod expressions;
+mod http_authorizers;
+mod http_integrations;
+mod http_routes;
+mod imports;
+mod integration_responses;
+pub(crate) mod integrations;
+mod models;
+mod operations;
+mod portal_parts;
+mod portal_products;
+mod portals;
+mod product_endpoints;
+mod product_pages;
+mod quick_create;
+mod references;
+mod route_responses;
+mod route_settings;
+pub(crate) mod routes;
+mod routing_conditions;
+mod routing_rules;
+mod stages;
+mod vpc_links;
+
+use serde_json::Value;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use crate::apigateway;
+use turnpike_catalog::{Document, Documents, Edit, Key, Prefix, Stored, keys};
+use turnpike_control::access::Needs;
+use turnpike_control::protocols::Rest;
+use turnpike_control::wire::{Answer, Call, Error, Input, Members, Page};
+use turnpike_control::{Context, Control, Service};
+use turnpike_model::http::{Api, Stage};
+use turnpike_model::id::{ApiId, StageName};
+use turnpike_model::rest::Flags;
+
+pub use auto_deploy::resume as resume_auto_deploy;
+
+/// This service. V1's paths don't start with `/v2`, but both sign as the same service.
+pub const SERVICE: Service = Service {
+    matches: |call| call.path.trim_start_matches('/').split('/').next() == Some("v2"),
+    protocol: &Rest { translate: Error::in_v2, nests_input: false, ..apigateway::PROTOCOL },
+    operations: operations::OPERATIONS,
+    ..apigateway::SERVICE
+};
+
+/// The release level from which on all nodes know routing rules, HTTP APIs, VPC links and portals.
+const LEVEL: u32 = 2;
+const MISSING_STAGE: &str = "Invalid stage identifier specified";
+
+/// The permissions of all operations of this plane.
+fn path(context: &Context) -> Needs {
+    apigateway::access::needs(context, "POST", imports::describe)
+}
+
+/// A call that has found its operation.
+struct Target<'a> {
+    control: &'a Control,
+    call: &'a Call,
+    body: &'a Input,
+}
+
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        Ok(Self { control: &context.control, call: &context.call, body: &context.input.members })
+    }
+
+    /// The same call as one of V1, where the two differ in nothing but the status.
+    fn as_v1(&self) -> apigateway::Target<'_> {
+        apigateway::Target { control: self.control, call: self.call, body: self.body }
+    }
+
+    fn get_tags(&self, arn: &str) -> Result<Answer, Error> {
+        self.as_v1().get_tags(arn)
+    }
+
+    async fn tag_resource(&self, arn: &str) -> Result<Answer, Error> {
+        self.as_v1().tag_resource(arn).await?;
+        Ok(Answer::json(201, Members::new()))
+    }
+
+    async fn untag_resource(&self, arn: &str) -> Result<Answer, Error> {
+        self.as_v1().untag_resource(arn).await
+    }
+
+    /// Refuses to create `what` while some nodes would misread it.
+    fn require_level(&self, what: &str) -> Result<(), Error> {
+        match self.control.catalog.level() >= LEVEL {
+            true => Ok(()),
+            false => Err(Error::conflict(format!(
+                "Some nodes are of an earlier release, which has no {what}: replace them first."
+            ))),
+        }
+    }
+
+    /// The API that a call is about: its protocol and its tags say what its parts may be.
+    fn owner(&self, api: &ApiId) -> Result<Api, Error> {
+        Ok(self.control.catalog.read(|documents| find_api(documents, api))?.value)
+    }
+
+    /// Commits a change of an API, and has the stages serve it that deploy by themselves.
+    async fn change(&self, api: &ApiId, edit: Edit) -> Result<(), Error> {
+        self.control.catalog.commit(edit.require(&keys::api(api))).await?;
+        self.deploy_by_itself(api).await
+    }
+
+    /// The page that is asked for of a list, in this plane's words; `key` gives what the documents
+    /// are sorted by.
+    fn page<T>(
+        &self,
+        found: Vec<Stored<T>>,
+        key: impl Fn(&T) -> &str,
+        members: impl Fn(&T) -> Members,
+    ) -> Result<Answer, Error> {
+        let (found, token) = Page::read_tokens(self.call)?.take(found, |found| key(&found.value));
+        let items: Vec<_> = found.iter().map(|found| members(&found.value).into()).collect();
+        Ok(list(items, token))
+    }
+}
+
+/// A list, and where its next page begins, if there is one.
+fn list(items: Vec<Value>, token: Option<String>) -> Answer {
+    Answer::json(200, Members::new().set("items", items).some("nextToken", token))
+}
+
+fn missing_model(name: &str) -> Error {
+    Error::bad_request(format!("Invalid model name specified: {name}"))
+}
+
+fn find_api(documents: &Documents<'_>, api: &ApiId) -> Result<Stored<Api>, Error> {
+    find_named(documents, &keys::api(api), "API", api.as_str())
+}
+
+/// The stage of a name; an unknown API is reported first.
+fn find_stage(
+    documents: &Documents<'_>,
+    api: &ApiId,
+    name: &StageName,
+) -> Result<Stored<Stage>, Error> {
+    find_api(documents, api)?;
+    documents.get(&keys::api_stage(api, name))?.ok_or_else(|| Error::not_found(MISSING_STAGE))
+}
+
+/// Something of an API, which must exist as well; `what` is AWS's name for it.
+fn find_in<T: Document>(
+    documents: &Documents<'_>,
+    api: &ApiId,
+    key: &Key<T>,
+    what: &str,
+    id: &str,
+) -> Result<Stored<T>, Error> {
+    find_api(documents, api)?;
+    find_named(documents, key, what, id)
+}
+
+fn find_named<T: Document>(
+    documents: &Documents<'_>,
+    key: &Key<T>,
+    what: &str,
+    id: &str,
+) -> Result<Stored<T>, Error> {
+    let found = documents.get(key)?;
+    found.ok_or_else(|| Error::not_found(format!("Invalid {what} identifier specified {id}")))
+}
+
+/// All that is directly under a prefix of an API, which must exist.
+fn list_in<T: Document>(
+    documents: &Documents<'_>,
+    api: &ApiId,
+    prefix: &Prefix<T>,
+) -> Result<Vec<Stored<T>>, Error> {
+    find_api(documents, api)?;
+    Ok(documents.list(prefix)?)
+}
+
+/// There is room for one more under a prefix of an API.
+fn check_number<T: Document>(
+    documents: &Documents<'_>,
+    prefix: &Prefix<T>,
+    what: &str,
+    most: usize,
+) -> Result<(), Error> {
+    room_in("An API", documents, prefix, what, most)
+}
+
+/// There is room for one more under a prefix; `whole` begins the message.
+fn room_in<T: Document>(
+    whole: &str,
+    documents: &Documents<'_>,
+    prefix: &Prefix<T>,
+    what: &str,
+    most: usize,
+) -> Result<(), Error> {
+    match documents.piece(prefix, None, most).len() < most {
+        true => Ok(()),
+        false => Err(Error::limit_exceeded(format!("{whole} may have at most {most} {what}"))),
+    }
+}
+
+/// Seconds since 1970 as this plane writes them.
+fn date(seconds: i64) -> String {
+    let time = OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
+    time.format(&Rfc3339).unwrap_or_default()
+}
+
+/// Parameters with whether each is required, as this plane writes them.
+fn constraints(flags: &Flags) -> Value {
+    let entries = flags
+        .iter()
+        .map(|(name, required)| (name.clone(), serde_json::json!({ "required": required })));
+    Value::Object(entries.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dates_are_written_as_aws_does() {
+        assert_eq!(date(1_586_372_745), "2020-04-08T19:05:45Z");
+    }
+}

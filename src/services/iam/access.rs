@@ -1,0 +1,160 @@
+//! What the caller of an operation must be allowed to do: the action with the operation's name, on
+//! the ARN of what it is about (docs/aws-behaviour/identities.md#permissions-of-callers).
+
+use super::entities::{Bounded, Entity, Tagged};
+use super::subject::Subject;
+use super::{Target, linked_roles, tags};
+use turnpike_catalog::{Documents, keys};
+use turnpike_control::access::{Conditions, Needs};
+use turnpike_control::wire::Error;
+use turnpike_model::iam::{OpenIdProvider, Role, User};
+use turnpike_model::rest::Strings;
+
+/// A resource as policies see it.
+#[derive(Default)]
+struct Resource {
+    arn: String,
+    tags: Strings,
+    boundary: Option<String>,
+}
+
+impl Target<'_> {
+    /// The operation's action on what it is about. A rename needs it under both names.
+    pub(super) fn on(&self, subject: Subject) -> Needs {
+        let found = self.read(|documents| self.resource(documents, subject))?;
+        let conditions = self.conditions(&found)?;
+        let arns = [Some(found.arn.clone()), self.new_arn(&found.arn, subject)].into_iter();
+        Ok(arns.flatten().map(|arn| self.context.need(arn).with(conditions.clone())).collect())
+    }
+
+    fn resource(&self, documents: &Documents<'_>, subject: Subject) -> Result<Resource, Error> {
+        let below = |kind: &str| {
+            let path = self.unless_empty("PathPrefix").unwrap_or_else(|| "/".to_owned());
+            Ok(Resource { arn: self.control.iam.arn(kind, &path, ""), ..Resource::default() })
+        };
+        let at = |arn: String| Ok(Resource { arn, ..Resource::default() });
+        match subject {
+            Subject::User => match self.user_name() {
+                Ok(name) => self.bounded::<User>(documents, &name),
+                // The operation says what is wrong, or is about the root user.
+                Err(_) => at(self.caller.principal.arn.clone()),
+            },
+            Subject::KeyOwner => {
+                let key = documents.get(&keys::access_key(self.text("AccessKeyId")))?;
+                match key {
+                    Some(key) => self.bounded::<User>(documents, &key.value.user),
+                    None => at("*".to_owned()),
+                }
+            }
+            Subject::NewUser => at(self.created("user", "UserName")),
+            Subject::NewGroup => at(self.created("group", "GroupName")),
+            Subject::NewRole => at(self.created("role", "RoleName")),
+            Subject::Role => self.bounded::<Role>(documents, self.text("RoleName")),
+            Subject::Group => {
+                let name = self.text("GroupName");
+                let path = documents.get(&keys::group(name))?.map(|group| group.value.path);
+                at(self.control.iam.arn("group", path.as_deref().unwrap_or("/"), name))
+            }
+            Subject::Policy => match self.form.get("PolicyArn") {
+                Some(arn) => {
+                    let tags = self.own_policy(documents, arn).map(|found| found.value.tags);
+                    let tags = tags.unwrap_or_default();
+                    Ok(Resource { arn: arn.to_owned(), tags, boundary: None })
+                }
+                None => at(self.created("policy", "PolicyName")),
+            },
+            Subject::Provider => Ok(self.provider(documents)),
+            Subject::Users => below("user"),
+            Subject::Groups => below("group"),
+            Subject::Roles => below("role"),
+            Subject::Policies => below("policy"),
+            Subject::LinkedRole => {
+                let role = linked_roles::role(self.form);
+                at(self.arn(&role))
+            }
+            Subject::Source => at(self.text("PolicySourceArn").to_owned()),
+            Subject::Account => at("*".to_owned()),
+        }
+    }
+
+    fn provider(&self, documents: &Documents<'_>) -> Resource {
+        let Some(arn) = self.form.get("OpenIDConnectProviderArn") else {
+            let name = self.form.get("Url").map_or("*", OpenIdProvider::name_of);
+            let arn = self.control.iam.arn(OpenIdProvider::KIND, "/", name);
+            return Resource { arn, ..Resource::default() };
+        };
+        let tags = OpenIdProvider::named(self, documents).map(|found| found.value.tags);
+        Resource { arn: arn.to_owned(), tags: tags.unwrap_or_default(), boundary: None }
+    }
+
+    /// The ARN that something is to have that is created.
+    fn created(&self, kind: &str, parameter: &str) -> String {
+        self.control.iam.arn(kind, &self.path(), self.text(parameter))
+    }
+
+    /// A user or role; one that isn't there has the usual path.
+    fn bounded<E: Bounded + Tagged>(
+        &self,
+        documents: &Documents<'_>,
+        name: &str,
+    ) -> Result<Resource, Error> {
+        Ok(match documents.get(&E::key(name))? {
+            Some(found) => Resource {
+                arn: self.arn(&found.value),
+                tags: found.value.tags().clone(),
+                boundary: found.value.boundary().map(str::to_owned),
+            },
+            None => {
+                Resource { arn: self.control.iam.arn(E::KIND, "/", name), ..Resource::default() }
+            }
+        })
+    }
+
+    /// The ARN that something is to have.
+    fn new_arn(&self, old: &str, subject: Subject) -> Option<String> {
+        let (kind, parameter) = match subject {
+            Subject::User => ("user", "NewUserName"),
+            Subject::Group => ("group", "NewGroupName"),
+            _ => return None,
+        };
+        let (new_name, new_path) = (self.unless_empty(parameter), self.unless_empty("NewPath"));
+        if new_name.is_none() && new_path.is_none() {
+            return None;
+        }
+        let (_, resource) = old.split_once(&format!(":{kind}/"))?;
+        let (path, name) = resource.rsplit_once('/').unwrap_or(("", resource));
+        let path = new_path.unwrap_or_else(|| match path {
+            "" => "/".to_owned(),
+            path => format!("/{path}/"),
+        });
+        Some(self.control.iam.arn(kind, &path, new_name.as_deref().unwrap_or(name)))
+    }
+
+    /// The values of IAM's condition keys. `iam:PermissionsBoundary` is the boundary that is set, or
+    /// else the one that is there.
+    fn conditions(&self, resource: &Resource) -> Result<Conditions, Error> {
+        let mut all = Conditions::new();
+        let mut set = |key: String, value: Option<&str>| {
+            if let Some(value) = value {
+                all.entry(key).or_default().push(value.to_owned());
+            }
+        };
+        set("iam:policyarn".to_owned(), self.form.get("PolicyArn"));
+        set("iam:awsservicename".to_owned(), self.form.get("AWSServiceName"));
+        let boundary = self.form.get("PermissionsBoundary").or(resource.boundary.as_deref());
+        set("iam:permissionsboundary".to_owned(), boundary);
+        for (key, value) in &resource.tags {
+            let key = key.to_ascii_lowercase();
+            set(format!("aws:resourcetag/{key}"), Some(value));
+            set(format!("iam:resourcetag/{key}"), Some(value));
+        }
+        for (key, value) in tags::read(self.form)? {
+            set(format!("aws:requesttag/{}", key.to_ascii_lowercase()), Some(&value));
+            set("aws:tagkeys".to_owned(), Some(&key));
+        }
+        for key in self.form.list("TagKeys") {
+            set("aws:tagkeys".to_owned(), Some(&key));
+        }
+        Ok(all)
+    }
+}

@@ -1,0 +1,31 @@
+//! Policy documents before they are stored. What is stored must be readable later: a policy that
+//! can't be read denies everything.
+
+use serde_json::Value;
+
+use super::errors::malformed;
+use turnpike_control::wire::Error;
+use turnpike_identity::policy::{DocumentKind, check_document};
+
+/// Checks a policy of an identity, or of a session.
+pub(crate) fn check_identity(text: &str) -> Result<(), Error> {
+    check(text, DocumentKind::Identity).map(drop)
+}
+
+/// Checks a trust policy, whose resource is the role.
+pub(crate) fn check_trust(text: &str) -> Result<Value, Error> {
+    check(text, DocumentKind::Trust)
+}
+
+fn check(text: &str, kind: DocumentKind) -> Result<Value, Error> {
+    check_document(text, kind).map_err(|error| malformed(error.to_string()))
+}
+
+/// The statements of a policy, of which there may be one that is in no list.
+pub(crate) fn statements(document: &Value) -> &[Value] {
+    match document.get("Statement") {
+        Some(Value::Array(statements)) => statements,
+        Some(statement) => std::slice::from_ref(statement),
+        None => &[],
+    }
+}

@@ -1,0 +1,87 @@
+//! What calls for Lambda need: `lambda:{Operation}` on the function that they name, which the
+//! function's own policy may allow as well (docs/aws-behaviour/control-plane.md#permissions).
+
+use std::sync::Arc;
+
+use super::Target;
+use turnpike_catalog::keys;
+use turnpike_control::access::{Need, Needs};
+use turnpike_control::wire::Error;
+use turnpike_functions::{Reference, policy};
+use turnpike_identity::policy::ResourcePolicy;
+use turnpike_model::function::LATEST;
+use turnpike_model::rest::Strings;
+
+impl Target<'_> {
+    pub(super) fn account(&self) -> Needs {
+        Ok(vec![self.context.need("*")])
+    }
+
+    pub(super) fn new_function(&self) -> Needs {
+        let Some(name) = self.body.text("FunctionName")? else { return self.account() };
+        self.check_region(&name)?;
+        let need = self.need(&self.functions.arn_scope().parse(&name, None)?)?;
+        Ok(need.and_if(self.body.has("Tags"), "lambda:TagResource"))
+    }
+
+    /// The function in the path, whichever version or alias the call names.
+    pub(super) fn function(&self) -> Needs {
+        Ok(vec![self.need(&Reference { qualifier: None, ..self.named()? })?])
+    }
+
+    /// The function in the path, with its version or alias.
+    pub(super) fn qualified(&self) -> Needs {
+        Ok(vec![self.need(&self.named()?)?])
+    }
+
+    fn named(&self) -> Result<Reference, Error> {
+        self.check_region(self.context.first())?;
+        self.read(self.context.first())
+    }
+
+    /// Members that an operation ignores are not values of condition keys.
+    fn need(&self, named: &Reference) -> Result<Need, Error> {
+        let mut need = self.context.need(self.arn(&named.name, named.qualifier.as_deref()));
+        need.policy = self.policy_of(named)?.map(Arc::new);
+        let (mut added, mut removed) = (Strings::new(), Vec::new());
+        match self.context.operation() {
+            "CreateFunction" | "TagResource" => {
+                added = self.body.strings("Tags")?.unwrap_or_default()
+            }
+            "UntagResource" => removed = self.call.parameters("tagKeys"),
+            "AddPermission" => {
+                need = need
+                    .with_key("lambda:principal", self.body.text("Principal")?)
+                    .with_key("lambda:functionurlauthtype", self.body.text("FunctionUrlAuthType")?);
+            }
+            _ => {}
+        }
+        let found = self.control.catalog.read(|it| it.get(&keys::function(&named.name)))?;
+        Ok(need.with_tags(&found.map(|it| it.value.tags).unwrap_or_default(), &added, &removed))
+    }
+
+    /// Rejects the ARN of a function in another region than the call's. Responses have ARNs of the
+    /// cluster's region, so clients of all regions may use those, except to delete a function.
+    fn check_region(&self, function: &str) -> Result<(), Error> {
+        let called = self.control.region_of(self.call);
+        let mut scope = self.functions.arn_scope().clone();
+        if self.context.operation() == "DeleteFunction" {
+            scope.region.clone_from(&called);
+        }
+        Ok(scope.check_region(function, &called)?)
+    }
+
+    /// The policy of a function, or of its version or alias.
+    fn policy_of(&self, named: &Reference) -> Result<Option<ResourcePolicy>, Error> {
+        let qualifier = named.qualifier.as_deref().filter(|qualifier| *qualifier != LATEST);
+        let key = keys::function_policy(&named.name, qualifier);
+        let Some(found) = self.control.catalog.read(|documents| documents.get(&key))? else {
+            return Ok(None);
+        };
+        let arn = self.arn(&named.name, named.qualifier.as_deref());
+        ResourcePolicy::parse(&policy::document(&found.value, &arn)).map(Some).map_err(|error| {
+            tracing::error!(%error, function = %named.name, "a function's policy can't be read");
+            Error::internal()
+        })
+    }
+}

@@ -1,0 +1,161 @@
+//! Lambda's management plane: a file a resource, a function an operation, AWS's names.
+//!
+//! It writes functions into the catalog; [`turnpike_functions`] runs them. Source: the service
+//! model `lambda/2015-03-31`.
+
+mod access;
+mod aliases;
+mod code;
+mod concurrency;
+mod configuration;
+mod environment;
+mod errors;
+mod event_stream;
+mod functions;
+mod invocations;
+mod lists;
+mod operations;
+mod permissions;
+mod settings;
+mod show;
+mod tags;
+mod updates;
+mod versions;
+
+use uuid::Uuid;
+
+use turnpike_catalog::{Documents, Edit, Stored, keys};
+use turnpike_control::bodies::{Expected, Format};
+use turnpike_control::protocols::Rest;
+use turnpike_control::wire::{Call, Error, Input};
+use turnpike_control::{Context, Control, Service, is_listed};
+use turnpike_functions::{Functions, MAX_EVENT, Reference};
+use turnpike_identity::sigv4;
+use turnpike_model::function::{Function, FunctionName};
+
+pub use code::package;
+
+/// Maximum size of a request without a package, in bytes. An event that is a little too large gets an
+/// error of its own.
+const MAX_REQUEST: usize = MAX_EVENT + 1024 * 1024;
+
+/// This service.
+pub const SERVICE: Service = Service {
+    signature: sigv4::Service::LAMBDA,
+    prefix: "lambda",
+    matches: is_meant,
+    protocol: &Rest {
+        labels: &[
+            ("aliases", "name"),
+            ("functions", "functionName"),
+            ("policy", "statementId"),
+            ("tags", "resourceArn"),
+        ],
+        unknown: |Call { method, path, .. }| {
+            let message =
+                format!("Lambda's operation {method} {path} is not one that is served here");
+            Error::unknown_operation(message)
+        },
+        reject: errors::answer,
+        translate: |error| error,
+        nests_input: false,
+    },
+    body: Expected::new(Format::Json, MAX_REQUEST),
+    supplies: |key| is_listed("functionurlauthtype principal", key),
+    operations: operations::OPERATIONS,
+};
+
+/// Whether a call is for Lambda: its paths begin with a date, and no other service's here do.
+fn is_meant(call: &Call) -> bool {
+    let first = call.path.trim_start_matches('/').split('/').next().unwrap_or_default().as_bytes();
+    first.len() == 10
+        && first.iter().enumerate().all(|(at, byte)| match at {
+            4 | 7 => *byte == b'-',
+            _ => byte.is_ascii_digit(),
+        })
+}
+
+/// A call that has found its operation.
+struct Target<'a> {
+    context: &'a Context,
+    control: &'a Control,
+    functions: &'a Functions,
+    call: &'a Call,
+    body: &'a Input,
+}
+
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let Context { control, call, input, .. } = context;
+        let functions = control.functions().ok_or_else(|| {
+            Error::unknown_operation(
+                "Functions are off on this node. Start it with --functions DIR, or with \
+                 TURNPIKE_FUNCTIONS=on in its environment.",
+            )
+        })?;
+        Ok(Self { context, control, functions, call, body: &input.members })
+    }
+
+    /// The function that a path names, and the qualifier in it or in the query.
+    fn read(&self, text: &str) -> Result<Reference, Error> {
+        let qualifier = self.call.parameter("Qualifier");
+        Ok(self.functions.arn_scope().parse(text, qualifier.as_deref())?)
+    }
+
+    fn arn(&self, name: &FunctionName, qualifier: Option<&str>) -> String {
+        self.functions.arn_scope().arn(name, qualifier)
+    }
+
+    fn find(
+        &self,
+        documents: &Documents<'_>,
+        name: &FunctionName,
+    ) -> Result<Stored<Function>, Error> {
+        let found = documents.get(&keys::function(name))?;
+        found.ok_or_else(|| errors::no_function(&self.arn(name, None)))
+    }
+
+    /// Makes a change, and waits until every node goes by it.
+    async fn commit(&self, edit: Edit) -> Result<(), Error> {
+        let index = self.control.catalog.commit(edit).await?;
+        self.control.settle(index).await
+    }
+
+    /// Now, in milliseconds since 1970.
+    fn now(&self) -> u64 {
+        u64::try_from(self.control.clock.since_epoch().as_millis()).unwrap_or(u64::MAX)
+    }
+}
+
+/// Says of a change that it is another one than any before.
+fn revision() -> String {
+    Uuid::new_v4().to_string()
+}
+
+/// A caller that names a revision means it.
+fn check_revision(said: Option<String>, known: &str) -> Result<(), Error> {
+    match said {
+        Some(said) if said != known => Err(errors::moved_on()),
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_of_lambda_begin_with_a_date() {
+        for (path, expected) in [
+            ("/2015-03-31/functions", true),
+            ("/2017-03-31/tags/arn", true),
+            ("/restapis", false),
+            ("/tags/arn", false),
+            ("/2015-03-3x/functions", false),
+            ("/", false),
+        ] {
+            let call = Call { method: "GET".to_owned(), path: path.to_owned(), ..Call::default() };
+            assert_eq!(is_meant(&call), expected, "{path}");
+        }
+    }
+}

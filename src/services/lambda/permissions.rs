@@ -1,0 +1,193 @@
+//! Who may call a function: AddPermission, GetPolicy, RemovePermission.
+
+use super::{Target, check_revision, errors, revision};
+use turnpike_catalog::{Documents, Edit, Stored, keys};
+use turnpike_control::wire::{Answer, Error, Members, Violations};
+use turnpike_functions::Reference;
+use turnpike_functions::policy::{self, principal_of};
+use turnpike_model::arn::{self, is_account};
+use turnpike_model::function::{LATEST, Policy, Statement};
+
+/// Maximum size of a function's policy, in bytes: AWS's 20 KB.
+const MAX_POLICY: usize = 20_480;
+/// The action of calls to a function's URL.
+const INVOKE_URL: &str = "lambda:InvokeFunctionUrl";
+
+impl Target<'_> {
+    /// Each alias and each version has a policy of its own; `$LATEST` can't have one. The answer
+    /// has the statement as a text of JSON.
+    pub(super) async fn add_permission(&self, text: &str) -> Result<Answer, Error> {
+        let named = self.read(text)?;
+        if named.qualifier.as_deref() == Some(LATEST) {
+            return Err(errors::invalid(
+                "We currently do not support adding policies for $LATEST.",
+            ));
+        }
+        let statement = self.statement()?;
+        let key = keys::function_policy(&named.name, named.qualifier.as_deref());
+        let (found, edit) = self.control.catalog.read(|documents| {
+            let edit = self.relying_on(documents, &named)?;
+            Ok::<_, Error>((documents.get(&key)?, edit))
+        })?;
+        let mut policy = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
+        check_revision(self.body.text("RevisionId")?, &policy.revision_id)?;
+        if policy.statements.iter().any(|known| known.sid == statement.sid) {
+            return Err(errors::conflict(format!(
+                "The statement id ({}) provided already exists. Please provide a new statement id, or remove the existing \
+                 statement.",
+                statement.sid
+            )));
+        }
+        let resource = self.arn(&named.name, named.qualifier.as_deref());
+        let shown = policy::shown(&statement, &resource).to_string();
+        policy.statements.push(statement);
+        policy.revision_id = revision();
+        let size = self.document(&policy, &named).len();
+        if size > MAX_POLICY {
+            return Err(errors::policy_too_long(size, MAX_POLICY));
+        }
+        let edit = match &found {
+            Some(found) => edit.update(&key, found, &policy),
+            None => edit.create(&key, &policy),
+        };
+        self.commit(edit).await?;
+        Ok(Answer::json(201, Members::new().set("Statement", shown)))
+    }
+
+    /// 404 if nothing was ever permitted; there is no empty policy.
+    pub(super) fn get_policy(&self, text: &str) -> Result<Answer, Error> {
+        let named = self.read(text)?;
+        let policy =
+            self.control.catalog.read(|documents| self.find_policy(documents, &named))?.value;
+        let document = self.document(&policy, &named);
+        Ok(Answer::json(
+            200,
+            Members::new().set("Policy", document).set("RevisionId", policy.revision_id),
+        ))
+    }
+
+    /// Removes the policy with its last statement.
+    pub(super) async fn remove_permission(&self, text: &str, sid: &str) -> Result<Answer, Error> {
+        let named = self.read(text)?;
+        let found = self.control.catalog.read(|documents| self.find_policy(documents, &named))?;
+        check_revision(self.call.parameter("RevisionId"), &found.value.revision_id)?;
+        let mut policy = found.value.clone();
+        policy.statements.retain(|statement| statement.sid != sid);
+        if policy.statements.len() == found.value.statements.len() {
+            return Err(errors::not_found(format!(
+                "Statement {sid} is not found in resource policy."
+            )));
+        }
+        policy.revision_id = revision();
+        let key = keys::function_policy(&named.name, named.qualifier.as_deref());
+        let edit = match policy.statements.is_empty() {
+            true => Edit::new().delete(&key, &found),
+            false => Edit::new().update(&key, &found, &policy),
+        };
+        self.commit(edit).await?;
+        Ok(Answer::empty(204))
+    }
+
+    fn find_policy(
+        &self,
+        documents: &Documents<'_>,
+        named: &Reference,
+    ) -> Result<Stored<Policy>, Error> {
+        self.relying_on(documents, named)?;
+        let found =
+            documents.get(&keys::function_policy(&named.name, named.qualifier.as_deref()))?;
+        found.ok_or_else(|| errors::not_found("The resource you requested does not exist."))
+    }
+
+    /// An edit that relies on what a qualifier names being there.
+    fn relying_on(&self, documents: &Documents<'_>, named: &Reference) -> Result<Edit, Error> {
+        self.find(documents, &named.name)?;
+        let edit = Edit::new().require(&keys::function(&named.name));
+        let Some(qualifier) = named.qualifier.as_deref().filter(|qualifier| *qualifier != LATEST)
+        else {
+            return Ok(edit);
+        };
+        let unknown = || errors::no_function(&self.arn(&named.name, Some(qualifier)));
+        match qualifier.parse() {
+            Ok(number) => {
+                let key = keys::function_version(&named.name, number);
+                if documents.exists(&key) { Ok(edit.require(&key)) } else { Err(unknown()) }
+            }
+            Err(_) => {
+                let key = keys::function_alias(&named.name, qualifier);
+                if documents.exists(&key) { Ok(edit.require(&key)) } else { Err(unknown()) }
+            }
+        }
+    }
+
+    /// The statement that a call gives.
+    fn statement(&self) -> Result<Statement, Error> {
+        let text = |name: &str| Ok::<_, Error>(self.body.text(name)?.unwrap_or_default());
+        let statement = Statement {
+            sid: text("StatementId")?,
+            principal: text("Principal")?,
+            action: text("Action")?,
+            source_arn: self.body.text("SourceArn")?,
+            source_account: self.body.text("SourceAccount")?,
+            event_source_token: self.body.text("EventSourceToken")?,
+            organization: self.body.text("PrincipalOrgID")?,
+            url_authorization: self.body.text("FunctionUrlAuthType")?,
+            invoked_via_url: self.body.boolean("InvokedViaFunctionUrl")?.unwrap_or_default(),
+        };
+        let mut violations = Violations::new();
+        for (value, position) in [
+            (&statement.sid, "statementId"),
+            (&statement.action, "action"),
+            (&statement.principal, "principal"),
+        ] {
+            violations.present(!value.is_empty(), position);
+        }
+        violations.check()?;
+        check_members(&statement)?;
+        if statement.url_authorization.is_some() && statement.action != INVOKE_URL {
+            return Err(errors::invalid(format!(
+                "FunctionUrlAuthType is only supported for {INVOKE_URL} action"
+            )));
+        }
+        if principal_of(&statement.principal).is_none() {
+            return Err(errors::invalid(
+                "The provided principal was invalid. Please check the principal and try again.",
+            ));
+        }
+        Ok(statement)
+    }
+
+    /// A policy's document, as a text.
+    fn document(&self, policy: &Policy, named: &Reference) -> String {
+        policy::document(policy, &self.arn(&named.name, named.qualifier.as_deref())).to_string()
+    }
+}
+
+/// Refuses values that the service model doesn't have, all at once.
+fn check_members(statement: &Statement) -> Result<(), Error> {
+    let mut violations = Violations::new();
+    let mut matches = |value: &str, holds: bool, position: &str, pattern: &str| {
+        let message = format!("Member must satisfy regular expression pattern: {pattern}");
+        violations.holds(holds, value, position, &message);
+    };
+    let Statement { sid, action, .. } = statement;
+    let letters = |text: &str, others: &[u8]| {
+        text.bytes().all(|byte| byte.is_ascii_alphanumeric() || others.contains(&byte))
+    };
+    matches(sid, sid.len() <= 100 && letters(sid, b"-_"), "statementId", "([a-zA-Z0-9-_]+)");
+    let of_lambda = action.strip_prefix("lambda:").is_some_and(|rest| {
+        rest == "*" || (!rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_alphabetic()))
+    });
+    let pattern = "(lambda:[*]|lambda:[a-zA-Z]+|[*])";
+    matches(action, action == "*" || of_lambda, "action", pattern);
+    if let Some(source) = &statement.source_arn {
+        matches(source, arn::well_formed(source), "sourceArn", "arn:(aws[a-zA-Z0-9-]*):…");
+    }
+    if let Some(account) = &statement.source_account {
+        matches(account, is_account(account), "sourceAccount", r"\d{12}");
+    }
+    if let Some(kind) = &statement.url_authorization {
+        violations.one_of(kind, "functionUrlAuthType", &["NONE", "AWS_IAM"]);
+    }
+    violations.check()
+}

@@ -1,0 +1,23 @@
+//! The AWS services of the control plane: a folder each, with its table in `operations.rs`.
+//!
+//! `turnpike_control` has the frame that serves the tables. `openapi`, `sdk` and `conversion` read
+//! and write descriptions of APIs for both versions of API Gateway.
+
+pub mod acm;
+pub mod apigateway;
+pub mod apigatewayv2;
+mod blobs;
+pub mod cloudtrail;
+pub mod cloudwatch;
+pub mod conversion;
+pub mod ecr;
+pub mod iam;
+mod jwt_configuration;
+pub mod lambda;
+pub mod logs;
+pub mod openapi;
+pub mod s3;
+mod sdk;
+pub mod ssm;
+pub mod sts;
+pub mod xray;

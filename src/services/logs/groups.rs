@@ -1,0 +1,143 @@
+//! Log groups, with their retention and their tags.
+
+use serde_json::{Value, json};
+
+use super::{Target, exists_already, input};
+use turnpike_catalog::{Edit, keys};
+use turnpike_control::tag_limits::{self, MAX_TAGS};
+use turnpike_control::wire::aws_json::told;
+use turnpike_control::wire::{Error, Members};
+use turnpike_logs::{MAX_GROUPS, new_group};
+use turnpike_model::logs::LogGroup;
+use turnpike_model::rest::Strings;
+
+/// The retentions that AWS takes, in days.
+const RETENTIONS: [u16; 22] = [
+    1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180, 365, 400, 545, 731, 1096, 1827, 2192, 2557, 2922,
+    3288, 3653,
+];
+/// The class of all groups.
+const CLASS: &str = "STANDARD";
+
+impl Target<'_> {
+    /// Refuses settings whose promise would not be kept.
+    pub(super) async fn create_group(&self) -> Result<Members, Error> {
+        if self.body.has("kmsKeyId")
+            || self.has_other_class()?
+            || self.body.boolean("deletionProtectionEnabled")? == Some(true)
+        {
+            return Err(Error::bad_request(
+                "Turnpike's log groups have the class STANDARD, no KMS key and no deletion protection.",
+            ));
+        }
+        if self.group().is_ok() {
+            return Err(exists_already("group"));
+        }
+        if self.control.catalog.read(|it| it.has_at_least(&keys::log_groups(), MAX_GROUPS)) {
+            return Err(Error::limit_exceeded(format!(
+                "There can be at most {MAX_GROUPS} log groups."
+            )));
+        }
+        let group = new_group(self.about.group.clone(), &self.control.clock);
+        let group = LogGroup { tags: self.changed_tags(Strings::new())?, ..group };
+        self.commit(Edit::new().create(&keys::log_group(&group.name), &group)).await
+    }
+
+    /// Each node removes the events when it learns of this.
+    pub(super) async fn delete_group(&self) -> Result<Members, Error> {
+        let key = keys::log_group(&self.about.group);
+        self.commit(Edit::new().delete(&key, &self.group()?).discard_below(&key)).await
+    }
+
+    /// Lists groups in the order of their names.
+    pub(super) async fn describe_groups(&self) -> Result<Members, Error> {
+        input::exclusive(self.body, "logGroupNamePrefix", "logGroupNamePattern")?;
+        let prefix = self.body.text("logGroupNamePrefix")?.unwrap_or_default();
+        let part = self.body.text("logGroupNamePattern")?.unwrap_or_default();
+        let names: Option<Vec<_>> = (self.body.texts("logGroupIdentifiers")?)
+            .map(|all| all.iter().filter_map(|it| input::group_name(it, &self.arns)).collect());
+        let is_wanted = |name: &String| {
+            name.starts_with(&prefix)
+                && name.contains(&part)
+                && names.as_ref().is_none_or(|names| names.contains(name))
+        };
+        let most = if self.has_other_class()? { 0 } else { usize::MAX };
+        let all = self.control.catalog.read(|it| it.piece(&keys::log_groups(), None, most));
+        let mut groups = all.iter().map(|it| it.read()).collect::<Result<Vec<_>, _>>()?;
+        groups.retain(|group| is_wanted(&group.name));
+        groups.sort_by(|a, b| a.name.cmp(&b.name));
+        let (groups, next) = input::page(self.body)?.take(groups, |group| &group.name);
+        let sizes = self.control.logs.sizes(&groups).await;
+        let shown: Vec<_> =
+            groups.iter().zip(sizes).map(|(group, size)| self.shown(group, size)).collect();
+        Ok(Members::new().set("logGroups", shown).some("nextToken", next))
+    }
+
+    fn has_other_class(&self) -> Result<bool, Error> {
+        Ok(self
+            .body
+            .text("logGroupClass")?
+            .is_some_and(|class| !class.is_empty() && class != CLASS))
+    }
+
+    fn shown(&self, group: &LogGroup, size: u64) -> Value {
+        Members::new()
+            .set("logGroupName", &*group.name)
+            .set("creationTime", group.created)
+            .some("retentionInDays", group.retention_days)
+            .set("metricFilterCount", 0)
+            .set("arn", format!("{}{}:*", self.arns, group.name))
+            .set("storedBytes", size)
+            .set("logGroupClass", CLASS)
+            .set("logGroupArn", format!("{}{}", self.arns, group.name))
+            .set("deletionProtectionEnabled", false)
+            .into()
+    }
+
+    /// The days that the call asks for.
+    fn retention(&self) -> Result<u16, Error> {
+        let given = self.body.integer("retentionInDays")?;
+        let found = RETENTIONS.into_iter().find(|days| Some(i64::from(*days)) == given);
+        found.ok_or_else(|| {
+            Error::bad_request(format!("Invalid retention value. Valid values are: {RETENTIONS:?}"))
+        })
+    }
+
+    /// Sets or removes the retention.
+    pub(super) async fn set_retention(&self) -> Result<Members, Error> {
+        let is_set = self.context.operation() == "PutRetentionPolicy";
+        let retention_days = is_set.then(|| self.retention()).transpose()?;
+        self.update(|group| Ok(LogGroup { retention_days, ..group })).await
+    }
+
+    /// Adds or removes tags.
+    pub(super) async fn change_tags(&self) -> Result<Members, Error> {
+        self.update(|group| Ok(LogGroup { tags: self.changed_tags(group.tags)?, ..group })).await
+    }
+
+    /// Shows the tags.
+    pub(super) fn list_tags(&self) -> Result<Members, Error> {
+        Ok(Members::new().set("tags", json!(self.group()?.value.tags)))
+    }
+
+    fn changed_tags(&self, mut tags: Strings) -> Result<Strings, Error> {
+        tags.extend(self.about.added_tags.clone());
+        tags.retain(|key, _| !self.about.removed_tags.contains(key));
+        if tags.len() > MAX_TAGS {
+            return Err(told(
+                "TooManyTagsException",
+                format!("A log group can have at most {MAX_TAGS} tags."),
+            ));
+        }
+        tag_limits::fault(&tags).map_or(Ok(tags), |fault| Err(Error::bad_request(fault)))
+    }
+
+    async fn update(
+        &self,
+        change: impl FnOnce(LogGroup) -> Result<LogGroup, Error>,
+    ) -> Result<Members, Error> {
+        let found = self.group()?;
+        let changed = change(found.value.clone())?;
+        self.commit(Edit::new().update(&keys::log_group(&changed.name), &found, &changed)).await
+    }
+}

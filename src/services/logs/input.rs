@@ -1,0 +1,118 @@
+//! Members that many calls for logs have.
+
+use turnpike_control::wire::aws_json::told;
+use turnpike_control::wire::{Error, Input, Page, Violations};
+use turnpike_model::logs::{LogGroup, MAX_NAME};
+use turnpike_model::rest::Strings;
+
+/// Maximum number of groups or streams in a page.
+const MAX_LISTED: usize = 50;
+
+/// What a call is about. Permissions and operations both go by this, and it has only what the
+/// operation takes: so no further member makes a call look like another one.
+#[derive(Default)]
+pub(super) struct About {
+    /// The group's name; empty for the list of groups.
+    pub(super) group: String,
+    /// The stream's name; empty unless the operation is about one.
+    pub(super) stream: String,
+    pub(super) added_tags: Strings,
+    pub(super) removed_tags: Vec<String>,
+}
+
+impl About {
+    /// Reads a call. `arns` is what the ARNs of all groups begin with.
+    pub(super) fn read(operation: &str, body: &Input, arns: &str) -> Result<Self, Error> {
+        let mut about = Self::default();
+        match operation {
+            "DescribeLogGroups" => return Ok(about),
+            "CreateLogGroup" | "TagResource" | "TagLogGroup" => {
+                about.added_tags = body.strings("tags")?.unwrap_or_default()
+            }
+            "UntagResource" => about.removed_tags = body.texts("tagKeys")?.unwrap_or_default(),
+            "UntagLogGroup" => about.removed_tags = body.texts("tags")?.unwrap_or_default(),
+            "CreateLogStream" | "DeleteLogStream" | "PutLogEvents" | "GetLogEvents" => {
+                let is_valid = |name: &str| !name.contains([':', '*']);
+                about.stream =
+                    name(body.text("logStreamName")?, "logStreamName", is_valid, "[^:*]*")?;
+            }
+            _ => {}
+        }
+        let other =
+            if operation.ends_with("Resource") { "resourceArn" } else { "logGroupIdentifier" };
+        exclusive(body, "logGroupName", other)?;
+        let identified =
+            body.text(other)?.map(|it| group_name(&it, arns).ok_or_else(|| missing("group")));
+        let given = identified.transpose()?.or(body.text("logGroupName")?);
+        about.group = name(given, "logGroupName", LogGroup::is_name, r"[\.\-_/#A-Za-z0-9]+")?;
+        Ok(about)
+    }
+}
+
+/// The name of the group with this name or ARN, unless it is of another account or region.
+pub(super) fn group_name(identifier: &str, arns: &str) -> Option<String> {
+    match LogGroup::name_in(identifier) {
+        Some(name) => identifier.starts_with(arns).then(|| name.to_owned()),
+        None => Some(identifier.to_owned()),
+    }
+}
+
+fn name(
+    given: Option<String>,
+    member: &str,
+    is_valid: fn(&str) -> bool,
+    pattern: &str,
+) -> Result<String, Error> {
+    let mut violations = Violations::new();
+    violations.present(given.is_some(), member);
+    if let Some(name) = &given {
+        let (holds, constraint) = match name.len() {
+            0 => (false, "have length greater than or equal to 1".to_owned()),
+            1..=MAX_NAME => {
+                (is_valid(name), format!("satisfy regular expression pattern: {pattern}"))
+            }
+            _ => (false, format!("have length less than or equal to {MAX_NAME}")),
+        };
+        violations.holds(holds, name, member, &format!("Member must {constraint}"));
+    }
+    violations.check().map(|()| given.unwrap_or_default())
+}
+
+/// Refuses a call that has both members.
+pub(super) fn exclusive(body: &Input, one: &str, other: &str) -> Result<(), Error> {
+    match body.has(one) && body.has(other) {
+        true => {
+            Err(Error::bad_request(format!("{one} and {other} are mutually exclusive parameters.")))
+        }
+        false => Ok(()),
+    }
+}
+
+/// `limit`, which is `most` unless the call has it.
+pub(super) fn limit(body: &Input, most: usize) -> Result<usize, Error> {
+    let Some(limit) = body.integer("limit")? else { return Ok(most) };
+    let mut violations = Violations::new();
+    violations.in_range(limit, "limit", 1..=most as i64);
+    violations.check().map(|()| limit as usize)
+}
+
+/// The page of groups or streams that is asked for.
+pub(super) fn page(body: &Input) -> Result<Page, Error> {
+    Page::behind(body.text("nextToken")?.as_deref(), limit(body, MAX_LISTED)?)
+        .ok_or_else(invalid_token)
+}
+
+/// `nextToken` is none of ours.
+pub(super) fn invalid_token() -> Error {
+    Error::bad_request("The specified nextToken is invalid.")
+}
+
+/// There is no such `group` or `stream`.
+pub(super) fn missing(kind: &str) -> Error {
+    Error::not_found(format!("The specified log {kind} does not exist."))
+}
+
+/// An operation that there isn't.
+pub(super) fn unknown_operation(name: &str) -> Error {
+    told("UnknownOperationException", format!("Turnpike has no operation {name} for logs."))
+}

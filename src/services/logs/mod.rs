@@ -1,0 +1,106 @@
+//! CloudWatch Logs: log groups, their streams and their events.
+//!
+//! Source: the service model `logs/2014-03-28`.
+
+mod events;
+mod groups;
+mod input;
+mod operations;
+mod put;
+mod streams;
+
+use input::About;
+use turnpike_catalog::{Edit, Stored, keys};
+use turnpike_control::access::{Need, Needs};
+use turnpike_control::bodies::Expected;
+use turnpike_control::protocols::Json;
+use turnpike_control::wire::aws_json::{self, told};
+use turnpike_control::wire::{Call, Error, Input, Members};
+use turnpike_control::{Context, Control, Service};
+use turnpike_identity::sigv4;
+use turnpike_model::logs::LogGroup;
+
+/// This service.
+pub const SERVICE: Service = Service {
+    signature: sigv4::Service { name: "logs", skew_minutes: 5 },
+    prefix: "logs",
+    matches: |call| operation(call).is_some(),
+    protocol: &Json::new(operation, input::unknown_operation, renamed),
+    body: Expected::JSON,
+    supplies: |_| false,
+    operations: operations::OPERATIONS,
+};
+
+fn operation(call: &Call) -> Option<&str> {
+    aws_json::operation(call, "Logs_20140328.")
+}
+
+fn renamed(code: &'static str) -> &'static str {
+    match code {
+        "BadRequestException" | "ValidationException" => "InvalidParameterException",
+        "NotFoundException" => "ResourceNotFoundException",
+        "ConflictException" => "OperationAbortedException",
+        other => other,
+    }
+}
+
+fn exists_already(kind: &str) -> Error {
+    told("ResourceAlreadyExistsException", format!("The specified log {kind} already exists"))
+}
+
+/// A call that has found its operation.
+struct Target<'a> {
+    context: &'a Context,
+    control: &'a Control,
+    body: &'a Input,
+    about: About,
+    /// What the ARNs of all groups begin with.
+    arns: String,
+}
+
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let (body, arns) = (&context.input.members, context.arn("log-group:"));
+        let about = About::read(context.operation(), body, &arns)?;
+        Ok(Self { context, control: &context.control, body, about, arns })
+    }
+
+    /// Either of the two actions for tagging allows a new group's tags.
+    fn group_or_stream(&self) -> Needs {
+        let need = self.need(self.stream_arn(&self.about.stream));
+        if self.context.operation() != "CreateLogGroup" || self.about.added_tags.is_empty() {
+            return Ok(vec![need]);
+        }
+        let tagging = match need.for_action("logs:TagLogGroup") {
+            allowed if allowed.check(&self.context.caller).is_ok() => allowed,
+            _ => self.resource()?[0].for_action("logs:TagResource"),
+        };
+        Ok(vec![need, tagging])
+    }
+
+    /// The group, by the ARN that tags use.
+    fn resource(&self) -> Needs {
+        Ok(vec![self.need(format!("{}{}", self.arns, self.about.group))])
+    }
+
+    fn need(&self, resource: String) -> Need {
+        let present = self.group().map(|found| found.value.tags).unwrap_or_default();
+        let About { added_tags, removed_tags, .. } = &self.about;
+        self.context.need(resource).with_tags(&present, added_tags, removed_tags)
+    }
+
+    fn stream_arn(&self, stream: &str) -> String {
+        format!("{}{}:log-stream:{stream}", self.arns, self.about.group)
+    }
+
+    /// The group that the call names.
+    fn group(&self) -> Result<Stored<LogGroup>, Error> {
+        let found = self.control.catalog.read(|it| it.get(&keys::log_group(&self.about.group)))?;
+        found.ok_or_else(|| input::missing("group"))
+    }
+
+    async fn commit(&self, edit: Edit) -> Result<Members, Error> {
+        self.control.catalog.commit(edit).await?;
+        Ok(Members::new())
+    }
+}

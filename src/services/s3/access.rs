@@ -1,0 +1,107 @@
+//! Whether a caller may act on a bucket or an object.
+
+use super::{Address, Target, errors};
+use turnpike_control::access::{Conditions, Need, Needs};
+use turnpike_control::wire::Error;
+use turnpike_identity::circumstances::Circumstances;
+use turnpike_identity::policy::{AccessRequest, Asker, Decision, ResourcePolicy};
+use turnpike_model::arn;
+
+/// The condition keys of S3 that are supplied.
+pub(super) const KEYS: &str = "authtype delimiter if-match if-none-match max-keys prefix \
+    resourceaccount signatureversion versionid x-amz-";
+
+impl Target<'_> {
+    /// The bucket or object that the call names.
+    pub(super) fn addressed(&self) -> Needs {
+        Ok(vec![self.authorize(self.context.route.operation.action)?])
+    }
+
+    /// Objects that the body names. The response reports each one that is denied.
+    pub(super) fn each_object(&self) -> Needs {
+        Ok(vec![Need::on_some_resource(self.context.need("").action)])
+    }
+
+    fn conditions(&self, action: &str) -> Conditions {
+        let account = || Some(self.control.settings.account.clone());
+        let listed = |name| self.call.parameter(name).filter(|_| action.starts_with("List"));
+        let is_presigned = self.call.header("authorization").is_none();
+        let fixed = [
+            ("resourceaccount", account()),
+            (
+                "authtype",
+                Some(if is_presigned { "REST-QUERY-STRING" } else { "REST-HEADER" }.into()),
+            ),
+            ("signatureversion", Some("AWS4-HMAC-SHA256".into())),
+            ("versionid", self.address.version.clone()),
+            ("prefix", listed("prefix")),
+            ("delimiter", listed("delimiter")),
+            ("max-keys", listed("max-keys")),
+        ];
+        let headers = self.call.header_pairs().into_iter().rev().filter(|(name, _)| {
+            name.starts_with("x-amz-") || ["if-match", "if-none-match"].contains(name)
+        });
+        let all = headers.map(|(name, value)| (name, Some(value.to_owned()))).chain(fixed);
+        let all = all.map(|(name, value)| (format!("s3:{name}"), Vec::from_iter(value)));
+        all.chain([("aws:resourceaccount".to_owned(), Vec::from_iter(account()))]).collect()
+    }
+
+    /// Rejects `s3:{action}` unless the caller's policies allow it and the bucket's doesn't deny it.
+    pub(super) fn authorize(&self, action: &str) -> Result<Need, Error> {
+        let (control, account) = (self.control, &self.control.settings.account);
+        if self.call.header("x-amz-expected-bucket-owner").is_some_and(|owner| owner != account) {
+            return Err(Error::access_denied("Access Denied"));
+        }
+        let need = Need::new(format!("s3:{action}"), self.arn()).with(self.conditions(action));
+        need.check(&self.context.caller)?;
+        // The root user can always mend a policy that locks everybody out.
+        let mends = action.ends_with("BucketPolicy")
+            && self.context.caller.principal.arn == control.iam.root().principal.arn;
+        let policy =
+            self.find_bucket()?.and_then(|found| found.value.settings.get("policy").cloned());
+        let Some(policy) = policy.filter(|_| !mends) else { return Ok(need) };
+        self.obey(&parse_policy(&policy)?, &need).map(|()| need)
+    }
+
+    /// Refuses what a bucket's policy denies.
+    fn obey(&self, policy: &ResourcePolicy, need: &Need) -> Result<(), Error> {
+        // The buckets of all deploy tools deny calls without TLS, which here is the listener's matter.
+        let secure = Circumstances { secure: true, ..self.control.circumstances(self.call) };
+        let principal = &self.context.caller.principal;
+        let context = |key: &str| match principal.value(key).or_else(|| secure.value(key)) {
+            Some(value) => vec![value],
+            None => (need.keys)(key),
+        };
+        let Need { action, resource, .. } = need;
+        let asker = Asker::Caller { principal, has_boundary: false };
+        if policy.decide_for(asker, &AccessRequest { action, resource, context: &context })
+            != Decision::ExplicitDeny
+        {
+            return Ok(());
+        }
+        Err(Error::access_denied(format!(
+            "User: {} is not authorized to perform: {action} on resource: {resource} with an explicit \
+             deny in a resource-based policy",
+            principal.arn
+        )))
+    }
+
+    fn arn(&self) -> String {
+        let partition = arn::partition(&self.control.settings.region);
+        match &self.address {
+            Address { bucket, .. } if bucket.is_empty() => format!("arn:{partition}:s3:::*"),
+            Address { bucket, key, .. } if key.is_empty() => {
+                format!("arn:{partition}:s3:::{bucket}")
+            }
+            Address { bucket, key, .. } => format!("arn:{partition}:s3:::{bucket}/{key}"),
+        }
+    }
+}
+
+/// Reads a bucket's policy.
+pub(super) fn parse_policy(text: &str) -> Result<ResourcePolicy, Error> {
+    let malformed = |why: &str| errors::told(400, "MalformedPolicy", why);
+    let document = serde_json::from_str(text)
+        .map_err(|_| malformed("Policies must be valid JSON and the first byte must be '{'"))?;
+    ResourcePolicy::parse(&document).map_err(|error| malformed(&error.to_string()))
+}

@@ -1,0 +1,116 @@
+//! Buckets.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use serde_json::{Value, json};
+
+use super::address::OWN_PATHS;
+use super::content::Change;
+use super::errors::told;
+use super::records::{Bucket, Object, Upload};
+use super::{Target, xml};
+use turnpike_catalog::{Edit, keys};
+use turnpike_control::wire::{Answer, Error};
+use turnpike_observe::clock::rfc3339;
+
+/// Maximum number of buckets.
+const MAX_BUCKETS: usize = 1000;
+
+fn is_name(name: &str) -> bool {
+    let is_label = |label: &str| {
+        !label.is_empty()
+            && label.trim_matches('-') == label
+            && label.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+    };
+    (3..=63).contains(&name.len())
+        && name.split('.').all(is_label)
+        && name.parse::<Ipv4Addr>().is_err()
+}
+
+impl Target<'_> {
+    pub(super) async fn create_bucket(&self) -> Result<Answer, Error> {
+        let body = &self.payload().await?.bytes;
+        let (name, catalog, region) =
+            (&self.address.bucket, &self.control.catalog, &self.control.settings.region);
+        if !is_name(name) {
+            return Err(told(400, "InvalidBucketName", "The specified bucket is not valid."));
+        } else if OWN_PATHS.contains(&name.as_str()) || name == "health" {
+            return Err(told(
+                409,
+                "BucketAlreadyExists",
+                "The requested bucket name is not available.",
+            ));
+        }
+        if !body.is_empty() {
+            let document = xml::parse(body, "CreateBucketConfiguration")?;
+            if xml::text(document.root_element(), "LocationConstraint")
+                .is_some_and(|it| it != region)
+            {
+                return Err(told(
+                    400,
+                    "InvalidLocationConstraint",
+                    format!("The region of this cluster is {region}."),
+                ));
+            }
+        }
+        if self.find_bucket()?.is_some() {
+            let message = "Your previous request to create the named bucket succeeded and you already own it.";
+            return Err(told(409, "BucketAlreadyOwnedByYou", message));
+        } else if catalog.read(|it| it.has_at_least(&keys::buckets::<Bucket>(), MAX_BUCKETS)) {
+            return Err(told(
+                400,
+                "TooManyBuckets",
+                format!("There may be at most {MAX_BUCKETS} buckets."),
+            ));
+        }
+        let bucket = Bucket {
+            name: name.clone(),
+            created: self.control.clock.seconds(),
+            settings: BTreeMap::new(),
+        };
+        catalog.commit(Edit::new().create(&keys::bucket(name), &bucket)).await?;
+        Ok(Answer { headers: vec![("location", format!("/{name}"))], ..Answer::empty(200) })
+    }
+
+    pub(super) fn head_bucket(&self) -> Result<Answer, Error> {
+        self.bucket()?;
+        let region = self.control.settings.region.clone();
+        Ok(Answer { headers: vec![("x-amz-bucket-region", region)], ..Answer::empty(200) })
+    }
+
+    pub(super) fn get_bucket_location(&self) -> Result<Answer, Error> {
+        self.bucket()?;
+        let region = self.control.settings.region.as_str();
+        Ok(xml::answer("LocationConstraint", if region == "us-east-1" { "" } else { region }))
+    }
+
+    pub(super) fn list_buckets(&self) -> Result<Answer, Error> {
+        let prefix = self.call.parameter("prefix").unwrap_or_default();
+        let all = self.control.catalog.read(|it| it.list(&keys::buckets::<Bucket>()))?;
+        let wanted = all.iter().map(|found| &found.value).filter(|it| it.name.starts_with(&prefix));
+        let shown: Value = wanted
+            .map(|it| json!({"Name": it.name, "CreationDate": rfc3339(it.created)}))
+            .collect();
+        let members =
+            json!({"Owner": {"ID": self.control.settings.account}, "Buckets": {"Bucket": shown}});
+        Ok(xml::answer("ListAllMyBucketsResult", members))
+    }
+
+    /// Uploads that were not completed go with their bucket.
+    pub(super) async fn delete_bucket(&self) -> Result<Answer, Error> {
+        let (name, found) = (&self.address.bucket, self.bucket()?);
+        let (objects, uploads) =
+            (keys::bucket_objects::<Object>(name), keys::bucket_uploads::<Upload>(name));
+        let edit = self.control.catalog.read(|documents| match documents.count(&objects) {
+            0 => Ok(Edit::new().unchanged(documents, &objects).unchanged(documents, &uploads)),
+            _ => Err(told(409, "BucketNotEmpty", "The bucket you tried to delete is not empty")),
+        })?;
+        let mut change = Change::default().and(edit.delete(&keys::bucket(name), &found), None);
+        for upload in self.uploads()? {
+            change = self.end_upload(change, &upload)?;
+        }
+        self.commit(change, None).await?;
+        Ok(Answer::empty(204))
+    }
+}

@@ -1,0 +1,63 @@
+//! S3's errors.
+
+use serde_json::json;
+
+use super::{MAX_OBJECT, xml};
+use turnpike_control::wire::{Answer, Error};
+
+pub(super) fn told(status: u16, code: &'static str, message: impl Into<String>) -> Error {
+    Error::Told { status, code, message: message.into() }
+}
+
+pub(super) fn invalid(message: impl Into<String>) -> Error {
+    told(400, "InvalidArgument", message)
+}
+
+pub(super) fn not_implemented(what: &str) -> Error {
+    told(501, "NotImplemented", format!("Turnpike has S3 for deploy tools only, without {what}."))
+}
+
+pub(super) fn too_large() -> Error {
+    let message =
+        format!("Your proposed upload exceeds the maximum allowed size of {MAX_OBJECT} bytes");
+    told(400, "EntityTooLarge", message)
+}
+
+pub(super) fn too_many(what: &str, limit: usize) -> Error {
+    told(
+        400,
+        "InvalidRequest",
+        format!("A bucket has at most {limit} {what} here: remove some first."),
+    )
+}
+
+pub(super) fn precondition_failed() -> Error {
+    told(412, "PreconditionFailed", "At least one of the pre-conditions you specified did not hold")
+}
+
+/// Status, name and message. What the planes share has names of API Gateway's.
+pub(super) fn parts(error: &Error) -> (u16, &'static str, &str) {
+    let (status, code, message) = error.parts();
+    let (status, code) = match code {
+        "UnrecognizedClientException" => (403, "InvalidAccessKeyId"),
+        "InvalidSignatureException" if message.ends_with("min.)") => (403, "RequestTimeTooSkewed"),
+        "InvalidSignatureException" if message.starts_with("Signature expired") => {
+            (403, "AccessDenied")
+        }
+        "InvalidSignatureException" => (403, "SignatureDoesNotMatch"),
+        "IncompleteSignatureException" | "BadRequestException" => (400, "InvalidRequest"),
+        "ExpiredTokenException" => (400, "ExpiredToken"),
+        "RequestEntityTooLargeException" => (400, "EntityTooLarge"),
+        "RequestTimeoutException" => (400, "RequestTimeout"),
+        "ConflictException" => (409, "OperationAborted"),
+        "InternalFailure" => (500, "InternalError"),
+        code => (status, code.strip_suffix("Exception").unwrap_or(code)),
+    };
+    (status, code, message)
+}
+
+/// The answer to a call that fails.
+pub(super) fn answer(error: &Error) -> Answer {
+    let (status, code, message) = parts(error);
+    Answer { status, ..xml::answer("Error", json!({"Code": code, "Message": message})) }
+}

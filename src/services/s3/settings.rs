@@ -1,0 +1,107 @@
+//! Settings of buckets, which are kept as they were sent. Only the policy has an effect.
+
+use super::{Target, access, downloads, errors, xml};
+use turnpike_catalog::{Edit, keys};
+use turnpike_control::wire::{Answer, Error};
+
+/// Maximum size of a setting, in bytes: AWS's for a policy.
+const MAX_SETTING: usize = 20 * 1024;
+
+struct Setting {
+    /// The query parameter that names it.
+    query: &'static str,
+    /// The outer element of its XML; a policy is JSON.
+    root: Option<&'static str>,
+    /// The error where it is not set; without one the element is empty then.
+    absent: Option<&'static str>,
+}
+
+const SETTINGS: &[Setting] = &[
+    Setting {
+        query: "cors",
+        root: Some("CORSConfiguration"),
+        absent: Some("NoSuchCORSConfiguration"),
+    },
+    Setting {
+        query: "encryption",
+        root: Some("ServerSideEncryptionConfiguration"),
+        absent: Some("ServerSideEncryptionConfigurationNotFoundError"),
+    },
+    Setting {
+        query: "lifecycle",
+        root: Some("LifecycleConfiguration"),
+        absent: Some("NoSuchLifecycleConfiguration"),
+    },
+    Setting {
+        query: "ownershipControls",
+        root: Some("OwnershipControls"),
+        absent: Some("OwnershipControlsNotFoundError"),
+    },
+    Setting { query: "policy", root: None, absent: Some("NoSuchBucketPolicy") },
+    Setting {
+        query: "publicAccessBlock",
+        root: Some("PublicAccessBlockConfiguration"),
+        absent: Some("NoSuchPublicAccessBlockConfiguration"),
+    },
+    Setting { query: "tagging", root: Some("Tagging"), absent: Some("NoSuchTagSet") },
+    Setting { query: "versioning", root: Some("VersioningConfiguration"), absent: None },
+];
+
+impl Setting {
+    fn checked(&self, body: &[u8]) -> Result<String, Error> {
+        if body.len() > MAX_SETTING {
+            return Err(errors::invalid(format!(
+                "A bucket's setting has at most {MAX_SETTING} bytes."
+            )));
+        }
+        let text = String::from_utf8_lossy(body).into_owned();
+        match self.root {
+            Some(root) => xml::parse(body, root).map(|_| text),
+            None => access::parse_policy(&text).map(|_| text),
+        }
+    }
+}
+
+impl Target<'_> {
+    /// The setting that the operation's path names.
+    fn setting(&self) -> Result<&Setting, Error> {
+        let name = self.context.route.operation.path.trim_start_matches("/{}?");
+        SETTINGS.iter().find(|setting| setting.query == name).ok_or_else(Error::internal)
+    }
+
+    pub(super) fn get_setting(&self) -> Result<Answer, Error> {
+        let setting = self.setting()?;
+        let content_type = setting.root.map_or("application/json", |_| "application/xml");
+        match (self.bucket()?.value.settings.remove(setting.query), setting.absent) {
+            (Some(text), _) => Ok(downloads::inert(Answer {
+                content_type,
+                body: text.into(),
+                ..Answer::empty(200)
+            })),
+            (None, None) => Ok(xml::answer(setting.root.unwrap_or_default(), "")),
+            (None, Some(code)) => {
+                Err(errors::told(404, code, format!("The bucket {} does not exist", setting.query)))
+            }
+        }
+    }
+
+    /// Sets a setting, or removes it.
+    pub(super) async fn change_setting(&self) -> Result<Answer, Error> {
+        let (setting, payload) = (self.setting()?, self.payload().await?);
+        let body = (self.call.method == "PUT").then_some(&payload.bytes[..]);
+        if setting.root.is_none() && payload.bytes.len() <= MAX_SETTING {
+            self.context.review_policy(&String::from_utf8_lossy(&payload.bytes));
+        }
+        let found = self.bucket()?;
+        let mut bucket = found.value.clone();
+        match body {
+            Some(body) => bucket.settings.insert(setting.query.to_owned(), setting.checked(body)?),
+            None => bucket.settings.remove(setting.query),
+        };
+        self.control
+            .catalog
+            .commit(Edit::new().update(&keys::bucket(&bucket.name), &found, &bucket))
+            .await?;
+        Ok(Answer::empty(if body.is_some() { 200 } else { 204 }))
+    }
+}

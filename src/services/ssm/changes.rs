@@ -1,0 +1,180 @@
+//! Writing and deleting parameters.
+
+use serde_json::{Value, json};
+
+use super::records::{Parameter, Version};
+use super::{Target, not_found};
+use turnpike_catalog::{Edit, keys};
+use turnpike_control::wire::Error;
+use turnpike_control::wire::aws_json::told;
+use turnpike_mapping::pattern::Pattern;
+
+/// Maximum number of parameters. This and the following limits are AWS's.
+const MAX_PARAMETERS: usize = 10_000;
+/// Number of versions that are kept.
+const MAX_VERSIONS: u64 = 100;
+/// Maximum length of a parameter's ARN.
+const MAX_ARN: usize = 1011;
+/// Maximum number of levels of a name.
+const MAX_LEVELS: usize = 15;
+/// Maximum length of a value in the standard tier, in bytes; the advanced one has twice that.
+const MAX_VALUE: usize = 4096;
+/// Maximum length of a description or a pattern, in characters.
+const MAX_TEXT: usize = 1024;
+
+impl Target<'_> {
+    pub(super) async fn put_parameter(&self) -> Result<Value, Error> {
+        let (name, value): (String, String) =
+            (self.input.required("Name")?, self.input.required("Value")?);
+        self.check_name(&name)?;
+        let (catalog, key, found) =
+            (&self.control.catalog, keys::parameter(&name), self.find(&name)?);
+        if self.is_set("Overwrite")? && !self.input.tags("Tags")?.is_empty() {
+            return Err(Error::validation(
+                "Invalid request: tags and overwrite can't be used together.",
+            ));
+        }
+        let before = match &found {
+            Some(found) if self.is_set("Overwrite")? => found.value.clone(),
+            Some(_) => {
+                let message = "The parameter already exists. To overwrite this value, set the overwrite option in \
+                               the request to true.";
+                return Err(told("ParameterAlreadyExists", message));
+            }
+            None if catalog
+                .read(|it| it.has_at_least(&keys::parameters::<Parameter>(), MAX_PARAMETERS)) =>
+            {
+                let message = format!("There may be at most {MAX_PARAMETERS} parameters.");
+                return Err(told("ParameterLimitExceeded", message));
+            }
+            None => Parameter { name: name.clone(), ..Parameter::default() },
+        };
+        let parameter = self.next_version(self.retagged(before)?, &value)?;
+        check(&parameter, &value)?;
+        let version = Version { value, kind: parameter.kind.clone(), modified: parameter.modified };
+        let sealed = catalog.seal(json!(version).to_string().as_bytes());
+        let edit = match &found {
+            Some(found) => Edit::new().update(&key, found, &parameter),
+            None => Edit::new().create(&key, &parameter),
+        };
+        let oldest = keys::parameter_version(&name, parameter.version.saturating_sub(MAX_VERSIONS));
+        catalog
+            .commit(
+                edit.put(&keys::parameter_version(&name, parameter.version), &sealed)
+                    .discard(&oldest),
+            )
+            .await?;
+        Ok(json!({"Version": parameter.version, "Tier": parameter.tier()}))
+    }
+
+    fn check_name(&self, name: &str) -> Result<(), Error> {
+        let levels: Vec<&str> =
+            name.strip_prefix('/').map_or_else(|| vec![name], |path| path.split('/').collect());
+        let is_level = |level: &&str| {
+            !level.is_empty()
+                && level.chars().all(|it| it.is_ascii_alphanumeric() || "._-".contains(it))
+        };
+        let is_reserved =
+            ["aws", "ssm"].iter().any(|it| levels[0].to_ascii_lowercase().starts_with(it));
+        if is_reserved || !levels.iter().all(is_level) || self.arn(name).len() > MAX_ARN {
+            return Err(Error::validation(format!(
+                "Parameter name: can't be prefixed with \"aws\" or \"ssm\". A path begins with a slash, and its \
+                 levels have letters, numbers and the symbols .-_ only. Its ARN has at most {MAX_ARN} characters."
+            )));
+        } else if levels.len() > MAX_LEVELS {
+            let message = format!("A hierarchy can have a maximum of {MAX_LEVELS} levels.");
+            return Err(told("HierarchyLevelLimitExceededException", message));
+        }
+        Ok(())
+    }
+
+    /// What a call does not say stays as it was.
+    fn next_version(&self, before: Parameter, value: &str) -> Result<Parameter, Error> {
+        let text = |name| self.input.get::<String>(name);
+        if text("Policies")?.is_some_and(|it| it != "[]")
+            || text("DataType")?.is_some_and(|it| it != "text")
+        {
+            return Err(Error::validation(
+                "Parameters have no Policies here, and the DataType text.",
+            ));
+        }
+        let asks_advanced = match text("Tier")?.as_deref() {
+            None | Some("Standard") => false,
+            Some("Advanced") => true,
+            Some("Intelligent-Tiering") => value.len() > MAX_VALUE,
+            Some(_) => {
+                return Err(Error::validation(
+                    "Tier must be Standard, Advanced or Intelligent-Tiering.",
+                ));
+            }
+        };
+        Ok(Parameter {
+            kind: text("Type")?.unwrap_or(before.kind),
+            version: before.version + 1,
+            modified: self.control.clock.seconds(),
+            user: self.context.caller.principal.arn.clone(),
+            description: text("Description")?.or(before.description),
+            allowed_pattern: text("AllowedPattern")?
+                .or(before.allowed_pattern)
+                .filter(|it| !it.is_empty()),
+            is_advanced: before.is_advanced || asks_advanced,
+            ..before
+        })
+    }
+
+    pub(super) async fn delete_parameter(&self) -> Result<Value, Error> {
+        let name: String = self.input.required("Name")?;
+        self.control.catalog.commit(self.removal(&name)?.ok_or_else(|| not_found(&name))?).await?;
+        Ok(json!({}))
+    }
+
+    pub(super) async fn delete_parameters(&self) -> Result<Value, Error> {
+        let (mut edits, mut deleted, mut invalid) = (Vec::new(), Vec::new(), Vec::new());
+        for name in self.names()? {
+            let removal = self.removal(&name)?;
+            if removal.is_some() {
+                deleted.push(name)
+            } else {
+                invalid.push(name)
+            }
+            edits.extend(removal);
+        }
+        if !edits.is_empty() {
+            self.control.catalog.commit(edits.into_iter().collect()).await?;
+        }
+        Ok(json!({"DeletedParameters": deleted, "InvalidParameters": invalid}))
+    }
+
+    fn removal(&self, name: &str) -> Result<Option<Edit>, Error> {
+        let key = keys::parameter(name);
+        Ok(self.find(name)?.map(|found| Edit::new().delete(&key, &found).discard_below(&key)))
+    }
+}
+
+fn check(parameter: &Parameter, value: &str) -> Result<(), Error> {
+    let (tier, limit) =
+        (parameter.tier(), if parameter.is_advanced { 2 * MAX_VALUE } else { MAX_VALUE });
+    let mut texts = parameter.description.iter().chain(&parameter.allowed_pattern);
+    if !["String", "StringList", "SecureString"].contains(&parameter.kind.as_str()) {
+        return Err(Error::validation(
+            "A parameter's Type must be String, StringList or SecureString.",
+        ));
+    } else if !(1..=limit).contains(&value.len()) {
+        return Err(Error::validation(format!(
+            "{tier} tier parameters have values of 1 to {limit} bytes."
+        )));
+    } else if texts.any(|text| text.chars().count() > MAX_TEXT) {
+        return Err(Error::validation(format!(
+            "Description and AllowedPattern have at most {MAX_TEXT} characters."
+        )));
+    }
+    let Some(pattern) = &parameter.allowed_pattern else { return Ok(()) };
+    let whole = Pattern::whole(pattern).map_err(|_| {
+        told("InvalidAllowedPatternException", "AllowedPattern is no regular expression.")
+    })?;
+    if whole.is_match(value) == Ok(true) {
+        return Ok(());
+    }
+    let message = format!("Parameter value, cannot be validated against allowedPattern: {pattern}");
+    Err(told("ParameterPatternMismatchException", message))
+}

@@ -1,0 +1,126 @@
+//! The Parameter Store of AWS Systems Manager, as far as templates and deploy tools use it.
+//!
+//! Source: the service model `ssm/2014-11-06`.
+
+mod changes;
+mod lists;
+mod operations;
+mod records;
+mod tags;
+mod values;
+
+use records::Parameter;
+use turnpike_catalog::{Stored, keys};
+use turnpike_control::access::Needs;
+use turnpike_control::bodies::Expected;
+use turnpike_control::protocols::Json;
+use turnpike_control::wire::aws_json::{self, told};
+use turnpike_control::wire::typed::Typed;
+use turnpike_control::wire::{Call, Error};
+use turnpike_control::{Context, Control, Service, is_listed};
+use turnpike_identity::sigv4;
+
+/// Maximum number of names in one call: AWS's.
+const MAX_NAMES: usize = 10;
+
+/// This service.
+pub const SERVICE: Service = Service {
+    signature: sigv4::Service { name: "ssm", skew_minutes: 5 },
+    prefix: "ssm",
+    matches: |call| operation(call).is_some(),
+    protocol: &Json::new(
+        operation,
+        |name| Error::unknown_operation(format!("Turnpike has no operation {name} of SSM.")),
+        |code| if code == "ConflictException" { "TooManyUpdates" } else { code },
+    ),
+    body: Expected::JSON,
+    supplies: |key| is_listed("overwrite recursive resourcetag/", key),
+    operations: operations::OPERATIONS,
+};
+
+fn operation(call: &Call) -> Option<&str> {
+    aws_json::operation(call, "AmazonSSM.")
+}
+
+fn not_found(name: &str) -> Error {
+    told("ParameterNotFound", format!("Parameter {name} not found."))
+}
+
+/// A call of an operation.
+struct Target<'a> {
+    context: &'a Context,
+    control: &'a Control,
+    operation: &'a str,
+    input: &'a Typed,
+}
+
+impl<'a> Target<'a> {
+    fn new(context: &'a Context) -> Result<Self, Error> {
+        let input = context.input.members.typed();
+        Ok(Self { context, control: &context.control, operation: context.operation(), input })
+    }
+
+    fn arn(&self, name: &str) -> String {
+        self.context.arn(&format!("parameter/{}", name.strip_prefix('/').unwrap_or(name)))
+    }
+
+    fn find(&self, name: &str) -> Result<Option<Stored<Parameter>>, Error> {
+        Ok(self.control.catalog.read(|it| it.get(&keys::parameter(name)))?)
+    }
+
+    /// Splits a name or an ARN from its `:{version}`, if the operation reads values.
+    fn selector<'t>(&self, text: &'t str) -> (&'t str, Option<&'t str>) {
+        if !self.operation.starts_with("GetParameter") {
+            return (text, None);
+        }
+        let text = text.strip_prefix(&self.context.arn("parameter")).unwrap_or(text);
+        text.split_once(':').map_or((text, None), |(name, version)| (name, Some(version)))
+    }
+
+    fn account(&self) -> Needs {
+        Ok(vec![self.context.need(self.context.arn("*"))])
+    }
+
+    /// As at AWS, a caller who may read a path may read everything below it.
+    fn path(&self) -> Needs {
+        let need = self.context.need(self.arn(&self.input.required::<String>("Path")?));
+        Ok(vec![need.with_key("ssm:recursive", [self.is_set("Recursive")?.to_string()])])
+    }
+
+    fn parameter(&self, member: &str) -> Needs {
+        self.needs(&self.input.required::<String>(member)?)
+    }
+
+    fn parameters(&self) -> Needs {
+        let all: Result<Vec<_>, _> = self.names()?.iter().map(|name| self.needs(name)).collect();
+        Ok(all?.concat())
+    }
+
+    fn needs(&self, text: &str) -> Needs {
+        let (name, (added, removed)) = (self.selector(text).0, self.tag_changes()?);
+        let present = self.find(name)?.map(|found| found.value.tags).unwrap_or_default();
+        let mut need = self.context.need(self.arn(name)).with_tags(&present, &added, &removed);
+        for (key, value) in present {
+            need = need.with_key(&format!("ssm:resourcetag/{}", key.to_ascii_lowercase()), [value]);
+        }
+        if self.operation == "PutParameter" {
+            need = need.with_key("ssm:overwrite", [self.is_set("Overwrite")?.to_string()]);
+        }
+        Ok(need.and_if(!added.is_empty(), "ssm:AddTagsToResource"))
+    }
+
+    fn is_set(&self, flag: &str) -> Result<bool, Error> {
+        Ok(self.input.get(flag)?.unwrap_or(false))
+    }
+
+    /// The `Names` of a call, in order and each once.
+    fn names(&self) -> Result<Vec<String>, Error> {
+        let mut names: Vec<String> = self.input.list("Names")?;
+        if !(1..=MAX_NAMES).contains(&names.len()) {
+            return Err(Error::validation(format!("Names must have 1 to {MAX_NAMES} members.")));
+        }
+        names.sort();
+        names.dedup();
+        Ok(names)
+    }
+}

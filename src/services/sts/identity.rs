@@ -1,0 +1,33 @@
+//! Whose credentials these are.
+
+use super::{Target, told};
+use turnpike_control::wire::Members;
+use turnpike_control::wire::query::Output;
+
+impl Target<'_> {
+    /// Terraform and the CLI begin with it.
+    pub(super) fn get_caller_identity(&self) -> Output {
+        let caller = &self.caller.principal;
+        Ok(Some(
+            Members::new()
+                .set("Arn", caller.arn.as_str())
+                .set("UserId", caller.id.as_str())
+                .set("Account", caller.account.as_str()),
+        ))
+    }
+
+    /// Keys of other accounts are unknown here. Those of sessions are written down nowhere.
+    pub(super) fn get_access_key_info(&self) -> Output {
+        let id = self.text("AccessKeyId");
+        let iam = &self.control.iam;
+        if !(id.starts_with("ASIA") || iam.has_access_key(id)) {
+            return Err(told(403, "AccessDenied", format!("The access key {id} is unknown.")));
+        }
+        Ok(Some(Members::new().set("Account", self.control.settings.account.as_str())))
+    }
+
+    /// No service here answers with encoded messages.
+    pub(super) fn decode_authorization_message(&self) -> Output {
+        Err(told(400, "InvalidAuthorizationMessageException", "Message is not valid"))
+    }
+}

@@ -1,0 +1,36 @@
+//! What a web identity token has proved.
+
+use super::told;
+use turnpike_control::wire::Error;
+
+/// The identity in a token that was verified.
+pub(super) struct Verified {
+    /// Its provider, as the `Federated` principal of a trust policy names it.
+    pub(super) provider: String,
+    /// What the names of the provider's condition keys have before their colon.
+    pub(super) prefix: String,
+    /// Who it is.
+    pub(super) subject: String,
+    /// Whom the token was made for.
+    pub(super) audience: String,
+    /// Further condition keys of the provider's, by what follows the colon. One may come repeatedly.
+    pub(super) claims: Vec<(&'static str, String)>,
+    /// The tags and the source identity that the provider sets, as parameters of `AssumeRole`.
+    pub(super) parameters: Vec<(String, String)>,
+}
+
+/// The refusal of a token that proves nothing.
+pub(super) fn invalid(message: impl Into<String>) -> Error {
+    told(400, "InvalidIdentityToken", message)
+}
+
+/// The refusal of a token that has expired.
+pub(super) fn expired() -> Error {
+    told(400, "ExpiredTokenException", "Token expired")
+}
+
+/// The refusal of a token whose provider doesn't answer; SDKs try again. The reason is for the log
+/// alone: the caller is a stranger so far.
+pub(super) fn unreachable() -> Error {
+    told(400, "IDPCommunicationError", "The identity provider could not be reached.")
+}

@@ -1,0 +1,86 @@
+//! `AssumeRoleWithWebIdentity`: the one operation whose caller has a token instead of a signature
+//! (docs/aws-behaviour/identities.md#web-identities).
+
+use super::role_request::RoleRequest;
+use super::verified::{Verified, invalid};
+use super::{aws_token, open_id_token};
+use turnpike_control::wire::Error;
+use turnpike_control::wire::query::{Form, Output, check};
+use turnpike_control::{Control, vouched_for};
+use turnpike_identity::caller_proof;
+use turnpike_identity::circumstances::Circumstances;
+use turnpike_identity::policy::{AccessRequest, Asker, Decision};
+
+const ACTION: &str = "sts:AssumeRoleWithWebIdentity";
+/// The parameters that only the token's provider can set.
+const OF_PROVIDER: &str = "Tags TransitiveTagKeys SourceIdentity";
+
+/// Exchanges a token for the session of a role that trusts its provider.
+pub(super) async fn assume_role(
+    control: &Control,
+    mut form: Form,
+    circumstances: &Circumstances<'_>,
+) -> Output {
+    if form.get("ProviderId").is_some() {
+        return Err(invalid("OAuth 2.0 access tokens are not supported: leave out ProviderId."));
+    }
+    // SDKs send a token's file as it is, with the end of its line.
+    let token = form.text("WebIdentityToken").trim();
+    let identity = match token.starts_with(caller_proof::PREFIX) {
+        true => aws_token::verify(control, token).await?,
+        false => open_id_token::verify(control, token).await?,
+    };
+    vouched_for(&identity.provider, &identity.subject);
+    identity.parameters.iter().for_each(|(name, value)| form.set(name.clone(), value));
+    check(&form, OF_PROVIDER)?;
+
+    let mut request = RoleRequest::read(control, &form)?.ok_or_else(|| refusal(ACTION))?;
+    request.session.federation.extend([
+        ("aws:federatedprovider".to_owned(), identity.provider.clone()),
+        (format!("{}:sub", identity.prefix), identity.subject.clone()),
+        (format!("{}:aud", identity.prefix), identity.audience.clone()),
+    ]);
+    let (role, session) = (form.text("RoleArn"), form.text("RoleSessionName"));
+    check_trust(&request, role, &identity, circumstances)?;
+    let granted = request.grant()?;
+    let Verified { provider, subject, audience, .. } = identity;
+    // The caller chooses the session's name, so nothing else tells who is behind it.
+    tracing::info!(role, session, provider, subject, "a role was assumed with a web identity");
+    Ok(Some(
+        granted
+            .set("SubjectFromWebIdentityToken", subject)
+            .set("Provider", provider)
+            .set("Audience", audience),
+    ))
+}
+
+fn check_trust(
+    request: &RoleRequest<'_>,
+    resource: &str,
+    identity: &Verified,
+    circumstances: &Circumstances<'_>,
+) -> Result<(), Error> {
+    let trust = turnpike_iam::trust_policy(&request.role).map_err(|_| refusal(ACTION))?;
+    let mut conditions = request.conditions();
+    let claims = identity.claims.iter();
+    let claims = claims.map(|(name, value)| (format!("{}:{name}", identity.prefix), value.clone()));
+    for (key, value) in claims.chain(request.session.federation.clone()) {
+        conditions.entry(key).or_default().push(value);
+    }
+    let context = |key: &str| match conditions.get(key) {
+        Some(values) => values.clone(),
+        None => circumstances.value(key).into_iter().collect(),
+    };
+    for action in request.actions(ACTION) {
+        let asked = AccessRequest { action, resource, context: &context };
+        if trust.decide_for(Asker::Federated(&identity.provider), &asked) != Decision::Allowed {
+            return Err(refusal(action));
+        }
+    }
+    Ok(())
+}
+
+/// The same for a role that isn't there and for one that doesn't trust the caller.
+fn refusal(action: &str) -> Error {
+    Error::access_denied(format!("Not authorized to perform {action}"))
+}
