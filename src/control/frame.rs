@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::access::Need;
 use crate::bodies::Format;
-use crate::context::Opaque;
+use crate::service::Opaque;
 use crate::wire::{Answer, Call, Error};
 use crate::{
     Audited, Callers, Consistency, Context, Control, Output, Route, Service, audit, request_id,

@@ -11,7 +11,6 @@ mod authentication;
 pub mod auto_deploy;
 pub mod bodies;
 mod condition_keys;
-mod context;
 mod errors;
 mod frame;
 pub mod listener;
@@ -46,12 +45,11 @@ use wire::Error;
 
 pub use audit::{Audited, vouched_for};
 pub use condition_keys::is_listed;
-pub use context::Context;
 pub use frame::retry_on_conflict;
 pub use permissions::Invocations;
 pub use public_url::{ApiAddress, PublicUrl, stage_path};
 pub use service::{
-    Callers, Consistency, Effect, Operation, Output, Parsed, Protocol, Route, Run, Service,
+    Callers, Consistency, Context, Effect, Operation, Output, Parsed, Protocol, Route, Run, Service,
 };
 
 /// The control plane of one node. Cheap to clone.

@@ -154,8 +154,8 @@ impl Node {
     /// Starts a node. Runs in an actix system, and returns when the node serves. Ports come first:
     /// one that is taken is found before anything is made.
     pub async fn start(config: Config) -> Result<Self, Error> {
-        let (recorder, clock) = (Recorder::install()?, Clock::system());
-        let sockets = listeners::bind(&config)?;
+        let (recorder, sockets) = (Recorder::install()?, listeners::bind(&config)?);
+        let (clock, admin) = (Clock::system(), sockets.admin_address()?);
         let (cluster, catalog, _reports) = join(&config).await?;
         let (encryption, root) = secrets(&config, &cluster, &catalog).await?;
         let iam = root.identities(&config, &catalog, &clock);
@@ -164,12 +164,11 @@ impl Node {
         let (reach, functions) =
             backends(&config, &cluster, &catalog, &clock, &plane, (&iam, &sockets))?;
         let invoker = invoker(&config, &plane.tls, &reach, &clock, &owner);
-        let clients = (reach.aws.clone(), reach.issuers.clone());
+        let (clients, runtime) = ((reach.aws.clone(), reach.issuers.clone()), functions.clone());
         let (stores, departure) = (plane.telemetry.stores.clone(), Departure::default());
         let service = service(&config, &cluster, &plane.connections, &clock);
-        let control =
-            Control::new(catalog, clock.clone(), iam, clients, stores, settings, functions.clone());
-        let (control, stacks) = services::add(control, invoker, sockets.admin_address()?);
+        let control = Control::new(catalog, clock.clone(), iam, clients, stores, settings, runtime);
+        let (control, stacks) = services::add(control, invoker, admin);
         let shared = Shared {
             management: plane.management(&config, &owner),
             monitor: plane.telemetry.monitor(request_traces::serve(&cluster, &clock), &clock),
@@ -192,7 +191,7 @@ impl Node {
             restoring: Arc::default(),
             encryption: encryption.clone(),
             console: config.console.clone(),
-            admin_port: sockets.admin_address()?.port(),
+            admin_port: admin.port(),
         };
         let (servers, addresses) = serve(sockets, shared, &config, plane.orphans)?;
         Ok(Self {

@@ -1,14 +1,18 @@
 //! A service as the frame sees it: a table of operations, and the protocol that they are called in.
 
+mod context;
+
 use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 
-use crate::Context;
 use crate::access::Needs;
 use crate::bodies::Expected;
 use crate::wire::query::Form;
 use crate::wire::{Answer, Call, Error, Input, Members};
 use turnpike_identity::sigv4;
+
+pub use context::Context;
+pub(crate) use context::Opaque;
 
 /// An AWS service.
 pub struct Service {

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
+use super::{Parsed, Route, Service};
+use crate::Control;
 use crate::access::Need;
 use crate::wire::{Call, Error};
-use crate::{Control, Parsed, Route, Service};
 use turnpike_iam::Caller;
 use turnpike_model::arn;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
