@@ -53,6 +53,7 @@ mod transaction;
 mod upgrade;
 mod view;
 
+mod blob_store;
 mod network;
 mod node;
 mod older_copy;
@@ -68,7 +69,8 @@ mod samples;
 #[cfg(test)]
 mod simulation;
 
-pub use blobs::{Blob, BlobError, BlobId, BlobIdError, MAX_BLOB};
+pub use blob_store::{BlobError, BlobId, BlobIdError, MAX_BLOB};
+pub use blobs::Blob;
 pub use cluster::Cluster;
 pub use config::{Config, RESERVE, Start, Timing, Tuning};
 pub use documents::Document;

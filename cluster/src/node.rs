@@ -17,14 +17,14 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use crate::blobs::BlobStore;
+use crate::blob_store::BlobStore;
 use crate::config::Timing;
 use crate::disk::Disk;
 use crate::feed::Feed;
 use crate::identity::Identity;
 use crate::level::Level;
-use crate::network::{Deadline, Handlers, Peers, Proposed, Report};
-use crate::raft::{Command, Member, Membership, Network, Raft, Vote};
+use crate::network::{Deadline, Handlers, Network, Peers, Proposed, Report};
+use crate::raft::{Command, Member, Membership, Raft, Vote};
 use crate::secret::Secret;
 use crate::state::State;
 use crate::store::{LogStore, Position};

@@ -9,7 +9,7 @@ use serde_bytes::ByteBuf;
 
 use super::Part;
 use super::read::Reader;
-use crate::blobs::{BlobId, BlobStore, finish};
+use crate::blob_store::{BlobId, BlobStore, finish};
 use crate::disk::{self, File};
 use crate::frames::FRAME_SIZE;
 

@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
 use crate::Index;
-use crate::blobs::BlobId;
+use crate::blob_store::BlobId;
 pub use crate::frames::FrameError;
 use crate::frames::Stored;
 pub use read::verify;

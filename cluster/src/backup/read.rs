@@ -7,7 +7,8 @@ use std::sync::Arc;
 use aws_lc_rs::digest::{Context, SHA256};
 
 use super::{DOCUMENTS_ONLY, Error, MAGIC, Part, Summary, WITH_BLOBS};
-use crate::blobs::{self, BlobId, MAX_BLOB};
+use crate::blob_store::{self, BlobId, MAX_BLOB};
+use crate::blobs;
 use crate::frames::{FrameError, Frames, Stored};
 use crate::transaction::{MAX_BYTES, MAX_KEY, RESTORE_MARKER};
 
@@ -136,7 +137,7 @@ impl<R: Read> Reader<R> {
     /// Checks the hash of a blob once all of its bytes were read.
     fn end_blob(&mut self) -> Result<(), Error> {
         let Some(read) = self.open.take_if(|open| open.left == 0) else { return Ok(()) };
-        if blobs::finish(read.hash) == read.id { Ok(()) } else { Err(Error::Blob(read.id)) }
+        if blob_store::finish(read.hash) == read.id { Ok(()) } else { Err(Error::Blob(read.id)) }
     }
 
     fn check_documents(&mut self, start: u64, documents: &[Stored]) -> Result<(), Error> {
@@ -185,7 +186,7 @@ mod tests {
     use super::super::blobs::BlobParts;
     use super::super::{Backup, Header};
     use super::*;
-    use crate::blobs::BlobStore;
+    use crate::blob_store::BlobStore;
     use crate::disk::memory::Platter;
     use crate::frames;
     use crate::raft::Command;
@@ -285,7 +286,7 @@ mod tests {
         expected.sort_by_key(|bytes| {
             let mut hash = Context::new(&SHA256);
             hash.update(bytes);
-            blobs::finish(hash)
+            blob_store::finish(hash)
         });
         assert_eq!(found.iter().map(|(id, _)| *id).collect::<Vec<_>>(), ids);
         assert!(found.iter().map(|(_, bytes)| bytes).eq(expected));

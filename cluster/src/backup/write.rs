@@ -8,7 +8,8 @@ use futures_util::future::BoxFuture;
 
 use super::blobs::BlobParts;
 use super::{DOCUMENTS_ONLY, Header, MAGIC, Part, WITH_BLOBS};
-use crate::blobs::{self, BlobError};
+use crate::blob_store::BlobError;
+use crate::blobs;
 use crate::cluster::Cluster;
 use crate::documents::Listing;
 use crate::frames;

@@ -6,7 +6,6 @@
 //! and those that lack it fetch it from another member. [Forgetting](Cluster::forget_blob) a blob
 //! removes the document; every member deletes the bytes after a while.
 
-mod store;
 mod transfer;
 
 use std::fmt;
@@ -17,14 +16,13 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
+use crate::blob_store::{BlobError, BlobId};
 use crate::cluster::Cluster;
 use crate::node::Inner;
 use crate::read;
 use crate::transaction::Transaction;
 use crate::view::View;
 
-pub use store::{BlobError, BlobId, BlobIdError, MAX_BLOB};
-pub(crate) use store::{BlobStore, finish};
 pub(crate) use transfer::{have, piece, spread};
 
 /// Prefix of the documents that register kept blobs.

@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use serde_bytes::ByteBuf;
 
-use super::{BlobError, BlobId, MAX_BLOB};
 use crate::NodeId;
+use crate::blob_store::{BlobError, BlobId, MAX_BLOB};
 use crate::disk;
 use crate::network::{AskPiece, HaveBlob, NO_TIMEOUT, PART_SIZE, Piece, To, Window};
 use crate::node::Inner;

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
 use super::Message;
-use crate::blobs::BlobId;
+use crate::blob_store::BlobId;
 use crate::level::Level;
 use crate::raft::{Command, LogId, Outcome, RaftTypes, SnapshotMeta, Vote};
 use crate::transaction::NoSpace;

@@ -16,6 +16,7 @@ mod liveness;
 mod message;
 mod parts;
 mod peers;
+mod raft;
 mod reachable;
 mod server;
 mod timeouts;
@@ -49,6 +50,7 @@ pub(crate) use message::{
 };
 pub(crate) use parts::PART_SIZE;
 pub(crate) use peers::{NO_TIMEOUT, Peers};
+pub(crate) use raft::Network;
 pub(crate) use reachable::reachable;
 pub(crate) use server::TlsPort;
 pub(crate) use timeouts::{Deadline, Timeouts};

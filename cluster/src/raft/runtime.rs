@@ -94,7 +94,7 @@ impl AsyncRuntime for Runtime {
     }
 
     /// openraft gives each append one heartbeat interval, and each vote one election timeout,
-    /// with no setting. The [network](super::Network) applies its own timeouts instead.
+    /// with no setting. The [network](crate::network::Network) applies its own timeouts instead.
     fn timeout<R, F: Future<Output = R> + OptionalSend>(
         _: Duration,
         future: F,

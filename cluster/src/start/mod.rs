@@ -16,7 +16,8 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::Instant;
 
 use crate::NodeId;
-use crate::blobs::{self, BlobStore};
+use crate::blob_store::BlobStore;
+use crate::blobs;
 use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::compaction::{self, Bounds, LogPolicy};
@@ -24,9 +25,11 @@ use crate::config::{Config, Start, Timing, Tuning};
 use crate::disk::{self, Directory, Disk, Growth};
 use crate::identity::Identity;
 use crate::level::{FIRST, LEVEL, Level};
-use crate::network::{Certificates, Handlers, Hello, Peers, Port, Timeouts, TlsPort, reachable};
+use crate::network::{
+    Certificates, Handlers, Hello, Network, Peers, Port, Timeouts, TlsPort, reachable,
+};
 use crate::node::{Inner, Proposal, Reader};
-use crate::raft::{Network, Raft};
+use crate::raft::Raft;
 use crate::secret::Secret;
 use crate::start_error::StartError;
 use crate::store::{self, Stores};

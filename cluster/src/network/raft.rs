@@ -23,10 +23,8 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::Instant;
 
-use super::types::{LogId, Member, RaftTypes};
-use crate::network::{
-    Append, InstallSnapshot, Message, PART_SIZE, Peers, Ping, RequestVote, SendError, To,
-};
+use super::{Append, InstallSnapshot, Message, PART_SIZE, Peers, Ping, RequestVote, SendError, To};
+use crate::raft::{LogId, Member, RaftTypes};
 use crate::{Index, NodeId};
 
 /// Timeout for a member to store entries or a snapshot that it has received.

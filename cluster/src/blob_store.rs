@@ -80,7 +80,7 @@ impl BlobStore {
     }
 
     /// The lock to hold while fetching a blob, so that it crosses the network once.
-    pub(super) fn fetch_lock(&self, id: BlobId) -> Arc<tokio::sync::Mutex<()>> {
+    pub(crate) fn fetch_lock(&self, id: BlobId) -> Arc<tokio::sync::Mutex<()>> {
         let mut fetching = self.fetching.lock();
         fetching.retain(|_, lock| lock.strong_count() > 0);
         let lock = fetching.get(&id).and_then(Weak::upgrade).unwrap_or_default();
@@ -123,7 +123,7 @@ impl BlobStore {
     }
 
     /// Stores a blob from another node, after checking its hash.
-    pub(super) async fn finish(&self, mut file: File, id: BlobId) -> io::Result<()> {
+    pub(crate) async fn finish(&self, mut file: File, id: BlobId) -> io::Result<()> {
         let checked = disk::work(&*self.disk, move || {
             file.seek(SeekFrom::Start(0))?;
             let mut hash = Context::new(&SHA256);
@@ -174,7 +174,7 @@ impl BlobStore {
     }
 
     /// Those of some blobs that this node lacks.
-    pub(super) fn missing(&self, ids: &[BlobId]) -> io::Result<Vec<BlobId>> {
+    pub(crate) fn missing(&self, ids: &[BlobId]) -> io::Result<Vec<BlobId>> {
         let notes = self.notes.lock();
         let here = self.here()?;
         let is_missing = |id: &&BlobId| !here.contains(id) || notes.damaged.contains(id);
@@ -196,7 +196,7 @@ impl BlobStore {
 
     /// Deletes blobs that have been unregistered for long enough, and returns those that are
     /// registered and missing.
-    pub(super) fn tidy(&self, kept: &[BlobId], now: Instant) -> io::Result<Vec<BlobId>> {
+    pub(crate) fn tidy(&self, kept: &[BlobId], now: Instant) -> io::Result<Vec<BlobId>> {
         let mut notes = self.notes.lock();
         notes.held.retain(|held| held.strong_count() > 0);
         let held = notes.held.iter().filter_map(Weak::upgrade).collect::<Vec<_>>();
