@@ -9,7 +9,7 @@ use actix::{
 use serde::Serialize;
 
 use super::cache;
-use super::carried_over::CarriedOver;
+use super::compiled::CarriedOver;
 use super::compiled::{CompiledStage, Sources};
 use super::directory::Slot;
 use turnpike_catalog::{Catalog, Documents, EncodedDocument, Sealed, keys};

@@ -4,19 +4,15 @@
 mod actor;
 mod cache;
 mod canary;
-mod carried_over;
 mod coalescing_cache;
 mod compiled;
 mod counted;
 mod directory;
 mod domain_names;
-mod kept_deployments;
 mod measurement;
 mod path_start;
-mod permission_caches;
 mod router;
 mod routing_rules;
-mod side_metrics;
 mod supervisor;
 mod throttle;
 
@@ -37,15 +33,14 @@ pub use compiled::{
     CompiledLambda, CompiledMethod, CompiledMock, CompiledPolicy, CompiledResponse, CompiledRoute,
     CompiledStage, DISCONNECT, Deployed, GatewayResponses, Host, HttpApi, HttpRoute, HttpTarget,
     KEY_HEADER, Logging, Mapped, Mappings, MessageModels, Monitoring, Payload, PermissionCache,
-    Required, Rights, Routes, Selector, StageSettings, TargetKind, TemplateChoice, Unmappable,
-    accepted, media_type,
+    Required, Rights, Routes, Selector, SideMetrics, StageSettings, TargetKind, TemplateChoice,
+    Unmappable, accepted, media_type,
 };
 pub use directory::Directory;
 pub use domain_names::{BasePaths, Destination, DomainNames};
 pub use measurement::{CompiledTrial, Measured};
 pub use path_start::first_segment;
 pub use router::{Found, PathParameters, Router};
-pub use side_metrics::SideMetrics;
 pub use supervisor::StageSupervisor;
 pub use throttle::Bucket;
 

@@ -8,7 +8,7 @@ use http::{HeaderName, HeaderValue, Method};
 use serde_json::json;
 
 use super::canary::{Side, Split};
-use super::carried_over::CarriedOver;
+use super::compiled::CarriedOver;
 use super::compiled::{CompiledStage, Deployed, Sources};
 use super::directory::Directory;
 use crate::ids;

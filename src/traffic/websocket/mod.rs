@@ -19,6 +19,7 @@ mod local;
 mod management;
 mod messages;
 mod registry;
+mod replication_log;
 mod retry;
 mod router;
 mod sdk_retries;

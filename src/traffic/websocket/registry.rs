@@ -15,8 +15,8 @@ use foldhash::HashMap;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
-use super::disconnects::replication_log::{Removal, ReplicationLog};
 use super::handle::{CloseConnection, ConnectionHandle};
+use super::replication_log::{Removal, ReplicationLog};
 use super::stage_connections::{Entry, StageConnections};
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::id::{ApiId, StageName};

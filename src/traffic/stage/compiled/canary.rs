@@ -4,11 +4,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::deployed::Deployed;
+use super::side_metrics::SideMetrics;
 use crate::authorizer::Permission;
 use crate::message::{Head, Peer};
 use crate::stage::canary::{Side, Split};
 use crate::stage::measurement::CompiledTrial;
-use crate::stage::side_metrics::SideMetrics;
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{ApiKeySource, Canary, STICKY_TAG, Sticky, Strings};

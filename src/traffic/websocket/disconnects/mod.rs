@@ -18,8 +18,8 @@
 //! Guarantees and limits:
 //! - `$disconnect` runs at most once for a connection. An epoch is taken over once, and a node runs
 //!   `$disconnect` for a replicated connection only when the other node has deleted its record or
-//!   can't take it over any more ([`replication_log`]). That usually takes a tenth of a second. A
-//!   node that is cut off from the others waits until it hears from them.
+//!   can't take it over any more ([`replication_log`](super::replication_log)). That usually takes
+//!   a tenth of a second. A node that is cut off from the others waits until it hears from them.
 //! - A node that moves its replica has the old one deleted first, or takes over its own epoch.
 //! - `$disconnect` does not run for connections that were opened in the last tenth of a second
 //!   before their node died, for those of two nodes that die together if one had the replica of the
@@ -32,7 +32,6 @@
 mod drain;
 mod orphans;
 mod replica_store;
-pub(super) mod replication_log;
 mod replicator;
 mod takeover;
 

@@ -17,9 +17,9 @@ use turnpike_cluster::NodeId;
 
 use super::super::failure_detector::SILENT_AFTER;
 use super::super::stage_connections::{Audience, StageConnections};
-use super::replication_log::Changes;
 use super::takeover::take_over;
 use super::{Inner, Replicate, replica_node};
+use crate::websocket::replication_log::Changes;
 use turnpike_model::connection::ConnectionId;
 
 /// Time for which changes are collected before they are replicated.

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use super::coalescing_cache::Keys;
-use super::compiled::{CompiledAuthorizer, PermissionCache};
+use super::authorizer::{CompiledAuthorizer, PermissionCache};
+use crate::stage::coalescing_cache::Keys;
 use turnpike_model::id::DeploymentId;
 use turnpike_model::rest::Authorizer;
 

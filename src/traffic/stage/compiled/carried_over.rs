@@ -3,13 +3,16 @@
 
 use std::sync::Arc;
 
-use super::cache::{self, Cache, CachePolicy};
-use super::canary::Side;
-use super::compiled::{CompiledAuthorizer, Deployed, Logging, PermissionCache, StageSettings};
+use super::authorizer::{CompiledAuthorizer, PermissionCache};
+use super::deployed::Deployed;
 use super::kept_deployments::{Inputs, Kept, KeptDeployments};
-use super::measurement::Measurement;
+use super::method::StageSettings;
+use super::monitoring::Logging;
 use super::permission_caches::PermissionCaches;
-use super::throttle::{Buckets, MethodSettings, setting};
+use crate::stage::cache::{self, Cache, CachePolicy};
+use crate::stage::canary::Side;
+use crate::stage::measurement::Measurement;
+use crate::stage::throttle::{Buckets, MethodSettings, setting};
 use turnpike_catalog::Error;
 use turnpike_model::http::{self, RouteKey, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
@@ -18,7 +21,7 @@ use turnpike_observe::method_metrics::{MethodLabels, cache_counters};
 
 /// State of a stage that outlives its compiled form.
 #[derive(Default)]
-pub(super) struct CarriedOver {
+pub(crate) struct CarriedOver {
     deployments: KeptDeployments,
     buckets: Buckets,
     cache: Option<Arc<Cache>>,
@@ -40,12 +43,12 @@ pub(super) struct SideContext<'a> {
 
 impl CarriedOver {
     /// Begins a compilation.
-    pub(super) fn begin(&mut self) {
+    pub(crate) fn begin(&mut self) {
         self.deployments.begin();
     }
 
     /// Keeps the response cache if the stage still wants one of the same size.
-    pub(super) fn prepare(&mut self, gigabytes: Option<f64>, flushes: Flushes) {
+    pub(crate) fn prepare(&mut self, gigabytes: Option<f64>, flushes: Flushes) {
         self.cache = cache::prepare(gigabytes, self.cache.take(), flushes.answers);
         self.permissions.flush(flushes.authorizers);
     }
@@ -159,12 +162,12 @@ impl CarriedOver {
     }
 
     /// Gives away the deployments that the published stage does not use.
-    pub(super) fn take_unused(&mut self) -> Vec<Kept> {
+    pub(crate) fn take_unused(&mut self) -> Vec<Kept> {
         self.deployments.take_unused()
     }
 
     /// Drops the buckets and caches that no compiled deployment uses any more.
-    pub(super) fn drop_unused(&mut self) {
+    pub(crate) fn drop_unused(&mut self) {
         self.buckets.drop_unused();
         self.permissions.drop_unused();
     }
@@ -179,7 +182,7 @@ impl CarriedOver {
     }
 
     /// Flushes the caches, unless these flushes were applied before.
-    pub(super) fn flush(&mut self, flushes: Flushes) {
+    pub(crate) fn flush(&mut self, flushes: Flushes) {
         self.permissions.flush(flushes.authorizers);
         if let Some(cache) = &self.cache {
             cache.flush(flushes.answers);

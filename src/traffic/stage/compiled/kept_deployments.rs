@@ -4,16 +4,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::canary::Side;
-use super::compiled::Deployed;
-use super::throttle::MethodSettings;
+use super::deployed::Deployed;
+use crate::stage::canary::Side;
+use crate::stage::throttle::MethodSettings;
 use turnpike_model::http::{ResponseCache, RouteSettings};
 use turnpike_model::id::DeploymentId;
 use turnpike_model::rest::Strings;
 
 /// Everything that a compiled deployment depends on.
 #[derive(PartialEq)]
-pub(super) struct Inputs {
+pub(crate) struct Inputs {
     /// The deployment.
     pub(super) deployment: DeploymentId,
     /// The commit that wrote its snapshot.
@@ -39,7 +39,7 @@ pub(super) enum Settings {
 }
 
 /// A compiled deployment, and what it was compiled from.
-pub(super) type Kept = (Inputs, Arc<Deployed>);
+pub(crate) type Kept = (Inputs, Arc<Deployed>);
 
 /// The compiled deployments of a stage.
 #[derive(Default)]

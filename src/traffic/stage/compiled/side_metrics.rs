@@ -3,7 +3,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use super::compiled::{CompiledMethod, Deployed};
+use super::deployed::Deployed;
+use super::method::CompiledMethod;
 use turnpike_observe::method_metrics::MethodMetrics;
 use turnpike_observe::route_metrics::RouteMetrics;
 use turnpike_observe::samples::Source;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::super::stage_connections::StageConnections;
+use super::stage_connections::StageConnections;
 use turnpike_model::connection::ConnectionId;
 use turnpike_observe::metrics;
 
@@ -20,7 +20,7 @@ const MAX_REMOVED: usize = 100_000;
 
 /// Changes that are to be replicated. A connection that is opened and closed between two
 /// replications does not appear in them.
-pub(in super::super) struct ReplicationLog {
+pub(super) struct ReplicationLog {
     changes: Mutex<Changes>,
     changed: Notify,
     settled: watch::Sender<Settled>,
@@ -51,7 +51,7 @@ struct Settled {
 
 /// The removal of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in super::super) enum Removal {
+pub(super) enum Removal {
     /// The connection was never replicated: no other node knows of it.
     Unreplicated,
     /// Another node may have its record. The removal is replicated with this batch.
@@ -80,7 +80,7 @@ impl Changes {
 
 impl ReplicationLog {
     /// Records a new connection.
-    pub(in super::super) fn add(&self, id: ConnectionId, connections: &Arc<StageConnections>) {
+    pub(super) fn add(&self, id: ConnectionId, connections: &Arc<StageConnections>) {
         let mut changes = self.changes.lock();
         changes.added.insert(id, Arc::clone(connections));
         changes.update_metric();
@@ -89,7 +89,7 @@ impl ReplicationLog {
     }
 
     /// Records the end of a connection. If it was not replicated yet, it never is.
-    pub(in super::super) fn remove(&self, id: ConnectionId) -> Removal {
+    pub(super) fn remove(&self, id: ConnectionId) -> Removal {
         let mut changes = self.changes.lock();
         if changes.added.remove(&id).is_some() {
             changes.update_metric();
@@ -109,7 +109,7 @@ impl ReplicationLog {
 
     /// Waits until it is settled who runs `$disconnect` for a removed connection. Returns whether
     /// it is this node.
-    pub(in super::super) async fn is_ours(&self, removal: Removal) -> bool {
+    pub(super) async fn is_ours(&self, removal: Removal) -> bool {
         let Removal::InBatch(batch) = removal else { return true };
         let mut settled = self.settled.subscribe();
         let settled = settled.wait_for(|settled| settled.up_to >= batch).await.map(|it| *it);
