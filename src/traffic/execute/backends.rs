@@ -5,8 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rustls::ClientConfig;
 
-use super::endpoint::Limits;
-use super::integration::failures::broken;
+use super::failures::broken;
 use super::memory::BodyMemory;
 use super::validation::Validator;
 use crate::integration::lambda::Lambda;
@@ -30,6 +29,40 @@ pub struct Reach {
     pub issuers: Issuers,
     /// The memory for bodies.
     pub memory: BodyMemory,
+}
+
+/// Maximum sizes of requests and responses. The defaults are AWS's quotas.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// Maximum length of a request body, in bytes.
+    pub body: u64,
+    /// Maximum length of all header fields together, in bytes.
+    pub headers: usize,
+    /// Maximum length of path and query, in characters.
+    pub url: usize,
+    /// Maximum length of a response body, in bytes, unless the integration streams responses.
+    pub answer: u64,
+    /// Memory for the bodies of all requests and responses that are read whole, in bytes.
+    pub bodies: u64,
+    /// Maximum length of the response to a WebSocket message, in bytes.
+    pub message: u64,
+    /// Whether binary responses are sent to WebSocket connections as binary messages. AWS sends
+    /// text only.
+    pub sends_binary: bool,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            body: 10_485_760,
+            headers: 10_240,
+            url: 10_240,
+            answer: 10_485_760,
+            bodies: 268_435_456,
+            message: 131_072,
+            sends_binary: false,
+        }
+    }
 }
 
 /// A worker's clients, and its limits.

@@ -6,10 +6,8 @@ use std::sync::Arc;
 use http::{HeaderValue, Method, StatusCode};
 
 use super::access::{policy, resource_policy};
-use super::context::Context;
-use super::integration::failures::broken;
-use super::outcome::Outcome;
-use super::steps::{Accepted, Routed};
+use super::failures::broken;
+use super::state::{Accepted, Context, Outcome, Routed};
 use super::transform::sources::Sources;
 use crate::authorizer::decide;
 use crate::message::{Details, Refusal};
@@ -157,7 +155,7 @@ fn may_invalidate(routed: &Routed, context: &Context) -> bool {
     let Some(caller) = context.caller() else { return false };
     let arn = policy::method_arn(context, &routed.path);
     let Ok(policy) = resource_policy::of_api(routed, context) else { return false };
-    decide(caller, &|key| policy::condition(context, key), (INVALIDATE, &arn), policy).is_allowed()
+    decide(caller, &|key| context.condition(key), (INVALIDATE, &arn), policy).is_allowed()
 }
 
 /// Refuses to invalidate a cache entry: that takes a permission.

@@ -5,8 +5,7 @@
 
 use super::Backends;
 use super::endpoint::check_entrance;
-use super::outcome::Outcome;
-use super::steps::{Located, Routed};
+use super::state::{Located, Outcome, Routed};
 use super::{access, route};
 use crate::message::Refusal;
 use crate::stage::Side;

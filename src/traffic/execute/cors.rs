@@ -2,9 +2,7 @@
 
 use http::StatusCode;
 
-use super::context::Context;
-use super::outcome::Outcome;
-use super::steps::Located;
+use super::state::{Context, Located, Outcome};
 use crate::stage::{CompiledCors, CompiledMethod};
 use turnpike_http::{Body, Headers, Reply};
 use turnpike_model::rest::{AuthorizationType, Verb};

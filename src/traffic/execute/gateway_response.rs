@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http::header::{SEC_WEBSOCKET_VERSION, UPGRADE};
 use http::{HeaderValue, StatusCode};
 
-use super::context::Context;
+use super::state::Context;
 use super::transform::sources::Sources;
 use crate::message::{Details, Refusal};
 use crate::stage::{CompiledGatewayResponse, TargetKind, accepted};

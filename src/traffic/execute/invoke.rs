@@ -16,10 +16,9 @@ use tokio::time::Instant;
 
 use super::access::authorizer::{self, Step};
 use super::access::policy;
-use super::endpoint::Limits;
+use super::backends::Limits;
 use super::monitoring::log_lines::TRACE_ID;
-use super::outcome::Outcome;
-use super::steps::{Admitted, Routed};
+use super::state::{Admitted, Outcome, Routed};
 use super::{Backends, Owner, Reach, gateway_response, perform};
 use crate::ids;
 use crate::message::{Head, Peer, Refusal, Request};

@@ -6,11 +6,9 @@ use std::rc::Rc;
 use http::StatusCode;
 
 use super::Backends;
-use super::context::Context;
 use super::monitoring::explain::SHOWN;
 use super::monitoring::log_lines;
-use super::outcome::Outcome;
-use super::steps::{Accepted, Admitted};
+use super::state::{Accepted, Admitted, Context, Outcome};
 use super::transform::sources::Sources;
 use crate::message::{Details, Refusal};
 use turnpike_http::{Body, Known};

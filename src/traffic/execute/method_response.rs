@@ -3,10 +3,9 @@
 //! Source: the table of remapped headers in "Amazon API Gateway important notes", corrected by
 //! recordings (docs/aws-behaviour/responses.md#headers).
 
+use super::headers::is_of_hop;
 use super::monitoring::log_lines;
-use super::outcome::Outcome;
-use super::steps::{Author, Mapped};
-use super::transform::headers::is_of_hop;
+use super::state::{Author, Mapped, Outcome};
 use turnpike_http::{FieldValue, Headers, Known, Reply};
 
 /// What renamed headers begin with; their own names follow as they were spelled.

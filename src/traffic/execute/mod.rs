@@ -1,11 +1,9 @@
 //! Runs one request to a REST or an HTTP API, from its arrival to its response: a module per phase,
 //! and the function that calls them here.
 //!
-//! Each phase takes what the one before made and returns more ([`steps`]), so that none can run
+//! Each phase takes what the one before made and returns more ([`state`]), so that none can run
 //! before its input exists. A phase that ends the request returns a [`Refusal`], which
 //! [`gateway_response`] alone renders. The outcome is recorded on every way out.
-
-mod steps;
 
 mod endpoint;
 
@@ -32,12 +30,12 @@ mod method_response;
 mod gateway_response;
 
 mod backends;
-mod context;
+mod failures;
+mod headers;
 mod memory;
 mod monitoring;
-mod outcome;
 mod rendering;
-mod request_time;
+mod state;
 mod transform;
 mod validation;
 
@@ -57,21 +55,21 @@ use backends::Backends;
 use cache::Found;
 use monitoring::access_log::Ending;
 use monitoring::{samples, trial};
-use outcome::Outcome;
-use steps::{Admitted, Located};
+use state::{Admitted, Located, Outcome};
 use transform::compression;
 use turnpike_http::Reply;
 use turnpike_iam::CallerCache;
 use turnpike_observe::clock::Clock;
 
-pub use backends::Reach;
+pub use backends::{Limits, Reach};
+pub use endpoint::address;
 pub(crate) use endpoint::domain_name;
-pub use endpoint::{Limits, PrivateNetwork, address};
 pub use memory::BodyMemory;
 pub use monitoring::explain;
 pub use monitoring::monitor::Monitor;
 pub use monitoring::sampler::Sampler;
 pub use monitoring::tracer::Tracer;
+pub use state::{Connection, ConnectionRecord, Owner, PrivateNetwork};
 
 /// What a worker remembers of callers, so that it need not look them up for each request.
 pub struct Callers {
@@ -88,18 +86,6 @@ pub struct Execute {
     owner: Arc<Owner>,
     monitor: Monitor,
     callers: Callers,
-}
-
-/// The account and region that this gateway stands for, as `$context` and ARNs show them, and its
-/// private networks.
-#[derive(Debug)]
-pub struct Owner {
-    /// The account's ID, twelve digits.
-    pub account: String,
-    /// The region's name.
-    pub region: String,
-    /// The networks whose callers reach private APIs. The first that has a caller counts.
-    pub private_networks: Vec<PrivateNetwork>,
 }
 
 impl Execute {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult};
 
-use super::context::Context;
+use super::state::{Context, Overrides};
 use super::transform::content::Content;
-use super::transform::templates::{self, Overrides};
+use super::transform::templates;
 use turnpike_mapping::document::Document;
 use turnpike_mapping::template::Template;
 

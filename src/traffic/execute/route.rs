@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use http::{HeaderName, Method, StatusCode};
 
-use super::outcome::Outcome;
-use super::steps::{Located, Routed};
+use super::state::{Located, Outcome, Routed};
 use crate::message::{Details, Refusal, Request};
 use crate::stage::CompiledMethod;
 use turnpike_http::Known;

@@ -13,7 +13,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
-use crate::execute::socket::ConnectionRecord;
+use crate::execute::ConnectionRecord;
 
 /// Sends a message to the client. Its frames are encoded once for all recipients.
 #[derive(Clone, Debug)]

@@ -9,8 +9,7 @@ use std::sync::Arc;
 use http::StatusCode;
 
 use crate::authorizer::Permission;
-use crate::execute::outcome::Outcome;
-use crate::execute::steps::{Admitted, Keyed};
+use crate::execute::state::{Admitted, Keyed, Outcome};
 use crate::message::{Details, Head, Refusal};
 use crate::stage::{CompiledMethod, CompiledStage};
 use crate::usage::{KeyAccess, KeyCache};

@@ -12,14 +12,14 @@ use tokio::time::Instant;
 
 use super::token;
 use crate::authorizer::{Authorized, Denied, Identity, Permission};
-use crate::execute::context::Context;
+use crate::execute::Backends;
 use crate::execute::integration::lambda as answers;
 use crate::execute::integration_request::event::{self, Reader};
 use crate::execute::integration_request::http_api::event::Event;
+use crate::execute::integration_request::socket_event;
 use crate::execute::monitoring::log_lines;
-use crate::execute::outcome::Outcome;
+use crate::execute::state::{Context, Outcome};
 use crate::execute::transform::sources::Sources;
-use crate::execute::{Backends, socket};
 use crate::integration::lambda::{self, FUNCTION_ERROR, Function, Wish};
 use crate::stage::{CompiledAuthorizer, Lookup, cache_key};
 use turnpike_http::Body;
@@ -193,7 +193,7 @@ fn event(
             .of_authorizer(step.arn, identity);
     }
     match (step.authorizer.model.kind, context.socket()) {
-        (_, Some(event)) => socket::asking(event, context, step.arn, trace, reader),
+        (_, Some(event)) => socket_event::asking(event, context, step.arn, trace, reader),
         (AuthorizerType::Request, None) => {
             event::of_request(context, step.path, step.arn, trace, reader)
         }

@@ -15,8 +15,7 @@ use std::sync::Arc;
 use http::StatusCode;
 
 use super::Backends;
-use super::outcome::{AuthorizerAnswer, Outcome};
-use super::steps::{Admitted, Routed};
+use super::state::{Admitted, AuthorizerAnswer, Outcome, Routed};
 use crate::authorizer::{Denied, Permission};
 use crate::message::{Details, Refusal};
 use crate::stage::CompiledAuthorizer;

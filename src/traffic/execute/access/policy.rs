@@ -1,7 +1,6 @@
 //! Evaluates policies for a request, and makes the resource's ARN.
 
-use crate::authorizer;
-use crate::execute::context::Context;
+use crate::execute::state::Context;
 use crate::message::Refusal;
 use turnpike_identity::policy::{AccessRequest, Decision, Policy, ResourcePolicy, StatementId};
 use turnpike_model::arn;
@@ -43,13 +42,13 @@ pub(super) fn check_length(context: &Context, path: &str) -> Result<(), Refusal>
 
 /// Evaluates a policy for a request.
 pub(crate) fn decide(policy: &Policy, context: &Context, arn: &str) -> Decision {
-    let context = |key: &str| condition(context, key).into_iter().collect();
+    let context = |key: &str| context.condition(key).into_iter().collect();
     policy.decide(&AccessRequest { action: INVOKE, resource: arn, context: &context })
 }
 
 /// Evaluates an API's resource policy for a request of a caller without credentials.
 pub(super) fn decide_anonymous(policy: &ResourcePolicy, context: &Context, arn: &str) -> Decision {
-    let context = |key: &str| condition(context, key).into_iter().collect();
+    let context = |key: &str| context.condition(key).into_iter().collect();
     policy.decide_anonymous(&AccessRequest { action: INVOKE, resource: arn, context: &context })
 }
 
@@ -60,24 +59,11 @@ pub(super) fn deciding<'p>(
     arn: &str,
     find: impl FnOnce(&AccessRequest<'_>) -> Option<&'p StatementId>,
 ) -> String {
-    let context = |key: &str| condition(context, key).into_iter().collect();
+    let context = |key: &str| context.condition(key).into_iter().collect();
     naming(find(&AccessRequest { action: INVOKE, resource: arn, context: &context }))
 }
 
 /// The end of an explanation that names a statement; empty without one.
 pub(super) fn naming(statement: Option<&StatementId>) -> String {
     statement.map(|statement| format!(", in {statement}")).unwrap_or_default()
-}
-
-/// The value of a condition key, given its lowercase name.
-pub(crate) fn condition(context: &Context, key: &str) -> Option<String> {
-    match key {
-        "aws:sourcevpce" => context.vpc_endpoint()?.endpoint.clone(),
-        "aws:sourcevpc" => context.vpc_endpoint()?.vpc.clone(),
-        "aws:vpcsourceip" => {
-            context.vpc_endpoint()?;
-            authorizer::condition(context.head(), "aws:sourceip")
-        }
-        _ => authorizer::condition(context.head(), key),
-    }
 }

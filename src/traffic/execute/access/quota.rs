@@ -7,8 +7,7 @@ use http::StatusCode;
 
 use super::api_key::forbidden;
 use super::throttle::too_many;
-use crate::execute::outcome::Outcome;
-use crate::execute::steps::{Admitted, Keyed};
+use crate::execute::state::{Admitted, Keyed, Outcome};
 use crate::message::{Details, Refusal};
 use crate::usage::{Denied, KeyAccess};
 use turnpike_model::rest::GatewayResponseType;

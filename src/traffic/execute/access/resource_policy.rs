@@ -4,9 +4,7 @@
 use std::borrow::Cow;
 
 use super::{denied, policy};
-use crate::execute::context::Context;
-use crate::execute::outcome::Outcome;
-use crate::execute::steps::Routed;
+use crate::execute::state::{Context, Outcome, Routed};
 use crate::message::{Details, Refusal};
 use crate::stage::Side;
 use turnpike_identity::policy::{Decision, ResourcePolicy};

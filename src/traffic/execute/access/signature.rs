@@ -10,10 +10,8 @@ use http::{HeaderName, StatusCode};
 use super::{denied, policy, resource_policy};
 use crate::authorizer::{Claim, decide, hash};
 use crate::execute::Backends;
-use crate::execute::context::Context;
-use crate::execute::outcome::Outcome;
 use crate::execute::route::METHOD_OVERRIDE;
-use crate::execute::steps::Routed;
+use crate::execute::state::{Context, Outcome, Routed};
 use crate::message::{Details, Refusal, Request};
 use turnpike_http::{Body, RequestUri};
 use turnpike_iam::{CallerCache, KnownCaller};
@@ -59,7 +57,7 @@ fn rule(
     context: &Context,
 ) -> Result<Ruling, Refusal> {
     let of_api = resource_policy::of_api(routed, context)?;
-    let condition = |key: &str| policy::condition(context, key);
+    let condition = |key: &str| context.condition(key);
     let ruling = decide(caller, &condition, (policy::INVOKE, resource), of_api);
     let is_private = context.deployed().is_some_and(|deployed| deployed.is_private);
     let Some(of_api) = of_api.filter(|_| is_private && ruling.is_allowed()) else {
@@ -101,7 +99,7 @@ pub(crate) fn check_message(callers: &CallerCache, outcome: &mut Outcome) -> Res
     let context = outcome.context();
     let Some(caller) = context.caller().map(Rc::clone) else { return Ok(()) };
     let resource = policy::method_arn(context, "");
-    let condition = |key: &str| policy::condition(context, key);
+    let condition = |key: &str| context.condition(key);
     let ruling = decide(&caller, &condition, (policy::INVOKE, &resource), None);
     if !ruling.is_allowed() {
         return Err(Refusal::forbidden(refusal_reason(&caller, &resource, &ruling)));

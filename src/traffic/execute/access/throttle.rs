@@ -4,9 +4,7 @@ use std::borrow::Cow;
 
 use http::StatusCode;
 
-use crate::execute::context::Context;
-use crate::execute::outcome::Outcome;
-use crate::execute::steps::Keyed;
+use crate::execute::state::{Context, Keyed, Outcome};
 use crate::message::{Details, Refusal};
 use crate::stage::CompiledMethod;
 use crate::usage::{Exceeded, KeyAccess};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::authorizer::{Authorized, Candidate, Denied, Identity, Permission};
 use crate::execute::Backends;
-use crate::execute::outcome::Outcome;
+use crate::execute::state::Outcome;
 use crate::stage::{CompiledAuthorizer, Lookup};
 
 /// Checks the caller's token for a method with these scopes. One that was verified is remembered,

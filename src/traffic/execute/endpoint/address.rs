@@ -8,6 +8,7 @@
 
 use std::borrow::Cow;
 
+use crate::execute::state::Form;
 use crate::stage::{DomainNames, first_segment};
 
 /// The parts of an invoke URL.
@@ -21,25 +22,6 @@ pub struct Address<'a> {
     pub path: &'a str,
     /// Its form.
     pub form: Form,
-}
-
-/// The forms of addresses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
-    /// AWS's invoke URL, whose host names the API.
-    ExecuteApi,
-    /// An invoke URL that AWS does not have.
-    Other,
-    /// A custom domain name.
-    DomainName,
-}
-
-impl Form {
-    /// Whether it belongs to what AWS calls the default endpoint: the addresses without a custom
-    /// domain name, which an API can have disabled.
-    pub fn is_default_endpoint(self) -> bool {
-        self != Self::DomainName
-    }
 }
 
 /// Reads an invoke URL whose host is neither AWS's nor a custom domain name.

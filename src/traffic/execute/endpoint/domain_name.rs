@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use http::StatusCode;
 
-use super::address::{Address, Form, of_host, of_other};
+use super::address::{Address, of_host, of_other};
 use super::target;
+use crate::execute::state::Form;
 use crate::message::{Details, Refusal, Request, TlsClient};
 use crate::stage::{BasePaths, Destination, DomainNames};
 

@@ -3,7 +3,6 @@
 
 pub mod address;
 pub(crate) mod domain_name;
-mod private_network;
 mod target;
 
 use std::borrow::Cow;
@@ -12,51 +11,16 @@ use std::sync::Arc;
 
 use http::StatusCode;
 
-use super::outcome::Outcome;
-use super::steps::Located;
+use super::backends::Limits;
+use super::state::{Form, Located, Outcome};
 use crate::message::{Details, Refusal, Request};
 use crate::stage::{CompiledStage, Directory, Side};
-use address::{Address, Form};
+use address::Address;
 use turnpike_mapping::path::normalized;
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::http::DEFAULT;
 
-pub use private_network::PrivateNetwork;
 pub(super) use target::is_path;
-
-/// Maximum sizes of requests and responses. The defaults are AWS's quotas.
-#[derive(Clone, Copy, Debug)]
-pub struct Limits {
-    /// Maximum length of a request body, in bytes.
-    pub body: u64,
-    /// Maximum length of all header fields together, in bytes.
-    pub headers: usize,
-    /// Maximum length of path and query, in characters.
-    pub url: usize,
-    /// Maximum length of a response body, in bytes, unless the integration streams responses.
-    pub answer: u64,
-    /// Memory for the bodies of all requests and responses that are read whole, in bytes.
-    pub bodies: u64,
-    /// Maximum length of the response to a WebSocket message, in bytes.
-    pub message: u64,
-    /// Whether binary responses are sent to WebSocket connections as binary messages. AWS sends
-    /// text only.
-    pub sends_binary: bool,
-}
-
-impl Default for Limits {
-    fn default() -> Self {
-        Self {
-            body: 10_485_760,
-            headers: 10_240,
-            url: 10_240,
-            answer: 10_485_760,
-            bodies: 268_435_456,
-            message: 131_072,
-            sends_binary: false,
-        }
-    }
-}
 
 /// Finds the API and the stage of a request. What is too long, or could be read in two ways, is
 /// refused first, so that nothing else reads it. `connection` is the ID of the WebSocket connection

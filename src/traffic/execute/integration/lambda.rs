@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use http::StatusCode;
 
-use crate::execute::outcome::Outcome;
+use crate::execute::state::Outcome;
 use crate::integration::lambda::FUNCTION_ERROR;
 use crate::message::{Details, Refusal, members};
 use turnpike_http::Headers;

@@ -1,6 +1,5 @@
 //! Calls the integration.
 
-pub(super) mod failures;
 pub(super) mod lambda;
 pub(super) mod rights;
 pub(super) mod service;
@@ -9,14 +8,13 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::Backends;
+use super::failures::{broken, refuse, refused};
 use super::integration_response::streamed_answer;
 use super::monitoring::explain::SHOWN;
 use super::monitoring::log_lines;
-use super::outcome::Outcome;
-use super::steps::{Answer, Answered, Call, Mapped, Prepared, Routed};
+use super::state::{Answer, Answered, Call, Mapped, Outcome, Prepared, Routed};
 use crate::integration::lambda::{FUNCTION_ERROR, Invocation, MAX_PAYLOAD};
 use crate::message::Refusal;
-use failures::{broken, refuse, refused};
 use turnpike_http::Body;
 use turnpike_http::client::http1;
 

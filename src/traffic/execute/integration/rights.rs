@@ -1,11 +1,10 @@
 //! By whose rights an integration calls a function: the node's own, a role's, or the caller's
 //! (docs/aws-behaviour/integrations.md#rights-of-callers).
 
-use super::failures::nobody;
 use crate::authorizer::decide;
 use crate::execute::Backends;
-use crate::execute::access::policy::condition;
-use crate::execute::context::Context;
+use crate::execute::failures::nobody;
+use crate::execute::state::Context;
 use crate::message::Refusal;
 use crate::stage::Rights;
 use turnpike_aws::client::As;
@@ -25,7 +24,7 @@ pub(crate) fn of_function<'r>(
     let caller = context.caller().filter(|_| *rights == Rights::Caller);
     let own = backends.lambda.own(function, region).map_err(Refusal::configuration)?;
     let (Some(caller), Some(arn)) = (caller, own) else { return Err(nobody(rights, context)) };
-    let ruling = decide(caller, &|key| condition(context, key), (INVOKE, &arn), None);
+    let ruling = decide(caller, &|key| context.condition(key), (INVOKE, &arn), None);
     let user = &caller.principal.arn;
     match ruling.is_allowed() {
         // As for a role, the function's own permissions don't count.

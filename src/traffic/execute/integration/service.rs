@@ -5,13 +5,12 @@ use std::rc::Rc;
 use http::StatusCode;
 use tokio::time::Instant;
 
-use super::failures::{broken, nobody, refuse, refused};
 use super::lambda;
 use super::rights::of_function;
 use crate::execute::Backends;
+use crate::execute::failures::{broken, nobody, refuse, refused};
 use crate::execute::monitoring::log_lines;
-use crate::execute::outcome::Outcome;
-use crate::execute::steps::{Routed, ServiceCall};
+use crate::execute::state::{Outcome, Routed, ServiceCall};
 use crate::integration::lambda::{Invocation, MAX_PAYLOAD};
 use crate::message::Refusal;
 use crate::stage::{CompiledAws, CompiledIntegration, Rights};

@@ -6,11 +6,10 @@ use std::rc::Rc;
 use bytes::Bytes;
 use http::StatusCode;
 
-use crate::execute::context::Context;
 use crate::execute::rendering::render;
-use crate::execute::socket;
+use crate::execute::state::{Context, Overrides};
 use crate::execute::transform::content::{self, Content};
-use crate::execute::transform::templates::Overrides;
+use crate::execute::transform::selecting;
 use crate::message::{Details, Refusal};
 use crate::stage::{Chosen, TemplateChoice};
 use turnpike_http::Known;
@@ -37,7 +36,7 @@ pub(super) async fn transform<'t>(
     overrides: &mut Option<Overrides>,
 ) -> Result<Option<Cow<'t, str>>, Refusal> {
     let chosen = match templates.selection() {
-        Some(selection) => templates.choose_by(&socket::of_event(selection, context)?),
+        Some(selection) => templates.choose_by(&selecting::of_event(selection, context)?),
         None => templates.choose(context.head().headers.last_text(Known::ContentType)),
     };
     match chosen {

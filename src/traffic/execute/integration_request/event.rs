@@ -11,9 +11,9 @@ use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
 use crate::authorizer::Authorized;
-use crate::execute::context::Context;
 use crate::execute::endpoint::address;
-use crate::execute::transform::headers::{forwarded, is_for_gateway, is_replaced};
+use crate::execute::headers::{forwarded, is_for_gateway, is_replaced};
+use crate::execute::state::Context;
 use crate::message::{ClientCertificate, Peer};
 use turnpike_http::{Headers, Known};
 use turnpike_mapping::query::Query;

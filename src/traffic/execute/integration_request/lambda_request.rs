@@ -4,13 +4,11 @@ use bytes::Bytes;
 
 use super::event::{self, Reader};
 use super::http_api::event::Event;
+use super::socket_event;
 use crate::execute::Backends;
-use crate::execute::context::Context;
-use crate::execute::integration::failures::refused;
+use crate::execute::failures::refused;
 use crate::execute::integration::rights::of_function;
-use crate::execute::outcome::Outcome;
-use crate::execute::socket;
-use crate::execute::steps::Routed;
+use crate::execute::state::{Context, Outcome, Routed};
 use crate::execute::transform::content;
 use crate::integration::lambda::{Invocation, Wish};
 use crate::message::{Details, Refusal};
@@ -56,7 +54,7 @@ pub(crate) async fn prepare(
     }
     let told = |context: &Context, reader| match (context.socket(), routed.method.target()) {
         (Some(event), _) => {
-            Ok(socket::told(event, context, trace, compiled.content_handling, reader))
+            Ok(socket_event::told(event, context, trace, compiled.content_handling, reader))
         }
         (None, Some(HttpTarget { kind: TargetKind::Function(payload), request, .. })) => {
             Event { context, path: &routed.path, trace, payload: *payload, reader }

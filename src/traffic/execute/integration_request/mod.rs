@@ -6,17 +6,15 @@ pub(super) mod event;
 pub(super) mod http_api;
 mod lambda_request;
 mod service_request;
+pub(super) mod socket_event;
 mod values;
 
 use std::rc::Rc;
 use std::sync::Arc;
 
 use super::Backends;
-use super::context::Context;
 use super::monitoring::{log_lines, tracer};
-use super::outcome::Outcome;
-use super::steps::{Accepted, Call, Prepared, Routed};
-use super::transform::templates::Overrides;
+use super::state::{Accepted, Call, Context, Outcome, Overrides, Prepared, Routed};
 use crate::integration::status_code;
 use crate::message::Refusal;
 use crate::stage::{CompiledHttp, CompiledIntegration, CompiledMock};

@@ -9,12 +9,11 @@ use percent_encoding::percent_decode_str;
 
 use super::body::{convert, transform};
 use crate::execute::Backends;
-use crate::execute::context::Context;
-use crate::execute::steps::Routed;
+use crate::execute::headers::{forwarded, is_passed};
+use crate::execute::state::{Context, Overrides, Routed};
 use crate::execute::transform::compression;
-use crate::execute::transform::headers::{forwarded, is_passed};
 use crate::execute::transform::sources::Sources;
-use crate::execute::transform::templates::{self, Overrides};
+use crate::execute::transform::templates;
 use crate::message::{Peer, Refusal};
 use crate::stage::{CompiledCall, Host, Mapped, PathParameters};
 use turnpike_http::client::Origin;

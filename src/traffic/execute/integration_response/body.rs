@@ -7,12 +7,11 @@ use bytes::Bytes;
 use http::HeaderValue;
 
 use super::Received;
-use crate::execute::context::Context;
 use crate::execute::memory::BodyMemory;
 use crate::execute::rendering::render;
-use crate::execute::socket;
+use crate::execute::state::{Context, Overrides};
 use crate::execute::transform::content::{self, Content};
-use crate::execute::transform::templates::Overrides;
+use crate::execute::transform::selecting;
 use crate::message::Refusal;
 use crate::stage::{CompiledResponse, accepted};
 use turnpike_http::{Headers, Known};
@@ -73,7 +72,7 @@ fn choose<'r>(
         let accept = context.head().headers.last_text(Known::Accept);
         return Ok(accepted(&response.templates, accept));
     };
-    let key = socket::of_answer(selection, context, (received.status, &received.headers))?;
+    let key = selecting::of_answer(selection, context, (received.status, &received.headers))?;
     let find = |key: &str| response.templates.iter().find(|(known, _)| known == key);
     let found = find(&key).or_else(|| find("$default"));
     Ok(found.map(|(_, template)| ("application/json", template)))

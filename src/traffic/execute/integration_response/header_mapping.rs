@@ -7,7 +7,7 @@ use http::HeaderValue;
 use serde_json::Value;
 
 use super::Received;
-use crate::execute::context::Context;
+use crate::execute::state::Context;
 use crate::execute::transform::sources::Sources;
 use crate::message::Refusal;
 use crate::stage::CompiledResponse;

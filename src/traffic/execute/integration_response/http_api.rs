@@ -8,9 +8,7 @@ use serde_json::Value;
 
 use super::proxy_answer::{Malformed, ProxyAnswer};
 use crate::execute::Backends;
-use crate::execute::context::Context;
-use crate::execute::outcome::Outcome;
-use crate::execute::steps::{Answer, Author, Mapped};
+use crate::execute::state::{Answer, Author, Context, Mapped, Outcome};
 use crate::execute::transform::http_mapping::{Changed, Message};
 use crate::message::{Refusal, members};
 use crate::stage::{HttpTarget, Mappings, Payload, TargetKind};

@@ -11,8 +11,7 @@ use bytes::Bytes;
 use http::StatusCode;
 
 use super::Backends;
-use super::outcome::Outcome;
-use super::steps::{Answer, Answered, Author, Mapped};
+use super::state::{Answer, Answered, Author, Mapped, Outcome};
 use super::transform::templates;
 use crate::integration::lambda::FUNCTION_ERROR;
 use crate::message::Refusal;

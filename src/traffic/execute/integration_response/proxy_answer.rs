@@ -10,8 +10,7 @@ use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
 use serde_json::{Map, Value};
 
-use crate::execute::context::Context;
-use crate::execute::steps::{Author, Mapped};
+use crate::execute::state::{Author, Context, Mapped};
 use crate::message::{Details, Refusal};
 use turnpike_http::{Body, FieldValue, Headers, Known, Name};
 use turnpike_model::rest::GatewayResponseType;

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use http::StatusCode;
 use serde_json::Value;
 
-use crate::execute::steps::Routed;
+use crate::execute::state::Routed;
 use crate::message::{Refusal, members};
 use crate::stage::{CompiledResponse, Selector};
 

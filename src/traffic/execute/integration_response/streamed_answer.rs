@@ -11,7 +11,7 @@ use futures_util::stream::try_unfold;
 use tokio::time::{Instant, timeout_at};
 
 use super::proxy_answer::{DELIMITER, ProxyAnswer};
-use crate::execute::steps::{Author, Mapped};
+use crate::execute::state::{Author, Mapped};
 use crate::message::Refusal;
 use turnpike_http::{Body, BodyError, ByteStream};
 

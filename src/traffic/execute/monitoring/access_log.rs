@@ -7,10 +7,8 @@ use std::time::Duration;
 use http::StatusCode;
 use serde_json::Value;
 
-use crate::execute::context::PROTOCOL;
-use crate::execute::outcome::Outcome;
-use crate::execute::request_time;
-use crate::execute::transform::headers::write_address;
+use crate::execute::headers::write_address;
+use crate::execute::state::{Outcome, PROTOCOL, request_time};
 use crate::message::{Peer, Refusal};
 use turnpike_model::rest::GatewayResponseType::{
     AccessDenied, AuthorizerConfigurationError, Unauthorized,

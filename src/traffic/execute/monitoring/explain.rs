@@ -8,8 +8,7 @@ use std::fmt::Write;
 
 use http::StatusCode;
 
-use crate::execute::context::Context;
-use crate::execute::outcome::Outcome;
+use crate::execute::state::{Context, Outcome};
 use crate::message::Refusal;
 use crate::stage::Side;
 use turnpike_http::Known;

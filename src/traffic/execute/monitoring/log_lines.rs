@@ -4,8 +4,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use crate::execute::outcome::Outcome;
-use crate::execute::steps::Routed;
+use crate::execute::state::{Outcome, Routed};
 use turnpike_http::client::http1;
 use turnpike_http::{Body, Headers, Known, Reply};
 use turnpike_mapping::query::Query;

@@ -7,6 +7,5 @@ pub(super) mod log_lines;
 pub(super) mod monitor;
 pub(super) mod sampler;
 pub(super) mod samples;
-pub(super) mod trace;
 pub(super) mod tracer;
 pub(super) mod trial;

@@ -6,7 +6,7 @@ use http::StatusCode;
 use super::access_log::{self, Ending};
 use super::explain::Explain;
 use super::tracer::Tracer;
-use crate::execute::outcome::Outcome;
+use crate::execute::state::Outcome;
 use crate::stage::{Logging, Side};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::execution_log::{ExecutionLog, Line};

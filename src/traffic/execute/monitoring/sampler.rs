@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use arc_swap::ArcSwap;
 
-use crate::execute::context::Context;
+use crate::execute::state::Context;
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_identity::policy::Wildcards;
 use turnpike_model::arn;

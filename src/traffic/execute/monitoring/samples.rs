@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::execute::context::Context;
-use crate::execute::outcome::Outcome;
+use crate::execute::state::{Context, Outcome};
 use crate::stage::{CompiledMethod, CompiledStage, Side};
 use turnpike_http::Reply;
 use turnpike_observe::route_metrics::SocketCount;

@@ -8,10 +8,7 @@ use tokio::time::Instant;
 
 use super::access_log::Ending;
 use super::sampler::{Sampler, service_name, stage_arn};
-use super::trace::{Recording, Trace};
-use crate::execute::context::Context;
-use crate::execute::outcome::Outcome;
-use crate::execute::steps::Call;
+use crate::execute::state::{Call, Context, Outcome, Recording, Trace};
 use crate::ids;
 use crate::message::{Head, Refusal};
 use turnpike_http::{FieldValue, Known};

@@ -3,7 +3,7 @@
 use http::StatusCode;
 
 use super::access_log::{self, Ending};
-use crate::execute::outcome::Outcome;
+use crate::execute::state::Outcome;
 
 /// Values of a variable by which a request has not failed. A variable without a value is no failure
 /// either.

@@ -5,12 +5,10 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::connection::Connection;
-use super::event::{Kind, SocketEvent};
 use super::{perform, record};
 use crate::execute::Execute;
 use crate::execute::access::signature;
-use crate::execute::outcome::Outcome;
+use crate::execute::state::{Connection, EventKind, Outcome, SocketEvent};
 use crate::message::{Refusal, Request};
 use crate::stage::DISCONNECT;
 
@@ -18,7 +16,7 @@ impl Execute {
     /// Runs `$disconnect` for a connection that was closed with this code and reason. Failures are
     /// only logged.
     pub async fn disconnect(&self, connection: &Rc<Connection>, code: u16, reason: &str) {
-        let kind = Kind::Disconnect { code, reason: reason.to_owned() };
+        let kind = EventKind::Disconnect { code, reason: reason.to_owned() };
         let (request, mut outcome) =
             self.begin(SocketEvent { connection: Rc::clone(connection), kind }, Instant::now());
         let refusal = self.tell_of_end(request, &mut outcome).await.err();

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::StatusCode;
 use serde_json::Value;
 
-use crate::execute::context::Context;
+use crate::execute::state::Context;
 use crate::message::Refusal;
 use turnpike_model::rest::GatewayResponseType;
 

@@ -7,15 +7,14 @@ use std::sync::Arc;
 use http::StatusCode;
 use tokio::time::Instant;
 
-use super::connection::Connection;
-use super::event::{Kind, SocketEvent};
 use super::{groups, perform, record};
 use crate::execute::access::{self, api_key, quota, throttle};
 use crate::execute::endpoint::{self};
 use crate::execute::method_request::check_parameters;
 use crate::execute::monitoring::log_lines;
-use crate::execute::outcome::Outcome;
-use crate::execute::steps::{Admitted, Located, Routed};
+use crate::execute::state::{
+    Admitted, Connection, EventKind, Located, Outcome, Routed, SocketEvent,
+};
 use crate::execute::{Execute, gateway_response, method_response};
 use crate::message::{Refusal, Request};
 use crate::stage::CONNECT;
@@ -66,7 +65,8 @@ impl Execute {
         }
         let connection =
             Connection::asked_for(id, &located.stage.api, &located.stage.name, &located.request);
-        outcome.connecting(SocketEvent { connection: Rc::new(connection), kind: Kind::Connect });
+        outcome
+            .connecting(SocketEvent { connection: Rc::new(connection), kind: EventKind::Connect });
         self.monitor.begin(&mut outcome);
         let result = match handshake {
             Ok(()) => Box::pin(self.decide(located, id, &mut outcome)).await,

@@ -11,16 +11,13 @@ use bytes::Bytes;
 use http::StatusCode;
 use tokio::time::Instant;
 
-use super::connection::Connection;
-use super::event::{Kind, SocketEvent};
 use super::groups::{self, Groups};
-use super::selecting::of_event;
 use super::{error_frame, perform, record};
 use crate::execute::Execute;
 use crate::execute::access::{api_key, quota, signature, throttle};
-use crate::execute::integration::failures::broken;
-use crate::execute::outcome::Outcome;
-use crate::execute::steps::Author;
+use crate::execute::failures::broken;
+use crate::execute::state::{Author, Connection, EventKind, Outcome, SocketEvent};
+use crate::execute::transform::selecting::of_event;
 use crate::execute::validation::Validator;
 use crate::ids;
 use crate::message::{Details, Refusal, Request};
@@ -73,7 +70,7 @@ impl Execute {
             true => Err(Unread::NotJson),
             false => Document::read(&body).map(Rc::new),
         };
-        let kind = Kind::Message { id: ids::short(), body, is_base64, document };
+        let kind = EventKind::Message { id: ids::short(), body, is_base64, document };
         let (request, mut outcome) =
             self.begin(SocketEvent { connection: Rc::clone(connection), kind }, came);
         let result = self.answer_message(request, &mut outcome).await;

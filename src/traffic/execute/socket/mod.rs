@@ -5,34 +5,23 @@
 //! (docs/aws-behaviour/websocket.md#handshakes, docs/aws-behaviour/websocket.md#messages), and turn
 //! the result into an accepted connection, a message, or nothing.
 
-mod connection;
 mod disconnect;
 mod error_frame;
-mod event;
-mod function_event;
 mod groups;
 mod handshake;
 mod message;
 mod record;
-mod selecting;
 
 use std::rc::Rc;
 use std::sync::Arc;
 
 use tokio::time::Instant;
 
-pub use connection::{Connection, ConnectionRecord};
 pub use handshake::Connected;
 pub use message::{Answered, Message};
 
-pub(super) use event::SocketEvent;
-pub(super) use function_event::{asking, told};
-pub(super) use selecting::{of_answer, of_event};
-
-use super::context::Context;
 use super::monitoring::log_lines;
-use super::outcome::Outcome;
-use super::steps::{Accepted, Mapped, Routed};
+use super::state::{Accepted, Context, Mapped, Outcome, Routed, SocketEvent};
 use super::{Backends, Execute, integration, integration_request, integration_response};
 use crate::message::{Refusal, Request};
 use crate::stage::{CompiledRoute, CompiledStage, Side};

@@ -6,7 +6,7 @@ use http::StatusCode;
 
 use crate::execute::monitoring::access_log::Ending;
 use crate::execute::monitoring::{samples, trial};
-use crate::execute::outcome::Outcome;
+use crate::execute::state::Outcome;
 use crate::message::Refusal;
 use turnpike_observe::route_metrics::{RouteMetrics, SocketCount};
 

@@ -14,10 +14,9 @@ use futures_util::{Stream, StreamExt, stream};
 use http::{HeaderValue, StatusCode};
 
 use crate::authorizer::{hash, is_signed};
-use crate::execute::context::Context;
-use crate::execute::integration::failures::broken;
+use crate::execute::failures::broken;
 use crate::execute::memory::BodyMemory;
-use crate::execute::steps::Located;
+use crate::execute::state::{Context, Located};
 use crate::message::{Details, Head, Peer, Refusal};
 use turnpike_http::{Body, BodyError, ByteStream, Known, Reply};
 use turnpike_model::rest::GatewayResponseType;

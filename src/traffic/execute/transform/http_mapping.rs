@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::execute::context::Context;
+use crate::execute::state::Context;
 use crate::message::Refusal;
 use crate::stage::Mappings;
 use turnpike_http::{Body, Headers, Known, Name};

@@ -4,7 +4,7 @@ pub(super) mod compression;
 pub(super) mod content;
 #[cfg(test)]
 mod fuzz;
-pub(super) mod headers;
 pub(super) mod http_mapping;
+pub(super) mod selecting;
 pub(super) mod sources;
 pub(super) mod templates;

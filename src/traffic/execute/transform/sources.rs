@@ -6,8 +6,8 @@ use std::cell::OnceCell;
 
 use bytes::Bytes;
 
-use super::headers::is_taken_off;
-use crate::execute::context::Context;
+use crate::execute::headers::is_taken_off;
+use crate::execute::state::Context;
 use turnpike_http::{FieldValue, Name};
 use turnpike_mapping::jsonpath::Limit;
 use turnpike_mapping::parameters::{BodyError, Source, in_body};

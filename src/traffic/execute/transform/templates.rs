@@ -1,14 +1,12 @@
-//! Renders mapping templates for a request: the variables that they can read, and the overrides
-//! that they can write.
+//! Renders mapping templates for a request, and provides the variables that they can read.
 
 use std::borrow::Cow;
-use std::cell::OnceCell;
 use std::rc::Rc;
 
 use http::HeaderValue;
 
 use super::content::Content;
-use crate::execute::context::{Context, NAMES};
+use crate::execute::state::{Context, NAMES, Overrides};
 use crate::message::ClientCertificate;
 use turnpike_http::{Headers, Name};
 use turnpike_mapping::document::Document;
@@ -16,98 +14,7 @@ use turnpike_mapping::input::{Input, Parameters, Request};
 use turnpike_mapping::query;
 use turnpike_mapping::template::Template;
 use turnpike_mapping::util::Util;
-use turnpike_mapping::vtl::{Entries, Found, Map, Object, Origin, Style, Value};
-
-/// `$context.requestOverride` and `$context.responseOverride`, shared by all templates of a
-/// request, and created when one first reads them. Cheap to clone.
-#[derive(Clone, Default)]
-pub(crate) struct Overrides(Rc<Written>);
-
-#[derive(Default)]
-struct Written {
-    request: OnceCell<Map>,
-    response: OnceCell<Map>,
-}
-
-/// The initial content of an override: an empty map for each of these names. The maps are created
-/// only when a template reads them, because most templates write none.
-struct Parts(&'static [&'static str]);
-
-/// The position of the override itself; its maps follow.
-const WHOLE: u32 = 0;
-
-impl Parts {
-    /// An override with these maps.
-    fn whole(names: &'static [&'static str]) -> Map {
-        Map::waiting(Rc::new(Self(names)), WHOLE, Style::Silent)
-    }
-}
-
-impl Origin for Parts {
-    fn size(&self, place: u32) -> usize {
-        if place == WHOLE { self.0.len() } else { 0 }
-    }
-
-    fn entries(self: Rc<Self>, place: u32) -> Entries {
-        if place != WHOLE {
-            return Entries::new();
-        }
-        let parts = (WHOLE + 1..).zip(self.0);
-        let empty = |place| {
-            Value::Map(Map::waiting(Rc::clone(&self) as Rc<dyn Origin>, place, Style::Silent))
-        };
-        parts.map(|(place, name)| ((*name).into(), empty(place))).collect()
-    }
-
-    fn get(&self, place: u32, key: &str) -> Found {
-        let known = (WHOLE + 1..).zip(self.0).find(|(_, name)| place == WHOLE && **name == key);
-        known.map_or(Found::Value(Value::Null), |(part, _)| Found::Map(part, Style::Silent))
-    }
-}
-
-impl Overrides {
-    fn request(&self) -> &Map {
-        self.0.request.get_or_init(|| Parts::whole(&["path", "header", "querystring"]))
-    }
-
-    fn response(&self) -> &Map {
-        self.0.response.get_or_init(|| Parts::whole(&["header"]))
-    }
-
-    /// The overrides of the call's headers, query or path.
-    pub(crate) fn of_request(&self, place: &str) -> Vec<(String, Vec<String>)> {
-        entries(self.0.request.get(), place)
-    }
-
-    /// The overrides of the response's headers.
-    pub(crate) fn of_response_headers(&self) -> Vec<(String, Vec<String>)> {
-        entries(self.0.response.get(), "header")
-    }
-
-    /// The override of the response's status, if it is valid.
-    pub(crate) fn status(&self) -> Option<http::StatusCode> {
-        let text = touched(self.0.response.get())?.get("status").text();
-        let code = text.trim().parse().ok().filter(|code| (100..600).contains(code))?;
-        http::StatusCode::from_u16(code).ok()
-    }
-}
-
-/// An override, if a template may have written to it.
-fn touched(overrides: Option<&Map>) -> Option<&Map> {
-    overrides.filter(|overrides| !overrides.is_untouched())
-}
-
-/// Names and values of one map of an override. A list is several values.
-fn entries(overrides: Option<&Map>, place: &str) -> Vec<(String, Vec<String>)> {
-    let Some(Value::Map(map)) = touched(overrides).map(|overrides| overrides.get(place)) else {
-        return Vec::new();
-    };
-    let texts = |value: &Value| match value {
-        Value::List(list) => list.items().iter().map(|item| item.text().to_string()).collect(),
-        other => vec![other.text().to_string()],
-    };
-    map.entries().iter().map(|(name, value)| (name.to_string(), texts(value))).collect()
-}
+use turnpike_mapping::vtl::{Map, Object, Style, Value};
 
 /// Replaces headers by their overrides. Invalid names and values are skipped.
 pub(crate) fn override_headers(headers: &mut Headers, overrides: Vec<(String, Vec<String>)>) {
@@ -280,12 +187,7 @@ impl Object for ContextObject {
     }
 
     fn held(&self) -> Vec<Value> {
-        let Written { request, response } = &*self.overrides.0;
-        [request, response]
-            .into_iter()
-            .filter_map(|map| map.get().cloned())
-            .map(Value::Map)
-            .collect()
+        self.overrides.held()
     }
 
     fn text(&self) -> String {

@@ -10,8 +10,8 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use super::session::MessageHandler;
-use crate::execute::Execute;
-use crate::execute::socket::{self, Answered, Connection};
+use crate::execute::socket::{self, Answered};
+use crate::execute::{Connection, Execute};
 use crate::websocket::registry::Registration;
 use turnpike_http::websocket::{self, Message};
 

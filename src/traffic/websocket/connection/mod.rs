@@ -29,7 +29,7 @@ use tokio::time::Instant;
 use super::connection_limiter::Permit;
 use super::handle::{CloseConnection, Deliver, DeliveryError, Describe, Description, GetRecord};
 use super::registry::{NewConnection, Registry};
-use crate::execute::socket::Connection;
+use crate::execute::Connection;
 use in_flight::InFlightMessages;
 use session::{CloseStatus, PollContext, Session};
 use timers::{TimerId, Wake};

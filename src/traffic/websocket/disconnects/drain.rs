@@ -83,7 +83,7 @@ mod tests {
     use super::super::super::handle::{ConnectionHandle, DeliveryError, Description};
     use super::super::super::registry::{NewConnection, Registration};
     use super::*;
-    use crate::execute::socket::ConnectionRecord;
+    use crate::execute::ConnectionRecord;
     use turnpike_model::connection::ConnectionId;
     use turnpike_model::id::{ApiId, StageName};
 

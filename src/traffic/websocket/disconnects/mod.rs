@@ -4,7 +4,7 @@
 //! ([`drain`]), and runs their `$disconnect`s itself.
 //!
 //! A node that dies can't do that. So each node replicates the
-//! [`ConnectionRecord`](crate::execute::socket::ConnectionRecord)s of its connections to the next
+//! [`ConnectionRecord`](crate::execute::ConnectionRecord)s of its connections to the next
 //! member of the cluster ([`replicator`]), many in one message and none of it through Raft. The
 //! other node stores them encoded, a few hundred bytes each ([`replica_store`]). When the
 //! [`failure_detector`](super::failure_detector) finds a node dead, the node with the replica takes

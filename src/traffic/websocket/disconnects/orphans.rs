@@ -6,8 +6,7 @@ use futures_util::StreamExt;
 use futures_util::stream::poll_fn;
 use tokio::sync::mpsc;
 
-use crate::execute::Execute;
-use crate::execute::socket::{Connection, ConnectionRecord};
+use crate::execute::{Connection, ConnectionRecord, Execute};
 
 /// Maximum number of `$disconnect`s that run concurrently. It is low because the integrations that
 /// they call have other work.

@@ -19,7 +19,7 @@ use super::super::failure_detector::{FailureDetector, SILENT_AFTER};
 use super::Replicate;
 use super::replicator::encoding;
 use super::takeover::take_over;
-use crate::execute::socket::ConnectionRecord;
+use crate::execute::ConnectionRecord;
 use turnpike_catalog::Catalog;
 use turnpike_model::connection::ConnectionId;
 

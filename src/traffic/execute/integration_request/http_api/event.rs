@@ -9,9 +9,9 @@ use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
 use crate::authorizer;
-use crate::execute::context::Context;
+use crate::execute::headers::{forwarded, is_of_hop, is_replaced};
 use crate::execute::integration_request::event::{ClientCert, Identity, Reader};
-use crate::execute::transform::headers::{forwarded, is_of_hop, is_replaced};
+use crate::execute::state::Context;
 use crate::execute::transform::http_mapping::{Changed, Message};
 use crate::message::Refusal;
 use crate::stage::{Mappings, Payload, media_type};

@@ -8,11 +8,10 @@ use http::StatusCode;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::execute::Backends;
-use crate::execute::context::Context;
 use crate::execute::endpoint::is_path;
+use crate::execute::headers::{is_of_hop, is_replaced, write_address};
 use crate::execute::integration_request::values::split_uri;
-use crate::execute::steps::Routed;
-use crate::execute::transform::headers::{is_of_hop, is_replaced, write_address};
+use crate::execute::state::{Context, Routed};
 use crate::execute::transform::http_mapping::{Changed, Message};
 use crate::message::{Head, Peer, Refusal};
 use crate::stage::{CompiledHttp, HttpTarget, TargetKind};

@@ -5,8 +5,7 @@ use std::time::Duration;
 use http::StatusCode;
 
 use crate::execute::Backends;
-use crate::execute::context::Context;
-use crate::execute::steps::{Routed, ServiceCall};
+use crate::execute::state::{Context, Routed, ServiceCall};
 use crate::execute::transform::http_mapping::Message;
 use crate::integration::subtype_input;
 use crate::message::{Details, Refusal};

@@ -6,11 +6,12 @@ use std::cell::OnceCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::monitoring::trace::Trace;
-use super::socket::SocketEvent;
-use super::transform::headers::{is_taken_off, source_ip, trace_id};
-use super::{Owner, PrivateNetwork, request_time};
-use crate::authorizer::Authorized;
+use super::owner::{Owner, PrivateNetwork};
+use super::request_time;
+use super::socket_event::SocketEvent;
+use super::trace::Trace;
+use crate::authorizer::{self, Authorized};
+use crate::execute::headers::{is_taken_off, source_ip, trace_id};
 use crate::message::{ClientCertificate, Head, Peer, Request, TlsClient};
 use crate::stage::{BasePaths, CompiledMethod, CompiledStage, Deployed, PathParameters, Side};
 use crate::usage::KeyAccess;
@@ -22,7 +23,7 @@ use turnpike_model::rest::Strings;
 
 /// Variables of a request that nobody signed, in AWS's order, with `identity` and the overrides
 /// among them.
-pub(super) const NAMES: [&str; 18] = [
+pub(crate) const NAMES: [&str; 18] = [
     "resourceId",
     "resourcePath",
     "httpMethod",
@@ -86,11 +87,11 @@ const NOT_OF_EVENTS: [&str; 6] =
 const NETWORK: &[&str] = &["identity.vpceId", "identity.vpcId"];
 
 /// `$context.protocol`, for HTTP/2 as well (docs/aws-behaviour/requests.md#http2).
-pub(super) const PROTOCOL: &str = "HTTP/1.1";
+pub(crate) const PROTOCOL: &str = "HTTP/1.1";
 
 /// What is known of a request so far.
 #[derive(Clone)]
-pub(super) struct Context {
+pub(crate) struct Context {
     owner: Arc<Owner>,
     head: Rc<Head>,
     /// The head as it arrived, which signatures cover.
@@ -123,7 +124,7 @@ pub(super) struct Context {
 
 impl Context {
     /// The context of a request of which only the head is known.
-    pub(super) fn new(owner: &Arc<Owner>, request: &Request) -> Self {
+    pub(crate) fn new(owner: &Arc<Owner>, request: &Request) -> Self {
         Self {
             owner: Arc::clone(owner),
             head: Rc::clone(request.head()),
@@ -145,7 +146,7 @@ impl Context {
     }
 
     /// The context of a connection's event, which `request` stands for.
-    pub(super) fn of_event(
+    pub(crate) fn of_event(
         owner: &Arc<Owner>,
         request: &Request,
         event: SocketEvent,
@@ -157,17 +158,17 @@ impl Context {
     }
 
     /// Notes that the request asks for a WebSocket connection.
-    pub(super) fn connecting(&mut self, event: SocketEvent) {
+    pub(crate) fn connecting(&mut self, event: SocketEvent) {
         self.socket = Some(event);
     }
 
     /// The connection's event that the request stands for, if it does.
-    pub(super) fn socket(&self) -> Option<&SocketEvent> {
+    pub(crate) fn socket(&self) -> Option<&SocketEvent> {
         self.socket.as_ref()
     }
 
     /// Notes the stage, and the path within it if the request's own names the API as well.
-    pub(super) fn located(
+    pub(crate) fn located(
         &mut self,
         stage: &Arc<CompiledStage>,
         side: Side,
@@ -178,54 +179,54 @@ impl Context {
     }
 
     /// Notes the request's distributed trace.
-    pub(super) fn join(&mut self, trace: Trace) {
+    pub(crate) fn join(&mut self, trace: Trace) {
         self.trace = Some(Rc::new(trace));
     }
 
     /// The distributed trace, if the gateway takes part in it.
-    pub(super) fn trace(&self) -> Option<&Trace> {
+    pub(crate) fn trace(&self) -> Option<&Trace> {
         self.trace.as_deref()
     }
 
     /// The value of `X-Amzn-Trace-Id` for a call.
-    pub(super) fn trace_header(&self) -> String {
+    pub(crate) fn trace_header(&self) -> String {
         self.trace().map_or_else(|| trace_id(&self.head), |trace| trace.xray_header(&self.head))
     }
 
     /// Sets W3C's headers in a function's event, if the gateway takes part in a trace.
-    pub(super) fn pass_trace_on(&self, headers: &mut Headers) {
+    pub(crate) fn pass_trace_on(&self, headers: &mut Headers) {
         if let Some(trace) = self.trace() {
             trace.pass_on(&self.head, headers);
         }
     }
 
     /// Notes that the request is for an HTTP API.
-    pub(super) fn for_http_api(&mut self) {
+    pub(crate) fn for_http_api(&mut self) {
         self.is_http_api = true;
     }
 
     /// Whether the request is for an HTTP API.
-    pub(super) fn is_http_api(&self) -> bool {
+    pub(crate) fn is_http_api(&self) -> bool {
         self.is_http_api
     }
 
     /// Notes the custom domain name that the request was sent to.
-    pub(super) fn came_by(&mut self, domain: Arc<BasePaths>) {
+    pub(crate) fn came_by(&mut self, domain: Arc<BasePaths>) {
         self.domain = Some(domain);
     }
 
     /// Notes who has presented a certificate that the trust store of the domain name has verified.
-    pub(super) fn verified(&mut self, client: Rc<TlsClient>) {
+    pub(crate) fn verified(&mut self, client: Rc<TlsClient>) {
         self.client = Some(client);
     }
 
     /// The caller's certificate. What was presented to another domain name is none.
-    pub(super) fn certificate(&self) -> Option<&ClientCertificate> {
+    pub(crate) fn certificate(&self) -> Option<&ClientCertificate> {
         self.client.as_ref()?.certificate()
     }
 
     /// Notes that another side of the stage serves the request, which has other methods.
-    pub(super) fn changed_side(&mut self, side: Side) {
+    pub(crate) fn changed_side(&mut self, side: Side) {
         if let Some((_, current)) = &mut self.stage {
             *current = side;
         }
@@ -233,7 +234,7 @@ impl Context {
     }
 
     /// Notes the method. The request's head may have changed on the way.
-    pub(super) fn routed(
+    pub(crate) fn routed(
         &mut self,
         request: &Request,
         method: &Arc<CompiledMethod>,
@@ -244,69 +245,69 @@ impl Context {
     }
 
     /// Notes the route of a connection's event.
-    pub(super) fn routed_event(&mut self, method: &Arc<CompiledMethod>) {
+    pub(crate) fn routed_event(&mut self, method: &Arc<CompiledMethod>) {
         self.method = Some((Arc::clone(method), Vec::new()));
     }
 
     /// Notes the API key's access to the stage.
-    pub(super) fn keyed(&mut self, key: &Arc<KeyAccess>) {
+    pub(crate) fn keyed(&mut self, key: &Arc<KeyAccess>) {
         self.key = Some(Arc::clone(key));
     }
 
     /// Notes what the authorizer said of the caller.
-    pub(super) fn let_in(&mut self, authorized: Authorized) {
+    pub(crate) fn let_in(&mut self, authorized: Authorized) {
         self.authorized = Some(Rc::new(authorized));
     }
 
     /// Notes who has signed the request, whose head is without the signature from here on.
-    pub(super) fn signed(&mut self, request: &Request, caller: &Rc<KnownCaller>) {
+    pub(crate) fn signed(&mut self, request: &Request, caller: &Rc<KnownCaller>) {
         self.head = Rc::clone(request.head());
         self.caller = Some(Rc::clone(caller));
     }
 
     /// Notes the permissions that who has signed the request to connect has now.
-    pub(super) fn refreshed(&mut self, caller: Option<Rc<KnownCaller>>) {
+    pub(crate) fn refreshed(&mut self, caller: Option<Rc<KnownCaller>>) {
         self.caller = caller;
     }
 
     /// Sets variables that replace the known values where an authorizer's identity sources read
     /// them.
-    pub(super) fn give(&mut self, variables: Strings) {
+    pub(crate) fn give(&mut self, variables: Strings) {
         self.given = Some(Rc::new(variables));
     }
 
     /// The value of a `$context` variable that an operator supplied.
-    pub(super) fn given(&self, name: &str) -> Option<&str> {
+    pub(crate) fn given(&self, name: &str) -> Option<&str> {
         self.given.as_ref()?.get(name).map(String::as_str)
     }
 
     /// What the method's authorizer said of the caller.
-    pub(super) fn authorized(&self) -> Option<&Authorized> {
+    pub(crate) fn authorized(&self) -> Option<&Authorized> {
         self.authorized.as_deref()
     }
 
     /// The same, shared.
-    pub(super) fn authorization(&self) -> Option<Rc<Authorized>> {
+    pub(crate) fn authorization(&self) -> Option<Rc<Authorized>> {
         self.authorized.clone()
     }
 
     /// Who has signed the request.
-    pub(super) fn caller(&self) -> Option<&Rc<KnownCaller>> {
+    pub(crate) fn caller(&self) -> Option<&Rc<KnownCaller>> {
         self.caller.as_ref()
     }
 
     /// The API key's access to the stage.
-    pub(super) fn key(&self) -> Option<&Arc<KeyAccess>> {
+    pub(crate) fn key(&self) -> Option<&Arc<KeyAccess>> {
         self.key.as_ref()
     }
 
     /// The request's ID. Events of connections have IDs of another form.
-    pub(super) fn request_id(&self) -> String {
+    pub(crate) fn request_id(&self) -> String {
         self.variable("requestId").unwrap_or_default().into_owned()
     }
 
     /// The method or route as the execution log names it.
-    pub(super) fn target(&self) -> String {
+    pub(crate) fn target(&self) -> String {
         match (&self.socket, self.method()) {
             (Some(_), Some(method)) => format!("route '{}'", method.resource_path),
             (None, Some(method)) => {
@@ -317,74 +318,74 @@ impl Context {
     }
 
     /// The region that the gateway stands for.
-    pub(super) fn region(&self) -> &str {
+    pub(crate) fn region(&self) -> &str {
         &self.owner.region
     }
 
     /// Whether the request's path named the API.
-    pub(super) fn is_by_path(&self) -> bool {
+    pub(crate) fn is_by_path(&self) -> bool {
         self.path.is_some()
     }
 
     /// The request without its body.
-    pub(super) fn head(&self) -> &Head {
+    pub(crate) fn head(&self) -> &Head {
         &self.head
     }
 
     /// The request without its body, as it arrived.
-    pub(super) fn received(&self) -> &Rc<Head> {
+    pub(crate) fn received(&self) -> &Rc<Head> {
         &self.received
     }
 
     /// The stage, once it is found.
-    pub(super) fn stage(&self) -> Option<&CompiledStage> {
+    pub(crate) fn stage(&self) -> Option<&CompiledStage> {
         self.stage.as_ref().map(|(stage, _)| &**stage)
     }
 
     /// Whether the base deployment or the canary handles the request, once that is drawn.
-    pub(super) fn side(&self) -> Option<Side> {
+    pub(crate) fn side(&self) -> Option<Side> {
         self.stage.as_ref().map(|(_, side)| *side)
     }
 
     /// The deployment that handles the request.
-    pub(super) fn deployed(&self) -> Option<&Deployed> {
+    pub(crate) fn deployed(&self) -> Option<&Deployed> {
         self.stage.as_ref().map(|(stage, side)| stage.deployed(*side))
     }
 
     /// The method, once it is found.
-    pub(super) fn method(&self) -> Option<&CompiledMethod> {
+    pub(crate) fn method(&self) -> Option<&CompiledMethod> {
         self.method.as_ref().map(|(method, _)| &**method)
     }
 
     /// Path parameters, still percent-encoded.
-    pub(super) fn path_parameters(&self) -> &[(String, String)] {
+    pub(crate) fn path_parameters(&self) -> &[(String, String)] {
         self.method.as_ref().map_or(&[], |(_, path)| path.as_slice())
     }
 
     /// One of them.
-    pub(super) fn path_parameter(&self, name: &str) -> Option<&str> {
+    pub(crate) fn path_parameter(&self, name: &str) -> Option<&str> {
         Some(&self.path_parameters().iter().find(|(known, _)| known == name)?.1)
     }
 
     /// A path within the stage, behind the stage's own segment.
-    pub(super) fn with_stage(&self, path: &str) -> String {
+    pub(crate) fn with_stage(&self, path: &str) -> String {
         self.stage().map_or_else(|| path.to_owned(), |stage| stage.path_of(path))
     }
 
     /// The bytes of the request's body and of the response's, as far as their lengths are announced.
-    pub(super) fn data_processed(&self, response: Option<u64>) -> u64 {
+    pub(crate) fn data_processed(&self, response: Option<u64>) -> u64 {
         let sent = self.head.headers.last(Known::ContentLength).and_then(FieldValue::number);
         sent.unwrap_or(0).saturating_add(response.unwrap_or(0))
     }
 
     /// The query, as this kind of API reads it.
-    pub(super) fn query(&self) -> Query<'_> {
+    pub(crate) fn query(&self) -> Query<'_> {
         let text = self.head.uri.query().unwrap_or_default();
         if self.is_http_api { Query::of_http_api(text) } else { Query::parse(text) }
     }
 
     /// The value of a `$context` variable, for example `identity.sourceIp`.
-    pub(super) fn variable(&self, name: &str) -> Option<Cow<'_, str>> {
+    pub(crate) fn variable(&self, name: &str) -> Option<Cow<'_, str>> {
         if let Some(name) = name.strip_prefix("authorizer.") {
             return self.authorized()?.value(name);
         }
@@ -448,18 +449,31 @@ impl Context {
     }
 
     /// The private network that the caller is in.
-    pub(super) fn private_network(&self) -> Option<&PrivateNetwork> {
+    pub(crate) fn private_network(&self) -> Option<&PrivateNetwork> {
         let Peer::Address(address) = self.head.peer else { return None };
         self.owner.private_networks.iter().find(|network| network.has(address))
     }
 
     /// The caller's network, if the API is private: others are not called through a VPC endpoint.
-    pub(super) fn vpc_endpoint(&self) -> Option<&PrivateNetwork> {
+    pub(crate) fn vpc_endpoint(&self) -> Option<&PrivateNetwork> {
         self.private_network().filter(|_| self.deployed().is_some_and(|it| it.is_private))
     }
 
+    /// The value of a condition key, given its lowercase name.
+    pub(crate) fn condition(&self, key: &str) -> Option<String> {
+        match key {
+            "aws:sourcevpce" => self.vpc_endpoint()?.endpoint.clone(),
+            "aws:sourcevpc" => self.vpc_endpoint()?.vpc.clone(),
+            "aws:vpcsourceip" => {
+                self.vpc_endpoint()?;
+                authorizer::condition(self.head(), "aws:sourceip")
+            }
+            _ => authorizer::condition(self.head(), key),
+        }
+    }
+
     /// The members of `$context.identity` with their values, in AWS's order.
-    pub(super) fn identity(&self) -> impl Iterator<Item = (&'static str, Option<Cow<'_, str>>)> {
+    pub(crate) fn identity(&self) -> impl Iterator<Item = (&'static str, Option<Cow<'_, str>>)> {
         let names: &[&str] = if self.key.is_some() { &IDENTITY_WITH_KEY } else { &IDENTITY };
         let network = if self.vpc_endpoint().is_some() { NETWORK } else { &[] };
         names.iter().chain(network).map(|name| (&name["identity.".len()..], self.variable(name)))

@@ -38,7 +38,7 @@ pub struct Connection {
     /// Whether the connection uses TLS.
     pub secure: bool,
     /// The authorizer's result from the handshake, which applies to all events.
-    pub(in crate::execute) authorized: Option<Rc<Authorized>>,
+    pub(crate) authorized: Option<Rc<Authorized>>,
     /// Who has signed the handshake, if `$connect` asks for a signature.
     pub(crate) caller: Option<Rc<KnownCaller>>,
     /// Its API key's access to the stage.
@@ -77,7 +77,7 @@ fn texts(context: &[(String, Option<String>)]) -> Vec<(String, String)> {
 
 impl Connection {
     /// The connection that a request asks for.
-    pub(super) fn asked_for(id: ConnectionId, api: &ApiId, stage: &StageName, head: &Head) -> Self {
+    pub(crate) fn asked_for(id: ConnectionId, api: &ApiId, stage: &StageName, head: &Head) -> Self {
         let source = match head.peer {
             Peer::Address(address) => address,
             Peer::Test => IpAddr::from([0, 0, 0, 0]),
@@ -160,7 +160,7 @@ impl Connection {
     }
 
     /// The head of the request that stands for an event in the phases.
-    pub(super) fn head(&self, arrived: Duration) -> Head {
+    pub(crate) fn head(&self, arrived: Duration) -> Head {
         Head {
             id: ids::long(),
             extended: ids::short(),

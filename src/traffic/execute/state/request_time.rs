@@ -12,7 +12,7 @@ thread_local! {
 }
 
 /// Reads the text for a time since 1970.
-pub(super) fn with<T>(arrived: Duration, read: impl FnOnce(&str) -> T) -> T {
+pub(crate) fn with<T>(arrived: Duration, read: impl FnOnce(&str) -> T) -> T {
     let second = i64::try_from(arrived.as_secs()).unwrap_or(i64::MAX);
     LAST.with_borrow_mut(|last| {
         if last.0 != second {

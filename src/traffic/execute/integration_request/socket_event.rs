@@ -5,10 +5,9 @@ use std::borrow::Cow;
 
 use serde::Serialize;
 
-use super::event::SocketEvent;
+use super::event::{Last, Many, Parts, Reader, written};
 use crate::authorizer::Authorized;
-use crate::execute::context::Context;
-use crate::execute::integration_request::event::{Last, Many, Parts, Reader, written};
+use crate::execute::state::{Context, SocketEvent};
 use turnpike_model::rest::{ContentHandling, Strings};
 use turnpike_observe::execution_log::mask;
 

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use http::StatusCode;
 
-use crate::execute::context::Context;
-use crate::execute::transform::sources::Sources;
+use super::sources::Sources;
+use crate::execute::state::Context;
 use crate::message::Refusal;
 use turnpike_http::{FieldValue, Headers};
 use turnpike_mapping::document::Unread;

@@ -9,8 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::StatusCode;
 
-use super::endpoint::address::Form;
-use super::transform::templates::Overrides;
+use super::overrides::Overrides;
 use crate::integration::lambda::Invocation;
 use crate::message::Request;
 use crate::stage::{CompiledMethod, CompiledStage, Side};
@@ -21,52 +20,71 @@ use turnpike_http::{Body, Headers};
 use turnpike_mapping::document::Document;
 
 /// A request whose API and stage are known.
-pub(super) struct Located {
-    pub(super) request: Request,
-    pub(super) stage: Arc<CompiledStage>,
-    pub(super) side: Side,
+pub(crate) struct Located {
+    pub(crate) request: Request,
+    pub(crate) stage: Arc<CompiledStage>,
+    pub(crate) side: Side,
     /// The path within the stage, with a leading slash.
-    pub(super) path: Rc<str>,
+    pub(crate) path: Rc<str>,
     /// The form of the address that it came to.
-    pub(super) form: Form,
+    pub(crate) form: Form,
+}
+
+/// The forms of addresses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Form {
+    /// AWS's invoke URL, whose host names the API.
+    ExecuteApi,
+    /// An invoke URL that AWS does not have.
+    Other,
+    /// A custom domain name.
+    DomainName,
+}
+
+impl Form {
+    /// Whether it belongs to what AWS calls the default endpoint: the addresses without a custom
+    /// domain name, which an API can have disabled.
+    pub fn is_default_endpoint(self) -> bool {
+        self != Self::DomainName
+    }
 }
 
 /// A request whose method is known. The phases hand it on in a box, which is cheaper to move.
-pub(super) struct Routed {
-    pub(super) request: Request,
-    pub(super) stage: Arc<CompiledStage>,
-    pub(super) method: Arc<CompiledMethod>,
+pub(crate) struct Routed {
+    pub(crate) request: Request,
+    pub(crate) stage: Arc<CompiledStage>,
+    pub(crate) method: Arc<CompiledMethod>,
     /// The path within the stage, with a leading slash.
-    pub(super) path: Rc<str>,
+    pub(crate) path: Rc<str>,
 }
 
 /// A request whose caller is authorized.
-pub(super) struct Admitted(pub(super) Box<Routed>);
+pub(crate) struct Admitted(pub(crate) Box<Routed>);
 
 /// An authorized request with its API key's access to the stage, if the method requires a key.
-pub(super) struct Keyed {
-    pub(super) admitted: Admitted,
-    pub(super) key: Option<Arc<KeyAccess>>,
+pub(crate) struct Keyed {
+    pub(crate) admitted: Admitted,
+    pub(crate) key: Option<Arc<KeyAccess>>,
 }
 
 /// A request that has passed the method request's validation.
-pub(super) struct Accepted {
-    pub(super) routed: Box<Routed>,
+pub(crate) struct Accepted {
+    pub(crate) routed: Box<Routed>,
     /// The body as JSON, if a model has validated it. Templates use it as well: parsing the body a
     /// second time would add a quarter to the time of such a request.
-    pub(super) document: Option<Rc<Document>>,
+    pub(crate) document: Option<Rc<Document>>,
 }
 
 /// A request with the call of its integration, ready to be sent.
-pub(super) struct Prepared {
-    pub(super) routed: Box<Routed>,
-    pub(super) call: Call,
+pub(crate) struct Prepared {
+    pub(crate) routed: Box<Routed>,
+    pub(crate) call: Call,
     /// What the request template has written to `$context.requestOverride` and `responseOverride`.
-    pub(super) overrides: Option<Overrides>,
+    pub(crate) overrides: Option<Overrides>,
 }
 
 /// The call of an integration.
-pub(super) enum Call {
+pub(crate) enum Call {
     /// To an HTTP endpoint.
     Http(Box<http1::Call>),
     /// To a function that gets the whole request (Lambda proxy integration), with the event as logs
@@ -79,25 +97,25 @@ pub(super) enum Call {
 }
 
 /// A call of an AWS service, not yet signed.
-pub(super) struct ServiceCall {
-    pub(super) call: http1::Call,
+pub(crate) struct ServiceCall {
+    pub(crate) call: http1::Call,
     /// The service and region to sign for.
-    pub(super) place: Place,
+    pub(crate) place: Place,
     /// The name of the function, if the call invokes one.
-    pub(super) function: Option<String>,
+    pub(crate) function: Option<String>,
 }
 
 /// A request with the integration's answer.
-pub(super) struct Answered {
-    pub(super) routed: Box<Routed>,
-    pub(super) answer: Answer,
+pub(crate) struct Answered {
+    pub(crate) routed: Box<Routed>,
+    pub(crate) answer: Answer,
     /// What the request template has written to the overrides.
-    pub(super) overrides: Option<Overrides>,
+    pub(crate) overrides: Option<Overrides>,
 }
 
 impl Answered {
     /// Passes the answer on without mapping it, for integrations that have no responses.
-    pub(super) fn unmapped(self) -> Mapped {
+    pub(crate) fn unmapped(self) -> Mapped {
         let (status, body) = match self.answer {
             Answer::Http(answer) => (answer.status, answer.body),
             Answer::Lambda(payload) => (StatusCode::OK, Body::Whole(payload)),
@@ -115,7 +133,7 @@ impl Answered {
 }
 
 /// What an integration answered, by its type.
-pub(super) enum Answer {
+pub(crate) enum Answer {
     Http(http1::Answer),
     /// The payload that a function returned.
     Lambda(Bytes),
@@ -125,20 +143,20 @@ pub(super) enum Answer {
 }
 
 /// A mapped response, which the method response finishes.
-pub(super) struct Mapped {
-    pub(super) status: StatusCode,
-    pub(super) headers: Headers,
-    pub(super) body: Body,
+pub(crate) struct Mapped {
+    pub(crate) status: StatusCode,
+    pub(crate) headers: Headers,
+    pub(crate) body: Body,
     /// Who chose the headers.
-    pub(super) author: Author,
+    pub(crate) author: Author,
     /// Whether the body was declared binary, so that a WebSocket client may be sent a binary
     /// message.
-    pub(super) is_bytes: bool,
+    pub(crate) is_bytes: bool,
 }
 
 /// Who chose the headers of a response. The method response treats them differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Author {
+pub(crate) enum Author {
     /// The API's mappings, one header at a time.
     Mapping,
     /// An HTTP backend.

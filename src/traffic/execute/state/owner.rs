@@ -1,10 +1,22 @@
-//! The networks whose callers reach private APIs
+//! The account and region of the gateway, and the networks whose callers reach private APIs
 //! (docs/aws-behaviour/authorization.md#private-apis).
 
 use std::net::IpAddr;
 use std::str::FromStr;
 
 use ipnet::IpNet;
+
+/// The account and region that this gateway stands for, as `$context` and ARNs show them, and its
+/// private networks.
+#[derive(Debug)]
+pub struct Owner {
+    /// The account's ID, twelve digits.
+    pub account: String,
+    /// The region's name.
+    pub region: String,
+    /// The networks whose callers reach private APIs. The first that has a caller counts.
+    pub private_networks: Vec<PrivateNetwork>,
+}
 
 /// A network whose callers reach private APIs, as they would through a VPC endpoint.
 #[derive(Clone, Debug, PartialEq)]

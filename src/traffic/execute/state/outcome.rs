@@ -9,12 +9,11 @@ use http::header::WARNING;
 use http::{HeaderValue, StatusCode};
 use tokio::time::Instant;
 
-use super::Owner;
 use super::context::Context;
-use super::monitoring::trace::Trace;
-use super::socket::SocketEvent;
-use super::transform::headers::spelled_trace_id;
+use super::owner::Owner;
+use super::trace::Trace;
 use crate::authorizer::{Authorized, Denied};
+use crate::execute::headers::spelled_trace_id;
 use crate::message::{Peer, Refusal, Request, TlsClient};
 use crate::stage::{
     BasePaths, CompiledAuthorizer, CompiledMethod, CompiledRoute, CompiledStage, PathParameters,
@@ -30,13 +29,13 @@ use turnpike_observe::method_metrics;
 use turnpike_observe::request_traces::PhaseTrace;
 
 /// What an authorizer has said of the caller.
-pub(super) struct AuthorizerAnswer {
-    pub(super) authorizer: Arc<CompiledAuthorizer>,
-    pub(super) result: Result<Authorized, Denied>,
+pub(crate) struct AuthorizerAnswer {
+    pub(crate) authorizer: Arc<CompiledAuthorizer>,
+    pub(crate) result: Result<Authorized, Denied>,
 }
 
 /// What a request has come to so far.
-pub(super) struct Outcome {
+pub(crate) struct Outcome {
     /// Shared with templates while they are rendered.
     context: Rc<Context>,
     started: Instant,
@@ -70,12 +69,12 @@ pub(super) struct Outcome {
 
 impl Outcome {
     /// The outcome of a request that has just arrived.
-    pub(super) fn new(owner: &Arc<Owner>, request: &Request, started: Instant) -> Self {
+    pub(crate) fn new(owner: &Arc<Owner>, request: &Request, started: Instant) -> Self {
         Self::of(Context::new(owner, request), started)
     }
 
     /// The outcome of a request or event with this context.
-    pub(super) fn of(context: Context, started: Instant) -> Self {
+    pub(crate) fn of(context: Context, started: Instant) -> Self {
         Self {
             context: Rc::new(context),
             started,
@@ -97,48 +96,48 @@ impl Outcome {
     }
 
     /// Writes an execution log from here on.
-    pub(super) fn with_log(mut self, log: ExecutionLog) -> Self {
+    pub(crate) fn with_log(mut self, log: ExecutionLog) -> Self {
         self.log = Some(Box::new(log));
         self
     }
 
     /// Records a request trace from here on, with its execution log.
-    pub(super) fn begin_trace(&mut self, log: ExecutionLog) {
+    pub(crate) fn begin_trace(&mut self, log: ExecutionLog) {
         self.log = Some(Box::new(log));
         self.phases = Some((Vec::new(), self.started));
         self.is_watched = true;
     }
 
     /// Writes an execution log from here on, without a request trace.
-    pub(super) fn begin_log(&mut self, log: ExecutionLog) {
+    pub(crate) fn begin_log(&mut self, log: ExecutionLog) {
         self.log = Some(Box::new(log));
     }
 
     /// Takes part in a distributed trace from here on.
-    pub(super) fn join(&mut self, trace: Trace) {
+    pub(crate) fn join(&mut self, trace: Trace) {
         self.is_watched |= trace.is_sampled();
         self.context_mut().join(trace);
     }
 
     /// Whether the request is a test invocation, whose log shows whole responses.
-    pub(super) fn is_test(&self) -> bool {
+    pub(crate) fn is_test(&self) -> bool {
         self.context.head().peer == Peer::Test
     }
 
     /// When the request arrived.
-    pub(super) fn started(&self) -> Instant {
+    pub(crate) fn started(&self) -> Instant {
         self.started
     }
 
     /// Whether a request trace is recorded.
-    pub(super) fn is_traced(&self) -> bool {
+    pub(crate) fn is_traced(&self) -> bool {
         self.phases.is_some()
     }
 
     /// Adds a phase's decision to the request trace, and ends its span. Without a request trace
     /// the text is never made.
     #[inline]
-    pub(super) fn decided(&mut self, phase: &str, decision: impl FnOnce(&Context) -> String) {
+    pub(crate) fn decided(&mut self, phase: &str, decision: impl FnOnce(&Context) -> String) {
         if self.is_watched {
             self.add_decision(phase, decision);
         }
@@ -161,28 +160,28 @@ impl Outcome {
     }
 
     /// The execution log and the decisions of the phases, if the request is traced.
-    pub(super) fn take_trace(&mut self) -> Option<(Box<ExecutionLog>, Vec<PhaseTrace>)> {
+    pub(crate) fn take_trace(&mut self) -> Option<(Box<ExecutionLog>, Vec<PhaseTrace>)> {
         let (steps, _) = self.phases.take()?;
         Some((self.log.take()?, steps))
     }
 
     /// The execution log, if one is written. Callers make lines only if there is one.
-    pub(super) fn log(&mut self) -> Option<&mut ExecutionLog> {
+    pub(crate) fn log(&mut self) -> Option<&mut ExecutionLog> {
         self.log.as_deref_mut()
     }
 
     /// The same, with the X-Ray trace ID that responses carry.
-    pub(super) fn log_and_trace_id(&mut self) -> (Option<&mut ExecutionLog>, Option<&str>) {
+    pub(crate) fn log_and_trace_id(&mut self) -> (Option<&mut ExecutionLog>, Option<&str>) {
         (self.log.as_deref_mut(), self.trace_id.as_deref())
     }
 
     /// Time since the request arrived.
-    pub(super) fn elapsed(&self) -> Duration {
+    pub(crate) fn elapsed(&self) -> Duration {
         self.started.elapsed()
     }
 
     /// The request's context.
-    pub(super) fn context(&self) -> &Rc<Context> {
+    pub(crate) fn context(&self) -> &Rc<Context> {
         &self.context
     }
 
@@ -192,7 +191,7 @@ impl Outcome {
     }
 
     /// Notes the stage. `path` is the path within it, if the caller's names the API as well.
-    pub(super) fn located(
+    pub(crate) fn located(
         &mut self,
         stage: &Arc<CompiledStage>,
         side: Side,
@@ -202,27 +201,27 @@ impl Outcome {
     }
 
     /// Notes that the request is for an HTTP API.
-    pub(super) fn for_http_api(&mut self) {
+    pub(crate) fn for_http_api(&mut self) {
         self.context_mut().for_http_api();
     }
 
     /// Notes the custom domain name that the request was sent to.
-    pub(super) fn came_by(&mut self, domain: Arc<BasePaths>) {
+    pub(crate) fn came_by(&mut self, domain: Arc<BasePaths>) {
         self.context_mut().came_by(domain);
     }
 
     /// Notes who has presented a certificate that the trust store of the domain name has verified.
-    pub(super) fn verified(&mut self, client: Rc<TlsClient>) {
+    pub(crate) fn verified(&mut self, client: Rc<TlsClient>) {
         self.context_mut().verified(client);
     }
 
     /// Notes that another side of the stage serves the request, where its method is not known yet.
-    pub(super) fn changed_side(&mut self, side: Side) {
+    pub(crate) fn changed_side(&mut self, side: Side) {
         self.context_mut().changed_side(side);
     }
 
     /// Notes the method and the path parameters.
-    pub(super) fn routed(
+    pub(crate) fn routed(
         &mut self,
         request: &Request,
         method: &Arc<CompiledMethod>,
@@ -232,12 +231,12 @@ impl Outcome {
     }
 
     /// Notes that the request asks for a WebSocket connection.
-    pub(super) fn connecting(&mut self, event: SocketEvent) {
+    pub(crate) fn connecting(&mut self, event: SocketEvent) {
         self.context_mut().connecting(event);
     }
 
     /// Notes the route of a connection's event.
-    pub(super) fn routed_event(&mut self, route: &Arc<CompiledRoute>) {
+    pub(crate) fn routed_event(&mut self, route: &Arc<CompiledRoute>) {
         self.context_mut().routed_event(&route.method);
         if let Some(log) = &mut self.log
             && route.hides_data
@@ -248,22 +247,22 @@ impl Outcome {
     }
 
     /// The route of a connection's event, if one was found.
-    pub(super) fn route(&self) -> Option<&CompiledRoute> {
+    pub(crate) fn route(&self) -> Option<&CompiledRoute> {
         self.route.as_deref()
     }
 
     /// Notes the API key's access to the stage.
-    pub(super) fn keyed(&mut self, key: &Arc<KeyAccess>) {
+    pub(crate) fn keyed(&mut self, key: &Arc<KeyAccess>) {
         self.context_mut().keyed(key);
     }
 
     /// Keeps an authorizer's answer for the phase that lets the caller in.
-    pub(super) fn asked(&mut self, answer: AuthorizerAnswer) {
+    pub(crate) fn asked(&mut self, answer: AuthorizerAnswer) {
         self.asked = Some(Box::new(answer));
     }
 
     /// The answer that an authorizer has given to this request already.
-    pub(super) fn answer_of(
+    pub(crate) fn answer_of(
         &mut self,
         authorizer: &Arc<CompiledAuthorizer>,
     ) -> Option<Result<Authorized, Denied>> {
@@ -272,57 +271,57 @@ impl Outcome {
     }
 
     /// Notes what the authorizer said of the caller.
-    pub(super) fn authorized(&mut self, authorized: Authorized) {
+    pub(crate) fn authorized(&mut self, authorized: Authorized) {
         self.context_mut().let_in(authorized);
     }
 
     /// Notes who has signed the request, whose head is without the signature from here on.
-    pub(super) fn signed(&mut self, request: &Request, caller: &Rc<KnownCaller>) {
+    pub(crate) fn signed(&mut self, request: &Request, caller: &Rc<KnownCaller>) {
         self.context_mut().signed(request, caller);
     }
 
     /// Notes the permissions that who has signed the request to connect has now.
-    pub(super) fn refreshed(&mut self, caller: Option<Rc<KnownCaller>>) {
+    pub(crate) fn refreshed(&mut self, caller: Option<Rc<KnownCaller>>) {
         self.context_mut().refreshed(caller);
     }
 
     /// Sets `$context` variables that an operator supplied for a test invocation.
-    pub(super) fn given(&mut self, variables: Strings) {
+    pub(crate) fn given(&mut self, variables: Strings) {
         self.context_mut().give(variables);
     }
 
     /// Sets the X-Ray trace ID that responses carry.
-    pub(super) fn set_trace_id(&mut self, trace: &str) {
+    pub(crate) fn set_trace_id(&mut self, trace: &str) {
         self.trace_id = Some(trace.to_owned());
     }
 
     /// Sets the response's `Warning` header.
-    pub(super) fn warned(&mut self, warning: HeaderValue) {
+    pub(crate) fn warned(&mut self, warning: HeaderValue) {
         self.warning = Some(warning);
     }
 
     /// Sets the `WWW-Authenticate` header of an HTTP API's response.
-    pub(super) fn challenged(&mut self, challenge: Option<String>) {
+    pub(crate) fn challenged(&mut self, challenge: Option<String>) {
         self.challenge = challenge;
     }
 
     /// Notes whether the cache had the response.
-    pub(super) fn looked_up(&mut self, is_hit: bool) {
+    pub(crate) fn looked_up(&mut self, is_hit: bool) {
         self.was_cached = Some(is_hit);
     }
 
     /// Whether the cache had the response, if it was asked.
-    pub(super) fn was_cached(&self) -> Option<bool> {
+    pub(crate) fn was_cached(&self) -> Option<bool> {
         self.was_cached
     }
 
     /// Notes the duration of the integration's call.
-    pub(super) fn integrated(&mut self, took: Duration) {
+    pub(crate) fn integrated(&mut self, took: Duration) {
         self.integration = Some(took);
     }
 
     /// Notes the integration's response.
-    pub(super) fn integration_answered(&mut self, answer: &http1::Answer) {
+    pub(crate) fn integration_answered(&mut self, answer: &http1::Answer) {
         self.integration_status = Some(answer.status);
         if self.context.stage().is_some_and(|stage| stage.access_log.is_some()) {
             self.integration_request = answer.headers.last_text(Known::RequestId).map(Box::from);
@@ -331,52 +330,52 @@ impl Outcome {
 
     /// Notes Lambda's response to an invocation. Its X-Ray trace ID is the caller's, completed
     /// (docs/aws-behaviour/responses.md#headers).
-    pub(super) fn invoked(&mut self, answer: &http1::Answer) {
+    pub(crate) fn invoked(&mut self, answer: &http1::Answer) {
         if let Some(trace) = answer.headers.last_text(Known::TraceId) {
             self.trace_id = Some(spelled_trace_id(trace));
         }
     }
 
     /// Notes the status that the integration's function returned.
-    pub(super) fn function_said(&mut self, status: StatusCode) {
+    pub(crate) fn function_said(&mut self, status: StatusCode) {
         self.function_status = Some(status);
     }
 
     /// The status that the integration's function returned.
-    pub(super) fn function_status(&self) -> Option<StatusCode> {
+    pub(crate) fn function_status(&self) -> Option<StatusCode> {
         self.function_status
     }
 
     /// The request ID that the integration assigned.
-    pub(super) fn integration_request(&self) -> Option<&str> {
+    pub(crate) fn integration_request(&self) -> Option<&str> {
         self.integration_request.as_deref()
     }
 
     /// The X-Ray trace ID, if responses carry one.
-    pub(super) fn trace_id(&self) -> Option<&str> {
+    pub(crate) fn trace_id(&self) -> Option<&str> {
         self.trace_id.as_deref()
     }
 
     /// Duration of the integration's call, if it was called.
-    pub(super) fn integration_latency(&self) -> Option<Duration> {
+    pub(crate) fn integration_latency(&self) -> Option<Duration> {
         self.integration
     }
 
     /// Status of the integration's response, if there was one.
-    pub(super) fn integration_status(&self) -> Option<StatusCode> {
+    pub(crate) fn integration_status(&self) -> Option<StatusCode> {
         self.integration_status
     }
 
     /// Whether the integration failed: it answered with a status of 5xx, or not in a way that could
     /// be passed on.
-    pub(super) fn has_integration_failed(&self, refusal: Option<&Refusal>) -> bool {
+    pub(crate) fn has_integration_failed(&self, refusal: Option<&Refusal>) -> bool {
         let mut statuses = self.integration_status.into_iter().chain(self.function_status);
         statuses.any(|status| status.is_server_error())
             || (refusal.is_some() && self.integration.is_some())
     }
 
     /// Notes why the request was refused, for the logs; the caller learns less.
-    pub(super) fn refused(&mut self, refusal: &Refusal) {
+    pub(crate) fn refused(&mut self, refusal: &Refusal) {
         self.reason = Some(refusal.reason.clone().into_owned());
         if let Some(log) = &mut self.log {
             log.write(&Line::Failed(&refusal.reason));
@@ -386,7 +385,7 @@ impl Outcome {
     }
 
     /// Adds the headers that every response has.
-    pub(super) fn mark(&self, reply: &mut Reply) {
+    pub(crate) fn mark(&self, reply: &mut Reply) {
         if self.context.socket().is_some() {
             return self.mark_event(reply);
         }
@@ -420,7 +419,7 @@ impl Outcome {
     }
 
     /// Records the request's metrics, once it is answered.
-    pub(super) fn record(&self, reply: &Reply, latency: Duration) {
+    pub(crate) fn record(&self, reply: &Reply, latency: Duration) {
         let status = reply.status.as_u16();
         let place = self.context.stage().zip(self.context.side());
         match place.zip(self.context.method()) {
@@ -443,7 +442,7 @@ impl Outcome {
     }
 
     /// Writes a debug line about a connection's event.
-    pub(super) fn logged_event(&self, status: StatusCode) {
+    pub(crate) fn logged_event(&self, status: StatusCode) {
         if !tracing::enabled!(tracing::Level::DEBUG) {
             return;
         }

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 
-use crate::execute::context::Context;
+use crate::execute::state::Context;
 use crate::integration::lambda;
 use crate::message::{Details, Refusal};
 use crate::stage::Rights;

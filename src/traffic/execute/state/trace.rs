@@ -14,31 +14,31 @@ use turnpike_observe::trace_context::{other_parts, w3c_header, xray_header};
 /// The trace that a request belongs to.
 pub(crate) struct Trace {
     /// The trace's ID.
-    pub(super) id: u128,
+    pub(crate) id: u128,
     /// The span that calls come from: the request's, and later the integration's.
-    pub(super) current: Cell<u64>,
+    pub(crate) current: Cell<u64>,
     /// `traceparent` with that span. X-Ray's header takes its digits from here.
     header: Cell<[u8; 55]>,
     /// Whether it is the trace of the caller's `traceparent`, to which `tracestate` belongs.
-    pub(super) has_state: bool,
+    pub(crate) has_state: bool,
     /// What is recorded, if the request is sampled.
-    pub(super) recording: Option<Box<RefCell<Recording>>>,
+    pub(crate) recording: Option<Box<RefCell<Recording>>>,
 }
 
 /// What is known of the spans of a sampled request.
 #[derive(Default)]
-pub(super) struct Recording {
-    pub(super) span: u64,
-    pub(super) parent: Option<u64>,
-    pub(super) rule: Option<Arc<str>>,
+pub(crate) struct Recording {
+    pub(crate) span: u64,
+    pub(crate) parent: Option<u64>,
+    pub(crate) rule: Option<Arc<str>>,
     /// The phases that are over, each with its end.
-    pub(super) phases: Vec<(&'static str, Instant)>,
-    pub(super) call: Option<Call>,
+    pub(crate) phases: Vec<(&'static str, Instant)>,
+    pub(crate) call: Option<Call>,
 }
 
 impl Trace {
     /// The trace of a request whose span has the ID `span`.
-    pub(super) fn new(
+    pub(crate) fn new(
         id: u128,
         span: u64,
         has_state: bool,
@@ -74,7 +74,7 @@ impl Trace {
     }
 
     /// Notes the call of the integration.
-    pub(super) fn called(&self, call: impl FnOnce() -> Call) {
+    pub(crate) fn called(&self, call: impl FnOnce() -> Call) {
         if let Some(recording) = &self.recording {
             recording.borrow_mut().call = Some(call());
         }
@@ -101,7 +101,7 @@ impl Trace {
 
 impl Recording {
     /// Ends a phase, or prolongs it if it is the last one.
-    pub(super) fn end(&mut self, phase: &'static str, at: Instant) {
+    pub(crate) fn end(&mut self, phase: &'static str, at: Instant) {
         self.phases.pop_if(|(last, _)| *last == phase);
         self.phases.push((phase, at));
     }

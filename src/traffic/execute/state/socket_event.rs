@@ -32,13 +32,13 @@ pub(crate) const NAMES: [&str; 13] = [
 /// An event of a connection. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct SocketEvent {
-    pub(super) connection: Rc<Connection>,
-    pub(super) kind: Kind,
+    pub(crate) connection: Rc<Connection>,
+    pub(crate) kind: EventKind,
 }
 
 /// The type of an event, with what only that type has.
 #[derive(Clone)]
-pub(super) enum Kind {
+pub(crate) enum EventKind {
     /// A request to connect.
     Connect,
     /// A message from the client.
@@ -65,9 +65,9 @@ impl SocketEvent {
     /// AWS's name of the event type.
     pub(crate) fn name(&self) -> &'static str {
         match self.kind {
-            Kind::Connect => "CONNECT",
-            Kind::Message { .. } => "MESSAGE",
-            Kind::Disconnect { .. } => "DISCONNECT",
+            EventKind::Connect => "CONNECT",
+            EventKind::Message { .. } => "MESSAGE",
+            EventKind::Disconnect { .. } => "DISCONNECT",
         }
     }
 
@@ -78,25 +78,25 @@ impl SocketEvent {
 
     /// The message, if the event is one.
     pub(crate) fn message(&self) -> Option<&Bytes> {
-        if let Kind::Message { body, .. } = &self.kind { Some(body) } else { None }
+        if let EventKind::Message { body, .. } = &self.kind { Some(body) } else { None }
     }
 
     /// Whether the event is a binary message, in base64.
     pub(crate) fn is_base64(&self) -> bool {
-        matches!(self.kind, Kind::Message { is_base64: true, .. })
+        matches!(self.kind, EventKind::Message { is_base64: true, .. })
     }
 
     /// The message as JSON, or why it can't be read as such. An event without a message is no JSON.
     pub(crate) fn document(&self) -> Result<&Rc<Document>, Unread> {
         match &self.kind {
-            Kind::Message { document, .. } => document.as_ref().map_err(|error| *error),
-            Kind::Connect | Kind::Disconnect { .. } => Err(Unread::NotJson),
+            EventKind::Message { document, .. } => document.as_ref().map_err(|error| *error),
+            EventKind::Connect | EventKind::Disconnect { .. } => Err(Unread::NotJson),
         }
     }
 
     /// Close code and reason, if the event is a disconnect.
     pub(crate) fn end(&self) -> Option<(u16, &str)> {
-        if let Kind::Disconnect { code, reason } = &self.kind {
+        if let EventKind::Disconnect { code, reason } = &self.kind {
             Some((*code, reason))
         } else {
             None
@@ -106,9 +106,9 @@ impl SocketEvent {
     /// The names of the event's `$context` variables.
     pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> {
         let own = match self.kind {
-            Kind::Connect => &[][..],
-            Kind::Message { .. } => &["isBase64Encoded", "messageId"],
-            Kind::Disconnect { .. } => &["disconnectReason", "disconnectStatusCode"],
+            EventKind::Connect => &[][..],
+            EventKind::Message { .. } => &["isBase64Encoded", "messageId"],
+            EventKind::Disconnect { .. } => &["disconnectReason", "disconnectStatusCode"],
         };
         NAMES.into_iter().chain(own.iter().copied())
     }
@@ -130,15 +130,15 @@ impl SocketEvent {
             // For events both IDs are the same.
             "requestId" | "extendedRequestId" => Cow::Owned(short_id(head.extended)),
             "messageId" => match &self.kind {
-                Kind::Message { id, .. } => Cow::Owned(short_id(*id)),
-                Kind::Connect | Kind::Disconnect { .. } => return None,
+                EventKind::Message { id, .. } => Cow::Owned(short_id(*id)),
+                EventKind::Connect | EventKind::Disconnect { .. } => return None,
             },
             // An extension: AWS has no binary messages.
             "isBase64Encoded" => match &self.kind {
-                Kind::Message { is_base64, .. } => {
+                EventKind::Message { is_base64, .. } => {
                     Cow::Borrowed(if *is_base64 { "true" } else { "false" })
                 }
-                Kind::Connect | Kind::Disconnect { .. } => return None,
+                EventKind::Connect | EventKind::Disconnect { .. } => return None,
             },
             "disconnectStatusCode" => Cow::Owned(self.end()?.0.to_string()),
             "disconnectReason" => Cow::Borrowed(self.end()?.1),

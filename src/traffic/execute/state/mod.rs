@@ -1,0 +1,24 @@
+//! The state of a request, which all phases share: its [`Context`], its [`Outcome`], and the values
+//! that each phase passes to the next ([`steps`]). Nothing here imports a phase.
+
+mod connection;
+mod context;
+mod outcome;
+mod overrides;
+mod owner;
+pub(super) mod request_time;
+mod socket_event;
+mod steps;
+mod trace;
+
+pub use connection::{Connection, ConnectionRecord};
+pub(super) use context::{Context, NAMES, PROTOCOL};
+pub(super) use outcome::{AuthorizerAnswer, Outcome};
+pub(super) use overrides::Overrides;
+pub use owner::{Owner, PrivateNetwork};
+pub(super) use socket_event::{EventKind, SocketEvent};
+pub(super) use steps::{
+    Accepted, Admitted, Answer, Answered, Author, Call, Form, Keyed, Located, Mapped, Prepared,
+    Routed, ServiceCall,
+};
+pub(super) use trace::{Recording, Trace};
