@@ -47,7 +47,7 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
         match policy.unauthorized.filter(|_| !may_invalidate(&accepted.routed, context)) {
             None => {
                 policy.misses.increment(1);
-                outcome.looked_up(false);
+                outcome.was_cached = Some(false);
                 let reservation = policy.cache.reserve(key);
                 outcome.decided("cache", |_| {
                     "passed over: the caller wants a fresh answer".to_owned()
@@ -61,12 +61,12 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
     }
     let looked = policy.cache.look_up(key).await;
     if is_ignored {
-        outcome.warned(IGNORED);
+        outcome.warning = Some(IGNORED);
     }
     match looked {
         Lookup::Hit(entry) => {
             policy.hits.increment(1);
-            outcome.looked_up(true);
+            outcome.was_cached = Some(true);
             outcome.decided("cache", |_| "hit: the endpoint is not asked".to_owned());
             Ok(Found::Answer(Reply {
                 status: entry.status,
@@ -76,7 +76,7 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
         }
         Lookup::Miss(reservation) => {
             policy.misses.increment(1);
-            outcome.looked_up(false);
+            outcome.was_cached = Some(false);
             outcome.decided("cache", |_| "miss".to_owned());
             Ok(Found::Nothing(accepted, Some(reservation)))
         }
@@ -88,14 +88,14 @@ fn key(policy: &CachePolicy, context: &Context) -> Option<Arc<str>> {
     let (sources, head) = (Sources::new(context), context.head());
     let values = policy.parameters.iter().map(|source| match source {
         // A cookie that is not ASCII tells callers apart, too.
-        Source::HeaderAll(name) if context.is_http_api() => head
+        Source::HeaderAll(name) if context.kind.is_http() => head
             .headers
             .all(name)
             .map(|value| value.as_bytes().escape_ascii().to_string() + "\n")
             .collect(),
         source => sources.text(source).unwrap_or_default(),
     });
-    if !context.is_http_api() {
+    if !context.kind.is_http() {
         return Some(policy.key(values));
     }
     (head.method == Method::GET)
@@ -127,7 +127,7 @@ pub(super) async fn keep(
     let policy: Option<&CachePolicy> =
         outcome.context().method().and_then(|method| method.staged.cache.as_ref());
     let Some(policy) = policy else { return Ok(()) };
-    if outcome.context().is_http_api() && !is_reusable(reply, policy) {
+    if outcome.context().kind.is_http() && !is_reusable(reply, policy) {
         return Ok(());
     }
     reply.body = reply.body.take().gathered(MAX_CACHED_BODY).await.map_err(broken)?;
@@ -152,7 +152,7 @@ fn wants_fresh(context: &Context) -> bool {
 /// Whether the caller has signed the request and may invalidate what is cached for it
 /// (docs/aws-behaviour/responses.md#caching).
 fn may_invalidate(routed: &Routed, context: &Context) -> bool {
-    let Some(caller) = context.caller() else { return false };
+    let Some(caller) = context.caller.as_ref() else { return false };
     let arn = policy::method_arn(context, &routed.path);
     let Ok(policy) = resource_policy::of_api(routed, context) else { return false };
     decide(caller, &|key| context.condition(key), (INVALIDATE, &arn), policy).is_allowed()

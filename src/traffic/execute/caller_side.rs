@@ -30,7 +30,7 @@ pub(super) async fn choose(
 }
 
 fn on_side(located: Located, side: Side, outcome: &mut Outcome) -> Result<Located, Refusal> {
-    outcome.changed_side(side);
+    outcome.context_mut().changed_side(side);
     outcome.decided("canary", |_| match side {
         Side::Base => "the caller stays with the stage's own deployment".to_owned(),
         Side::Canary => "the caller is served by the canary".to_owned(),

@@ -57,7 +57,7 @@ pub(crate) fn refused(error: lambda::Error) -> Refusal {
 /// The refusal for an integration whose credentials name no identity to sign as.
 pub(crate) fn nobody(rights: &Rights, context: &Context) -> Refusal {
     match rights {
-        Rights::Caller if context.caller().is_some() => Refusal::configuration(
+        Rights::Caller if context.caller.is_some() => Refusal::configuration(
             "the integration is called by the rights of its caller, whom AWS does not know: only functions that run \
              on this cluster can be",
         ),

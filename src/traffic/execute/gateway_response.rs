@@ -20,7 +20,7 @@ use turnpike_model::rest::GatewayResponseType;
 /// HTTP APIs say less (docs/aws-behaviour/http-apis.md#errors).
 pub(super) fn reword(refusal: Refusal, context: &Context) -> Refusal {
     use GatewayResponseType as Type;
-    if !context.is_http_api() {
+    if !context.kind.is_http() {
         return refusal;
     }
     let target = context.method().and_then(|method| Some(&method.target()?.kind));
@@ -48,7 +48,7 @@ pub(super) fn reword(refusal: Refusal, context: &Context) -> Refusal {
 /// The response to a refused request, customized if the API does so. A REST API always refuses a
 /// request that is too large in plain text, as at AWS.
 pub(super) fn render(refusal: &Refusal, context: &Context) -> Reply {
-    if context.is_http_api() {
+    if context.kind.is_http() {
         let mut headers = Headers::default();
         headers.append(Known::ContentType, FieldValue::JSON);
         let body = Bytes::from(format!("{{\"message\":{}}}", message_string(refusal)));

@@ -180,10 +180,10 @@ impl Invoker {
         Box::pin(async move {
             let (routed, path_parameters) = trial.route(self.clock.since_epoch(), &self.tls)?;
             let log = ExecutionLog::new(routed.request.id.to_string(), self.clock.clone());
-            let mut outcome =
-                Outcome::new(&self.owner, &routed.request, Instant::now()).with_log(log);
-            outcome.located(&routed.stage, Side::Base, None);
-            outcome.routed(&routed.request, &routed.method, path_parameters);
+            let mut outcome = Outcome::new(&self.owner, &routed.request, Instant::now());
+            outcome.begin_log(log);
+            outcome.context_mut().located(&routed.stage, Side::Base, None);
+            outcome.context_mut().routed(&routed.request, &routed.method, path_parameters);
             let backends = self.backends();
             let run = Box::pin(perform(Admitted(Box::new(routed)), &backends, &mut outcome));
             let result = tokio::time::timeout(DEADLINE, run)
@@ -236,9 +236,10 @@ impl Invoker {
                 Body::Empty,
             );
             let log = ExecutionLog::new(request.id.to_string(), self.clock.clone());
-            let mut outcome = Outcome::new(&self.owner, &request, Instant::now()).with_log(log);
-            outcome.located(&Arc::new(stage), Side::Base, None);
-            outcome.given(sample.context);
+            let mut outcome = Outcome::new(&self.owner, &request, Instant::now());
+            outcome.begin_log(log);
+            outcome.context_mut().located(&Arc::new(stage), Side::Base, None);
+            outcome.context_mut().give(sample.context);
             let compiled = CompiledAuthorizer::new(authorizer, &sample.variables);
             let arn = policy::method_arn(outcome.context(), &path);
             // Without a method there are no scopes: only identity tokens are accepted.

@@ -14,7 +14,7 @@ const REMAPPED: &str = "x-amzn-Remapped-";
 /// Renames and drops headers as AWS does, and adds a content type if a mapping gave none.
 pub(super) fn finish(mapped: Mapped, outcome: &mut Outcome) -> Reply {
     let mut headers = Headers::default();
-    if outcome.context().is_http_api() {
+    if outcome.context().kind.is_http() {
         headers.append_from(&mapped.headers, |name| !is_of_hop(name) && !name.is(Known::Date));
     } else {
         headers.append_prefixed_from(&mapped.headers, |name| {

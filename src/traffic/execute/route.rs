@@ -46,7 +46,7 @@ pub(super) fn look_up(
         }
     };
     let method = Arc::clone(found.method);
-    outcome.routed(request, &method, found.parameters);
+    outcome.context_mut().routed(request, &method, found.parameters);
     outcome.decided("route", |context| {
         let parameters: Vec<String> = context
             .path_parameters()

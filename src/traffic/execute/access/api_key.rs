@@ -60,7 +60,7 @@ pub(crate) fn identify(
             }
         }));
     };
-    outcome.keyed(&key);
+    outcome.context_mut().key = Some(Arc::clone(&key));
     outcome.decided("API key", |_| format!("key {} of usage plan {}", key.id(), key.plan()));
     Ok(Keyed { admitted, key: Some(key) })
 }
@@ -98,7 +98,7 @@ pub(crate) fn of_message(
     if !method.api_key_required {
         return Ok(None);
     }
-    let shown = outcome.context().key();
+    let shown = outcome.context().key.as_ref();
     let key = match shown {
         Some(key) if !key.is_current() => {
             key_cache.access(key.value(), &stage.api, &stage.name).map_err(unreadable)?

@@ -141,7 +141,7 @@ async fn invoke(
     let event = |reader| event(step, identity, &context, &trace, reader);
     let variable = |name: &str| context.variable(name).unwrap_or_default();
     let place = format!("{}/authorizers/{}", variable("apiId"), step.authorizer.model.id);
-    let timeout = if context.is_http_api() { HTTP_TIMEOUT } else { TIMEOUT };
+    let timeout = if context.kind.is_http() { HTTP_TIMEOUT } else { TIMEOUT };
     let wish = Wish {
         payload: Bytes::from(event(Reader::Function)),
         source_arn: &arn::invoked(context.region(), &variable("accountId"), &place),
@@ -160,7 +160,7 @@ async fn invoke(
     let answered = tokio::time::timeout(timeout, async {
         let answer = backends.lambda.invoke(&backends.client, invocation, sending).await?;
         let http1::Answer { status, headers, body } = answer;
-        let most = if context.socket().is_some() { MAX_KEPT_ANSWER } else { MAX_ANSWER };
+        let most = if context.kind.is_websocket() { MAX_KEPT_ANSWER } else { MAX_ANSWER };
         let body = body.whole(most).await.map_err(|error| Failure::Body(error.to_string()))?;
         Ok::<_, Failure>(http1::Answer { status, headers, body: Body::Whole(body) })
     });
@@ -192,7 +192,7 @@ fn event(
         return Event { context, path: step.path, trace, payload, reader }
             .of_authorizer(step.arn, identity);
     }
-    match (step.authorizer.model.kind, context.socket()) {
+    match (step.authorizer.model.kind, context.kind.event()) {
         (_, Some(event)) => socket_event::asking(event, context, step.arn, trace, reader),
         (AuthorizerType::Request, None) => {
             event::of_request(context, step.path, step.arn, trace, reader)

@@ -84,12 +84,12 @@ async fn permission(
         }
     };
     if let (Err(denied), Some(_)) = (&answer, &authorizer.issuers) {
-        outcome.challenged(denied.challenge(&routed.method.scopes));
+        outcome.challenge = denied.challenge(&routed.method.scopes);
     }
     let authorized = answer.map_err(|denied| refused(&denied))?;
     // From here on every response may mention the caller, refusals too.
     let permission = Arc::clone(&authorized.permission);
-    outcome.authorized(authorized);
+    outcome.context_mut().let_in(authorized);
     Ok(permission)
 }
 

@@ -15,7 +15,7 @@ pub(crate) fn method_arn(context: &Context, path: &str) -> String {
     let variable = |name: &str| context.variable(name).unwrap_or_default();
     let path = path.trim_start_matches('/');
     let (api, stage) = (variable("apiId"), variable("stage"));
-    let place = match context.socket() {
+    let place = match context.kind.event() {
         Some(_) => [&*api, &stage, &variable("routeKey")].join("/"),
         None => [&*api, &stage, context.head().method.as_str(), path].join("/"),
     };

@@ -32,7 +32,7 @@ pub(super) async fn authorize(
     outcome: &mut Outcome,
 ) -> Result<(), Refusal> {
     let caller = authenticate(&mut routed.request, callers, backends, outcome).await?;
-    outcome.signed(&routed.request, &caller);
+    outcome.context_mut().signed(&routed.request, &caller);
     let resource = policy::checked_arn(outcome.context(), &routed.path)?;
     let ruling = rule(routed, &caller, &resource, outcome.context())?;
     if ruling.is_allowed() {
@@ -82,13 +82,13 @@ fn rule(
 /// Looks up the permissions that the caller who has signed the request to connect has now, for what
 /// follows of an event. Refuses callers who are not known any more; they have none.
 pub(crate) fn refresh(callers: &CallerCache, outcome: &mut Outcome) -> Result<(), Refusal> {
-    let Some(caller) = outcome.context().caller() else { return Ok(()) };
+    let Some(caller) = outcome.context().caller.as_ref() else { return Ok(()) };
     let found = callers.again(caller);
     let refusal = found
         .as_ref()
         .err()
         .map(|error| Refusal::forbidden(format!("the caller is not known any more: {error}")));
-    outcome.refreshed(found.ok());
+    outcome.context_mut().caller = found.ok();
     refusal.map_or(Ok(()), Err)
 }
 
@@ -97,7 +97,7 @@ pub(crate) fn refresh(callers: &CallerCache, outcome: &mut Outcome) -> Result<()
 pub(crate) fn check_message(callers: &CallerCache, outcome: &mut Outcome) -> Result<(), Refusal> {
     refresh(callers, outcome)?;
     let context = outcome.context();
-    let Some(caller) = context.caller().map(Rc::clone) else { return Ok(()) };
+    let Some(caller) = context.caller.clone() else { return Ok(()) };
     let resource = policy::method_arn(context, "");
     let condition = |key: &str| context.condition(key);
     let ruling = decide(&caller, &condition, (policy::INVOKE, &resource), None);

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use http::StatusCode;
 
 use super::backends::Limits;
-use super::state::{Form, Located, Outcome};
+use super::state::{ApiKind, Form, Located, Outcome};
 use crate::message::{Details, Refusal, Request};
 use crate::stage::{CompiledStage, Directory, Side};
 use address::Address;
@@ -43,9 +43,9 @@ pub(super) fn locate(
         }
         // Verified by the trust store of this very domain name.
         if let Some(client) = request.client.clone().filter(|_| base_paths.needs_certificate()) {
-            outcome.verified(client);
+            outcome.context_mut().client = Some(client);
         }
-        outcome.came_by(base_paths);
+        outcome.context_mut().domain = Some(base_paths);
     }
     let side = match connection.filter(|_| stage.base.routes.is_some()) {
         Some(id) => stage.side_of_connection(id),
@@ -54,7 +54,7 @@ pub(super) fn locate(
     check_entrance(&stage, side, form, outcome)?;
     // At AWS the part that names the API is never a part of the caller's path.
     let shown = (form == Form::Other).then(|| Rc::clone(&path));
-    outcome.located(&stage, side, shown);
+    outcome.context_mut().located(&stage, side, shown);
     request.body.bound(limits.body).map_err(Refusal::body)?;
     Ok(Located { request, stage, side, path, form })
 }
@@ -79,7 +79,7 @@ fn find_stage(
     if found.is_none() && !directory.is_http_api(api) {
         return Err(Refusal::forbidden("there is no such API, or it has no such stage"));
     }
-    outcome.for_http_api();
+    outcome.context_mut().kind = ApiKind::Http;
     let (stage, path) =
         found.ok_or_else(|| Refusal::not_found("the API has no such stage with a deployment"))?;
     // Integrations get the path decoded, so routes and policies must see all its spellings as one.
@@ -92,7 +92,7 @@ fn note_protocol(directory: &Directory, request: &Request, outcome: &mut Outcome
     if domain_name::find(directory.names(), request, &mut None)
         .is_ok_and(|address| directory.is_http_api(&address.api))
     {
-        outcome.for_http_api();
+        outcome.context_mut().kind = ApiKind::Http;
     }
 }
 

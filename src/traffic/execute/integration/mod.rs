@@ -43,13 +43,13 @@ pub(super) async fn call(
             log_lines::sending(outcome, &call);
             let started = Instant::now();
             let result = backends.client.send_from(&mut call, started).await.map_err(refuse);
-            outcome.integrated(started.elapsed());
+            outcome.integration_latency = Some(started.elapsed());
             Answer::Http(result?)
         }
         Call::Aws(call) => {
             let started = Instant::now();
             let result = Box::pin(service::call(*call, &routed, backends, outcome)).await;
-            outcome.integrated(started.elapsed());
+            outcome.integration_latency = Some(started.elapsed());
             Answer::Http(result?)
         }
     };
@@ -66,7 +66,7 @@ async fn receive(
     backends: &Backends,
     outcome: &mut Outcome,
 ) -> Result<(), Refusal> {
-    let (limit, took) = (backends.limits.answer, outcome.integration_latency().unwrap_or_default());
+    let (limit, took) = (backends.limits.answer, outcome.integration_latency.unwrap_or_default());
     outcome.integration_answered(answer);
     if !routed.method.integration.streams() {
         answer.body.bound(limit).map_err(broken)?;
@@ -102,7 +102,7 @@ async fn invoke(
     let result =
         tokio::time::timeout(timeout, answering).await.unwrap_or_else(|_| Err(Refusal::timeout()));
     let took = started.elapsed();
-    outcome.integrated(took);
+    outcome.integration_latency = Some(took);
     let (answer, payload) = result?;
     outcome.integration_answered(&answer);
     outcome.invoked(&answer);
@@ -132,7 +132,7 @@ async fn stream(
     let deadline = started + invocation.call.timeout;
     let sending = |call: &http1::Call| log_lines::invocation(outcome, call, shown.as_deref());
     let answer = backends.lambda.invoke(&backends.client, invocation, sending).await;
-    outcome.integrated(started.elapsed());
+    outcome.integration_latency = Some(started.elapsed());
     let mut answer = answer.map_err(refused)?;
     outcome.invoked(&answer);
     if !answer.status.is_success() || answer.headers.last_text(FUNCTION_ERROR).is_some() {
@@ -142,7 +142,7 @@ async fn stream(
     }
     let mut mapped = streamed_answer::read(answer.body, deadline).await?;
     let took = started.elapsed();
-    outcome.integrated(took);
+    outcome.integration_latency = Some(took);
     if outcome.is_test() {
         mapped.body = Body::Whole(mapped.body.whole(MAX_TESTED).await.map_err(broken)?);
     }

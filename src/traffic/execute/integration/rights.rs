@@ -21,7 +21,7 @@ pub(crate) fn of_function<'r>(
     if let Some(identity) = rights.identity() {
         return Ok(identity);
     }
-    let caller = context.caller().filter(|_| *rights == Rights::Caller);
+    let caller = context.caller.as_ref().filter(|_| *rights == Rights::Caller);
     let own = backends.lambda.own(function, region).map_err(Refusal::configuration)?;
     let (Some(caller), Some(arn)) = (caller, own) else { return Err(nobody(rights, context)) };
     let ruling = decide(caller, &|key| context.condition(key), (INVOKE, &arn), None);

@@ -46,13 +46,13 @@ pub(crate) async fn prepare(
     let identity = of_function(&compiled.rights, named, context, backends)?;
     let body = backends.request_body(routed.request.take_body()).await?;
     // A message that is to be converted to binary must be valid base64.
-    if context.socket().is_some()
+    if context.kind.is_websocket()
         && compiled.content_handling == Some(ContentHandling::ConvertToBinary)
     {
         content::of_request(body.clone(), false, compiled.content_handling)
             .map_err(Refusal::configuration)?;
     }
-    let told = |context: &Context, reader| match (context.socket(), routed.method.target()) {
+    let told = |context: &Context, reader| match (context.kind.event(), routed.method.target()) {
         (Some(event), _) => {
             Ok(socket_event::told(event, context, trace, compiled.content_handling, reader))
         }
@@ -80,7 +80,7 @@ pub(crate) async fn prepare(
 /// The source ARN by which a function's permissions name the method or route that invokes it.
 pub(crate) fn source_arn(context: &Context) -> String {
     let variable = |name: &str| context.variable(name).unwrap_or_default();
-    let named = match context.socket().is_some()
+    let named = match context.kind.is_websocket()
         || context.method().is_some_and(CompiledMethod::is_default_route)
     {
         true => variable("routeKey").into_owned(),

@@ -41,7 +41,7 @@ pub(super) async fn prepare(
         CompiledIntegration::Http(http) => {
             let trace = trace_header(outcome.context());
             if !http.proxy {
-                outcome.set_trace_id(&trace);
+                outcome.trace_id = Some(trace.clone());
             }
             let context = outcome.context();
             Call::Http(
@@ -51,7 +51,7 @@ pub(super) async fn prepare(
         }
         CompiledIntegration::Lambda(function) => {
             let trace = trace_header(outcome.context());
-            outcome.set_trace_id(&trace);
+            outcome.trace_id = Some(trace.clone());
             let (invocation, shown) =
                 Box::pin(lambda_request::prepare(&mut routed, function, backends, &trace, outcome))
                     .await?;
@@ -59,7 +59,7 @@ pub(super) async fn prepare(
         }
         CompiledIntegration::Aws(service) => {
             let trace = trace_header(outcome.context());
-            outcome.set_trace_id(&trace);
+            outcome.trace_id = Some(trace.clone());
             let context = outcome.context();
             let calling = service_request::called(
                 &mut routed,
@@ -135,7 +135,7 @@ async fn mocked(
 ) -> Result<Option<i64>, Refusal> {
     let body = backends.request_body(routed.request.take_body()).await?;
     let content = convert(body, mock.content_handling, context)?;
-    let may_lack_status = mock.templates.is_empty() || context.socket().is_some();
+    let may_lack_status = mock.templates.is_empty() || context.kind.is_websocket();
     let said = match transform(&mock.templates, &content, document, context, overrides).await? {
         Some(rendered) => status_code(&rendered),
         // Without templates and a body there is no status, and the default response applies

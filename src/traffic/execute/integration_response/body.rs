@@ -35,7 +35,7 @@ pub(super) async fn map(
         return Ok(convert(body, &headers, handling, context)?.bytes);
     };
     // WebSocket messages have no content type.
-    if context.socket().is_none()
+    if !context.kind.is_websocket()
         && mapped.last(Known::ContentType).is_none()
         && let Ok(value) = HeaderValue::from_str(content_type)
     {
@@ -58,7 +58,7 @@ pub(super) async fn map(
 
 /// Whether the response is a binary WebSocket message.
 pub(super) fn is_bytes(response: &CompiledResponse, context: &Context) -> bool {
-    context.socket().is_some()
+    context.kind.is_websocket()
         && response.content_handling == Some(ContentHandling::ConvertToBinary)
 }
 
@@ -86,7 +86,7 @@ fn convert(
     context: &Context,
 ) -> Result<Content, Refusal> {
     // WebSocket connections are sent text only, whatever the response's content type.
-    if context.socket().is_some() {
+    if context.kind.is_websocket() {
         let is_text = simdutf8::basic::from_utf8(&body).is_ok();
         return content::of_response(body, !is_text, false, handling)
             .map_err(Refusal::configuration);

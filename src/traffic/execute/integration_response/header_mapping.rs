@@ -29,7 +29,7 @@ pub(super) fn map(
     context: &Context,
 ) -> Result<Headers, Refusal> {
     let Received { headers, body, .. } = received;
-    let more = if context.socket().is_some() { 0 } else { ADDED_LATER };
+    let more = if context.kind.is_websocket() { 0 } else { ADDED_LATER };
     let mut mapped = Headers::with_capacity(response.headers.len() + more);
     let refused =
         |error| Refusal::configuration(format_args!("Unable to transform response: {error}"));

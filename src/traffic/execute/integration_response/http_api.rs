@@ -26,7 +26,7 @@ pub(super) async fn map(
         (Answer::Lambda(payload), TargetKind::Function(format)) => {
             let (status, headers, body) = of_function(&payload, *format)?;
             drop(payload);
-            outcome.function_said(status);
+            outcome.function_status = Some(status);
             (status, headers, Body::Whole(backends.memory.hold(body).await?), Author::Function)
         }
         (Answer::Mock(status), _) => (

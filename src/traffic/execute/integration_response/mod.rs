@@ -105,7 +105,7 @@ async fn sort<'r>(
     let (responses, status, headers, mut body) = match (integration, answer) {
         (CompiledIntegration::Http(http), Answer::Http(answer)) if http.proxy => {
             let http1::Answer { status, headers, body } = answer;
-            let is_bytes = outcome.context().socket().is_some()
+            let is_bytes = outcome.context().kind.is_websocket()
                 && headers.last_text(Known::ContentType).is_some_and(is_octets);
             let author = Author::Backend;
             return Ok(Sorted::Passes(Mapped { status, headers, body, author, is_bytes }));
@@ -151,7 +151,7 @@ async fn sort<'r>(
 
 /// Records the status that a proxy integration's function returned.
 fn of_function(mapped: Mapped, outcome: &mut Outcome) -> Mapped {
-    outcome.function_said(mapped.status);
+    outcome.function_status = Some(mapped.status);
     outcome.decided("integration response", |_| {
         format!("the function's, status {}", mapped.status.as_u16())
     });

@@ -52,11 +52,11 @@ pub(crate) fn map(payload: &[u8], context: &Context) -> Result<Mapped, Refusal> 
         Some(end) => ProxyAnswer::read_head(&payload[..end])?,
     };
     // The function of a WebSocket route must give a status.
-    if context.socket().is_some() && answer.status.is_none() {
+    if context.kind.is_websocket() && answer.status.is_none() {
         return Err(Malformed.into());
     }
     let (status, headers) = (answer.status(), answer.fields()?);
-    let is_bytes = answer.is_base64 && context.socket().is_some();
+    let is_bytes = answer.is_base64 && context.kind.is_websocket();
     let body = answer.into_body(is_bytes || is_binary(&headers, context))?;
     Ok(Mapped { status, headers, body: Body::Whole(body), author: Author::Function, is_bytes })
 }

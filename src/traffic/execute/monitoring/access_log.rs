@@ -37,12 +37,12 @@ pub(super) fn write(
     line: &mut Vec<u8>,
 ) {
     let (context, head) = (outcome.context(), outcome.context().head());
-    match variable.common.filter(|_| context.socket().is_none()) {
-        Some(Common::Caller) if context.caller().is_none() => {}
+    match variable.common.filter(|_| !context.kind.is_websocket()) {
+        Some(Common::Caller) if context.caller.is_none() => {}
         // A verb is a token, which has nothing to escape.
         Some(Common::HttpMethod) => line.extend_from_slice(head.method.as_str().as_bytes()),
         Some(Common::Protocol) => line.extend_from_slice(PROTOCOL.as_bytes()),
-        Some(Common::RequestId) if context.is_http_api() => line.extend(head.http_id()),
+        Some(Common::RequestId) if context.kind.is_http() => line.extend(head.http_id()),
         Some(Common::RequestId) => {
             line.extend_from_slice(head.id.hyphenated().encode_lower(&mut [0; 36]).as_bytes())
         }
@@ -87,17 +87,15 @@ pub(super) fn value<'v>(
         "error.messageString" => Cow::Owned(Value::from(text(ending.refusal?)?).to_string()),
         "error.responseType" => Cow::Borrowed(ending.refusal?.response?.as_str()),
         "error.validationErrorString" => Cow::Borrowed(ending.refusal?.validation.as_deref()?),
-        "integration.latency" | "integrationLatency" => millis(outcome.integration_latency()?),
-        "integration.integrationStatus" | "integrationStatus" => {
-            code(outcome.integration_status()?)
-        }
-        "integration.status" => code(outcome.function_status().or(outcome.integration_status())?),
+        "integration.latency" | "integrationLatency" => millis(outcome.integration_latency?),
+        "integration.integrationStatus" | "integrationStatus" => code(outcome.integration_status?),
+        "integration.status" => code(outcome.function_status.or(outcome.integration_status)?),
         "integration.requestId" | "awsEndpointRequestId" => {
-            Cow::Borrowed(outcome.integration_request()?)
+            Cow::Borrowed(outcome.integration_request.as_deref()?)
         }
         // A failure before the call is not an error of the integration.
         "integration.error" | "integrationErrorMessage" => {
-            outcome.integration_latency()?;
+            outcome.integration_latency?;
             Cow::Borrowed(&*ending.refusal?.reason)
         }
         "authorizer.latency" => millis(outcome.context().authorized()?.latency),
@@ -105,7 +103,7 @@ pub(super) fn value<'v>(
             outcome.context().authorized()?;
             Cow::Borrowed("200")
         }
-        "authorizer.error" if outcome.context().is_http_api() => {
+        "authorizer.error" if outcome.context().kind.is_http() => {
             outcome.context().method()?.authorizer.as_ref()?;
             let is_authorizers = |refusal: &&Refusal| {
                 matches!(
@@ -115,7 +113,7 @@ pub(super) fn value<'v>(
             };
             Cow::Borrowed(&*ending.refusal.filter(is_authorizers)?.reason)
         }
-        "dataProcessed" if outcome.context().is_http_api() => {
+        "dataProcessed" if outcome.context().kind.is_http() => {
             Cow::Owned(outcome.context().data_processed(ending.length).to_string())
         }
         "xrayTraceId" => trace_id(outcome)?,
@@ -125,5 +123,5 @@ pub(super) fn value<'v>(
 
 fn trace_id(outcome: &Outcome) -> Option<Cow<'_, str>> {
     let own = outcome.context().trace().map(|trace| xray_id(trace.id()).into());
-    own.or(outcome.trace_id().map(Cow::Borrowed))
+    own.or(outcome.trace_id.as_deref().map(Cow::Borrowed))
 }

@@ -117,9 +117,10 @@ impl Explain {
             side: if context.side() == Some(Side::Canary) { "canary" } else { "base" }.to_owned(),
             deployment: variable("deploymentId"),
             verb: context
-                .socket()
+                .kind
+                .event()
                 .map_or_else(|| variable("httpMethod"), |event| event.name().to_owned()),
-            path: context.socket().map_or_else(|| variable("path"), |_| variable("routeKey")),
+            path: context.kind.event().map_or_else(|| variable("path"), |_| variable("routeKey")),
             resource: context.method().map(|method| method.resource_path.clone()),
             arrived: u64::try_from(context.head().arrived.as_millis()).unwrap_or(u64::MAX),
             took_micros: u64::try_from(took.as_micros()).unwrap_or(u64::MAX),

@@ -34,7 +34,7 @@ pub(crate) fn event(outcome: &mut Outcome, routed: &Routed) {
         return;
     }
     let context = outcome.context().clone();
-    let (Some(log), Some(event)) = (outcome.log(), context.socket()) else { return };
+    let (Some(log), Some(event)) = (outcome.log(), context.kind.event()) else { return };
     let variable = |name: &str| context.variable(name).unwrap_or_default();
     log.write(&Line::Starting { request: &context.request_id() });
     log.write(&Line::Route(&variable("routeKey")));

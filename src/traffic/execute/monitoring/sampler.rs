@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use arc_swap::ArcSwap;
 
-use crate::execute::state::Context;
+use crate::execute::state::{ApiKind, Context};
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_identity::policy::Wildcards;
 use turnpike_model::arn;
@@ -136,10 +136,9 @@ pub(super) fn service_name(context: &Context) -> String {
 /// The ARN of a request's stage.
 pub(super) fn stage_arn(context: &Context) -> String {
     let (Some(stage), region) = (context.stage(), context.region()) else { return String::new() };
-    let apis = if context.is_http_api() || context.socket().is_some() {
-        "::/apis/"
-    } else {
-        "::/restapis/"
+    let apis = match context.kind {
+        ApiKind::Rest => "::/restapis/",
+        ApiKind::Http | ApiKind::WebSocket(_) => "::/apis/",
     };
     let (api, name) = (stage.api.as_str(), stage.name.as_str());
     ["arn:", arn::partition(region), ":apigateway:", region, apis, api, "/stages/", name].concat()

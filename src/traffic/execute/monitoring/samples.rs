@@ -45,7 +45,7 @@ pub(crate) fn request(outcome: &Outcome, reply: &Reply, latency: Duration) {
     if !samples::is_on() || context.deployed().is_none_or(|deployed| deployed.routes.is_some()) {
         return;
     }
-    let [sixth, seventh] = match (context.is_http_api(), outcome.was_cached()) {
+    let [sixth, seventh] = match (context.kind.is_http(), outcome.was_cached) {
         (true, _) => {
             [u32::try_from(context.data_processed(reply.body.length())).unwrap_or(ABSENT), ABSENT]
         }
@@ -61,7 +61,7 @@ pub(crate) fn request(outcome: &Outcome, reply: &Reply, latency: Duration) {
             client,
             server,
             micros(Some(latency)),
-            micros(outcome.integration_latency()),
+            micros(outcome.integration_latency),
             sixth,
             seventh,
         ],
@@ -78,7 +78,7 @@ pub(crate) fn event(outcome: &Outcome, counts: [u32; 2], error: Option<SocketCou
     let [connects, messages] = counts.map(|count| if count == 0 { ABSENT } else { count });
     let [client, execution, integration] =
         [ClientError, ExecutionError, IntegrationError].map(|kind| u32::from(error == Some(kind)));
-    let latency = micros(outcome.integration_latency());
+    let latency = micros(outcome.integration_latency);
     record(
         outcome.context(),
         [connects, messages, client, execution, integration, latency, ABSENT],

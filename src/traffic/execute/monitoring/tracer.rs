@@ -126,11 +126,11 @@ fn sampled(
     let (context, mut recording, now) = (outcome.context(), recording.take(), Instant::now());
     match ending.refusal {
         Some(refusal) => recording.end(refuser(refusal, &recording, outcome), now),
-        None if context.socket().is_none() => recording.end("method_response", now),
+        None if !context.kind.is_websocket() => recording.end("method_response", now),
         None => {}
     }
     let arrived = context.head().arrived;
-    let (time, mut start) = (|at: Instant| arrived + (at - outcome.started()), arrived);
+    let (time, mut start) = (|at: Instant| arrived + (at - outcome.started), arrived);
     let phases = recording.phases.iter().map(|&(name, end)| Phase {
         id: if name == INTEGRATION && recording.call.is_some() {
             trace.current.get()
@@ -145,7 +145,7 @@ fn sampled(
         values.collect::<Vec<_>>().join(",")
     };
     let (status, latency) =
-        (outcome.integration_status().map(u16::from), outcome.integration_latency());
+        (outcome.integration_status.map(u16::from), outcome.integration_latency);
     Arc::new(Sampled {
         trace: trace.id,
         id: recording.span,
@@ -171,7 +171,7 @@ fn refuser(refusal: &Refusal, recording: &Recording, outcome: &Outcome) -> &'sta
         _ if outcome.context().method().is_none() => "route",
         ("integration_request", _) if recording.call.is_some() => INTEGRATION,
         (INTEGRATION, Some(Type::IntegrationFailure | Type::IntegrationTimeout)) => INTEGRATION,
-        (INTEGRATION, _) if outcome.integration_status().is_none() => INTEGRATION,
+        (INTEGRATION, _) if outcome.integration_status.is_none() => INTEGRATION,
         ("integration_request" | INTEGRATION | "integration_response", _) => "integration_response",
         (
             _,
@@ -207,7 +207,7 @@ fn request(context: &Context) -> Request {
     Request {
         id: context.request_id(),
         extended_id: variable("extendedRequestId").into_owned(),
-        verb: short(context.socket().map_or(head.method.as_str(), |event| event.name())),
+        verb: short(context.kind.event().map_or(head.method.as_str(), |event| event.name())),
         scheme: if head.secure { "https" } else { "http" },
         host: short(&head.host),
         port: head.port,
@@ -215,7 +215,8 @@ fn request(context: &Context) -> Request {
         client: variable("identity.sourceIp").into_owned(),
         agent: head.headers.last_text(Known::UserAgent).map(short),
         connection: context
-            .socket()
+            .kind
+            .event()
             .and_then(|_| context.variable("connectionId"))
             .map(Cow::into_owned),
     }

@@ -62,9 +62,9 @@ mod tests {
         ] {
             let request = Request::new(head(1), Body::Empty);
             let mut outcome = Outcome::new(&owner, &request, Instant::now());
-            outcome.located(&stage, side, None);
+            outcome.context_mut().located(&stage, side, None);
             if was_called {
-                outcome.integrated(Duration::ZERO);
+                outcome.integration_latency = Some(Duration::ZERO);
             }
             let status = refusal.as_ref().map_or(StatusCode::OK, |refusal| refusal.status);
             let ending = Ending { status, length: None, refusal: refusal.as_ref() };

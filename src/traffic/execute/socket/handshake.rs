@@ -13,7 +13,7 @@ use crate::execute::endpoint::{self};
 use crate::execute::method_request::check_parameters;
 use crate::execute::monitoring::log_lines;
 use crate::execute::state::{
-    Admitted, Connection, EventKind, Located, Outcome, Routed, SocketEvent,
+    Admitted, ApiKind, Connection, EventKind, Located, Outcome, Routed, SocketEvent,
 };
 use crate::execute::{Execute, gateway_response, method_response};
 use crate::message::{Refusal, Request};
@@ -65,8 +65,8 @@ impl Execute {
         }
         let connection =
             Connection::asked_for(id, &located.stage.api, &located.stage.name, &located.request);
-        outcome
-            .connecting(SocketEvent { connection: Rc::new(connection), kind: EventKind::Connect });
+        let event = SocketEvent { connection: Rc::new(connection), kind: EventKind::Connect };
+        outcome.context_mut().kind = ApiKind::WebSocket(event);
         self.monitor.begin(&mut outcome);
         let result = match handshake {
             Ok(()) => Box::pin(self.decide(located, id, &mut outcome)).await,
@@ -106,8 +106,8 @@ impl Execute {
         let head = Rc::clone(request.head());
         let connected = |outcome: &Outcome, headers: Headers, groups| {
             let authorized = outcome.context().authorization();
-            let caller = outcome.context().caller().map(Rc::clone);
-            let key = outcome.context().key().map(Arc::clone);
+            let caller = outcome.context().caller.clone();
+            let key = outcome.context().key.clone();
             let key =
                 key.or_else(|| api_key::shown_early(&head, &stage, &self.callers.keys, outcome));
             let connection = Connection::asked_for(id, &stage.api, &stage.name, &head);

@@ -144,8 +144,10 @@ fn select(routes: Option<&Routes>, outcome: &mut Outcome) -> Result<Arc<Compiled
     let (route, key) = {
         let context = outcome.context();
         // The expression can't select by a body that is not JSON.
-        let is_json =
-            context.socket().is_some_and(|event| event.document().err() != Some(Unread::NotJson));
+        let is_json = context
+            .kind
+            .event()
+            .is_some_and(|event| event.document().err() != Some(Unread::NotJson));
         let is_selectable = is_json || !routes.selection.reads_body();
         let key = is_selectable.then(|| of_event(&routes.selection, context)).transpose()?;
         let route = routes.of_message(key.as_deref()).map(Arc::clone);
@@ -176,7 +178,7 @@ async fn validate(
     let problems = match models.find(&key) {
         Some(model) => {
             let model = model.as_ref().map_err(Refusal::configuration)?;
-            let event = context.socket();
+            let event = context.kind.event();
             let body = event.and_then(|event| event.message()).cloned().unwrap_or_default();
             let document = event.map_or(Err(Unread::NotJson), |event| event.document());
             validator.problems(model, &body, document.map(|document| &**document)).await?

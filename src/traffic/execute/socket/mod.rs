@@ -31,19 +31,17 @@ impl Execute {
     /// Starts an event of an open connection. Returns the outcome, and the request that stands for
     /// the event in the phases.
     fn begin(&self, event: SocketEvent, happened: Instant) -> (Request, Outcome) {
-        let connection = &event.connection;
-        let head = connection.head(self.now());
+        let head = event.connection.head(self.now());
         let body = event.message().cloned().map_or(Body::Empty, Body::Whole);
         let request = Request::new(head, body);
-        let (authorized, key) = (connection.authorized.clone(), connection.key.clone());
-        let context = Context::of_event(&self.owner, &request, event, authorized, key);
+        let context = Context::of_event(&self.owner, &request, event);
         (request, Outcome::of(context, happened))
     }
 
     /// The current stage of a connection, and the side of its canary that the connection is on now:
     /// a new deployment and a change of the canary apply to open connections as well.
     fn stage_of(&self, outcome: &mut Outcome) -> Result<(Arc<CompiledStage>, Side), Refusal> {
-        let event = outcome.context().socket();
+        let event = outcome.context().kind.event();
         let found = event.and_then(|event| {
             let connection = event.connection();
             let stage = self.directory.find(connection.api.as_str(), connection.stage.as_str())?;
@@ -53,7 +51,7 @@ impl Execute {
         let found = found.filter(|(stage, _)| stage.base.routes.is_some());
         let (stage, side) =
             found.ok_or_else(|| Refusal::forbidden("the stage is not there any more"))?;
-        outcome.located(&stage, side, None);
+        outcome.context_mut().located(&stage, side, None);
         self.monitor.begin(outcome);
         Ok((stage, side))
     }
@@ -70,7 +68,7 @@ async fn perform(
 ) -> Result<Mapped, Refusal> {
     let method = Arc::clone(&route.method);
     let document =
-        outcome.context().socket().and_then(|event| event.document().ok()).map(Rc::clone);
+        outcome.context().kind.event().and_then(|event| event.document().ok()).map(Rc::clone);
     // Events have no path.
     let routed = Box::new(Routed { request, stage, method, path: Rc::default() });
     log_lines::event(outcome, &routed);

@@ -31,7 +31,8 @@ pub(super) fn message<'r>(
     let length = answer.map(|answer| answer.len() as u64);
     let bytes_in = outcome
         .context()
-        .socket()
+        .kind
+        .event()
         .and_then(|event| event.message())
         .map_or(0, |message| message.len() as u64);
     with_metrics(outcome, |metrics, place| metrics.message(place, bytes_in, length));
@@ -61,10 +62,10 @@ fn ended<'r>(
     outcome.logged_event(status);
     let ending = Ending { status, length, refusal };
     trial::record(outcome, &ending, in_trial(outcome, refusal));
-    if let Some(took) = outcome.integration_latency() {
+    if let Some(took) = outcome.integration_latency {
         with_metrics(outcome, |metrics, place| metrics.integrated(place, took));
     }
-    let statuses = [outcome.integration_status(), outcome.function_status()];
+    let statuses = [outcome.integration_status, outcome.function_status];
     let failed = statuses.into_iter().flatten().any(|status| status.as_u16() >= 400);
     let error = match refusal {
         _ if failed => Some(SocketCount::IntegrationError),
@@ -81,7 +82,7 @@ fn ended<'r>(
 /// none themselves. What the client did wrong is 400, whether it was refused here or by the
 /// integration with a status of 4xx. Any other failure is 500.
 fn in_trial(outcome: &Outcome, refusal: Option<&Refusal>) -> StatusCode {
-    let statuses = [outcome.integration_status(), outcome.function_status()];
+    let statuses = [outcome.integration_status, outcome.function_status];
     let statuses = statuses.into_iter().flatten().chain(refusal.map(|refusal| refusal.status));
     match statuses.max() {
         Some(status) if status.is_server_error() => StatusCode::INTERNAL_SERVER_ERROR,

@@ -6,6 +6,7 @@ use std::cell::OnceCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use super::connection::Connection;
 use super::owner::{Owner, PrivateNetwork};
 use super::request_time;
 use super::socket_event::SocketEvent;
@@ -89,6 +90,34 @@ const NETWORK: &[&str] = &["identity.vpceId", "identity.vpcId"];
 /// `$context.protocol`, for HTTP/2 as well (docs/aws-behaviour/requests.md#http2).
 pub(crate) const PROTOCOL: &str = "HTTP/1.1";
 
+/// The kind of API that a request is for.
+#[derive(Clone)]
+pub(crate) enum ApiKind {
+    /// A REST API, or an API that is not known yet.
+    Rest,
+    /// An HTTP API.
+    Http,
+    /// A WebSocket API, with the event that the request stands for.
+    WebSocket(SocketEvent),
+}
+
+impl ApiKind {
+    /// Whether the API is an HTTP API.
+    pub(crate) fn is_http(&self) -> bool {
+        matches!(self, Self::Http)
+    }
+
+    /// Whether the API is a WebSocket API.
+    pub(crate) fn is_websocket(&self) -> bool {
+        matches!(self, Self::WebSocket(_))
+    }
+
+    /// The event, if the API is a WebSocket API.
+    pub(crate) fn event(&self) -> Option<&SocketEvent> {
+        if let Self::WebSocket(event) = self { Some(event) } else { None }
+    }
+}
+
 /// What is known of a request so far.
 #[derive(Clone)]
 pub(crate) struct Context {
@@ -103,21 +132,19 @@ pub(crate) struct Context {
     /// What the method's authorizer said of the caller.
     authorized: Option<Rc<Authorized>>,
     /// The custom domain name that the request was sent to.
-    domain: Option<Arc<BasePaths>>,
+    pub(crate) domain: Option<Arc<BasePaths>>,
     /// Who has presented a certificate, if the domain name asks for one.
-    client: Option<Rc<TlsClient>>,
+    pub(crate) client: Option<Rc<TlsClient>>,
     /// Who has signed the request, if the method asks for a signature.
-    caller: Option<Rc<KnownCaller>>,
+    pub(crate) caller: Option<Rc<KnownCaller>>,
     /// `$context` variables that an operator supplied for a test invocation.
     given: Option<Rc<Strings>>,
     /// The API key's access to the stage.
-    key: Option<Arc<KeyAccess>>,
+    pub(crate) key: Option<Arc<KeyAccess>>,
     /// Input of `$input.params()`, shared by all templates of the request.
     parameters: OnceCell<Rc<Parameters>>,
-    /// The connection's event that the request stands for, if it does.
-    socket: Option<SocketEvent>,
-    /// Whether the request is for an HTTP API, which may be known without a stage.
-    is_http_api: bool,
+    /// The kind of API, which may be known without a stage.
+    pub(crate) kind: ApiKind,
     /// The distributed trace that the gateway takes part in.
     trace: Option<Rc<Trace>>,
 }
@@ -139,32 +166,22 @@ impl Context {
             given: None,
             key: None,
             parameters: OnceCell::new(),
-            socket: None,
-            is_http_api: false,
+            kind: ApiKind::Rest,
             trace: None,
         }
     }
 
     /// The context of a connection's event, which `request` stands for.
-    pub(crate) fn of_event(
-        owner: &Arc<Owner>,
-        request: &Request,
-        event: SocketEvent,
-        authorized: Option<Rc<Authorized>>,
-        key: Option<Arc<KeyAccess>>,
-    ) -> Self {
-        let caller = event.connection().caller.clone();
-        Self { authorized, caller, key, socket: Some(event), ..Self::new(owner, request) }
-    }
-
-    /// Notes that the request asks for a WebSocket connection.
-    pub(crate) fn connecting(&mut self, event: SocketEvent) {
-        self.socket = Some(event);
-    }
-
-    /// The connection's event that the request stands for, if it does.
-    pub(crate) fn socket(&self) -> Option<&SocketEvent> {
-        self.socket.as_ref()
+    pub(crate) fn of_event(owner: &Arc<Owner>, request: &Request, event: SocketEvent) -> Self {
+        let Connection { authorized, caller, key, .. } = event.connection();
+        let (authorized, caller, key) = (authorized.clone(), caller.clone(), key.clone());
+        Self {
+            authorized,
+            caller,
+            key,
+            kind: ApiKind::WebSocket(event),
+            ..Self::new(owner, request)
+        }
     }
 
     /// Notes the stage, and the path within it if the request's own names the API as well.
@@ -200,26 +217,6 @@ impl Context {
         }
     }
 
-    /// Notes that the request is for an HTTP API.
-    pub(crate) fn for_http_api(&mut self) {
-        self.is_http_api = true;
-    }
-
-    /// Whether the request is for an HTTP API.
-    pub(crate) fn is_http_api(&self) -> bool {
-        self.is_http_api
-    }
-
-    /// Notes the custom domain name that the request was sent to.
-    pub(crate) fn came_by(&mut self, domain: Arc<BasePaths>) {
-        self.domain = Some(domain);
-    }
-
-    /// Notes who has presented a certificate that the trust store of the domain name has verified.
-    pub(crate) fn verified(&mut self, client: Rc<TlsClient>) {
-        self.client = Some(client);
-    }
-
     /// The caller's certificate. What was presented to another domain name is none.
     pub(crate) fn certificate(&self) -> Option<&ClientCertificate> {
         self.client.as_ref()?.certificate()
@@ -249,11 +246,6 @@ impl Context {
         self.method = Some((Arc::clone(method), Vec::new()));
     }
 
-    /// Notes the API key's access to the stage.
-    pub(crate) fn keyed(&mut self, key: &Arc<KeyAccess>) {
-        self.key = Some(Arc::clone(key));
-    }
-
     /// Notes what the authorizer said of the caller.
     pub(crate) fn let_in(&mut self, authorized: Authorized) {
         self.authorized = Some(Rc::new(authorized));
@@ -263,11 +255,6 @@ impl Context {
     pub(crate) fn signed(&mut self, request: &Request, caller: &Rc<KnownCaller>) {
         self.head = Rc::clone(request.head());
         self.caller = Some(Rc::clone(caller));
-    }
-
-    /// Notes the permissions that who has signed the request to connect has now.
-    pub(crate) fn refreshed(&mut self, caller: Option<Rc<KnownCaller>>) {
-        self.caller = caller;
     }
 
     /// Sets variables that replace the known values where an authorizer's identity sources read
@@ -291,16 +278,6 @@ impl Context {
         self.authorized.clone()
     }
 
-    /// Who has signed the request.
-    pub(crate) fn caller(&self) -> Option<&Rc<KnownCaller>> {
-        self.caller.as_ref()
-    }
-
-    /// The API key's access to the stage.
-    pub(crate) fn key(&self) -> Option<&Arc<KeyAccess>> {
-        self.key.as_ref()
-    }
-
     /// The request's ID. Events of connections have IDs of another form.
     pub(crate) fn request_id(&self) -> String {
         self.variable("requestId").unwrap_or_default().into_owned()
@@ -308,7 +285,7 @@ impl Context {
 
     /// The method or route as the execution log names it.
     pub(crate) fn target(&self) -> String {
-        match (&self.socket, self.method()) {
+        match (self.kind.event(), self.method()) {
             (Some(_), Some(method)) => format!("route '{}'", method.resource_path),
             (None, Some(method)) => {
                 format!("method '{} {}'", self.head.method, method.resource_path)
@@ -381,7 +358,7 @@ impl Context {
     /// The query, as this kind of API reads it.
     pub(crate) fn query(&self) -> Query<'_> {
         let text = self.head.uri.query().unwrap_or_default();
-        if self.is_http_api { Query::of_http_api(text) } else { Query::parse(text) }
+        if self.kind.is_http() { Query::of_http_api(text) } else { Query::parse(text) }
     }
 
     /// The value of a `$context` variable, for example `identity.sourceIp`.
@@ -393,7 +370,7 @@ impl Context {
         if let Some(member) = name.strip_prefix("identity.clientCert.") {
             return self.certificate()?.member(member);
         }
-        if let Some(event) = &self.socket {
+        if let ApiKind::WebSocket(event) = &self.kind {
             let route_key = self.method().map(|method| method.resource_path.as_str());
             if let Some(value) = event.variable(name, head, route_key) {
                 return Some(value);
@@ -420,7 +397,7 @@ impl Context {
             },
             "protocol" => Cow::Borrowed(PROTOCOL),
             "routeKey" => Cow::Borrowed(self.method()?.route.as_ref()?.key.as_str()),
-            "requestId" | "extendedRequestId" if self.is_http_api => {
+            "requestId" | "extendedRequestId" if self.kind.is_http() => {
                 Cow::Owned(head.http_id().escape_ascii().to_string())
             }
             "requestId" => Cow::Owned(head.id.hyphenated().encode_lower(&mut [0; 36]).to_owned()),
@@ -432,10 +409,12 @@ impl Context {
             "identity.sourceIp" => Cow::Owned(source_ip(&head.peer)),
             "identity.vpceId" => Cow::Borrowed(self.vpc_endpoint()?.endpoint.as_deref()?),
             "identity.vpcId" => Cow::Borrowed(self.vpc_endpoint()?.vpc.as_deref()?),
-            "identity.accountId" => Cow::Borrowed(&self.caller()?.principal.account),
-            "identity.caller" | "identity.user" => Cow::Borrowed(&self.caller()?.principal.id),
-            "identity.userArn" => Cow::Borrowed(&self.caller()?.principal.arn),
-            "identity.accessKey" => Cow::Borrowed(self.caller()?.access_key_id()),
+            "identity.accountId" => Cow::Borrowed(&self.caller.as_ref()?.principal.account),
+            "identity.caller" | "identity.user" => {
+                Cow::Borrowed(&self.caller.as_ref()?.principal.id)
+            }
+            "identity.userArn" => Cow::Borrowed(&self.caller.as_ref()?.principal.arn),
+            "identity.accessKey" => Cow::Borrowed(self.caller.as_ref()?.access_key_id()),
             "identity.apiKey" => Cow::Borrowed(self.key.as_ref()?.value()),
             "identity.apiKeyId" => Cow::Borrowed(self.key.as_ref()?.id()),
             "identity.userAgent" => Cow::Borrowed(head.headers.last_text("user-agent")?),

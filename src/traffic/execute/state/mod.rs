@@ -12,7 +12,7 @@ mod steps;
 mod trace;
 
 pub use connection::{Connection, ConnectionRecord};
-pub(super) use context::{Context, NAMES, PROTOCOL};
+pub(super) use context::{ApiKind, Context, NAMES, PROTOCOL};
 pub(super) use outcome::{AuthorizerAnswer, Outcome};
 pub(super) use overrides::Overrides;
 pub use owner::{Owner, PrivateNetwork};

@@ -9,21 +9,15 @@ use http::header::WARNING;
 use http::{HeaderValue, StatusCode};
 use tokio::time::Instant;
 
-use super::context::Context;
+use super::context::{ApiKind, Context};
 use super::owner::Owner;
 use super::trace::Trace;
 use crate::authorizer::{Authorized, Denied};
 use crate::execute::headers::spelled_trace_id;
-use crate::message::{Peer, Refusal, Request, TlsClient};
-use crate::stage::{
-    BasePaths, CompiledAuthorizer, CompiledMethod, CompiledRoute, CompiledStage, PathParameters,
-    Side,
-};
-use crate::usage::KeyAccess;
+use crate::message::{Peer, Refusal, Request};
+use crate::stage::{CompiledAuthorizer, CompiledRoute};
 use turnpike_http::client::http1;
 use turnpike_http::{FieldValue, Known, Reply};
-use turnpike_iam::KnownCaller;
-use turnpike_model::rest::Strings;
 use turnpike_observe::execution_log::{ExecutionLog, Line};
 use turnpike_observe::method_metrics;
 use turnpike_observe::request_traces::PhaseTrace;
@@ -38,26 +32,28 @@ pub(crate) struct AuthorizerAnswer {
 pub(crate) struct Outcome {
     /// Shared with templates while they are rendered.
     context: Rc<Context>,
-    started: Instant,
+    /// When the request arrived.
+    pub(crate) started: Instant,
     /// X-Ray trace ID, for integrations whose responses carry it.
-    trace_id: Option<String>,
-    integration: Option<Duration>,
+    pub(crate) trace_id: Option<String>,
+    /// Duration of the integration's call, if it was called.
+    pub(crate) integration_latency: Option<Duration>,
     /// Status of the integration's response.
-    integration_status: Option<StatusCode>,
+    pub(crate) integration_status: Option<StatusCode>,
     /// Status that the integration's function returned.
-    function_status: Option<StatusCode>,
+    pub(crate) function_status: Option<StatusCode>,
     /// The request ID that the integration assigned; kept only for access logs.
-    integration_request: Option<Box<str>>,
+    pub(crate) integration_request: Option<Box<str>>,
     /// Whether the cache had the response, if it was asked.
-    was_cached: Option<bool>,
+    pub(crate) was_cached: Option<bool>,
     /// The route of a connection's event.
     route: Option<Arc<CompiledRoute>>,
     /// The answer of an authorizer that was asked before it had to let the caller in.
     asked: Option<Box<AuthorizerAnswer>>,
     /// Value of the response's `Warning` header.
-    warning: Option<HeaderValue>,
+    pub(crate) warning: Option<HeaderValue>,
     /// Value of the response's `WWW-Authenticate` header.
-    challenge: Option<String>,
+    pub(crate) challenge: Option<String>,
     reason: Option<String>,
     /// The execution log, if somebody reads it.
     log: Option<Box<ExecutionLog>>,
@@ -79,7 +75,7 @@ impl Outcome {
             context: Rc::new(context),
             started,
             trace_id: None,
-            integration: None,
+            integration_latency: None,
             integration_status: None,
             function_status: None,
             integration_request: None,
@@ -93,12 +89,6 @@ impl Outcome {
             phases: None,
             is_watched: false,
         }
-    }
-
-    /// Writes an execution log from here on.
-    pub(crate) fn with_log(mut self, log: ExecutionLog) -> Self {
-        self.log = Some(Box::new(log));
-        self
     }
 
     /// Records a request trace from here on, with its execution log.
@@ -122,11 +112,6 @@ impl Outcome {
     /// Whether the request is a test invocation, whose log shows whole responses.
     pub(crate) fn is_test(&self) -> bool {
         self.context.head().peer == Peer::Test
-    }
-
-    /// When the request arrived.
-    pub(crate) fn started(&self) -> Instant {
-        self.started
     }
 
     /// Whether a request trace is recorded.
@@ -186,53 +171,8 @@ impl Outcome {
     }
 
     /// The context, to be changed. Whoever shares it already does not see the change.
-    fn context_mut(&mut self) -> &mut Context {
+    pub(crate) fn context_mut(&mut self) -> &mut Context {
         Rc::make_mut(&mut self.context)
-    }
-
-    /// Notes the stage. `path` is the path within it, if the caller's names the API as well.
-    pub(crate) fn located(
-        &mut self,
-        stage: &Arc<CompiledStage>,
-        side: Side,
-        path: Option<Rc<str>>,
-    ) {
-        self.context_mut().located(stage, side, path);
-    }
-
-    /// Notes that the request is for an HTTP API.
-    pub(crate) fn for_http_api(&mut self) {
-        self.context_mut().for_http_api();
-    }
-
-    /// Notes the custom domain name that the request was sent to.
-    pub(crate) fn came_by(&mut self, domain: Arc<BasePaths>) {
-        self.context_mut().came_by(domain);
-    }
-
-    /// Notes who has presented a certificate that the trust store of the domain name has verified.
-    pub(crate) fn verified(&mut self, client: Rc<TlsClient>) {
-        self.context_mut().verified(client);
-    }
-
-    /// Notes that another side of the stage serves the request, where its method is not known yet.
-    pub(crate) fn changed_side(&mut self, side: Side) {
-        self.context_mut().changed_side(side);
-    }
-
-    /// Notes the method and the path parameters.
-    pub(crate) fn routed(
-        &mut self,
-        request: &Request,
-        method: &Arc<CompiledMethod>,
-        path: PathParameters,
-    ) {
-        self.context_mut().routed(request, method, path);
-    }
-
-    /// Notes that the request asks for a WebSocket connection.
-    pub(crate) fn connecting(&mut self, event: SocketEvent) {
-        self.context_mut().connecting(event);
     }
 
     /// Notes the route of a connection's event.
@@ -251,11 +191,6 @@ impl Outcome {
         self.route.as_deref()
     }
 
-    /// Notes the API key's access to the stage.
-    pub(crate) fn keyed(&mut self, key: &Arc<KeyAccess>) {
-        self.context_mut().keyed(key);
-    }
-
     /// Keeps an authorizer's answer for the phase that lets the caller in.
     pub(crate) fn asked(&mut self, answer: AuthorizerAnswer) {
         self.asked = Some(Box::new(answer));
@@ -268,56 +203,6 @@ impl Outcome {
     ) -> Option<Result<Authorized, Denied>> {
         let answer = self.asked.take()?;
         Arc::ptr_eq(&answer.authorizer, authorizer).then_some(answer.result)
-    }
-
-    /// Notes what the authorizer said of the caller.
-    pub(crate) fn authorized(&mut self, authorized: Authorized) {
-        self.context_mut().let_in(authorized);
-    }
-
-    /// Notes who has signed the request, whose head is without the signature from here on.
-    pub(crate) fn signed(&mut self, request: &Request, caller: &Rc<KnownCaller>) {
-        self.context_mut().signed(request, caller);
-    }
-
-    /// Notes the permissions that who has signed the request to connect has now.
-    pub(crate) fn refreshed(&mut self, caller: Option<Rc<KnownCaller>>) {
-        self.context_mut().refreshed(caller);
-    }
-
-    /// Sets `$context` variables that an operator supplied for a test invocation.
-    pub(crate) fn given(&mut self, variables: Strings) {
-        self.context_mut().give(variables);
-    }
-
-    /// Sets the X-Ray trace ID that responses carry.
-    pub(crate) fn set_trace_id(&mut self, trace: &str) {
-        self.trace_id = Some(trace.to_owned());
-    }
-
-    /// Sets the response's `Warning` header.
-    pub(crate) fn warned(&mut self, warning: HeaderValue) {
-        self.warning = Some(warning);
-    }
-
-    /// Sets the `WWW-Authenticate` header of an HTTP API's response.
-    pub(crate) fn challenged(&mut self, challenge: Option<String>) {
-        self.challenge = challenge;
-    }
-
-    /// Notes whether the cache had the response.
-    pub(crate) fn looked_up(&mut self, is_hit: bool) {
-        self.was_cached = Some(is_hit);
-    }
-
-    /// Whether the cache had the response, if it was asked.
-    pub(crate) fn was_cached(&self) -> Option<bool> {
-        self.was_cached
-    }
-
-    /// Notes the duration of the integration's call.
-    pub(crate) fn integrated(&mut self, took: Duration) {
-        self.integration = Some(took);
     }
 
     /// Notes the integration's response.
@@ -336,42 +221,12 @@ impl Outcome {
         }
     }
 
-    /// Notes the status that the integration's function returned.
-    pub(crate) fn function_said(&mut self, status: StatusCode) {
-        self.function_status = Some(status);
-    }
-
-    /// The status that the integration's function returned.
-    pub(crate) fn function_status(&self) -> Option<StatusCode> {
-        self.function_status
-    }
-
-    /// The request ID that the integration assigned.
-    pub(crate) fn integration_request(&self) -> Option<&str> {
-        self.integration_request.as_deref()
-    }
-
-    /// The X-Ray trace ID, if responses carry one.
-    pub(crate) fn trace_id(&self) -> Option<&str> {
-        self.trace_id.as_deref()
-    }
-
-    /// Duration of the integration's call, if it was called.
-    pub(crate) fn integration_latency(&self) -> Option<Duration> {
-        self.integration
-    }
-
-    /// Status of the integration's response, if there was one.
-    pub(crate) fn integration_status(&self) -> Option<StatusCode> {
-        self.integration_status
-    }
-
     /// Whether the integration failed: it answered with a status of 5xx, or not in a way that could
     /// be passed on.
     pub(crate) fn has_integration_failed(&self, refusal: Option<&Refusal>) -> bool {
         let mut statuses = self.integration_status.into_iter().chain(self.function_status);
         statuses.any(|status| status.is_server_error())
-            || (refusal.is_some() && self.integration.is_some())
+            || (refusal.is_some() && self.integration_latency.is_some())
     }
 
     /// Notes why the request was refused, for the logs; the caller learns less.
@@ -386,12 +241,14 @@ impl Outcome {
 
     /// Adds the headers that every response has.
     pub(crate) fn mark(&self, reply: &mut Reply) {
-        if self.context.socket().is_some() {
-            return self.mark_event(reply);
+        match self.context.kind {
+            ApiKind::Rest => self.mark_for_rest_api(reply),
+            ApiKind::Http => self.mark_for_http_api(reply),
+            ApiKind::WebSocket(_) => self.mark_event(reply),
         }
-        if self.context.is_http_api() {
-            return self.mark_for_http_api(reply);
-        }
+    }
+
+    fn mark_for_rest_api(&self, reply: &mut Reply) {
         self.context.head().append_ids(&mut reply.headers);
         if let Some(trace) = &self.trace_id {
             reply.headers.append_text(Known::TraceId, trace);
@@ -431,7 +288,7 @@ impl Outcome {
                     resource: &method.resource_path,
                 };
                 if let Some(metrics) = stage.metrics(side).method(method) {
-                    metrics.record(&place, status, latency, self.integration);
+                    metrics.record(&place, status, latency, self.integration_latency);
                 }
             }
             None => method_metrics::record_unrouted(status),
@@ -455,7 +312,7 @@ impl Outcome {
             route = variable("routeKey"),
             status = status.as_u16(),
             latency = ?self.started.elapsed(),
-            integration = ?self.integration,
+            integration = ?self.integration_latency,
             reason = self.reason,
             "event"
         );
@@ -475,7 +332,7 @@ impl Outcome {
             resource = context.method().map(|method| method.resource_path.as_str()),
             status = reply.status.as_u16(),
             ?latency,
-            integration = ?self.integration,
+            integration = ?self.integration_latency,
             reason = self.reason,
             "request"
         );

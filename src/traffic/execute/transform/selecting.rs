@@ -60,7 +60,7 @@ fn evaluated<'f>(
 }
 
 fn value<'f>(source: &'f Source, context: &'f Context) -> Result<Option<Cow<'f, str>>, Limit> {
-    let event = context.socket();
+    let event = context.kind.event();
     Ok(match source {
         Source::Body(Some(path)) => match event.map(|event| event.document()) {
             Some(Ok(document)) => document.text(path)?,

@@ -63,10 +63,14 @@ impl<'r> Sources<'r> {
                 given.or_else(|| self.context.variable(name)).into_iter().collect()
             }
             Source::Constant(value) => vec![Cow::Borrowed(value.as_str())],
-            Source::Body(path) => match self.body.or_else(|| self.context.socket()?.message()) {
-                Some(body) => in_body(body, path.as_ref())?.map(Cow::Owned).into_iter().collect(),
-                None => Vec::new(),
-            },
+            Source::Body(path) => {
+                match self.body.or_else(|| self.context.kind.event()?.message()) {
+                    Some(body) => {
+                        in_body(body, path.as_ref())?.map(Cow::Owned).into_iter().collect()
+                    }
+                    None => Vec::new(),
+                }
+            }
         };
         values.retain(|value| !value.is_empty());
         Ok(values)

@@ -78,7 +78,9 @@ impl Request for InputRequest {
     fn parameter(&self, name: &str) -> Option<Cow<'_, str>> {
         match self.0.path_parameters().iter().rfind(|(known, _)| known == name) {
             Some((_, value)) => Some(Cow::Borrowed(value)),
-            None if self.0.is_http_api() => Some(Cow::Owned(self.0.query().last(name)?.to_owned())),
+            None if self.0.kind.is_http() => {
+                Some(Cow::Owned(self.0.query().last(name)?.to_owned()))
+            }
             None => query::last(self.0.head().uri.query()?, name),
         }
     }
@@ -101,7 +103,7 @@ impl ContextObject {
     fn names(&self) -> Vec<&'static str> {
         let canary = self.context.variable("isCanaryRequest").map(|_| "isCanaryRequest");
         let authorizer = self.context.authorized().map(|_| "authorizer");
-        match self.context.socket() {
+        match self.context.kind.event() {
             Some(event) => event.names().chain(authorizer).collect(),
             None => NAMES.into_iter().chain(canary).chain(authorizer).collect(),
         }
@@ -156,7 +158,7 @@ impl Object for ContextObject {
             "requestTimeEpoch" => Value::Int(
                 i64::try_from(self.context.head().arrived.as_millis()).unwrap_or(i64::MAX),
             ),
-            "connectedAt" => match self.context.socket() {
+            "connectedAt" => match self.context.kind.event() {
                 Some(event) => Value::Int(
                     i64::try_from(event.connection().connected_at.as_millis()).unwrap_or(i64::MAX),
                 ),

@@ -213,7 +213,7 @@ impl Event<'_> {
 
     /// How the caller was authorized, and what is known of it.
     fn authorizer(&self) -> Option<(&'static str, Value)> {
-        if let Some(caller) = self.context.caller() {
+        if let Some(caller) = self.context.caller.as_ref() {
             let said = json!({
                 "accessKey": caller.access_key_id(),
                 "accountId": caller.principal.account,
