@@ -2,38 +2,91 @@
 //! file says what it is, that comments cite evidence that readers have, and that public items are
 //! documented.
 
+mod workspace;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
-/// The folders of each crate that has several, from the top down: a folder imports only from the
-/// lines below its own. Between crates the compiler holds the same.
-const LAYERS: &[(&str, &[&[&str]])] = &[
-    ("src", &[&["main"], &["cli"], &["node"]]),
+use workspace::Import;
+
+/// All imports between the modules of the workspace.
+static IMPORTS: LazyLock<Vec<Import>> = LazyLock::new(|| workspace::imports(workspace::sources()));
+
+/// The children of a module, from the top down: each imports only from the lines below its own.
+/// `self` stands for the items that the module itself defines.
+const LAYERS: &[(&str, &[&str])] = &[
+    ("turnpike", &["cli", "node", "self"]),
     (
-        "src/traffic",
+        "turnpike_traffic",
         &[
-            &["ingress"],
-            &["websocket"],
-            &["execute"],
-            &["stage", "usage"],
-            &["authorizer", "integration"],
-            &["message", "ids"],
+            "ingress",
+            "websocket",
+            "execute",
+            "stage usage",
+            "authorizer integration",
+            "message ids",
+            "self",
         ],
     ),
     (
-        "src/http",
+        "turnpike_traffic::execute",
         &[
-            &["server", "client", "websocket"],
-            &["reply", "event_loop", "client_stream"],
-            &["body", "headers", "uri"],
+            // Entry points.
+            "invoke socket",
+            "self",
+            // Phases.
+            "cache caller_side",
+            "access",
+            "integration_request",
+            "integration",
+            "cors endpoint gateway_response integration_response method_request method_response route",
+            // Helpers of the phases.
+            "backends monitoring rendering",
+            "transform validation",
+            "failures memory",
+            // A request's state, and the header rules that it applies.
+            "state",
+            "headers",
+        ],
+    ),
+    (
+        "turnpike_http",
+        &["server client websocket", "reply event_loop client_stream", "body headers uri", "self"],
+    ),
+    (
+        "turnpike_cluster",
+        &[
+            // Start-up, and the public handle with its extensions.
+            "start",
+            "backup rpc_handlers",
+            "admission blobs lone_node",
+            "cluster",
+            // Operations and tasks of a running node.
+            "leaving",
+            "membership",
+            "upgrade",
+            "proposal",
+            "probes removal_check space",
+            "compaction election groups health leadership metrics older_copy read replacement settled",
+            // The state that they share.
+            "node",
+            // Its parts.
+            "config replica",
+            "store token view",
+            "network repair state",
+            "blob_store identity raft",
+            "disk frames",
+            "clock codec documents feed level samples secret start_error transaction",
+            "self",
         ],
     ),
 ];
 
-/// The one module of the data plane that the control plane may call: a test invocation is a
-/// request.
-const TEST_INVOCATION: &str = "execute::invoke";
+/// Crates that know nothing about APIs, with all that they may use of other crates of ours.
+const GENERAL: &[(&str, &[&str])] =
+    &[("turnpike-cluster", &[]), ("turnpike-http", &["turnpike_observe::clock"])];
 
 /// What a visitor sees at the root.
 const ROOT: &[&str] = &[
@@ -52,40 +105,114 @@ const ROOT: &[&str] = &[
 
 #[test]
 fn imports_point_down() {
+    let sources = workspace::sources();
     let mut wrong = Vec::new();
-    for (base, layers) in LAYERS {
-        for file in rust_files(base) {
-            let Some(folder) = folder_of(&file, base) else { continue };
-            // A crate below `src/` has layers of its own.
-            if Path::new(base).join(&folder).join("Cargo.toml").exists() {
-                continue;
-            }
-            let text = fs::read_to_string(&file).expect("a source file");
-            for import in imports(&text, "crate::") {
-                let Some(other) = import.first().filter(|other| **other != folder) else {
-                    continue;
-                };
-                // What the crate's root itself declares is there for all.
-                if layers.iter().any(|line| line.contains(&other.as_str()))
-                    && layer(layers, other) <= layer(layers, &folder)
-                {
-                    wrong.push(format!("{}: crate::{}", file.display(), import.join("::")));
-                }
-            }
-        }
+    for (parent, layers) in LAYERS {
+        let listed: BTreeSet<&str> = layers.iter().flat_map(|line| line.split(' ')).collect();
+        let children = sources.keys().filter_map(|module| child_of(parent, module)).collect();
+        assert_eq!(listed, children, "LAYERS must list exactly the children of {parent}");
+        wrong.extend(upward_imports(parent, layers, &IMPORTS));
     }
     assert!(wrong.is_empty(), "imports that point up or across:\n{}", wrong.join("\n"));
 }
 
 #[test]
-fn the_control_plane_calls_the_data_plane_for_test_invocations_alone() {
-    for file in rust_files("src/control") {
-        let text = fs::read_to_string(&file).expect("a source file");
-        for import in imports(&text, "turnpike_traffic::") {
-            let path = import.join("::");
-            assert!(path.starts_with(TEST_INVOCATION), "{} imports {path}", file.display());
+fn upward_imports_are_found() {
+    for (from, text, expected) in [
+        ("x::top", "use super::{Own, left::A};", 0),
+        ("x::left::inner", "use crate::bottom::A;", 0),
+        ("x::left", "use super::right::A;", 1),
+        ("x::left::inner", "fn f() { crate::top::g() }", 1),
+        ("x::bottom", "use super::Exported;", 1),
+        ("x::bottom", "use super::Own;", 1),
+    ] {
+        let root = ("x", "pub use left::Exported;");
+        let children = ["x::top", "x::left", "x::right", "x::bottom"].map(|child| (child, ""));
+        let imports = workspace::imports(children.into_iter().chain([root, (from, text)]));
+        let found = upward_imports("x", &["top", "self", "left right", "bottom"], &imports);
+        assert_eq!(found.len(), expected, "{from}: {text}");
+    }
+}
+
+/// The imports by children of `parent` that do not point to a lower layer.
+fn upward_imports(parent: &str, layers: &[&str], imports: &[Import]) -> Vec<String> {
+    let layer = |child| layers.iter().position(|line| line.split(' ').any(|name| name == child));
+    let upward = imports.iter().filter(|(from, to)| {
+        let children = child_of(parent, from).zip(child_of(parent, to));
+        children.is_some_and(|(from, to)| from != "self" && from != to && layer(to) <= layer(from))
+    });
+    upward.map(|(from, to)| format!("{from} -> {to}")).collect()
+}
+
+/// The child of `parent` that contains a module, or `self` for `parent` itself.
+fn child_of<'a>(parent: &str, module: &'a str) -> Option<&'a str> {
+    match module.strip_prefix(parent)? {
+        "" => Some("self"),
+        rest => rest.strip_prefix("::")?.split("::").next(),
+    }
+}
+
+#[test]
+fn general_crates_use_nothing_that_knows_apis() {
+    let dependencies = dependencies(workspace::manifests().values());
+    for (package, allowed) in GENERAL {
+        for (_, dependency) in dependencies.iter().filter(|(from, _)| from == package) {
+            let name = dependency.replace('-', "_");
+            let is_allowed = allowed.iter().any(|module| child_of(&name, module).is_some());
+            assert!(is_allowed, "{package} depends on {dependency}");
+        }
+        for (from, to) in imports_from_other_crates(&package.replace('-', "_"), &IMPORTS) {
+            assert!(allowed.contains(&to.as_str()), "{from} imports {to}");
         }
     }
+}
+
+#[test]
+fn dependencies_are_found() {
+    for (section, expected) in [
+        ("[dependencies]\nturnpike-b.workspace = true", true),
+        ("[dependencies]\nother = { package = \"turnpike-b\" }", true),
+        ("[dependencies.turnpike-b]\nworkspace = true", true),
+        ("[target.'cfg(unix)'.dependencies]\nturnpike-b.workspace = true", true),
+        ("[dependencies]\n# turnpike-b.workspace = true", false),
+        ("[dev-dependencies]\nturnpike-b.workspace = true", false),
+        ("[workspace.dependencies]\nturnpike-b = { path = \"b\" }", false),
+    ] {
+        let dependencies = dependencies(&[
+            format!("[package]\nname = \"turnpike-a\"\n\n{section}"),
+            "[package]\nname = \"turnpike-b\"\n\n[dependencies]\nturnpike-c = \"1\"".to_owned(),
+        ]);
+        let all = workspace::reachable(&dependencies, "turnpike-a");
+        assert_eq!(all.contains("turnpike-c"), expected, "{section}");
+    }
+}
+
+/// Pairs of a package and a crate of ours that it depends on, other than for its tests.
+fn dependencies<'a>(manifests: impl IntoIterator<Item = &'a String>) -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    for manifest in manifests {
+        let sections = manifest.split("\n[").filter(|section| {
+            let header = section.split(']').next().unwrap_or_default();
+            let is_excluded = header.contains("dev-") || header.starts_with("workspace");
+            header.contains("dependencies") && !is_excluded
+        });
+        let lines = sections.flat_map(str::lines).filter(|line| !line.starts_with('#'));
+        let words = lines.flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && c != '-'));
+        let ours = words.filter(|word| word.starts_with("turnpike-"));
+        let package = workspace::package_name(manifest);
+        found.extend(ours.map(|name| (package.to_owned(), name.to_owned())));
+    }
+    found
+}
+
+/// The imports of other crates' modules by a crate.
+fn imports_from_other_crates<'a>(
+    name: &'a str,
+    imports: &'a [Import],
+) -> impl Iterator<Item = &'a Import> {
+    imports
+        .iter()
+        .filter(|(from, to)| child_of(name, from).is_some() && child_of(name, to).is_none())
 }
 
 #[test]
@@ -184,17 +311,6 @@ fn the_root_holds_what_a_visitor_expects() {
             "{name} has no place at the root"
         );
     }
-}
-
-#[test]
-fn imports_are_found_in_every_spelling() {
-    let text = "use crate::catalog::{self, Catalog};\n\
-                // crate::control is only spoken of\n\
-                use crate::{model::id, observe};\n\
-                fn f(x: crate::mapping::query::Query) {}\n";
-    let found: Vec<String> =
-        imports(text, "crate::").iter().map(|import| import[0].clone()).collect();
-    assert_eq!(found, ["catalog", "model", "observe", "mapping"]);
 }
 
 /// Where the pages are that say how AWS behaves, and what that is known from. In two pieces, so
@@ -397,60 +513,6 @@ fn test_modules(file: &Path, text: &str) -> Vec<PathBuf> {
         Some(folder.join(name))
     });
     modules.collect()
-}
-
-/// Where in its crate's layers a folder stands; one that no layer has is an error of its own.
-fn layer(layers: &[&[&str]], folder: &str) -> usize {
-    let found = layers.iter().position(|folders| folders.contains(&folder));
-    found.unwrap_or_else(|| panic!("{folder} is in no layer: tests/architecture.rs"))
-}
-
-/// The folder or file below `base` that a file belongs to; none for the crate's root.
-fn folder_of(file: &Path, base: &str) -> Option<String> {
-    let inside = file.strip_prefix(base).ok()?;
-    let folder = inside.components().next()?.as_os_str().to_string_lossy().into_owned();
-    let folder = folder.strip_suffix(".rs").unwrap_or(&folder).to_owned();
-    (folder != "lib").then_some(folder)
-}
-
-/// The paths behind every `crate::`, or another root, outside of comments, as segments; a group
-/// gives one path for each of its members.
-fn imports(text: &str, root: &str) -> Vec<Vec<String>> {
-    let code: String = text
-        .lines()
-        .filter(|line| !line.trim_start().starts_with("//"))
-        .collect::<Vec<_>>()
-        .join("\n");
-    let mut found = Vec::new();
-    for (at, marker) in code.match_indices(root) {
-        // `$crate::` and identifiers that end so are not paths of this crate.
-        if code[..at]
-            .ends_with(|before: char| before == '$' || before == '_' || before.is_alphanumeric())
-        {
-            continue;
-        }
-        let rest = &code[at + marker.len()..];
-        match rest.strip_prefix('{') {
-            Some(group) => {
-                let group = group.split('}').next().unwrap_or_default();
-                found.extend(
-                    group
-                        .split(',')
-                        .map(str::trim)
-                        .filter(|member| !member.is_empty())
-                        .map(segments),
-                );
-            }
-            None => found.push(segments(rest)),
-        }
-    }
-    found
-}
-
-fn segments(path: &str) -> Vec<String> {
-    let end =
-        path.find(|c: char| c != ':' && c != '_' && !c.is_alphanumeric()).unwrap_or(path.len());
-    path[..end].split("::").filter(|segment| !segment.is_empty()).map(str::to_owned).collect()
 }
 
 fn rust_files(folder: &str) -> Vec<PathBuf> {
