@@ -84,9 +84,24 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
 ];
 
+/// Crates, and a crate that they must not depend on, directly or through others.
+const INDEPENDENT: &[(&str, &str)] = &[
+    ("turnpike-cloudformation", "turnpike-traffic"),
+    ("turnpike-control", "turnpike-traffic"),
+    ("turnpike-exporters", "turnpike-traffic"),
+    ("turnpike-traffic", "turnpike-control"),
+];
+
 /// Crates that know nothing about APIs, with all that they may use of other crates of ours.
 const GENERAL: &[(&str, &[&str])] =
     &[("turnpike-cluster", &[]), ("turnpike-http", &["turnpike_observe::clock"])];
+
+/// The only module of the data plane that services may use: a test invocation is a request.
+const INVOKE: &str = "turnpike_traffic::execute::invoke";
+
+/// The public items of [`INVOKE`]: the two test invocations, with their input and results.
+const TEST_INVOCATIONS: &str =
+    "Invoker Sample Trial Invoked Permission Asked Malformed new method authorizer";
 
 /// What a visitor sees at the root.
 const ROOT: &[&str] = &[
@@ -153,6 +168,16 @@ fn child_of<'a>(parent: &str, module: &'a str) -> Option<&'a str> {
 }
 
 #[test]
+fn independent_crates_do_not_depend_on_each_other() {
+    let dependencies = dependencies(workspace::manifests().values());
+    for (package, forbidden) in INDEPENDENT {
+        let all = workspace::reachable(&dependencies, package);
+        assert!(!all.is_empty(), "found no dependencies of {package}");
+        assert!(!all.contains(forbidden), "{package} depends on {forbidden}: {all:?}");
+    }
+}
+
+#[test]
 fn general_crates_use_nothing_that_knows_apis() {
     let dependencies = dependencies(workspace::manifests().values());
     for (package, allowed) in GENERAL {
@@ -205,6 +230,46 @@ fn dependencies<'a>(manifests: impl IntoIterator<Item = &'a String>) -> Vec<(Str
     found
 }
 
+#[test]
+fn services_use_the_data_plane_only_for_test_invocations() {
+    let sources = workspace::sources();
+    let wrong = uses_of_the_data_plane(&IMPORTS);
+    assert!(wrong.is_empty(), "services that use the data plane:\n{}", wrong.join("\n"));
+    assert_eq!(exports(&sources[INVOKE]).join(" "), TEST_INVOCATIONS);
+    let mut extending = sources.iter().filter(|(_, text)| text.contains("impl Invoker {"));
+    assert_eq!(extending.find(|(module, _)| *module != INVOKE).map(|(module, _)| module), None);
+}
+
+#[test]
+fn back_doors_to_the_data_plane_are_found() {
+    let invoke = "pub use crate::stage::Stage;\npub struct Invoker {\n    pub field: u8,\n}\n\
+                  impl Invoker {\n    pub fn object() {}\n    pub(super) fn own() {}\n}";
+    assert_eq!(exports(invoke), ["pub use crate::stage::Stage;", "Invoker", "object"]);
+    for (module, path, expected) in [
+        ("apigateway::test_invocations", "execute::invoke::Invoker", 0),
+        ("apigateway::test_invocations", "execute::invoke::Stage", 1),
+        ("apigateway::test_invocations", "stage::Stage", 1),
+        ("s3", "execute::invoke::Invoker", 1),
+    ] {
+        let module = format!("turnpike_services::{module}");
+        let text = format!("use turnpike_traffic::{path};");
+        let others = ["turnpike_traffic", "turnpike_traffic::execute", "turnpike_traffic::stage"];
+        let sources = others.map(|other| (other, "")).into_iter();
+        let imports = workspace::imports(sources.chain([(INVOKE, invoke), (&module, &text)]));
+        assert_eq!(uses_of_the_data_plane(&imports).len(), expected, "{module}: {text}");
+    }
+}
+
+/// The imports of the data plane by services, other than that of [`INVOKE`] by API Gateway's test
+/// invocations.
+fn uses_of_the_data_plane(imports: &[Import]) -> Vec<String> {
+    imports_from_other_crates("turnpike_services", imports)
+        .filter(|(_, to)| child_of("turnpike_traffic", to).is_some())
+        .filter(|(from, to)| !(from.ends_with("::test_invocations") && to == INVOKE))
+        .map(|(from, to)| format!("{from} -> {to}"))
+        .collect()
+}
+
 /// The imports of other crates' modules by a crate.
 fn imports_from_other_crates<'a>(
     name: &'a str,
@@ -213,6 +278,13 @@ fn imports_from_other_crates<'a>(
     imports
         .iter()
         .filter(|(from, to)| child_of(name, from).is_some() && child_of(name, to).is_none())
+}
+
+/// The items of a file that other crates can use; a re-export as its whole line.
+fn exports(text: &str) -> Vec<&str> {
+    let public = text.lines().map(str::trim).filter(|line| line.starts_with("pub "));
+    let is_re_export = |line: &&str| line.starts_with("pub use ") || line.starts_with("pub mod ");
+    public.filter_map(|line| public_item(line).or(Some(line).filter(is_re_export))).collect()
 }
 
 #[test]
