@@ -86,7 +86,7 @@ impl Target<'_> {
             // leases.
             self.control.catalog.reclaim_leases(&id, &key).await?;
         }
-        let today = date(quota_time(self.control)?);
+        let today = date(usage_plans::quota_time(self.control)?);
         let days = Window { first: today, last: today };
         let (plan, found, record) = self.control.catalog.read(|documents| {
             let plan = usage_plans::find(documents, &id)?;
@@ -122,14 +122,6 @@ impl Target<'_> {
         let values = Map::from_iter([(key.to_string(), json!([told]))]);
         Ok(Answer::json(200, members(&id, days, values)))
     }
-}
-
-/// The time in seconds since 1970, for quotas: in the day that the cluster agrees on, whatever
-/// this node's clock says.
-pub(super) fn quota_time(control: &Control) -> Result<i64, Error> {
-    let clock = control.clock.seconds();
-    let open = control.catalog.read(|documents| documents.get(&keys::open_day()))?;
-    Ok(open.map_or(clock, |open| open.value.time(clock)))
 }
 
 /// What a page of a plan's keys has used, with what is known of the keys: beyond AWS, for

@@ -9,6 +9,7 @@ use super::usage_plan_patches::{Draft, check, patch, throttle, throttles};
 use super::usage_plan_quotas::QuotaParts;
 use super::{Target, api_keys, plan_stages};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
+use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members, Page, Violations, operations};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{ApiStage, Quota, Throttle, UsagePlan};
@@ -21,7 +22,7 @@ impl Target<'_> {
     pub(super) async fn create_usage_plan(&self) -> Result<Answer, Error> {
         let body = self.body;
         let now = self.control.clock.seconds();
-        let quota = self.quota()?.complete(None, super::usage::quota_time(self.control)?)?;
+        let quota = self.quota()?.complete(None, quota_time(self.control)?)?;
         let plan = UsagePlan {
             id: UsagePlanId::random(),
             name: body.required("name", "Usage Plan name must be specified")?,
@@ -105,7 +106,7 @@ impl Target<'_> {
     pub(super) async fn update_usage_plan(&self, plan: &str) -> Result<Answer, Error> {
         let id = UsagePlanId::new(plan);
         let operations = operations(self.body, "updateUsagePlanInput")?;
-        let now = super::usage::quota_time(self.control)?;
+        let now = quota_time(self.control)?;
         let (found, changed, edit, rivals) = self.control.catalog.read(|documents| {
             let found = find(documents, &id)?;
             let mut draft = Draft::of(&found.value);
@@ -206,4 +207,12 @@ fn members(plan: &UsagePlan, tags: Shown) -> Members {
         .some("quota", plan.quota.as_ref().map(quota))
         .some("productCode", plan.product_code.clone());
     show(members, &plan.tags, tags)
+}
+
+/// The time in seconds since 1970, for quotas: in the day that the cluster agrees on, whatever
+/// this node's clock says.
+pub(super) fn quota_time(control: &Control) -> Result<i64, Error> {
+    let clock = control.clock.seconds();
+    let open = control.catalog.read(|documents| documents.get(&keys::open_day()))?;
+    Ok(open.map_or(clock, |open| open.value.time(clock)))
 }
