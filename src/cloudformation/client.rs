@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::template::{MAX_TEMPLATE, scalar, text};
 use turnpike_catalog::{Edit, Witness};
 use turnpike_control::access::Need;
-use turnpike_control::wire::{Answer, Call, Error};
+use turnpike_control::wire::{Answer, Call, Error, ErrorKind};
 use turnpike_control::{Control, text_file};
 use turnpike_iam::Caller;
 use turnpike_mapping::query;
@@ -246,17 +246,13 @@ fn locate(url: &str) -> Option<(&str, String)> {
 
 /// Whether an error is the cluster's and not the call's: the same call may succeed later.
 pub(crate) fn is_passing(error: &Error) -> bool {
-    matches!(error, Error::Overtaken | Error::Told { status: 503, .. })
+    error.kind() == ErrorKind::Transient
 }
 
 /// `None` for the error that there is no such thing.
 pub(crate) fn if_found<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
     match result {
-        Err(Error::Told { status, code, .. })
-            if code.contains("NotFound") || status == 404 && code.contains("NoSuch") =>
-        {
-            Ok(None)
-        }
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         other => other.map(Some),
     }
 }

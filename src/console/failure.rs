@@ -6,6 +6,8 @@
 pub struct Failure {
     /// The HTTP status.
     pub status: u16,
+    /// AWS's error code, if a control plane sent one.
+    pub code: Option<String>,
     /// What the person is told.
     pub message: String,
 }
@@ -16,7 +18,7 @@ pub(crate) type Result<T, E = Failure> = std::result::Result<T, E>;
 impl Failure {
     /// A failure with this status.
     pub fn new(status: u16, message: impl ToString) -> Self {
-        Self { status, message: message.to_string() }
+        Self { status, code: None, message: message.to_string() }
     }
 
     /// The person has entered something that can't be.

@@ -117,12 +117,12 @@ pub(crate) async fn accepted(response: HttpResponse) -> Result<HttpResponse> {
     if status.is_success() {
         return Ok(response);
     }
+    let code = response.headers().get("x-amzn-errortype");
+    let code = code.and_then(|code| Some(code.to_str().ok()?.to_owned()));
     let said: Value = serde_json::from_slice(&whole(response).await?).unwrap_or_default();
     let message = ["message", "Message", "Error/Message"].map(|path| said.str(path)).concat();
-    Err(Failure::new(
-        status.as_u16(),
-        if message.is_empty() { status.to_string() } else { message },
-    ))
+    let message = if message.is_empty() { status.to_string() } else { message };
+    Err(Failure { status: status.as_u16(), code, message })
 }
 
 /// The body of a response.

@@ -53,7 +53,9 @@ pub(super) async fn events(visit: &Visit, group: &str) -> Markup {
     let advice = "No events found. New ones appear here by themselves, if the log is switched on.";
     let found = match visit.call("logs FilterLogEvents", asked).await {
         // A group is created with its first event.
-        Err(failure) if failure.message.contains("does not exist") => Ok(Value::Null),
+        Err(failure) if failure.code.as_deref() == Some("ResourceNotFoundException") => {
+            Ok(Value::Null)
+        }
         found => found,
     };
     html! {

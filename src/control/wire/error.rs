@@ -18,6 +18,23 @@ pub enum Error {
     },
     /// Another change came between reading and writing: the operation may be run again.
     Overtaken,
+    /// An error whose code does not reveal its kind. Clients see only the inner error.
+    Classified(ErrorKind, Box<Self>),
+}
+
+/// The class of an error, for code that reacts to it. Messages are for people, and may change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErrorKind {
+    /// The addressed resource does not exist.
+    NotFound,
+    /// The input refers to a resource that does not exist.
+    MissingReference,
+    /// Another resource refers to the one that is to be changed or deleted.
+    InUse,
+    /// The cluster failed, not the call: the same call may succeed later.
+    Transient,
+    /// Any other error.
+    Other,
 }
 
 impl Error {
@@ -92,6 +109,31 @@ impl Error {
         Self::told(404, "UnknownOperationException", message)
     }
 
+    /// Marks the error as [`ErrorKind::InUse`].
+    #[must_use]
+    pub fn in_use(self) -> Self {
+        Self::Classified(ErrorKind::InUse, self.into())
+    }
+
+    /// Marks the error as [`ErrorKind::MissingReference`].
+    #[must_use]
+    pub fn missing_reference(self) -> Self {
+        Self::Classified(ErrorKind::MissingReference, self.into())
+    }
+
+    /// The kind that the error was marked with, or else the one that follows from its code.
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Classified(kind, _) => *kind,
+            Self::Overtaken | Self::Told { status: 503, .. } => ErrorKind::Transient,
+            Self::Told { code, .. } if code.contains("NotFound") => ErrorKind::NotFound,
+            Self::Told { status: 404, code, .. } if code.starts_with("NoSuch") => {
+                ErrorKind::NotFound
+            }
+            Self::Told { .. } => ErrorKind::Other,
+        }
+    }
+
     /// The same in V2, which has one name for everything that there is too much of.
     #[must_use]
     pub fn in_v2(self) -> Self {
@@ -114,6 +156,7 @@ impl Error {
     pub fn parts(&self) -> (u16, &'static str, &str) {
         match self {
             Self::Told { status, code, message } => (*status, *code, message.as_str()),
+            Self::Classified(_, error) => error.parts(),
             Self::Overtaken => (
                 409,
                 "ConflictException",
@@ -139,6 +182,7 @@ impl std::fmt::Display for Error {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Told { message, .. } => f.write_str(message),
+            Self::Classified(_, error) => error.fmt(f),
             Self::Overtaken => f.write_str("it was changed at the same time"),
         }
     }

@@ -145,10 +145,7 @@ impl Header {
         let fields = unquoted(record, char::from(self.delimiter));
         let field =
             |at: Option<usize>| at.and_then(|at| fields.get(at)).map_or("", |text| text.trim());
-        let wrong = |error: Error| match error {
-            Error::Told { message, .. } => message,
-            Error::Overtaken => String::new(),
-        };
+        let wrong = |error: Error| error.to_string();
         let text = |at| Some(field(at).to_owned());
         let name = api_keys::name(text(Some(self.name)))
             .map_err(wrong)?

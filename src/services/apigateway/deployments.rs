@@ -183,12 +183,12 @@ impl Target<'_> {
                 if shown.deployment == *id {
                     return Err(Error::bad_request(
                         "Active stages pointing to this deployment must be moved or deleted",
-                    ));
+                    ).in_use());
                 }
                 if shown.canary.is_some_and(|canary| canary.deployment == *id) {
                     return Err(Error::bad_request(
                         "Active stages with canary settings pointing to this deployment must be moved or deleted",
-                    ));
+                    ).in_use());
                 }
             }
             // No stage may come to point at it between this look and the commit.
@@ -205,7 +205,7 @@ fn take(documents: &Documents<'_>, id: &ApiId, api: RestApi) -> Result<Snapshot,
     let resources = resources(documents, id)?;
     let mut methods = resources.iter().flat_map(|resource| &resource.methods);
     if methods.any(|method| method.integration.is_none()) {
-        return Err(Error::bad_request("No integration defined for method"));
+        return Err(Error::bad_request("No integration defined for method").missing_reference());
     }
     if resources.is_empty() {
         return Err(Error::bad_request("The REST API doesn't contain any methods"));

@@ -161,11 +161,8 @@ fn read_part(part: &Value) -> Result<(Location, String), String> {
         Some(properties @ Value::Object(_)) => properties.to_string(),
         _ => return Err("it has no properties".to_owned()),
     };
-    match check_properties(&properties) {
-        Ok(()) => Ok((location, properties)),
-        Err(Error::Told { message, .. }) => Err(message),
-        Err(Error::Overtaken) => Err("its properties can't be read".to_owned()),
-    }
+    check_properties(&properties).map_err(|error| error.to_string())?;
+    Ok((location, properties))
 }
 
 #[cfg(test)]

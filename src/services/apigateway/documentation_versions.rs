@@ -132,7 +132,8 @@ impl Target<'_> {
             if documents.list(&stages)?.iter().any(stands) {
                 return Err(Error::bad_request(
                     "Active stages pointing to this documentation version must be moved or deleted",
-                ));
+                )
+                .in_use());
             }
             // No stage may come to point at it between this look and the commit.
             let edit = Edit::new().unchanged(documents, &stages);

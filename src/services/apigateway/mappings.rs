@@ -150,7 +150,7 @@ fn rely_on_ends(documents: &Documents<'_>, mapping: &BasePathMapping) -> Result<
     };
     let Some(stage) = &mapping.stage else { return Ok(edit) };
     kinds::require_stage(documents, &mapping.api, stage, edit)
-        .ok_or_else(|| Error::bad_request("Invalid stage identifier specified"))
+        .ok_or_else(|| Error::bad_request("Invalid stage identifier specified").missing_reference())
 }
 
 /// Whether a REST API is private; nothing, if there is none with this id.
@@ -224,7 +224,7 @@ pub(crate) fn refuse_mapped_api(
     match domains(mappings.iter().map(|mapping| &mapping.value.domain)) {
         Some(domains) => Err(Error::bad_request(format!(
             "Deleting {kind} failed. Please remove all base path mappings related to the {kind} in your domains: {domains}"
-        ))),
+        )).in_use()),
         None => refuse_routed(documents, api, None, edit),
     }
 }
@@ -243,7 +243,7 @@ pub(crate) fn refuse_mapped_stage(
     match domains(mapped.map(|mapping| &mapping.domain)) {
         Some(domains) => Err(Error::bad_request(format!(
             "Deleting stage {stage} failed. Please remove all base path mappings related to the stage in your domains: {domains}"
-        ))),
+        )).in_use()),
         None => refuse_routed(documents, api, Some(stage), edit),
     }
 }
@@ -262,7 +262,7 @@ fn refuse_routed(
     match domains(rules.map(|rule| &rule.value.domain)) {
         Some(domains) => Err(Error::bad_request(format!(
             "Deleting {kind} failed. Please remove all routing rules related to the {kind} in your domains: {domains}"
-        ))),
+        )).in_use()),
         None => Ok(edit.unchanged(documents, &prefix)),
     }
 }

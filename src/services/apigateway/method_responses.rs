@@ -166,7 +166,8 @@ pub(super) fn rely_on_models(
     for name in models.values() {
         let key = keys::model(api, name);
         if !documents.exists(&key) {
-            return Err(Error::bad_request(format!("Invalid model identifier specified: {name}")));
+            return Err(Error::bad_request(format!("Invalid model identifier specified: {name}"))
+                .missing_reference());
         }
         edit = edit.require(&key);
     }

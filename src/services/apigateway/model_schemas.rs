@@ -60,7 +60,8 @@ pub(super) fn rely_on_models(
                 let key = keys::model(api, name);
                 if name != own {
                     if !documents.exists(&key) {
-                        return Err(invalid(&format!("Invalid model reference specified: {text}")));
+                        return Err(invalid(&format!("Invalid model reference specified: {text}"))
+                            .missing_reference());
                     }
                     edit = edit.require(&key);
                 }

@@ -139,7 +139,8 @@ impl Target<'_> {
         let edit = self.control.catalog.read(|documents| {
             let found = find_model(documents, api, name)?;
             let refused = |by: String| {
-                Err(Error::conflict(format!("Cannot delete model '{name}', is referenced in {by}")))
+                Err(Error::conflict(format!("Cannot delete model '{name}', is referenced in {by}"))
+                    .in_use())
             };
             for used in references::methods(documents, api)? {
                 let has = |models: &Strings| models.values().any(|model| model == name);

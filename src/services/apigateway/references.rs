@@ -57,7 +57,8 @@ pub(super) fn refuse_used(
         Some(Used { path, method }) => Err(Error::conflict(format!(
             "Cannot delete {what}, is referenced in method: {}/{path}",
             method.verb
-        ))),
+        ))
+        .in_use()),
         None => Ok(()),
     }
 }

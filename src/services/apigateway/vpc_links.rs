@@ -107,7 +107,7 @@ impl Target<'_> {
             return Err(Error::bad_request(format!(
                 "Cannot delete vpc link. Vpc link '{id}', is referenced in [{}] in format of [Method:Resource:Stage].",
                 users.join(", ")
-            )));
+            )).in_use());
         }
         self.control.catalog.commit(edit.delete(&keys::vpc_link(&id), &found)).await?;
         Ok(Answer::empty(202))

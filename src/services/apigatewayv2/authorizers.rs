@@ -113,7 +113,8 @@ impl Target<'_> {
                 Some(route) => Err(Error::conflict(format!(
                     "Cannot delete authorizer {}, is referenced in route: {}",
                     found.value.name, route.key
-                ))),
+                ))
+                .in_use()),
                 None => Ok(edit.delete(&key, &found)),
             }
         })?;

@@ -98,7 +98,8 @@ impl Target<'_> {
             if found_stages.iter().any(|stage| is_needed(&stage.value)) {
                 return Err(Error::bad_request(
                     "Active stages pointing to this deployment must be moved or deleted",
-                ));
+                )
+                .in_use());
             }
             // No stage may come to point at it between this look and the commit.
             let edit = Edit::new().unchanged(documents, &stages);

@@ -109,7 +109,7 @@ impl Target<'_> {
                 return Err(Error::conflict(format!(
                     "Cannot delete Integration because it is referenced by the following Routes with Ids: [{}]",
                     ids.join(", ")
-                )));
+                )).in_use());
             }
             Ok(edit.delete(&key, &found).discard_below(&key))
         })?;

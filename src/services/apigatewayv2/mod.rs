@@ -141,7 +141,7 @@ fn list(items: Vec<Value>, token: Option<String>) -> Answer {
 }
 
 fn missing_model(name: &str) -> Error {
-    Error::bad_request(format!("Invalid model name specified: {name}"))
+    Error::bad_request(format!("Invalid model name specified: {name}")).missing_reference()
 }
 
 fn find_api(documents: &Documents<'_>, api: &ApiId) -> Result<Stored<Api>, Error> {

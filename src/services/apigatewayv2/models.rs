@@ -133,7 +133,8 @@ fn refuse_used(
         Some(route) => Err(Error::conflict(format!(
             "Cannot {verb} model '{name}', is referenced in route: {}",
             route.key
-        ))),
+        ))
+        .in_use()),
         None => Ok(edit),
     }
 }

@@ -74,7 +74,8 @@ impl Target<'_> {
                         return Err(Error::bad_request(format!(
                             "Cannot delete VpcLink {id}, is referenced in integration {} of API {}",
                             integration.id, api.value.id
-                        )));
+                        ))
+                        .in_use());
                     }
                 }
             }

@@ -75,6 +75,7 @@ pub(super) fn not_kept(error: &dyn std::fmt::Display) -> Error {
 pub(super) fn answer(error: &Error) -> Answer {
     let (status, code, message) = match error {
         Error::Told { status, code, message } => (*status, renamed(code), message.as_str()),
+        Error::Classified(_, error) => return answer(error),
         Error::Overtaken => (
             409,
             "ResourceConflictException",

@@ -37,6 +37,7 @@ impl Protocol {
     pub fn refuse(self, call: &Call, error: &Error) -> Answer {
         let (status, code, message) = match error {
             Error::Told { status, code, message } => renamed(*status, code, message),
+            Error::Classified(_, error) => return self.refuse(call, error),
             Error::Overtaken => (
                 409,
                 "ConcurrentModification",

@@ -16,7 +16,7 @@ use crate::Stacks;
 use crate::client::if_found;
 use crate::handler::{Declared, Handler, Step};
 use turnpike_control::auto_deploy;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, ErrorKind};
 use turnpike_model::id::ApiId;
 
 pub(crate) use calls::{call_once, document, find, is_undone, path_of};
@@ -25,21 +25,11 @@ pub(crate) use merge::Merge;
 pub(crate) use names::{only, take};
 pub(crate) use patch::{Patch, pointer};
 
-/// Parts of refusals that end once another resource is made or deleted. Templates name stages and
-/// models without `DependsOn`, and get away with it at AWS, whose steps take seconds.
-const TOO_EARLY: &[&str] = &[
-    "Active stages",
-    "Invalid API Stage {",
-    "Invalid domain name identifier",
-    "Invalid model",
-    "Invalid stage identifier",
-    "No integration defined",
-    "Please remove all",
-    "The domain name resource",
-    "Unable to find Route by key",
-    "is referenced",
-];
-/// The pauses after such refusals, in milliseconds.
+/// Errors that end once another resource is created or deleted. Templates name stages and models
+/// without `DependsOn`, which works at AWS because its steps take seconds.
+const TOO_EARLY: [ErrorKind; 3] =
+    [ErrorKind::NotFound, ErrorKind::MissingReference, ErrorKind::InUse];
+/// The pauses after such errors, in milliseconds.
 const PAUSES: [u64; 8] = [25, 50, 100, 200, 400, 800, 1400, 2000];
 
 /// A [`Handler`] whose steps are those of its [`Kind`], unless it has its own.
@@ -109,8 +99,7 @@ async fn in_turn<'a>(
             name => alone(step.context.stacks, name, run()).await,
         };
         let Err(error) = result else { return Ok(()) };
-        let is_early = TOO_EARLY.iter().any(|words| error.parts().2.contains(words));
-        let pause = pauses.next().filter(|_| is_early).ok_or(error)?;
+        let pause = pauses.next().filter(|_| TOO_EARLY.contains(&error.kind())).ok_or(error)?;
         tokio::time::sleep(Duration::from_millis(pause)).await;
     }
 }
