@@ -6,6 +6,7 @@ use crate::plan::{Action, Change, Replacement};
 use crate::template::{items, members, text};
 use turnpike_control::wire::Error;
 use turnpike_identity::policy::Wildcards;
+use turnpike_model::work;
 
 /// Maximum length of a policy, in bytes.
 const MAX_POLICY: usize = 16_384;
@@ -54,7 +55,9 @@ pub(crate) fn check(body: Option<&str>, changes: &[Change]) -> Result<(), Error>
                     && members(&statement["Condition"]).all(is_of_type)
             })
         };
-        let why = match (with("Deny"), with("Allow")) {
+        let statements = (with("Deny"), with("Allow"));
+        work::check()?;
+        let why = match statements {
             (None, Some(_)) => continue,
             (Some(at), _) => format!("Statement [#{}] does not allow", at + 1),
             (None, None) => "No statement allows".to_owned(),

@@ -150,18 +150,7 @@ impl Preparation<'_> {
             extensions::NAME => {
                 let mut values = definition.values(self.stack);
                 values.extend(secret.iter().map(|it| (it.name.clone(), UNKNOWN.into())));
-                let expanded = extensions::expand(
-                    &Scope::new(&definition.template, values.clone(), &[]),
-                    &definition.template,
-                )?;
-                let (scope, mut folded) = (Scope::new(&expanded, values, &[]), expanded.clone());
-                for section in ["Globals", "Resources", "Outputs"] {
-                    folded
-                        .get_mut(section)
-                        .into_iter()
-                        .for_each(|section| extensions::fold(&scope, section));
-                }
-                Ok(folded)
+                extensions::transform(&definition.template, values)
             }
             SAM => {
                 let mut parameters: Map<_, _> =

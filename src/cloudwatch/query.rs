@@ -12,6 +12,7 @@ use crate::metric::{DAY, Metric, Unit, Window};
 use crate::metrics::{Gathered, Metrics};
 use crate::store::Points;
 use crate::summary::Statistic;
+use turnpike_model::work;
 
 /// Maximum number of queries of a request, and of the metrics that one search finds.
 const MAX_QUERIES: usize = 500;
@@ -165,7 +166,8 @@ impl Queries {
             let wanted =
                 self.reads.iter().map(|read| (read.key.clone(), read.blank.window)).collect();
             let Gathered { found, silent } = metrics.points(wanted).await?;
-            let computed = tokio::task::spawn_blocking(move || self.compute(scope, &found)).await;
+            let compute = work::carried(move || self.compute(scope, &found));
+            let computed = tokio::task::spawn_blocking(compute).await;
             Ok(Gathered {
                 found: computed.map_err(|_| Error::Unavailable("The node is stopping."))??,
                 silent,

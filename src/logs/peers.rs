@@ -12,6 +12,7 @@ use turnpike_cluster::{Cluster, Message};
 
 use crate::query::{Page, Query, Scope, Times};
 use crate::writer::Writer;
+use turnpike_model::work::Meter;
 
 /// Timeout for a node's answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -39,7 +40,8 @@ impl Question for Query {
 
     fn answer(&self, writer: &Writer) -> Option<Page> {
         let scan = writer.flushed().scan(self);
-        let page = scan.run(writer.node, SCAN_BUDGET);
+        // The nodes search at the same time, so each has the budget of a call.
+        let page = Meter::default().run(|| scan.run(writer.node, SCAN_BUDGET));
         page.inspect_err(|error| tracing::warn!(%error, "can't read log events")).ok()
     }
 }

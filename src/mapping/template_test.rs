@@ -11,6 +11,7 @@ use super::input::{Input, Parameters};
 use super::template::Template as Compiled;
 use super::util::Util;
 use super::vtl::{Error, Map, Style, Template, Traced, Value, What};
+use turnpike_model::work::Meter;
 
 /// The input of a test rendering.
 #[derive(Debug, Default, Deserialize)]
@@ -89,7 +90,7 @@ impl TestInput {
 }
 
 /// Renders a template as a request would, passing each step to `on_step` if it is set, until that
-/// returns `Break`.
+/// returns `Break` or the work budget is exhausted.
 pub fn render(
     source: &str,
     variables: &[(&str, Value)],
@@ -98,8 +99,10 @@ pub fn render(
     let template = Template::parse(source)?;
     match &mut on_step {
         None => template.render(variables, &Compiled::LIMITS),
-        Some(on_step) => template
-            .render_traced(variables, &Compiled::LIMITS, &mut |step| on_step(Step::from(step))),
+        Some(on_step) => Meter::default().run(|| {
+            template
+                .render_traced(variables, &Compiled::LIMITS, &mut |step| on_step(Step::from(step)))
+        }),
     }
 }
 

@@ -59,10 +59,12 @@ impl<'a> Phase<'a> {
         let interruption = draft.stack.interruption(self.store.clock.millis());
         let failure = match interruption.map(str::to_owned).or_else(|| self.failures()) {
             Some(reason) => Some(reason),
-            None => self.reason(definition::outputs(scope).and_then(|mut outputs| {
-                self.context.stacks.localize(&mut outputs);
-                draft.publish(&outputs)
-            }))?,
+            None => self.reason(self.meter.run(|| definition::outputs(scope)).and_then(
+                |mut outputs| {
+                    self.context.stacks.localize(&mut outputs);
+                    draft.publish(&outputs)
+                },
+            ))?,
         };
         let is_new = draft.stack.status == Status::CreateInProgress;
         match (failure.as_deref(), draft.stack.operation.on_failure) {
@@ -94,7 +96,8 @@ impl<'a> Phase<'a> {
             resource.obsolete.extend(resource.current.replace(before));
             self.report(resource, Status::UpdateComplete, None).await?;
         }
-        let mut wanted = match Wanted::of(&self.definition, scope, &resource.name).and_then(known) {
+        let wanted = self.meter.run(|| Wanted::of(&self.definition, scope, &resource.name));
+        let mut wanted = match wanted.and_then(known) {
             Ok(wanted) => wanted,
             Err(error) => {
                 return self

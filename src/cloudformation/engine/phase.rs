@@ -16,6 +16,7 @@ use crate::template::listed;
 use crate::template::references::{Graph, Order};
 use turnpike_catalog::Edit;
 use turnpike_control::wire::Error;
+use turnpike_model::work::Meter;
 
 /// Maximum number of a stack's resources that are worked on at once.
 const MAX_STEPS: usize = 32;
@@ -29,6 +30,8 @@ pub(super) struct Phase<'a> {
     pub(super) context: &'a Context<'a>,
     pub(super) store: &'a Store,
     pub(super) definition: Definition,
+    /// The work budget for evaluating the definition.
+    pub(super) meter: Meter,
     /// As they are in the catalog.
     pub(super) resources: RefCell<BTreeMap<String, Resource>>,
     /// Those that have failed in this phase, on whichever node.
@@ -39,7 +42,14 @@ impl<'a> Phase<'a> {
     pub(super) fn new(context: &'a Context<'a>) -> Result<Self, Error> {
         let (store, stack) = (&context.stacks.store, &context.stack);
         let (definition, resources) = (store.definition(stack)?, store.resources(stack)?.into());
-        let phase = Self { context, store, definition, resources, failed: RefCell::default() };
+        let phase = Self {
+            context,
+            store,
+            definition,
+            meter: Meter::default(),
+            resources,
+            failed: RefCell::default(),
+        };
         phase.resources.borrow().values().for_each(|resource| phase.note_failure(resource));
         Ok(phase)
     }

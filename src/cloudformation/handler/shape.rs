@@ -4,6 +4,7 @@ use serde_json::{Map, Value, json};
 
 use crate::template::{UNKNOWN, members, scalar};
 use turnpike_model::rest::Strings;
+use turnpike_model::work;
 
 /// What a value must be like. Members are written `Name`, `Name!` if required, `Name^` if a change
 /// replaces the resource, and `Name:shape` if they are no texts; `*` allows any others.
@@ -103,6 +104,7 @@ impl Shape {
 
     /// The value with the types of this shape, or what is wrong at `path` or below.
     pub(crate) fn conform(&self, value: &Value, path: &str) -> Result<Value, String> {
+        work::spend(1 + path.len() / 8).map_err(|exhausted| exhausted.to_string())?;
         let literal = || serde_json::from_str::<Value>(&scalar(value)?.to_ascii_lowercase()).ok();
         let (expected, found) = match (self, value) {
             _ if value == UNKNOWN => return Ok(value.clone()),

@@ -14,6 +14,7 @@ use crate::store::timestamp;
 use crate::template::{members, scalar, text};
 use turnpike_catalog::Stored;
 use turnpike_control::wire::Error;
+use turnpike_model::work;
 
 impl Target<'_> {
     /// The latest `StackResourceDrift` of each resource, by logical ID.
@@ -163,7 +164,8 @@ fn compare<'a>(
 
 fn agrees(expected: &Value, actual: &Value) -> bool {
     match (expected, actual) {
-        _ if expected == actual => true,
+        // Comparing lists is quadratic. The caller checks the budget before it uses the result.
+        _ if work::spend(8 + text(expected).len() / 8).is_err() || expected == actual => true,
         (Value::Object(all), _) => all.iter().all(|(name, member)| agrees(member, &actual[name])),
         (Value::Array(all), Value::Array(others)) => {
             all.len() == others.len()

@@ -9,15 +9,18 @@ use serde_json::{Map, Value};
 use super::functions::{self, Piece, misuse, pieces};
 use super::references::unresolved;
 use super::{
-    Budget, MAX_DEPTH, MAX_WEIGHT, UNKNOWN, function, has_unknown, items, listed, scalar,
-    template_error, text, weight,
+    Budget, MAX_DEPTH, MAX_WEIGHT, UNKNOWN, WEIGHT_PER_STEP, function, has_unknown, items, listed,
+    scalar, template_error, text, weight,
 };
 use turnpike_control::wire::Error;
+use turnpike_model::work;
 
 /// Maximum weight of the results of all functions of a template.
 const MAX_RESULTS: usize = 2 * MAX_WEIGHT;
 /// Maximum nesting of an evaluation, through the conditions that it names.
 const MAX_LEVELS: usize = MAX_DEPTH + 20;
+/// Steps of the work budget for evaluating one value.
+const VALUE_STEPS: usize = 8;
 
 /// Something outside the template.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -58,6 +61,7 @@ impl<'a> Scope<'a> {
         parameters: Map<String, Value>,
         found: &[(Lookup, String)],
     ) -> Self {
+        work::charge(parameters.values().map(weight).sum());
         Self {
             template,
             parameters,
@@ -78,6 +82,7 @@ impl<'a> Scope<'a> {
     /// The value of an expression. What comes to `AWS::NoValue` is left out of lists and objects, and
     /// is null by itself.
     pub(crate) fn value(&self, expression: &Value) -> Result<Value, Error> {
+        work::spend(VALUE_STEPS + text(expression).len() / WEIGHT_PER_STEP)?;
         let part = |part: &Value| {
             let value =
                 self.value(part).map(|value| (part.is_null() || !value.is_null()).then_some(value));

@@ -13,8 +13,18 @@ fn failed(why: impl std::fmt::Display) -> Error {
     Error::validation(format!("Transform {NAME} failed with: {why}"))
 }
 
+/// Transforms a template whose parameters and pseudo parameters have these values.
+pub(crate) fn transform(template: &Value, values: Map<String, Value>) -> Result<Value, Error> {
+    let expanded = expand(&Scope::new(template, values.clone(), &[]), template)?;
+    let (scope, mut folded) = (Scope::new(&expanded, values, &[]), expanded.clone());
+    for section in ["Globals", "Resources", "Outputs"] {
+        folded.get_mut(section).map_or(Ok(()), |section| fold(&scope, section))?;
+    }
+    Ok(folded)
+}
+
 /// Writes out the loops of `Fn::ForEach` in a part of the scope's template.
-pub(crate) fn expand(scope: &Scope<'_>, value: &Value) -> Result<Value, Error> {
+fn expand(scope: &Scope<'_>, value: &Value) -> Result<Value, Error> {
     match value {
         Value::Array(items) => items.iter().map(|item| expand(scope, item)).collect(),
         Value::Object(_) => {
@@ -92,15 +102,17 @@ impl<'a> Turn<'a> {
 }
 
 /// Replaces the functions that need no resource by their values, so that SAM sees these, and so that
-/// `Ref` and `Fn::GetAtt` have plain names. Errors are found later.
-pub(crate) fn fold(scope: &Scope<'_>, value: &mut Value) {
+/// `Ref` and `Fn::GetAtt` have plain names. Errors are found later, except those of budgets.
+fn fold(scope: &Scope<'_>, value: &mut Value) -> Result<(), Error> {
     let result = function(value).and_then(|_| scope.value(value).ok());
+    scope.budget.spend(0)?;
     match (result.filter(|result| !result.is_null() && !has_unknown(result)), value) {
         (Some(result), value) => *value = result,
-        (None, Value::Array(items)) => items.iter_mut().for_each(|item| fold(scope, item)),
-        (None, Value::Object(members)) => {
-            members.values_mut().for_each(|member| fold(scope, member))
+        (None, Value::Array(items)) => items.iter_mut().try_for_each(|item| fold(scope, item))?,
+        (None, Value::Object(all)) => {
+            all.values_mut().try_for_each(|member| fold(scope, member))?
         }
         _ => {}
     }
+    Ok(())
 }

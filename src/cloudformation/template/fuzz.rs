@@ -1,5 +1,6 @@
 //! Fuzz target: no template makes its readers panic, and what was read can be read again as JSON.
 
+use serde_json::Map;
 use turnpike_fuzz::{Dice, Target};
 
 use super::{Scope, extensions, members, parameters, parse, references, structure};
@@ -27,17 +28,13 @@ fn check(bytes: &[u8]) {
     assert!(!template.is_object() || parse(&template.to_string()).is_ok());
     let _ = (structure::check(&template), references::dependencies(&template));
     let bound = parameters::bind(&template, &Default::default(), &[]).unwrap_or_default();
-    let scope = Scope::new(
-        &template,
-        bound.iter().map(|it| (it.name.clone(), it.reference())).collect(),
-        &[],
-    );
+    let values = Map::from_iter(bound.iter().map(|it| (it.name.clone(), it.reference())));
+    let scope = Scope::new(&template, values.clone(), &[]);
     let _ = scope.check_rules();
-    let mut expanded = extensions::expand(&scope, &template).unwrap_or_default();
+    let expanded = extensions::transform(&template, values).unwrap_or_default();
     for (_, resource) in members(&expanded["Resources"]) {
         let _ = scope.value(resource).map(|mut value| scope.resolve(&mut value));
     }
-    extensions::fold(&scope, &mut expanded);
 }
 
 #[test]

@@ -14,6 +14,7 @@ pub(crate) mod structure;
 use serde_json::Value;
 
 use turnpike_control::wire::Error;
+use turnpike_model::work;
 
 pub(crate) use evaluate::{Lookup, Scope, Target};
 pub(crate) use parse::{check_size, parse};
@@ -28,6 +29,8 @@ const MAX_WEIGHT: usize = 8 << 20;
 const MAX_DEPTH: usize = 100;
 /// What a value weighs without its text.
 const VALUE_WEIGHT: usize = 16;
+/// The weight that is copied or visited in one step of the work budget.
+const WEIGHT_PER_STEP: usize = 8;
 
 /// An error in the structure of a template.
 pub(crate) fn format_error(what: impl std::fmt::Display) -> Error {
@@ -100,21 +103,22 @@ fn weight(value: &Value) -> usize {
         }
 }
 
-/// What a few lines may still grow to.
-struct Budget(std::cell::Cell<usize>);
+/// What a few lines may still grow to; `None` once they have grown beyond it.
+struct Budget(std::cell::Cell<Option<usize>>);
 
 impl Budget {
     fn new(weight: usize) -> Self {
-        Self(weight.into())
+        Self(Some(weight).into())
     }
 
+    /// Also charges the work budget of the call. After one failure it always fails.
     fn spend(&self, weight: usize) -> Result<(), Error> {
-        let left = self.0.get().checked_sub(weight);
-        self.0.set(left.unwrap_or(0));
-        left.map(drop).ok_or_else(|| {
+        self.0.set(self.0.get().and_then(|left| left.checked_sub(weight)));
+        self.0.get().ok_or_else(|| {
             format_error(
                 "the template is too large once its aliases, loops and functions are written out.",
             )
-        })
+        })?;
+        Ok(work::spend(weight / WEIGHT_PER_STEP)?)
     }
 }

@@ -1,6 +1,6 @@
 //! The section `Parameters`: types, defaults and constraints.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -9,6 +9,7 @@ use super::structure::{check_name, foreign_member};
 use super::{format_error, items, listed, members, scalar, text};
 use turnpike_control::wire::Error;
 use turnpike_mapping::pattern::Pattern;
+use turnpike_model::work;
 
 const MEMBERS: &str = "AllowedPattern AllowedValues ConstraintDescription Default Description MaxLength MaxValue MinLength MinValue NoEcho Type";
 /// Maximum length of a value, in bytes.
@@ -101,7 +102,9 @@ pub(crate) fn bind(
             resolved: None,
             is_secret: is_secret(declared),
         };
-        if let Some(fault) = fault(&parameter, declared) {
+        let fault = fault(&parameter, declared);
+        work::check()?;
+        if let Some(fault) = fault {
             return Err(Error::validation(match declared["ConstraintDescription"].as_str() {
                 Some(why) => format!("Parameter {name} failed to satisfy constraint: {why}"),
                 None => format!("Parameter '{name}' must {fault}"),
@@ -130,8 +133,11 @@ fn fault(parameter: &Parameter, declared: &Value) -> Option<String> {
     if parameter.value.len() > MAX_VALUE {
         return Some(format!("contain at most {MAX_VALUE} bytes"));
     }
-    let limit = |name: &str| scalar(&declared[name])?.parse::<f64>().ok();
-    let allowed: Vec<_> = items(&declared["AllowedValues"]).iter().filter_map(scalar).collect();
+    let [min_length, max_length, min_value, max_value] =
+        ["MinLength", "MaxLength", "MinValue", "MaxValue"]
+            .map(|name| scalar(&declared[name])?.parse::<f64>().ok());
+    let is_number = parameter.kind.contains("Number");
+    let allowed: HashSet<_> = items(&declared["AllowedValues"]).iter().filter_map(scalar).collect();
     let pattern = match declared["AllowedPattern"].as_str().map(Pattern::whole).transpose() {
         Ok(pattern) => pattern,
         Err(why) => return Some(format!("have a valid AllowedPattern: {why}")),
@@ -139,25 +145,27 @@ fn fault(parameter: &Parameter, declared: &Value) -> Option<String> {
     items(&parameter.reference()).iter().map(text).find_map(|value| {
         let (number, length) =
             (value.parse::<f64>().ok().filter(|it| it.is_finite()), value.chars().count() as f64);
-        if parameter.kind.contains("Number") && number.is_none() {
+        if is_number && number.is_none() {
             return Some("be a number.".to_owned());
-        } else if !allowed.is_empty() && !allowed.iter().any(|allowed| allowed == value) {
+        } else if !allowed.is_empty() && !allowed.contains(value) {
             return Some("be one of AllowedValues".to_owned());
-        } else if pattern.as_ref().is_some_and(|pattern| !pattern.is_match(value).unwrap_or(false))
+        } else if pattern
+            .as_ref()
+            .is_some_and(|pattern| pattern.is_match_metered(value) != Ok(true))
         {
             return Some(format!("match pattern {}", text(&declared["AllowedPattern"])));
         }
         let outside = [
-            limit("MinLength")
+            min_length
                 .filter(|min| length < *min)
                 .map(|min| format!("contain at least {min} characters")),
-            limit("MaxLength")
+            max_length
                 .filter(|max| length > *max)
                 .map(|max| format!("contain at most {max} characters")),
-            limit("MinValue")
+            min_value
                 .filter(|min| number.is_some_and(|it| it < *min))
                 .map(|min| format!("be a number not less than {min}")),
-            limit("MaxValue")
+            max_value
                 .filter(|max| number.is_some_and(|it| it > *max))
                 .map(|max| format!("be a number not greater than {max}")),
         ];

@@ -10,6 +10,10 @@ use super::{
 };
 use turnpike_control::text_file;
 use turnpike_control::wire::Error;
+use turnpike_model::work;
+
+/// Steps of the work budget for parsing one byte.
+const STEPS_PER_BYTE: usize = 4;
 
 /// Reads a template, or a file that one includes. Functions have their long forms afterwards.
 pub(crate) fn parse(text: &str) -> Result<Value, Error> {
@@ -18,6 +22,7 @@ pub(crate) fn parse(text: &str) -> Result<Value, Error> {
             "Template may not exceed {MAX_TEMPLATE} bytes in size."
         )));
     }
+    work::spend(STEPS_PER_BYTE * text.len())?;
     let text = text.trim_start_matches('\u{feff}');
     let value = match text.trim_start().starts_with('{') {
         true => serde_json::from_str(text).map_err(|error| {

@@ -113,10 +113,15 @@ pub(super) fn foreign_member<'a>(value: &'a Value, known: &str) -> Option<&'a St
     members(value).map(|(name, _)| name).find(|name| !known.split(' ').any(|known| known == *name))
 }
 
-/// The names in the section `Transform`.
+/// The names in the section `Transform`, each once.
 pub(crate) fn transforms(template: &Value) -> Vec<String> {
     let name = |transform: &Value| text(transform.get("Name").unwrap_or(transform)).to_owned();
-    items(&template["Transform"]).iter().map(name).collect()
+    let mut seen = std::collections::HashSet::new();
+    items(&template["Transform"])
+        .iter()
+        .map(name)
+        .filter(|name| seen.insert(name.clone()))
+        .collect()
 }
 
 /// The capability that a template's identities need, with their types.

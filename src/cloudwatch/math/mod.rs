@@ -11,11 +11,15 @@ use std::collections::HashMap;
 
 use parser::Expression;
 
+use turnpike_model::work;
+
 pub use value::Series;
 pub(crate) use value::Value;
 
 /// Maximum number of periods of all series that the expressions of one request read or make.
 const MAX_WORK: i64 = 3_000_000;
+/// Steps of the call's work budget for each period, and for each ID that `METRICS` looks at.
+const STEPS: usize = 16;
 
 /// What expressions can refer to.
 #[derive(Default)]
@@ -85,9 +89,12 @@ impl Scope {
         Ok(value)
     }
 
-    fn charge(&mut self, periods: i64) -> Result<(), &'static str> {
+    fn charge(&mut self, periods: i64) -> Result<(), String> {
         self.work += periods;
-        if self.work > MAX_WORK { Err("It computes too many points") } else { Ok(()) }
+        if self.work > MAX_WORK {
+            return Err("It computes too many points".to_owned());
+        }
+        work::spend(STEPS * periods as usize).map_err(|exhausted| exhausted.to_string())
     }
 
     fn all(&mut self, expressions: &[Expression], blank: &Series) -> Result<Vec<Value>, String> {
@@ -95,6 +102,7 @@ impl Scope {
     }
 
     fn metrics_with(&self, part: &str) -> Value {
+        work::charge(STEPS * self.metrics.len());
         let ids = self.metrics.iter().filter(|id| id.contains(part));
         Value::Array(
             ids.filter_map(|id| self.known.get(id)).flat_map(Value::series).cloned().collect(),

@@ -10,6 +10,7 @@ use time::format_description::well_known::Iso8601;
 
 use super::pattern::{ArnPattern, Context, Pattern};
 use super::{Error, texts};
+use turnpike_model::work;
 
 /// The condition for one key of one operator.
 #[derive(Debug, PartialEq)]
@@ -21,6 +22,8 @@ pub(super) struct Condition {
     if_exists: bool,
     quantifier: Option<Quantifier>,
     key: String,
+    /// Number of listed values.
+    listed: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -101,12 +104,23 @@ impl Condition {
         let Some((test, negated)) = test.filter(|_| !(is_null && if_exists)) else {
             return Err(unknown(operator));
         };
-        Ok(Self { test, negated, if_exists, quantifier, key: key.to_ascii_lowercase() })
+        Ok(Self {
+            test,
+            negated,
+            if_exists,
+            quantifier,
+            key: key.to_ascii_lowercase(),
+            listed: values.len(),
+        })
     }
 
     /// Whether the condition holds.
     pub(super) fn holds(&self, context: Context<'_>) -> bool {
         let given = context(&self.key);
+        let steps: usize = given.iter().map(|value| 4 + value.len() / 8).sum();
+        if work::spend(steps * (1 + self.listed)).is_err() {
+            return false;
+        }
         if let Test::Absent(absent) = self.test {
             return given.is_empty() == absent;
         }

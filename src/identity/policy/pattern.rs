@@ -2,6 +2,7 @@
 //! version has them.
 
 use crate::text::split_once;
+use turnpike_model::work;
 
 /// Looks up the values of a condition key.
 pub(super) type Context<'a> = &'a dyn Fn(&str) -> Vec<String>;
@@ -12,6 +13,10 @@ const ANY: u8 = 0xff;
 const ONE: u8 = 0xfe;
 /// Number of parts of an ARN.
 const PARTS: usize = 6;
+/// Bytes that a match may compare again at each position without being charged for them.
+const FREE_BACKTRACK: usize = 4;
+/// Steps for each byte of a variable's value, which also bounds the memory of a pattern.
+const SUBSTITUTION_STEPS: usize = 8;
 
 /// A text with wildcards.
 #[derive(Debug, PartialEq)]
@@ -32,7 +37,8 @@ impl Wildcards {
         Self(Pattern::parse(text, false))
     }
 
-    /// Whether a text matches, ignoring the case of ASCII letters.
+    /// Whether a text matches, ignoring the case of ASCII letters. The result is meaningless if
+    /// [`work::check`] fails afterwards.
     pub fn matches(&self, text: &str) -> bool {
         self.0.matches_any_case(text)
     }
@@ -129,7 +135,10 @@ impl Pattern {
         for Variable { place, key, default } in &self.variables {
             all.extend_from_slice(&self.bytes[done..*place]);
             done = *place;
-            match context(key).as_slice() {
+            let values = context(key);
+            let size: usize = values.iter().map(|value| 1 + value.len()).sum();
+            work::spend(SUBSTITUTION_STEPS * size).ok()?;
+            match values.as_slice() {
                 [value] => all.extend_from_slice(value.as_bytes()),
                 _ => all.extend_from_slice(default.as_ref()?.as_bytes()),
             }
@@ -239,7 +248,8 @@ fn variable(text: &str) -> Option<(Token, &str)> {
 }
 
 /// Matches a text against a pattern. After a mismatch the last `*` consumes one more character, so
-/// the time is at most proportional to the product of the lengths.
+/// the time is at most proportional to the product of the lengths. Gives up when the call's work
+/// budget is exhausted.
 fn glob(pattern: &[u8], text: &[u8], same: impl Fn(u8, u8) -> bool) -> bool {
     if let [ANY] = pattern {
         return true;
@@ -249,6 +259,9 @@ fn glob(pattern: &[u8], text: &[u8], same: impl Fn(u8, u8) -> bool) -> bool {
     while seen < text.len() {
         match pattern.get(at) {
             Some(&ANY) => {
+                if star.is_none() && work::spend(text.len()).is_err() {
+                    return false;
+                }
                 at += 1;
                 star = Some((at, seen));
             }
@@ -262,6 +275,9 @@ fn glob(pattern: &[u8], text: &[u8], same: impl Fn(u8, u8) -> bool) -> bool {
             }
             Some(_) | None => {
                 let Some((after, taken)) = star else { return false };
+                if at - after > FREE_BACKTRACK && work::spend(at - after).is_err() {
+                    return false;
+                }
                 (at, seen) = (after, behind(text, taken));
                 star = Some((at, seen));
             }

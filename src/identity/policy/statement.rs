@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 use super::condition::{self, Condition};
 use super::pattern::{Arn, ArnPattern, Pattern};
 use super::{AccessRequest, Error, texts};
+use turnpike_model::work;
 
 #[derive(Debug, PartialEq)]
 pub(super) struct Statement {
@@ -103,10 +104,12 @@ impl Statement {
         let AccessRequest { action, context, .. } = *asked.request;
         let is_action = |pattern: &Pattern| pattern.matches_any_case(action);
         let is_resource = |pattern: &ArnPattern| pattern.matches(&asked.arn, context);
-        self.actions.matches(is_action)
+        let applies = self.actions.matches(is_action)
             && self.resources.matches(is_resource)
             && !self.allows_what_is_unset(asked)
-            && self.conditions.iter().all(|condition| condition.holds(context))
+            && self.conditions.iter().all(|condition| condition.holds(context));
+        // An evaluation that was cut short never allows: each denial applies, and nothing else.
+        work::check().map_or(!self.allows, |()| applies)
     }
 
     /// Whether it allows an action on some resource.
@@ -118,8 +121,9 @@ impl Statement {
     pub(super) fn makes_exceptions(&self, asked: &Asked<'_>) -> bool {
         let AccessRequest { action, context, .. } = *asked.request;
         (!self.allows || matches!(self.resources, Listed::Except(_)))
-            && self.actions.matches(|pattern| pattern.matches_any_case(action))
-            && self.conditions.iter().all(|condition| condition.holds(context))
+            && (self.actions.matches(|pattern| pattern.matches_any_case(action))
+                && self.conditions.iter().all(|condition| condition.holds(context))
+                || work::check().is_err())
     }
 
     /// Whether it allows all resources but one whose name has an unset variable. Nobody knows which

@@ -1,5 +1,7 @@
 //! Patterns for messages whose fields have spaces between them: `[ip, ..., status = 5*, size]`.
 
+use std::collections::HashMap;
+
 use super::condition::{Condition, OPERATORS};
 use super::scanner::{InvalidPattern, Scanner};
 
@@ -12,7 +14,10 @@ pub(super) struct Fields(Vec<Run>);
 #[derive(Default)]
 struct Run {
     names: Vec<String>,
-    conditions: Vec<Condition<String>>,
+    /// The index of the first field with each name.
+    places: HashMap<String, usize>,
+    /// Each with the index of the field in whose place it is written.
+    conditions: Vec<(usize, Condition<String>)>,
 }
 
 impl Fields {
@@ -63,27 +68,33 @@ impl Run {
     fn read_field(&mut self, scanner: &mut Scanner<'_>) -> Result<(), InvalidPattern> {
         let mut ahead = scanner.clone();
         if name(&mut ahead).is_ok() && (ahead.sees(",") || ahead.sees("]")) {
-            self.names.push(name(scanner)?);
+            self.add(name(scanner)?);
             return Ok(());
         }
         let condition = Condition::parse(scanner, name)?;
-        self.names.extend(condition.subjects().into_iter().next().cloned());
-        self.conditions.push(condition);
+        if let Some(own) = condition.subjects().into_iter().next().cloned() {
+            self.conditions.push((self.names.len(), condition));
+            self.add(own);
+        }
         Ok(())
     }
 
+    fn add(&mut self, name: String) {
+        self.places.entry(name.clone()).or_insert(self.names.len());
+        self.names.push(name);
+    }
+
     fn unknown_name(&self) -> Option<&String> {
-        self.conditions.iter().flat_map(Condition::subjects).find(|name| !self.names.contains(name))
+        let mut subjects = self.conditions.iter().flat_map(|(_, condition)| condition.subjects());
+        subjects.find(|name| !self.places.contains_key(*name))
     }
 
     /// Whether values begin with these fields.
     fn begins(&self, values: &[&str]) -> bool {
-        let holds = |condition: &Condition<String>| {
+        let holds = |(own, condition): &(usize, Condition<String>)| {
             condition.holds(&|name, test| {
-                self.names
-                    .iter()
-                    .zip(values)
-                    .any(|(known, value)| known == name && test.passes(value))
+                let at = if self.names[*own] == *name { Some(own) } else { self.places.get(name) };
+                at.is_some_and(|at| test.passes(values[*at]))
             })
         };
         values.len() >= self.names.len() && self.conditions.iter().all(holds)

@@ -12,6 +12,7 @@ use regex::Regex;
 use condition::Condition;
 use delimited::Fields;
 use scanner::Scanner;
+use turnpike_model::work;
 
 pub use scanner::InvalidPattern;
 
@@ -19,7 +20,11 @@ pub use scanner::InvalidPattern;
 const MAX_LENGTH: usize = 1024;
 
 /// A compiled filter pattern.
-pub struct Pattern(Kind);
+pub struct Pattern {
+    kind: Kind,
+    /// The most steps that a match takes for each byte of a message.
+    steps: usize,
+}
 
 enum Kind {
     /// Each term must be there, or must not.
@@ -51,16 +56,18 @@ impl Pattern {
         } else {
             terms(&mut scanner)?
         };
-        if scanner.is_done() { Ok(Self(kind)) } else { Err(scanner.expected("the end")) }
+        let steps = 1 + scanner.size / 8;
+        if scanner.is_done() { Ok(Self { kind, steps }) } else { Err(scanner.expected("the end")) }
     }
 
-    /// Whether a message matches.
+    /// Whether a message matches. The match is charged to the work budget, and always finishes.
     pub fn matches(&self, message: &str) -> bool {
+        work::charge(self.steps * message.len());
         let has = |term: &Term| match term {
             Term::Text(text) => message.contains(text),
             Term::Regex(regex) => regex.is_match(message),
         };
-        match &self.0 {
+        match &self.kind {
             Kind::All(terms) => terms.iter().all(|(term, is_wanted)| has(term) == *is_wanted),
             Kind::Any(terms) => terms.iter().any(has),
             Kind::Json(condition) => json::matches(condition, message),

@@ -3,11 +3,15 @@
 use std::fmt::Display;
 
 use regex::{Regex, RegexBuilder};
+use regex_syntax::hir::{Hir, HirKind};
 
 /// Maximum number of regular expressions in a pattern, as at AWS.
 const MAX_REGEXES: usize = 2;
 /// Maximum size of a compiled regular expression, in bytes.
 const MAX_REGEX_SIZE: usize = 10 << 20;
+/// Maximum length of a regular expression with its repetitions written out. A match cannot be
+/// interrupted, and may take this number of steps for each byte.
+const MAX_UNROLLED: usize = 1024;
 /// Characters that no word has.
 const PUNCTUATION: &str = "\"%{}[]()";
 
@@ -25,12 +29,14 @@ pub(super) struct Scanner<'a> {
     whole: &'a str,
     rest: &'a str,
     regexes: usize,
+    /// Number of tokens so far, where a regular expression counts with its unrolled length.
+    pub(super) size: usize,
 }
 
 impl<'a> Scanner<'a> {
     /// The start of a pattern.
     pub(super) fn new(whole: &'a str) -> Self {
-        Self { whole, rest: whole.trim_start(), regexes: 0 }
+        Self { whole, rest: whole.trim_start(), regexes: 0, size: 0 }
     }
 
     /// The error that something else should be here.
@@ -79,7 +85,7 @@ impl<'a> Scanner<'a> {
         while let Some(c) = chars.next() {
             match c {
                 _ if c == quote => {
-                    self.rest = chars.as_str().trim_start();
+                    self.advance(self.rest.len() - chars.as_str().len());
                     return Ok(Some(text));
                 }
                 '\\' if chars.as_str().starts_with([quote, '\\']) => text.extend(chars.next()),
@@ -98,21 +104,32 @@ impl<'a> Scanner<'a> {
         }
         let source = inside.split_once('%').map(|(source, _)| source);
         let source = source.filter(|source| source.is_ascii() && !source.contains(['(', ')']));
-        let built = source.map(|it| RegexBuilder::new(it).size_limit(MAX_REGEX_SIZE).build());
-        let regex = match built {
-            Some(Ok(regex)) => regex,
-            Some(Err(regex::Error::CompiledTooBig(_))) => {
-                return Err(self.expected("a regular expression with smaller repetition counts"));
-            }
-            _ => return Err(self.expected("a regular expression in ASCII without parentheses")),
-        };
+        let (source, parsed) = source
+            .and_then(|source| Some((source, regex_syntax::parse(source).ok()?)))
+            .ok_or_else(|| self.expected("a regular expression in ASCII without parentheses"))?;
+        let length = unrolled(&parsed);
+        let regex = (length <= MAX_UNROLLED)
+            .then(|| RegexBuilder::new(source).size_limit(MAX_REGEX_SIZE).build().ok())
+            .flatten()
+            .ok_or_else(|| self.expected("a regular expression with smaller repetition counts"))?;
+        self.size += length;
         self.advance(regex.as_str().len() + 2);
         Ok(Some(regex))
     }
 
     fn advance(&mut self, bytes: usize) -> &'a str {
         let (read, rest) = self.rest.split_at(bytes);
-        self.rest = rest.trim_start();
+        (self.rest, self.size) = (rest.trim_start(), self.size + 1);
         read
+    }
+}
+
+/// The number of characters and classes in an expression whose repetitions are written out.
+fn unrolled(expression: &Hir) -> usize {
+    let inner = expression.kind().subs().iter().map(unrolled).fold(0, usize::saturating_add);
+    match expression.kind() {
+        HirKind::Literal(literal) => literal.0.len(),
+        HirKind::Repetition(it) => inner.saturating_mul(it.max.unwrap_or(it.min).max(1) as usize),
+        _ => inner.max(1),
     }
 }

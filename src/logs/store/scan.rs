@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use super::segment::{Segment, blocks};
 use crate::pattern::Pattern;
 use crate::query::{Event, Page, PageBuilder, Position, Query, Times};
+use turnpike_model::work;
 
 /// A search with the files that may have its events.
 pub(crate) struct Scan<'q> {
@@ -36,13 +37,15 @@ impl<'q> Scan<'q> {
         Self { query, files }
     }
 
-    /// Reads files until the page is full. After `budget` it ends as soon as it has made progress.
+    /// Reads files until the page is full. After `budget`, or when the work budget is exhausted, it
+    /// ends as soon as it has made progress.
     pub(crate) fn run(self, node: u64, budget: Duration) -> io::Result<Page> {
         let Self { query, files } = self;
         let Ok(pattern) = Pattern::parse(&query.pattern) else { return Ok(Page::default()) };
         let (mut page, started) = (PageBuilder::new(query), Instant::now());
         for (near, number, path) in files {
-            if !page.reaches(near) || (started.elapsed() >= budget && query.is_ahead(near)) {
+            let is_late = started.elapsed() >= budget || work::check().is_err();
+            if !page.reaches(near) || (is_late && query.is_ahead(near)) {
                 page.cut(near);
                 break;
             }
@@ -51,7 +54,7 @@ impl<'q> Scan<'q> {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 file => file?,
             };
-            let mut sequence = i64::from(number) << 24;
+            let (mut sequence, mut events) = (i64::from(number) << 24, Vec::new());
             for block in blocks(&file) {
                 let is_in_scope = query.scope.has(block.stream, block.ingested);
                 for (at, message) in block.events {
@@ -59,13 +62,23 @@ impl<'q> Scan<'q> {
                     let position = Position([at, block.ingested, node.cast_signed(), sequence]);
                     let is_in_time = query.time.contains(&at) && at >= query.scope.kept_from;
                     let is_in_page = query.is_ahead(position) && page.reaches(position);
-                    if is_in_scope && is_in_time && is_in_page && pattern.matches(message) {
-                        page.add(Event {
-                            position,
-                            stream: block.stream.to_owned(),
-                            message: message.to_owned(),
-                        });
+                    if is_in_scope && is_in_time && is_in_page {
+                        events.push((position, block.stream, message));
                     }
+                }
+            }
+            // In the order of the search, so that the page can end at any of them.
+            events.sort_by_key(|(position, ..)| query.rank(*position));
+            for (position, stream, message) in events {
+                if !page.reaches(position) {
+                    break;
+                }
+                if pattern.matches(message) {
+                    let (stream, message) = (stream.to_owned(), message.to_owned());
+                    page.add(Event { position, stream, message });
+                }
+                if work::check().is_err() {
+                    page.cut(position);
                 }
             }
         }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::*;
+use turnpike_model::work::Meter;
 
 fn open(directory: &tempfile::TempDir) -> Store {
     Store::open(Settings {
@@ -26,7 +27,12 @@ fn add(store: &mut Store, group: &str, at: i64, length: usize) {
 }
 
 /// The times of a group's events, read in small pages.
-fn paged(store: &Store, group: &str, is_backward: bool, budget: Duration) -> Vec<i64> {
+fn paged(
+    store: &Store,
+    group: &str,
+    is_backward: bool,
+    (time, steps): (Duration, usize),
+) -> Vec<i64> {
     let scope = Scope { group: group.to_owned(), id: 1, ..Scope::default() };
     let mut query = Query {
         scope,
@@ -38,7 +44,7 @@ fn paged(store: &Store, group: &str, is_backward: bool, budget: Duration) -> Vec
     };
     let mut times = Vec::new();
     loop {
-        let page = store.scan(&query).run(1, budget).unwrap();
+        let page = Meter::new(steps).run(|| store.scan(&query).run(1, time)).unwrap();
         times.extend(page.events.iter().map(|event| event.position.timestamp()));
         let Some(end) = page.end else { return times };
         assert!(query.is_ahead(end));
@@ -47,7 +53,7 @@ fn paged(store: &Store, group: &str, is_backward: bool, budget: Duration) -> Vec
 }
 
 fn times(store: &Store, group: &str) -> Vec<i64> {
-    paged(store, group, false, Duration::MAX)
+    paged(store, group, false, (Duration::MAX, usize::MAX))
 }
 
 #[test]
@@ -58,7 +64,12 @@ fn pages_have_each_event_of_overlapping_segments_once() {
     expected.iter().for_each(|at| add(&mut store, "g", *at, 1000));
     expected.sort_unstable();
     for is_backward in [false, true] {
-        for budget in [Duration::ZERO, Duration::MAX] {
+        for budget in [
+            (Duration::ZERO, usize::MAX),
+            (Duration::MAX, usize::MAX),
+            (Duration::MAX, 1),
+            (Duration::MAX, 2500),
+        ] {
             assert_eq!(paged(&store, "g", is_backward, budget), expected);
         }
         expected.reverse();

@@ -7,6 +7,7 @@ use regex_syntax::hir::{Capture, Class, Hir, Look, Repetition};
 
 use super::classes::LINE_ENDS;
 use super::node::{Greed, Node, Place};
+use turnpike_model::work;
 
 /// Maximum size of a compiled expression, in bytes. The crate unrolls counted repetitions.
 const MAX_SIZE: usize = 1 << 20;
@@ -24,22 +25,30 @@ pub(super) struct Linear {
     /// The largest number of copies that unrolling makes of any part. In the worst case, each
     /// byte of a text is examined that often.
     pub(super) expansion: u64,
+    /// Approximate number of the automaton's states, each of which may examine each byte.
+    pub(super) states: usize,
     /// Whether the expression has a `$`, which here stands for the very end of the text.
     ends_at_line_end: bool,
 }
 
 impl Linear {
-    /// Compiles an expression; `None` if it needs backtracking, or more memory than it may have.
-    /// The estimated size is deducted from `memory`.
+    /// Compiles an expression; `None` if it needs backtracking, or more memory or work than
+    /// it may have. The estimated size is deducted from `memory`.
     pub(super) fn new(node: &Node, memory: &mut usize) -> Option<Self> {
         let size = Some(estimated_size(node)).filter(|size| *size <= MAX_ESTIMATE)?;
+        work::spend(size / 4).ok()?;
         let mut ends_at_line_end = false;
         let hir = convert(node, &mut ends_at_line_end)?;
         *memory = memory.checked_sub(size.min(MAX_SIZE))?;
         let mut pattern = String::new();
         Printer::new().print(&hir, &mut pattern).ok()?;
         let regex = RegexBuilder::new(&pattern).size_limit(MAX_SIZE).build().ok()?;
-        Some(Self { regex, expansion: expansion(node), ends_at_line_end })
+        Some(Self {
+            regex,
+            expansion: expansion(node),
+            states: size.min(MAX_SIZE) / NODE_SIZE,
+            ends_at_line_end,
+        })
     }
 
     /// Whether the expression means the same in every text.

@@ -25,6 +25,7 @@ use node::{Node, Place};
 use parser::{MAX_LENGTH, MAX_RANGES, Parsed};
 use program::Program;
 pub(crate) use replacement::{Piece, Replacement};
+use turnpike_model::work;
 
 /// Maximum number of steps of a match, unless a template's own limit is smaller: less than a tenth
 /// of a second.
@@ -116,6 +117,7 @@ impl Pattern {
         Parsed { node, groups, names, ranges, .. }: Parsed,
         memory: &mut usize,
     ) -> Self {
+        work::charge(ranges);
         let engines = match Linear::new(&node, memory) {
             Some(linear) if linear.is_exact() && linear.expansion <= MAX_FREE_EXPANSION => {
                 Engines::Linear(linear)
@@ -134,6 +136,18 @@ impl Pattern {
     /// Whether the expression matches a text.
     pub fn is_match(&self, text: &str) -> Result<bool, Error> {
         self.is_match_within(text, &mut { MAX_WORK })
+    }
+
+    /// The same, charged to the work budget of the call.
+    pub fn is_match_metered(&self, text: &str) -> Result<bool, Error> {
+        if let Engines::Linear(linear) | Engines::Either(linear, _) = &self.engines {
+            work::charge(text.len() * linear.states / EXAMINED_PER_STEP as usize);
+        }
+        work::check().map_err(|_| Error::TooMuchWork)?;
+        let mut left = MAX_WORK;
+        let result = self.is_match_within(text, &mut left);
+        work::charge((MAX_WORK - left) as usize);
+        result
     }
 
     /// The same with at most `work` steps, which are deducted.

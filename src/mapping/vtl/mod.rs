@@ -190,6 +190,10 @@ impl Template {
         trace: &mut dyn FnMut(Traced<'_>) -> ControlFlow<()>,
     ) -> Result<String, Error> {
         let mut tell = |at: usize, what: What, value: &str| {
+            // Finding the line reads the source up to the step.
+            if turnpike_model::work::spend(at / 8).is_err() {
+                return ControlFlow::Break(());
+            }
             let Error { line, column, .. } = Error::at(&self.source, at, "");
             trace(Traced { line, column, what, value })
         };

@@ -18,6 +18,7 @@ use turnpike_control::Context;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::id::{ApiId, ResourceId};
 use turnpike_model::rest::{ApiKeySource, Endpoint, EndpointType, IpAddressType, RestApi};
+use turnpike_model::work;
 
 /// A parameter of ours: the answer says what the import would change, and nothing is changed.
 const DRY_RUN: &str = "turnpike-dry-run";
@@ -134,7 +135,8 @@ impl Target<'_> {
             models,
         };
         let body = self.call.body.clone();
-        let reading = tokio::task::spawn_blocking(move || import::read(&body, &options)).await;
+        let read = work::carried(move || import::read(&body, &options));
+        let reading = tokio::task::spawn_blocking(read).await;
         let (mut description, mut report) =
             reading.map_err(|_| Error::internal())?.map_err(Error::bad_request)?;
         for (name, authorizer) in &mut description.authorizers {

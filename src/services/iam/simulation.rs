@@ -1,16 +1,18 @@
 //! What policies would say about calls that nobody makes.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
 
 use super::{Target, documents, errors, limits, list_of};
 use turnpike_control::wire::query::Output;
-use turnpike_control::wire::{Error, Members};
+use turnpike_control::wire::{Error, Members, Page};
 use turnpike_identity::policy::{
     AccessRequest, Decision, Grants, Layer, Named, Policy, ResourcePolicy, Ruling,
 };
 use turnpike_identity::principal::{Kind, Principal};
+use turnpike_model::work;
 
 impl Target<'_> {
     /// The policies of a user, group or role, together with those that the call has.
@@ -77,13 +79,14 @@ impl Target<'_> {
         }
         let resource_policy = self.resource_policy()?;
         let entries = self.form.structures("ContextEntries");
+        let given = entries.iter().rev().map(|entry| {
+            (entry.text("ContextKeyName").to_ascii_lowercase(), entry.list("ContextKeyValues"))
+        });
+        let given: HashMap<_, _> = given.collect();
         let context = |key: &str| {
-            let mut given = entries.iter();
-            let given = given.find(|entry| entry.text("ContextKeyName").eq_ignore_ascii_case(key));
-            match given {
-                Some(entry) => entry.list("ContextKeyValues"),
-                None => principal.value(key).into_iter().collect(),
-            }
+            // Copying the values is work too, and the evaluation charges it only afterwards.
+            let values = given.get(key).filter(|_| work::check().is_ok()).cloned();
+            values.unwrap_or_else(|| principal.value(key).into_iter().collect())
         };
         let mut resources = self.form.list("ResourceArns");
         if resources.is_empty() {
@@ -94,13 +97,19 @@ impl Target<'_> {
             actions.iter().flat_map(|action| resources.iter().map(move |one| (action, one)));
         let numbered = pairs.enumerate().map(|(number, pair)| (format!("{number:08}"), pair));
         // Only what is shown is evaluated: there may be ten thousand pairs.
-        let (page, marker) = self.form.page()?.take(numbered.collect(), |(number, _)| number);
-        let results = page.into_iter().map(|(_, (action, resource))| {
+        let (page, mut marker) = self.form.page()?.take(numbered.collect(), |(number, _)| number);
+        let (mut results, mut last) = (Vec::new(), None);
+        for (number, (action, resource)) in &page {
             let request = AccessRequest { action, resource, context: &context };
             let ruling = grants.decide(principal, &request, resource_policy.as_ref());
-            result(action, resource, &ruling).into()
-        });
-        Ok(Some(list_of("EvaluationResults", results.collect(), marker)))
+            if let Err(exhausted) = work::check() {
+                marker = Some(last.map(Page::position).ok_or(exhausted)?);
+                break;
+            }
+            results.push(result(action, resource, &ruling).into());
+            last = Some(number.as_str());
+        }
+        Ok(Some(list_of("EvaluationResults", results, marker)))
     }
 }
 

@@ -11,6 +11,7 @@ use crate::resources::tags;
 use crate::stack::{OnFailure, Operation, STACK_TYPE, Stack, Status};
 use crate::template::{items, members, scalar};
 use turnpike_control::wire::Error;
+use turnpike_model::work;
 
 /// Maximum number of stacks around a stack.
 const MAX_NESTING: usize = 8;
@@ -141,11 +142,15 @@ async fn deploy(
         capabilities: texts(&parent.shown["Capabilities"]),
         is_reviewed: false,
     };
-    let prepared = Preparation { stacks, stack: &draft.stack, client }.prepare(proposal).await?;
+    let preparation = Preparation { stacks, stack: &draft.stack, client };
+    let prepared = work::metered(async {
+        let prepared = preparation.prepare(proposal).await.map_err(Error::or_exhausted)?;
+        policy::check(draft.stack.policy.as_deref(), &prepared.changes).map(|()| prepared)
+    });
+    let prepared = prepared.await?;
     if prepared.is_same {
         return Ok(false);
     }
-    policy::check(draft.stack.policy.as_deref(), &prepared.changes)?;
     draft.stack.role.clone_from(&parent.role);
     draft.deploy(&prepared.definition, operation, client)?;
     step.context.commit(draft.into_edit()).await.map(|()| true)

@@ -16,6 +16,7 @@ use turnpike_control::access::{Keys, Need, Needs};
 use turnpike_control::wire::{self, Call, Error};
 use turnpike_model::arn::{self, Taggable};
 use turnpike_model::rest::label;
+use turnpike_model::work;
 
 /// What is percent-encoded in the path of an ARN, so that no name reads as several.
 const ENCODED: &AsciiSet =
@@ -187,7 +188,8 @@ fn needed(
 pub(crate) fn check_imported_tags(context: &Context) -> Result<(), Error> {
     let own = context.granted.first().ok_or_else(Error::internal)?;
     if (own.keys)("aws:tagkeys").is_empty() {
-        return Ok(());
+        // A document that was not read to its end shows no tags either.
+        return Ok(work::check()?);
     }
     let api = &own.resource;
     let (start, path) = api.split_once('/').unwrap_or_default();

@@ -20,6 +20,7 @@ use turnpike_control::Context;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::http::{Protocol, Snapshot};
 use turnpike_model::id::ApiId;
+use turnpike_model::work;
 
 /// What policies can ask about an imported document: the members that single calls would have.
 pub(super) fn describe(context: &Context) -> Value {
@@ -82,10 +83,10 @@ impl Target<'_> {
         let tags = before.api.tags.clone();
         // The body holds the memory that is reserved for this work, even if the call is cancelled.
         let body = self.call.body.clone();
-        let reading = tokio::task::spawn_blocking(move || {
+        let reading = tokio::task::spawn_blocking(work::carried(move || {
             let _reserved = body;
             http::read(&text, &options, tags)
-        });
+        }));
         let reading = reading.await;
         let (described, mut report) =
             reading.map_err(|_| Error::internal())?.map_err(Error::bad_request)?;

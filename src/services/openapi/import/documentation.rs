@@ -6,12 +6,14 @@ use serde_json::{Map, Value, json};
 use super::super::extensions::DOCUMENTATION;
 use super::{Dialect, Node, Reader};
 use turnpike_model::rest::{Location, LocationType, Verb};
+use turnpike_model::work;
 
 /// Maximum number of documentation parts of an API.
 const MAX_PARTS: usize = 20_000;
 
 /// Where something is, as far as it has such places.
 fn location(kind: LocationType, path: Option<&str>, verb: Option<Verb>) -> Location {
+    work::charge(path.map_or(0, str::len));
     let method = verb.map(|verb| if verb == Verb::Any { "*".to_owned() } else { verb.to_string() });
     Location { kind, path: path.map(str::to_owned), method, status_code: None, name: None }
 }

@@ -28,6 +28,7 @@ use turnpike_model::rest::{
     ApiKeySource, Authorizer, EndpointAccessMode, GatewayResponse, GatewayResponseType, Location,
     Method, Model, RequestValidator, Verb,
 };
+use turnpike_model::work;
 
 /// What is wrong with a document that can't be read at all
 /// (docs/aws-behaviour/openapi.md#errors-and-warnings).
@@ -153,6 +154,7 @@ pub(crate) fn read(bytes: &[u8], options: &Options) -> Result<(Description, Repo
     let document = parse(bytes, options)?;
     let mut reader = Reader::new(&document, options)?;
     reader.read();
+    work::check().map_err(|exhausted| exhausted.to_string())?;
     Ok((reader.description, reader.report))
 }
 

@@ -1,8 +1,18 @@
 //! A value of a document together with its place, such as `paths./pets.get.responses`.
+//!
+//! Many operations can share a part of a document, so reading is charged to the work budget. Once
+//! that is exhausted the document appears empty, which ends every loop over it.
 
 use std::fmt;
 
 use serde_json::{Map, Value};
+
+use turnpike_model::work;
+
+/// Steps for reaching a value.
+const STEPS: usize = 8;
+/// Length of a place that these steps cover, in bytes.
+const USUAL_PLACE: usize = 512;
 
 /// A value and where it is.
 #[derive(Clone, Debug)]
@@ -29,6 +39,11 @@ impl<'a> Node<'a> {
         Self { value, place }
     }
 
+    fn child(value: &'a Value, place: String) -> Option<Self> {
+        work::spend(STEPS + place.len().saturating_sub(USUAL_PLACE)).ok()?;
+        Some(Self { value, place })
+    }
+
     /// The place of a member, whether it is there or not.
     pub(super) fn place(&self, name: &str) -> String {
         if self.place.is_empty() { name.to_owned() } else { format!("{}.{name}", self.place) }
@@ -37,7 +52,7 @@ impl<'a> Node<'a> {
     /// A member; `null` is absent.
     pub(super) fn get(&self, name: &str) -> Option<Self> {
         let value = self.value.get(name).filter(|value| !value.is_null())?;
-        Some(Self { value, place: self.place(name) })
+        Self::child(value, self.place(name))
     }
 
     /// A member of a member.
@@ -54,26 +69,26 @@ impl<'a> Node<'a> {
     pub(super) fn members(&self) -> Vec<(&'a str, Self)> {
         let members = self.object().into_iter().flatten();
         members
-            .map(|(name, value)| (name.as_str(), Self { value, place: self.place(name) }))
+            .map_while(|(name, value)| Some((name.as_str(), Self::child(value, self.place(name))?)))
             .collect()
     }
 
     /// All items; none if it is no list.
     pub(super) fn items(&self) -> Vec<Self> {
         let items = self.value.as_array().into_iter().flatten().enumerate();
-        items.map(|(at, value)| Self { value, place: format!("{}[{at}]", self.place) }).collect()
+        items.map_while(|(at, value)| Self::child(value, format!("{}[{at}]", self.place))).collect()
     }
 
     /// A text.
     pub(super) fn text(&self) -> Option<&'a str> {
-        self.value.as_str()
+        self.value.as_str().filter(|text| work::spend(text.len()).is_ok())
     }
 
     /// A text, number or truth value as it is written: YAML makes numbers of versions and status
     /// codes.
     pub(super) fn spelled(&self) -> Option<String> {
         match self.value {
-            Value::String(text) => Some(text.clone()),
+            Value::String(_) => self.text().map(str::to_owned),
             Value::Number(number) => Some(number.to_string()),
             Value::Bool(flag) => Some(flag.to_string()),
             Value::Null | Value::Array(_) | Value::Object(_) => None,

@@ -6,6 +6,7 @@ use super::super::extensions::ANY_METHOD;
 use super::root::OF_PATHS;
 use super::{Dialect, Node, Reader};
 use turnpike_model::rest::{Method, Verb};
+use turnpike_model::work;
 
 /// Maximum number of paths of a document.
 const MAX_PATHS: usize = 2000;
@@ -39,6 +40,9 @@ impl<'a> Reader<'a> {
                 .map(String::as_str)
                 .chain(path.split('/').filter(|part| !part.is_empty()));
             let full = format!("/{}", segments.collect::<Vec<_>>().join("/"));
+            if work::spend(full.len()).is_err() {
+                return;
+            }
             let Some(item) = self.resolve(item) else { continue };
             let methods = self.read_path(&full, &item);
             let known = self.description.paths.entry(full).or_default();

@@ -2,12 +2,16 @@
 //! referred to.
 
 use percent_encoding::percent_decode_str;
+use serde_json::Value;
 
 use super::{Dialect, Node, Reader};
 use turnpike_model::rest::schema;
+use turnpike_model::work;
 
 /// Maximum length of a chain of references.
 const MAX_HOPS: usize = 32;
+/// Steps for each value that a reference repeats: roughly the bytes that a copy of it takes.
+const VALUE_STEPS: usize = 64;
 
 impl<'a> Reader<'a> {
     /// What a node stands for: itself, or what it refers to. What can't be found is a problem.
@@ -29,6 +33,7 @@ impl<'a> Reader<'a> {
                 self.report.refuse(&current, format!("nothing is at the reference {reference}"));
                 return None;
             };
+            work::spend(weight(value)).ok()?;
             current = Node::at(value, place_of(&pointer));
         }
         self.report.refuse(start, "the reference leads back to itself");
@@ -104,6 +109,18 @@ impl<'a> Reader<'a> {
             Dialect::OpenApi => self.root.within(&["components", "schemas"]),
         }
     }
+}
+
+/// The steps for repeating a value.
+fn weight(value: &Value) -> usize {
+    VALUE_STEPS
+        + match value {
+            Value::Array(items) => items.iter().map(weight).sum(),
+            Value::Object(members) => {
+                members.iter().map(|(name, it)| name.len() + weight(it)).sum()
+            }
+            other => other.as_str().map_or(0, str::len),
+        }
 }
 
 /// A place as it is told, for a JSON pointer.

@@ -9,6 +9,7 @@ use turnpike_mapping::schema::{self, Schema};
 use turnpike_model::id::lowercase_alphanumeric;
 use turnpike_model::rest::Model;
 use turnpike_model::rest::schema::address;
+use turnpike_model::work;
 
 /// Maximum number of models of an API.
 const MAX_MODELS: usize = 4000;
@@ -92,7 +93,7 @@ impl<'a> Reader<'a> {
     pub(super) fn check_models(&mut self) {
         let models = &self.description.models;
         let text = |name: &str| models.get(name).and_then(|model| model.schema.as_deref());
-        for name in models.keys() {
+        for name in models.keys().take_while(|_| work::check().is_ok()) {
             let schema = |other: &str| {
                 let seen = text(other).filter(|text| other == name || is_reference(text));
                 Some(seen.unwrap_or("{}").to_owned())
@@ -184,7 +185,9 @@ impl<'a> Reader<'a> {
 /// The name of a model that is made for a schema: the same whenever it is imported, and so the
 /// model stays as it is.
 fn made_name(schema: &Value) -> String {
-    let hash = hex::encode(digest(&SHA256, schema.to_string().as_bytes()));
+    let text = schema.to_string();
+    work::charge(text.len());
+    let hash = hex::encode(digest(&SHA256, text.as_bytes()));
     format!("MODEL{}", &hash[..12])
 }
 

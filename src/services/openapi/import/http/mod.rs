@@ -19,6 +19,7 @@ use crate::openapi::extensions::{
 use turnpike_control::wire::Members;
 use turnpike_model::http::{FEATURES_TAG, KEY_FROM_AUTHORIZER, KEY_FROM_HEADER, RestFeature};
 use turnpike_model::rest::Strings;
+use turnpike_model::work;
 
 /// An HTTP API as a document describes it.
 #[derive(Debug, Default)]
@@ -87,6 +88,7 @@ pub(crate) fn read(
     reader.read_routes();
     reader.read_shared_integrations();
     reader.read_models();
+    work::check().map_err(|exhausted| exhausted.to_string())?;
     Ok((reader.described, reader.common.report))
 }
 
