@@ -3,14 +3,12 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::stack::{Output, Stack};
+use crate::stack::{Instance, Output, Stack};
 use crate::template::parameters::Parameter;
-use crate::template::{Lookup, Scope, format_error, members, scalar};
+use crate::template::{Lookup, MASK, Scope, Secrets, format_error, members, scalar};
 use turnpike_control::wire::{Error, tag_list};
 use turnpike_model::rest::Strings;
 
-/// What is shown of a secret.
-pub(crate) const MASK: &str = "****";
 /// Maximum length of an export's name.
 const MAX_EXPORT_NAME: usize = 255;
 
@@ -51,7 +49,10 @@ impl Definition {
     }
 
     pub(crate) fn scope(&self, stack: &Stack) -> Scope<'_> {
-        Scope::new(&self.template, self.values(stack), &self.found)
+        let mut scope = Scope::new(&self.template, self.values(stack), &self.found);
+        let secrets = self.parameters.iter().filter(|it| it.is_secret);
+        scope.secrets.extend(secrets.map(|it| it.name.clone()));
+        scope
     }
 
     /// The exports that it imports, with their values.
@@ -62,19 +63,13 @@ impl Definition {
         })
     }
 
-    /// A message without the secrets that a service may have quoted.
-    pub(crate) fn masked(&self, message: &str) -> String {
-        let parameters = self
-            .parameters
-            .iter()
-            .filter(|it| it.is_secret)
-            .map(|it| it.resolved.as_ref().unwrap_or(&it.value));
-        let is_secure = |lookup: &Lookup| matches!(lookup, Lookup::Reference(to) if to.starts_with("ssm-secure:"));
-        let references =
-            self.found.iter().filter(|(lookup, _)| is_secure(lookup)).map(|(_, value)| value);
-        // Shorter ones are in every text, and masking them would make it grow.
-        let secrets = parameters.chain(references).filter(|secret| secret.len() >= MASK.len());
-        secrets.fold(message.to_owned(), |message, secret| message.replace(secret, MASK))
+    /// The secret properties of an instance. Earlier releases did not record them, so all
+    /// properties of their instances are secret if the definition has any secret.
+    pub(crate) fn secrets_of(&self, instance: &Instance) -> Secrets {
+        instance.secrets.clone().unwrap_or_else(|| {
+            let has_references = self.imports().count() < self.found.len();
+            Secrets::Whole(has_references || self.parameters.iter().any(|it| it.is_secret))
+        })
     }
 
     /// What descriptions of stacks and change sets have of it.
@@ -100,7 +95,7 @@ pub(crate) fn outputs(scope: &Scope<'_>) -> Result<Vec<Output>, Error> {
         if !scope.includes(name, output)? {
             continue;
         }
-        let value = scalar(&scope.value(&output["Value"])?);
+        let (value, secrets) = scope.traced(&output["Value"])?;
         let export_name = scalar(&scope.value(&output["Export"])?["Name"]);
         if export_name.as_ref().is_some_and(|name| !(1..=MAX_EXPORT_NAME).contains(&name.len())) {
             return Err(format_error(format!(
@@ -109,11 +104,12 @@ pub(crate) fn outputs(scope: &Scope<'_>) -> Result<Vec<Output>, Error> {
         }
         all.push(Output {
             output_key: name.clone(),
-            output_value: value.ok_or_else(|| {
+            output_value: scalar(&value).ok_or_else(|| {
                 format_error("The Value field of every Outputs member must evaluate to a String.")
             })?,
             description: scalar(&output["Description"]),
             export_name,
+            is_secret: secrets.any(),
         });
     }
     Ok(all)

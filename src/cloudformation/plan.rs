@@ -10,7 +10,8 @@ use crate::handler::{Declared, Shape};
 use crate::stack::{Instance, Output, Resource, STACK_TYPE, Stack};
 use crate::template::references::{Graph, dependencies, in_order};
 use crate::template::{
-    Lookup, Scope, Target, UNKNOWN, check_size, format_error, has_unknown, members, text,
+    Lookup, MASK, Scope, Secrets, Target, UNKNOWN, check_size, format_error, has_unknown, members,
+    text,
 };
 use crate::{Stacks, resource_type};
 use turnpike_control::wire::Error;
@@ -73,8 +74,8 @@ impl Change {
 pub(crate) struct Plan {
     pub(crate) changes: Vec<Change>,
     pub(crate) outputs: Vec<Output>,
-    /// What the definition still has to look up.
-    pub(crate) wanted: BTreeSet<Lookup>,
+    /// What the definition still has to look up, each with whether its name is secret.
+    pub(crate) wanted: BTreeMap<Lookup, bool>,
 }
 
 /// A resource as a definition wants it.
@@ -95,8 +96,7 @@ impl Wanted {
         let declared = &definition.template["Resources"][name];
         let kind = text(&declared["Type"]).to_owned();
         let shape = Shape::parse(resource_type(&kind)?.properties).ok_or_else(Error::internal)?;
-        let mut properties = scope.value(&declared["Properties"])?;
-        scope.resolve(&mut properties)?;
+        let (properties, secrets) = scope.properties(&declared["Properties"])?;
         let mut properties = shape.conform(&properties, "#").map_err(|why| {
             Error::validation(format!(
                 "Properties validation failed for resource {name} with message: {why}"
@@ -105,7 +105,7 @@ impl Wanted {
         shape.add_tags(&mut properties, &definition.tags);
         let mut policies = json!({"Metadata": declared["Metadata"], "CreationPolicy": scope.value(&declared["CreationPolicy"])?});
         for policy in ["DeletionPolicy", "UpdateReplacePolicy"] {
-            let value = scope.value(&declared[policy])?;
+            let (value, secrets) = scope.traced(&declared[policy])?;
             if !value.is_null()
                 && !matches!(
                     text(&value),
@@ -113,14 +113,29 @@ impl Wanted {
                 )
             {
                 return Err(format_error(format!(
-                    "Unrecognized {policy} {value} for resource {name}"
+                    "Unrecognized {policy} {} for resource {name}",
+                    secrets.replace(&value, MASK)
                 )));
             }
             policies[policy] = value;
         }
         // Mappings can make values deeper than the template is, and they have to be read again.
         [&properties, &policies].into_iter().try_for_each(check_size)?;
-        Ok(Self { kind, shape, instance: Instance { properties, policies, ..Instance::default() } })
+        let instance =
+            Instance { properties, policies, secrets: Some(secrets), ..Instance::default() };
+        Ok(Self { kind, shape, instance })
+    }
+
+    /// Runs the handler's check. A fault that shows without the secrets keeps its message.
+    fn check(&self, stacks: &Stacks, name: &str, secrets: &Secrets) -> Result<(), Error> {
+        let (kind, properties) = (&self.kind, &self.instance.properties);
+        let check = |properties: &Value| {
+            (resource_type(kind)?.check)(stacks, &Declared { name, kind, properties })
+        };
+        check(properties).or_else(|error| {
+            check(&secrets.replace(properties, UNKNOWN))?;
+            secrets.withhold(&format!("The validation of resource {name}"), Err(error))
+        })
     }
 
     /// Whether the handler has to be asked. The template at a nested stack's URL may be another now.
@@ -161,7 +176,8 @@ impl Wanted {
             )
         };
         let attributes: Map<_, _> = attributes.split_whitespace().map(attribute).collect();
-        Target { id: kept.map_or(UNKNOWN, |kept| &kept.id).to_owned(), attributes }
+        let secrets = kept.map(|kept| kept.target().secrets).unwrap_or_default();
+        Target { id: kept.map_or(UNKNOWN, |kept| &kept.id).to_owned(), attributes, secrets }
     }
 }
 
@@ -199,10 +215,7 @@ impl Plan {
         for name in in_order(&graph) {
             let wanted = Wanted::of(definition, &scope, name)?;
             let (handler, resource) = (resource_type(&wanted.kind)?, resources.get(name));
-            (handler.check)(
-                stacks,
-                &Declared { name, kind: &wanted.kind, properties: &wanted.instance.properties },
-            )?;
+            wanted.check(stacks, name, &definition.secrets_of(&wanted.instance))?;
             if resource.is_some_and(|resource| resource.kind != wanted.kind) {
                 return Err(Error::validation(format!(
                     "Update of resource type is not permitted. The new template modifies resource type of the following resources: [{name}]"

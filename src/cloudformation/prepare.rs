@@ -8,10 +8,10 @@ use crate::definition::Definition;
 use crate::plan::{Change, Plan};
 use crate::stack::Stack;
 use crate::store::new_id;
-use crate::template::parameters::{self, Given};
+use crate::template::parameters::{self, Given, Parameter};
 use crate::template::{
-    Lookup, Scope, UNKNOWN, check_size, extensions, format_error, items, members, parse, structure,
-    text,
+    Lookup, Secrets, UNKNOWN, check_size, extensions, format_error, items, members, parse,
+    structure, text,
 };
 use crate::{Stacks, exports};
 use turnpike_control::wire::Error;
@@ -30,6 +30,8 @@ const MAX_ROUNDS: usize = 4;
 pub(crate) struct Proposal {
     pub(crate) template: Option<String>,
     pub(crate) parameters: Given,
+    /// The parameters that a parent stack has computed from its secrets.
+    pub(crate) secrets: Secrets,
     pub(crate) tags: Option<Strings>,
     pub(crate) notifications: Option<Vec<String>>,
     pub(crate) capabilities: Vec<String>,
@@ -71,13 +73,16 @@ impl Preparation<'_> {
             original,
             template,
         };
-        let changes =
-            Box::pin(self.complete(&mut definition)).await.map_err(|error| match error {
-                Error::Told { status, code, message } => {
-                    Error::Told { status, code, message: definition.masked(&message) }
-                }
-                Error::Overtaken => error,
-            })?;
+        for parameter in &mut definition.parameters {
+            // A direct update of a nested stack must not reveal what its parent has passed.
+            let is_kept = |old: &Parameter| {
+                old.is_secret && old.name == parameter.name && old.value == parameter.value
+            };
+            let is_inherited =
+                !self.stack.parents.is_empty() && before.parameters.iter().any(is_kept);
+            parameter.is_secret |= is_inherited || proposal.secrets.of(&parameter.name).any();
+        }
+        let changes = Box::pin(self.complete(&mut definition)).await?;
         let is_same = changes.is_empty()
             && !self.stack.status.is_failed()
             && self.stack.definition.is_some()
@@ -92,7 +97,10 @@ impl Preparation<'_> {
     async fn complete(&self, definition: &mut Definition) -> Result<Vec<Change>, Error> {
         for parameter in definition.parameters.iter_mut().filter(|parameter| parameter.is_stored())
         {
-            parameter.resolved = Some(self.client.parameter(&parameter.value, false).await?);
+            parameter.resolved = Some(Secrets::Whole(parameter.is_secret).withhold(
+                &format!("Resolving parameter {}", parameter.name),
+                self.client.parameter(&parameter.value, false).await,
+            )?);
         }
         self.include(definition).await?;
         for name in structure::transforms(&definition.template) {
@@ -115,8 +123,11 @@ impl Preparation<'_> {
                 exports::export(&self.stacks.store, &mut self.stack.clone(), &plan.outputs)?;
                 return Ok(plan.changes);
             }
-            for lookup in plan.wanted.into_iter().take(MAX_LOOKUPS - definition.found.len()) {
-                let value = self.look_up(&lookup).await?;
+            for (lookup, is_secret) in
+                plan.wanted.into_iter().take(MAX_LOOKUPS - definition.found.len())
+            {
+                let value = Secrets::Whole(is_secret)
+                    .withhold("An import or dynamic reference", self.look_up(&lookup).await)?;
                 definition.found.push((lookup, value));
             }
         }
@@ -187,8 +198,10 @@ impl Preparation<'_> {
             if call["Name"] != INCLUDE {
                 return Err(no_transform(text(&call["Name"])));
             }
-            let location = definition.scope(self.stack).value(&call["Parameters"]["Location"])?;
-            let included = parse(&self.client.document(text(&location)).await?)?;
+            let (location, secrets) =
+                definition.scope(self.stack).traced(&call["Parameters"]["Location"])?;
+            let document = self.client.document(text(&location)).await;
+            let included = parse(&secrets.withhold(INCLUDE, document)?)?;
             match definition.template.pointer_mut(&pointer) {
                 Some(Value::Object(place)) if !place.is_empty() => {
                     place.extend(

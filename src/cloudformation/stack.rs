@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::template::{Target, text};
+use crate::template::{Secrets, Target, text};
 use turnpike_catalog::Document;
 use turnpike_model::rest::Strings;
 
@@ -174,7 +174,11 @@ pub(crate) struct Instance {
     pub(crate) properties: Value,
     /// The properties of an update that has failed: it may have any of them.
     pub(crate) attempted: Option<Value>,
+    /// The secret parts of `properties` and `attempted`; `None` if an earlier release stored them.
+    pub(crate) secrets: Option<Secrets>,
     pub(crate) attributes: Map<String, Value>,
+    /// The attributes that the handler has declared secret.
+    pub(crate) secret_attributes: BTreeSet<String>,
     /// `DeletionPolicy`, `UpdateReplacePolicy`, `CreationPolicy` and `Metadata`.
     pub(crate) policies: Value,
     pub(crate) depends_on: BTreeSet<String>,
@@ -184,7 +188,13 @@ pub(crate) struct Instance {
 
 impl Instance {
     pub(crate) fn target(&self) -> Target {
-        Target { id: self.id.clone(), attributes: self.attributes.clone() }
+        // An attribute with the name of a property repeats its value.
+        let repeated = self.attributes.keys().filter(|name| {
+            self.properties.get(name).is_some()
+                && self.secrets.as_ref().is_some_and(|secrets| secrets.of(name).any())
+        });
+        let secrets = repeated.chain(&self.secret_attributes).cloned().collect();
+        Target { id: self.id.clone(), attributes: self.attributes.clone(), secrets }
     }
 
     /// Whether a policy keeps it from being deleted. There are no snapshots, so what asks for one
@@ -231,6 +241,9 @@ pub(crate) struct Output {
     pub(crate) output_value: String,
     pub(crate) description: Option<String>,
     pub(crate) export_name: Option<String>,
+    /// Whether the value was computed from a secret, for the stack's parent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_secret: bool,
 }
 
 /// An event, as `DescribeStackEvents` shows it.

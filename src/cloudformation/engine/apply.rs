@@ -118,9 +118,15 @@ impl<'a> Phase<'a> {
             && resource.step.is_none()
             && current.properties == wanted.instance.properties;
         let differs = wanted.differs_from(&current) && (!is_done || current.attempted.is_some());
-        let Instance { properties, policies, depends_on, .. } = wanted.instance;
-        let next =
-            Instance { properties, policies, depends_on, attempted: None, ..current.clone() };
+        let Instance { properties, secrets, policies, depends_on, .. } = wanted.instance;
+        let next = Instance {
+            properties,
+            secrets,
+            policies,
+            depends_on,
+            attempted: None,
+            ..current.clone()
+        };
         if differs {
             self.update(resource, current, next).await
         } else if next.policies != current.policies || resource.status.is_failed() {
@@ -149,7 +155,8 @@ impl<'a> Phase<'a> {
             resource,
             Instance { made_by: self.context.stack.operation.id.clone(), ..instance },
         );
-        let failure = self.reason((resource_type(&resource.kind)?.create)(&step).await)?;
+        let result = (resource_type(&resource.kind)?.create)(&step).await;
+        let failure = self.reason_of(&step, step.secrets(), result)?;
         match step.instance() {
             made if failure.is_none() => self.replace(resource, made),
             half if half.id.is_empty() => {}
@@ -170,12 +177,14 @@ impl<'a> Phase<'a> {
         self.begin(resource, Status::UpdateInProgress, None).await?;
         let (old, step) =
             (to_leave(&current, &next.properties), Step::new(self.context, resource, next));
-        let failure = self.reason((resource_type(&resource.kind)?.update)(&step, &old).await)?;
+        let secrets = self.definition.secrets_of(&current).and(&step.secrets());
+        let result = (resource_type(&resource.kind)?.update)(&step, &old).await;
+        let failure = self.reason_of(&step, secrets.clone(), result)?;
         match step.instance() {
             next if failure.is_some() => {
                 let is_way_back = next.properties == current.properties;
                 let attempted = Some(if is_way_back { old } else { next.properties });
-                resource.current = Some(Instance { attempted, ..current });
+                resource.current = Some(Instance { attempted, secrets: Some(secrets), ..current });
             }
             next if next.id == current.id => resource.current = Some(next),
             next => self.replace(resource, next),

@@ -8,12 +8,12 @@ use futures_util::stream::FuturesUnordered;
 
 use crate::client::is_passing;
 use crate::definition::Definition;
-use crate::handler::Context;
+use crate::handler::{Context, Step};
 use crate::lifecycle::Draft;
-use crate::stack::{Resource, Status};
+use crate::stack::{Resource, STACK_TYPE, Status};
 use crate::store::{Store, new_id};
-use crate::template::listed;
 use crate::template::references::{Graph, Order};
+use crate::template::{Secrets, listed};
 use turnpike_catalog::Edit;
 use turnpike_control::wire::Error;
 use turnpike_model::work::Meter;
@@ -101,10 +101,22 @@ impl<'a> Phase<'a> {
             {
                 Err(error)
             }
-            Err(error) => {
-                Ok(Some(format!("{:.MAX_REASON$}", self.definition.masked(&error.to_string()))))
-            }
+            Err(error) => Ok(Some(format!("{:.MAX_REASON$}", error.to_string()))),
         }
+    }
+
+    /// The same for the result of a handler, whose messages may quote the `secrets` that it was given.
+    pub(super) fn reason_of(
+        &self,
+        step: &Step<'_>,
+        mut secrets: Secrets,
+        result: Result<(), Error>,
+    ) -> Result<Option<String>, Error> {
+        // A nested stack knows which of its parameters are secret, and masks them itself.
+        if let (STACK_TYPE, Secrets::Members(members)) = (step.kind.as_str(), &mut secrets) {
+            members.remove("Parameters");
+        }
+        self.reason(secrets.withhold("The operation", result))
     }
 
     /// Records that a step begins, unless an earlier run has.

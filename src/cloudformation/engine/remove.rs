@@ -152,8 +152,10 @@ impl<'a> Phase<'a> {
             )
             .await?;
         }
+        let secrets = self.definition.secrets_of(&instance);
         let step = Step::new(self.context, resource, instance);
-        self.reason(if_found((resource_type(&resource.kind)?.delete)(&step).await).map(drop))
+        let result = if_found((resource_type(&resource.kind)?.delete)(&step).await);
+        self.reason_of(&step, secrets, result.map(drop))
     }
 
     /// An event of one instance, which leaves the status of its resource alone.

@@ -14,7 +14,7 @@ use crate::Stacks;
 use crate::client::{Client, Request};
 use crate::stack::{Claim, Instance, Resource, Stack};
 use crate::store::Store;
-use crate::template::text;
+use crate::template::{Secrets, text};
 use turnpike_catalog::{Edit, Key, Sealed, Stored, Witness, keys};
 use turnpike_control::wire::{Call, Error};
 use turnpike_identity::sigv4::hex_sha256;
@@ -105,6 +105,16 @@ impl<'a> Step<'a> {
         self.instance.borrow_mut().attributes.insert(attribute.to_owned(), value.into());
     }
 
+    /// Declares an attribute secret: what templates compute from it is masked.
+    pub(crate) fn hide(&self, attribute: &str) {
+        self.instance.borrow_mut().secret_attributes.insert(attribute.to_owned());
+    }
+
+    /// The secret parts of the properties.
+    pub(crate) fn secrets(&self) -> Secrets {
+        self.instance.borrow().secrets.clone().unwrap_or(Secrets::NONE)
+    }
+
     /// An attribute; null if it is not set.
     pub(crate) fn attribute(&self, name: &str) -> Value {
         self.instance.borrow().attributes.get(name).cloned().unwrap_or_default()
@@ -112,7 +122,9 @@ impl<'a> Step<'a> {
 
     /// Forgets all attributes.
     pub(crate) fn clear(&self) {
-        self.instance.borrow_mut().attributes.clear();
+        let mut instance = self.instance.borrow_mut();
+        instance.attributes.clear();
+        instance.secret_attributes.clear();
     }
 
     /// 64 hexadecimal digits that nobody can guess, and that are the same when the step is run again.

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{Reply, Target, merged};
 use crate::exports::Export;
 use crate::lifecycle::MAX_STACKS;
-use crate::stack::{Link, OnFailure, Resource, Stack};
+use crate::stack::{Link, OnFailure, Output, Resource, Stack};
 use crate::store::timestamp;
 use crate::template::text;
 use turnpike_catalog::{Document, Prefix, keys};
@@ -98,11 +98,14 @@ impl Target<'_> {
             None => self.page_of_stacks(|stack| stack.deleted.is_none())?,
         };
         let described = stacks.iter().map(|stack| {
+            let outputs = self.store.outputs(stack).unwrap_or_default().into_iter();
+            // AWS has no such member, and shows secret outputs like others.
+            let outputs: Vec<_> = outputs.map(|it| Output { is_secret: false, ..it }).collect();
             let more = json!({
                 "ChangeSetId": stack.operation.change_set,
                 "DisableRollback": stack.operation.on_failure == OnFailure::DoNothing,
                 "EnableTerminationProtection": stack.is_protected,
-                "Outputs": self.store.outputs(stack).ok().filter(|all| !all.is_empty()),
+                "Outputs": Some(outputs).filter(|all| !all.is_empty()),
                 "RoleARN": stack.role,
                 "RollbackConfiguration": {},
                 "NotificationARNs": [],

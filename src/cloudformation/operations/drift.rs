@@ -11,7 +11,7 @@ use crate::handler::{Context, Step};
 use crate::resource_type;
 use crate::stack::{Claim, Resource};
 use crate::store::timestamp;
-use crate::template::{members, scalar, text};
+use crate::template::{MASK, Secrets, members, scalar, text};
 use turnpike_catalog::Stored;
 use turnpike_control::wire::Error;
 use turnpike_model::work;
@@ -111,7 +111,9 @@ async fn drift(
 ) -> Result<Option<Value>, Error> {
     let Some(current) = &resource.current else { return Ok(None) };
     let step = Step::new(context, resource, current.clone());
-    let actual = match if_found((resource_type(&resource.kind)?.read)(&step).await)? {
+    let secrets = definition.secrets_of(current);
+    let read = if_found((resource_type(&resource.kind)?.read)(&step).await);
+    let actual = match secrets.withhold(&format!("Reading resource {}", resource.name), read)? {
         Some(None) => return Ok(None),
         found => found.flatten(),
     };
@@ -125,40 +127,51 @@ async fn drift(
     };
     let (expected, actual, mut found) =
         (compared(&current.properties), actual.as_ref().map(compared), Vec::new());
-    actual.iter().for_each(|actual| compare(String::new(), &expected, actual, &mut found));
-    let shown =
-        |value: &Value| definition.masked(&scalar(value).unwrap_or_else(|| value.to_string()));
-    let differences = found.iter().map(|(path, expected, actual)| {
-        let kind = if actual.is_null() { "REMOVE" } else { "NOT_EQUAL" };
-        json!({"PropertyPath": path, "ExpectedValue": shown(expected), "ActualValue": shown(actual), "DifferenceType": kind})
-    });
+    actual.iter().for_each(|actual| compare("", &expected, actual, &secrets, &mut found));
+    work::check()?;
     Ok(Some(json!({
         "StackId": context.stack.arn,
         "LogicalResourceId": resource.name,
         "PhysicalResourceId": current.id,
         "ResourceType": resource.kind,
-        "ExpectedProperties": shown(&expected),
-        "ActualProperties": actual.as_ref().map(shown),
-        "PropertyDifferences": differences.collect::<Value>(),
+        "ExpectedProperties": shown(&expected, &secrets),
+        "ActualProperties": actual.as_ref().map(|actual| shown(actual, &secrets)),
+        "PropertyDifferences": found,
         "StackResourceDriftStatus": if actual.is_none() { "DELETED" } else if found.is_empty() { "IN_SYNC" } else { "MODIFIED" },
         "Timestamp": timestamp(context.stacks.store.clock.millis()),
     })))
 }
 
-/// Notes the paths at which values differ. Members that only the actual one has are defaults, the
-/// order of lists means nothing, and services leave out what is empty or false.
-fn compare<'a>(
-    path: String,
-    expected: &'a Value,
-    actual: &'a Value,
-    found: &mut Vec<(String, &'a Value, &'a Value)>,
+/// A value as text. Where the template has a secret, the actual value is masked too.
+fn shown(value: &Value, secrets: &Secrets) -> String {
+    let value = secrets.replace(value, MASK);
+    scalar(&value).unwrap_or_else(|| value.to_string())
+}
+
+/// Notes a `PropertyDifference` for each path at which values differ. Members that only the actual
+/// one has are defaults, the order of lists means nothing, and services leave out what is empty or
+/// false.
+fn compare(
+    path: &str,
+    expected: &Value,
+    actual: &Value,
+    secrets: &Secrets,
+    found: &mut Vec<Value>,
 ) {
     match expected {
-        Value::Object(all) => all.iter().for_each(|(name, member)| {
-            compare(format!("{path}/{name}"), member, &actual[name], found)
-        }),
+        _ if work::spend(path.len()).is_err() => {}
+        Value::Object(all) if *secrets != Secrets::Whole(true) => {
+            all.iter().for_each(|(name, member)| {
+                compare(&format!("{path}/{name}"), member, &actual[name], secrets.of(name), found)
+            })
+        }
         _ if agrees(expected, actual) => {}
-        _ => found.push((path, expected, actual)),
+        _ => found.push(json!({
+            "PropertyPath": path,
+            "ExpectedValue": shown(expected, secrets),
+            "ActualValue": shown(actual, secrets),
+            "DifferenceType": if actual.is_null() { "REMOVE" } else { "NOT_EQUAL" },
+        })),
     }
 }
 

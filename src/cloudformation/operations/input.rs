@@ -4,7 +4,7 @@ use super::Target;
 use crate::client::Client;
 use crate::prepare::{Preparation, Prepared, Proposal};
 use crate::stack::{OnFailure, Operation, Stack};
-use crate::template::{members, text};
+use crate::template::{Secrets, members, text};
 use crate::{policy, refusal};
 use turnpike_control::tag_limits;
 use turnpike_control::wire::Error;
@@ -138,6 +138,7 @@ impl Target<'_> {
         let proposal = Proposal {
             template: if keeps_template { None } else { Some(self.template().await?) },
             parameters: self.form.structures("Parameters").iter().map(parameter).collect(),
+            secrets: Secrets::NONE,
             tags: self.tags()?,
             notifications: self.list("NotificationARNs")?,
             capabilities: self.list("Capabilities")?.unwrap_or_default(),

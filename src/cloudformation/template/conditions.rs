@@ -25,7 +25,10 @@ impl Scope<'_> {
             || template_error(format!("unresolved condition dependency {name} in {user}"));
         let expression = self.template["Conditions"].get(name).ok_or_else(missing)?;
         self.conditions.borrow_mut().insert(name.to_owned(), None);
+        // A branch is not secret merely because a secret selects it.
+        let reads = self.secret_reads.get();
         let holds = self.holds(expression)?;
+        self.secret_reads.set(reads);
         self.conditions.borrow_mut().insert(name.to_owned(), Some(holds));
         Ok(holds)
     }

@@ -9,8 +9,8 @@ use serde_json::{Map, Value};
 use super::functions::{self, Piece, misuse, pieces};
 use super::references::unresolved;
 use super::{
-    Budget, MAX_DEPTH, MAX_WEIGHT, UNKNOWN, WEIGHT_PER_STEP, function, has_unknown, items, listed,
-    scalar, template_error, text, weight,
+    Budget, MAX_DEPTH, MAX_WEIGHT, Secrets, UNKNOWN, WEIGHT_PER_STEP, function, has_unknown, items,
+    listed, scalar, template_error, text, weight,
 };
 use turnpike_control::wire::Error;
 use turnpike_model::work;
@@ -37,6 +37,8 @@ pub(crate) struct Target {
     pub(crate) id: String,
     /// What `Fn::GetAtt` gives; `*` stands for all that are not named.
     pub(crate) attributes: Map<String, Value>,
+    /// The attributes that are secret.
+    pub(crate) secrets: BTreeSet<String>,
 }
 
 /// What the expressions of a template can name.
@@ -44,14 +46,19 @@ pub(crate) struct Scope<'a> {
     pub(crate) template: &'a Value,
     /// With the pseudo parameters.
     parameters: Map<String, Value>,
+    /// The parameters that are secret.
+    pub(crate) secrets: BTreeSet<String>,
     found: BTreeMap<Lookup, String>,
-    /// What was named and has not been looked up: its value was [`UNKNOWN`].
-    pub(crate) wanted: RefCell<BTreeSet<Lookup>>,
+    /// What was named and has not been looked up: its value was [`UNKNOWN`]. Each has whether its
+    /// name was computed from a secret.
+    pub(crate) wanted: RefCell<BTreeMap<Lookup, bool>>,
     resources: RefCell<HashMap<String, Target>>,
     /// `None` while one is being evaluated.
     pub(super) conditions: RefCell<HashMap<String, Option<bool>>>,
     pub(super) budget: Budget,
     level: Cell<usize>,
+    /// Counts the reads of secrets: a value is secret if its evaluation raises the count.
+    pub(super) secret_reads: Cell<usize>,
 }
 
 impl<'a> Scope<'a> {
@@ -65,12 +72,14 @@ impl<'a> Scope<'a> {
         Self {
             template,
             parameters,
+            secrets: BTreeSet::new(),
             found: found.iter().cloned().collect(),
             wanted: RefCell::default(),
             resources: RefCell::default(),
             conditions: RefCell::default(),
             budget: Budget::new(MAX_RESULTS),
             level: Cell::default(),
+            secret_reads: Cell::default(),
         }
     }
 
@@ -102,6 +111,42 @@ impl<'a> Scope<'a> {
         })
     }
 
+    /// The value of an expression, and which parts of it were computed from secrets.
+    pub(crate) fn traced(&self, expression: &Value) -> Result<(Value, Secrets), Error> {
+        let before = self.secret_reads.get();
+        Ok((self.value(expression)?, Secrets::Whole(self.secret_reads.get() > before)))
+    }
+
+    /// The same for the properties of a resource, with their dynamic references resolved.
+    pub(crate) fn properties(&self, expression: &Value) -> Result<(Value, Secrets), Error> {
+        match (function(expression), expression) {
+            (Some(("Fn::If", argument)), _) => {
+                self.deeper(|| self.properties(self.branch(argument)?))
+            }
+            (None, Value::Object(members)) => self.deeper(|| {
+                let (mut values, mut parts) = (Map::new(), BTreeMap::new());
+                for (name, member) in members {
+                    let (value, secrets) = self.properties(member)?;
+                    if member.is_null() || !value.is_null() {
+                        values.insert(name.clone(), value);
+                        parts.extend(secrets.any().then(|| (name.clone(), secrets)));
+                    }
+                }
+                Ok((values.into(), Secrets::Members(parts)))
+            }),
+            _ => {
+                let before = self.secret_reads.get();
+                let (mut value, secrets) = self.traced(expression)?;
+                self.resolve(&mut value, secrets.any())?;
+                Ok((value, Secrets::Whole(self.secret_reads.get() > before)))
+            }
+        }
+    }
+
+    fn note_read(&self, is_secret: bool) {
+        self.secret_reads.set(self.secret_reads.get() + usize::from(is_secret));
+    }
+
     pub(super) fn deeper<T>(
         &self,
         evaluate: impl FnOnce() -> Result<T, Error>,
@@ -117,22 +162,37 @@ impl<'a> Scope<'a> {
         result
     }
 
+    /// The expression that `Fn::If` selects.
+    fn branch<'v>(&self, argument: &'v Value) -> Result<&'v Value, Error> {
+        let [Value::String(condition), then, otherwise] = items(argument) else {
+            return Err(misuse("Fn::If"));
+        };
+        Ok(if self.condition(condition, "Fn::If")? { then } else { otherwise })
+    }
+
     fn call(&self, name: &str, argument: &Value) -> Result<Value, Error> {
-        match (name, items(argument)) {
-            _ if !functions::exists(name) => return Err(misuse(name)),
-            ("Fn::If", [Value::String(condition), then, otherwise]) => {
-                return self.value(if self.condition(condition, name)? { then } else { otherwise });
-            }
-            ("Fn::If", _) => return Err(misuse(name)),
-            _ => {}
+        if !functions::exists(name) {
+            return Err(misuse(name));
+        } else if name == "Fn::If" {
+            return self.value(self.branch(argument)?);
         }
-        let argument = self.value(argument)?;
-        match (name, items(&argument)) {
+        let (argument, secrets) = self.traced(argument)?;
+        let result = self.apply(name, &argument, secrets.any());
+        // The errors of budgets and of misuse quote no argument.
+        self.budget.spend(0)?;
+        match result {
+            Err(error) if error != misuse(name) => secrets.withhold(name, Err(error)),
+            result => result,
+        }
+    }
+
+    fn apply(&self, name: &str, argument: &Value, is_secret: bool) -> Result<Value, Error> {
+        match (name, items(argument)) {
             ("Fn::Sub", [Value::String(pattern)]) => self.substitute(pattern, &Map::new()),
             ("Fn::Sub", [Value::String(pattern), Value::Object(own)]) => {
                 self.substitute(pattern, own)
             }
-            _ if has_unknown(&argument) => Ok(UNKNOWN.into()),
+            _ if has_unknown(argument) => Ok(UNKNOWN.into()),
             ("Ref", [Value::String(target)]) => self.reference(target, None),
             ("Fn::GetAtt", parts) => {
                 let path = parts.iter().map(text).collect::<Vec<_>>().join(".");
@@ -146,24 +206,26 @@ impl<'a> Scope<'a> {
                 self.find_in_map([map, top, second], default.first())
             }
             ("Fn::ImportValue", [Value::String(export)]) => {
-                Ok(self.look_up(Lookup::Export(export.clone())).into())
+                Ok(self.look_up(Lookup::Export(export.clone()), is_secret).into())
             }
             ("Fn::GetAZs", [Value::String(region)]) => {
                 let own = self.reference("AWS::Region", None)?;
                 let region = if region.is_empty() { text(&own) } else { region };
                 Ok(["a", "b", "c"].iter().map(|zone| format!("{region}{zone}")).collect())
             }
-            _ => functions::apply(name, &argument, &self.budget),
+            _ => functions::apply(name, argument, &self.budget),
         }
     }
 
     fn reference(&self, name: &str, attribute: Option<&str>) -> Result<Value, Error> {
         if let (Some(value), None) = (self.parameters.get(name), attribute) {
+            self.note_read(self.secrets.contains(name));
             return Ok(value.clone());
         }
         let resources = self.resources.borrow();
         let target = resources.get(name).ok_or_else(|| unresolved(&listed([name]), "Resources"))?;
         let Some(attribute) = attribute else { return Ok(target.id.as_str().into()) };
+        self.note_read(target.secrets.contains(attribute));
         let value = target.attributes.get(attribute).or_else(|| target.attributes.get("*"));
         value.cloned().ok_or_else(|| {
             template_error(format!(
@@ -211,27 +273,31 @@ impl<'a> Scope<'a> {
         })
     }
 
-    fn look_up(&self, lookup: Lookup) -> &str {
+    fn look_up(&self, lookup: Lookup, is_secret: bool) -> &str {
         if let Some(value) = self.found.get(&lookup) {
             return value;
         }
-        self.wanted.borrow_mut().insert(lookup);
+        *self.wanted.borrow_mut().entry(lookup).or_default() |= is_secret;
         UNKNOWN
     }
 
-    /// Replaces the dynamic references in all texts of a value.
-    pub(crate) fn resolve(&self, value: &mut Value) -> Result<(), Error> {
+    /// Replaces the dynamic references in all texts of a value. Their values count as secrets: who
+    /// may read a stack need not be allowed to read the Parameter Store.
+    fn resolve(&self, value: &mut Value, is_secret: bool) -> Result<(), Error> {
         match value {
-            Value::Array(items) => items.iter_mut().try_for_each(|item| self.resolve(item)),
+            Value::Array(items) => {
+                items.iter_mut().try_for_each(|item| self.resolve(item, is_secret))
+            }
             Value::Object(members) => {
-                members.values_mut().try_for_each(|member| self.resolve(member))
+                members.values_mut().try_for_each(|member| self.resolve(member, is_secret))
             }
             Value::String(whole) => {
                 let (mut result, mut rest) = (String::new(), whole.as_str());
                 while let Some((before, from)) = rest.split_once("{{resolve:")
                     && let Some((reference, after)) = from.split_once("}}")
                 {
-                    let found = self.look_up(Lookup::Reference(reference.to_owned()));
+                    let found = self.look_up(Lookup::Reference(reference.to_owned()), is_secret);
+                    self.note_read(true);
                     self.budget.spend(found.len())?;
                     result.extend([before, found]);
                     rest = after;

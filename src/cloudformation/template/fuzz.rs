@@ -33,7 +33,7 @@ fn check(bytes: &[u8]) {
     let _ = scope.check_rules();
     let expanded = extensions::transform(&template, values).unwrap_or_default();
     for (_, resource) in members(&expanded["Resources"]) {
-        let _ = scope.value(resource).map(|mut value| scope.resolve(&mut value));
+        let _ = scope.properties(resource);
     }
 }
 

@@ -9,6 +9,7 @@ mod fuzz;
 pub(crate) mod parameters;
 mod parse;
 pub(crate) mod references;
+mod secrets;
 pub(crate) mod structure;
 
 use serde_json::Value;
@@ -18,6 +19,7 @@ use turnpike_model::work;
 
 pub(crate) use evaluate::{Lookup, Scope, Target};
 pub(crate) use parse::{check_size, parse};
+pub(crate) use secrets::{MASK, Secrets};
 
 /// What stands for a value that is known only once a resource has been made; AWS's text.
 pub(crate) const UNKNOWN: &str = "{{changeSet:KNOWN_AFTER_APPLY}}";

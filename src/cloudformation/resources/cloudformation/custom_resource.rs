@@ -7,7 +7,7 @@ use crate::Stacks;
 use crate::client::{Request, segment};
 use crate::handler::{Context, Declared, Handler, Step};
 use crate::signals::Mailbox;
-use crate::template::{UNKNOWN, members, scalar, text};
+use crate::template::{UNKNOWN, members, parameters, scalar, text};
 use turnpike_control::wire::Error;
 use turnpike_model::arn;
 
@@ -59,7 +59,14 @@ async fn ask(step: &Step<'_>, event: Value) -> Result<(), Error> {
         return Err(Error::validation("Invalid PhysicalResourceId"));
     }
     step.clear();
-    members(&response["Data"]).for_each(|(name, value)| step.set(name, as_texts(value)));
+    // A provider may return what it was given.
+    let is_secret = parameters::is_secret(&response) || step.secrets().any();
+    for (name, value) in members(&response["Data"]) {
+        step.set(name, as_texts(value));
+        if is_secret {
+            step.hide(name);
+        }
+    }
     Ok(())
 }
 

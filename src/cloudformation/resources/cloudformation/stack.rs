@@ -137,6 +137,7 @@ async fn deploy(
         parameters: members(&step.properties["Parameters"])
             .map(|(name, value)| (name.clone(), scalar(value)))
             .collect(),
+        secrets: step.secrets().of("Parameters").clone(),
         tags: Some(tags::of(&step.properties)),
         notifications: Some(texts(&step.properties["NotificationARNs"])),
         capabilities: texts(&parent.shown["Capabilities"]),
@@ -186,7 +187,11 @@ async fn finish(step: &Step<'_>, verb: &str, good: &[Status]) -> Result<(), Erro
 fn show_outputs(step: &Step<'_>, stack: &Stack) -> Result<(), Error> {
     step.clear();
     for output in step.context.stacks.store.outputs(stack)? {
-        step.set(&format!("Outputs.{}", output.output_key), output.output_value);
+        let name = format!("Outputs.{}", output.output_key);
+        step.set(&name, output.output_value);
+        if output.is_secret {
+            step.hide(&name);
+        }
     }
     Ok(())
 }

@@ -32,6 +32,7 @@ impl Handler for AccessKey {
                 .into())
         };
         step.set("SecretAccessKey", step.remember("secret", secret).await?);
+        step.hide("SecretAccessKey");
         step.set("Id", step.id());
         update(step, &Value::Null, parts).await
     }
