@@ -21,6 +21,8 @@ mod signals;
 mod stack;
 mod store;
 mod template;
+#[cfg(test)]
+mod tests;
 mod turns;
 
 use std::net::SocketAddr;

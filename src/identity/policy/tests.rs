@@ -249,3 +249,22 @@ fn invalid_policies_are_refused() {
         assert!(Policy::parse(&document).is_err(), "{document}");
     }
 }
+
+#[test]
+fn an_evaluation_that_exhausts_the_work_budget_never_allows() {
+    let (slow, name) = (format!("*{}b", "a".repeat(50)), format!("{}b", "a".repeat(500)));
+    let everything = json!({"Effect": "Allow", "Action": "*", "Resource": "*"});
+    for statements in [
+        json!([everything, {"Effect": "Deny", "Action": "*", "Resource": slow}]),
+        json!([{"Effect": "Allow", "Action": "*", "NotResource": slow}]),
+        json!([{"Effect": "Allow", "Action": "*", "Resource": "*", "Condition": {"StringNotLike": {"k": slow}}}]),
+    ] {
+        let policy = Policy::parse(&json!({"Statement": statements})).expect("a policy");
+        let request =
+            AccessRequest { action: "a", resource: &name, context: &|_| vec![name.clone()] };
+        for steps in (0..40_000).step_by(500) {
+            let decision = turnpike_model::work::Meter::new(steps).run(|| policy.decide(&request));
+            assert_ne!(decision, Decision::Allowed, "{statements} with {steps} steps");
+        }
+    }
+}
