@@ -111,6 +111,8 @@ def test_imports_are_limited_in_proportion_to_their_length(node):
         ("POST", "/restapis?mode=import", long, "aliases"),
         ("PUT", "/v2/apis", json.dumps({"body": small}), "aliases"),
         ("PUT", f"/restapis/{api}/documentation/parts", small, ""),
+        ("PUT", f"/restapis/{api}/documentation/parts", long, ""),
+        ("PUT", f"/restapis/{api}/documentation/parts", "a: " + "[" * 127 + "]" * 127, ""),
         ("POST", "/restapis?mode=import", maps(6).decode(), "too many values"),
         ("PUT", f"/restapis/{api}/documentation/parts", maps(6).decode(), "too many values"),
     ]:
