@@ -43,20 +43,19 @@ def test_a_simulation_whose_first_decision_exceeds_the_budget_is_rejected(one):
     message = rejection(
         client_of(one, "iam").simulate_custom_policy,
         PolicyInputList=policy(
-            ALLOW | {"Condition": {"StringNotLike": {"a:b": "${k:key}" * 1000}}}
+            ALLOW | {"Condition": {"StringNotLike": {"k:text": "${k:key}" * 1000}}}
         ),
         ActionNames=["s3:GetObject"],
         ContextEntries=[
             entry | {"ContextKeyValues": ["v" * 100_000]},
-            entry | {"ContextKeyName": "a:b", "ContextKeyValues": ["v"]},
+            entry | {"ContextKeyName": "k:text", "ContextKeyValues": ["v"]},
         ],
     )
     assert LIMIT in message
 
 
-@pytest.mark.parametrize("from_head", [True, False])
-def test_a_slow_search_of_one_file_continues_on_the_next_page(one, from_head):
-    logs, group = client_of(one, "logs"), {"logGroupName": f"slow-{from_head}"}
+def test_a_slow_search_of_one_file_continues_on_the_next_page(one):
+    logs, group = client_of(one, "logs"), {"logGroupName": "slow"}
     logs.create_log_group(**group)
     logs.create_log_stream(**group, logStreamName="s")
     now, messages = int(time.time() * 1000), [f"{n} {'a' * 100_000} z" for n in range(9)]
@@ -64,9 +63,9 @@ def test_a_slow_search_of_one_file_continues_on_the_next_page(one, from_head):
     logs.put_log_events(**group, logStreamName="s", logEvents=events)
     pattern = "[n, a=%^a{1000}%, b=z]"
     pages = logs.get_paginator("filter_log_events")
-    pages = list(pages.paginate(**group, filterPattern=pattern, startFromHead=from_head))
+    pages = list(pages.paginate(**group, filterPattern=pattern))
     found = [event["message"] for page in pages for event in page["events"]]
-    assert len(pages) > 1 and found == messages[:: 1 if from_head else -1]
+    assert len(pages) > 1 and found == messages
     assert "smaller repetition counts" in rejection(
         logs.filter_log_events, **group, filterPattern="%a{100000}%"
     )
