@@ -8,7 +8,6 @@ use time::Date;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
-use super::usage_plan_quotas::quota_time;
 use super::{Target, api_keys, usage_plans};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;

@@ -1,7 +1,5 @@
 //! Quotas of usage plans, as they are asked for: in parts, of which some may come later.
 
-use turnpike_catalog::keys;
-use turnpike_control::Control;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::{Quota, QuotaPeriod};
 
@@ -86,12 +84,4 @@ pub(super) fn bad_period() -> Error {
     Error::bad_request(
         "Invalid Usage Plan quota period specified. Valid options are DAY,WEEK,MONTH",
     )
-}
-
-/// The time in seconds since 1970, for quotas: in the day that the cluster agrees on, whatever
-/// this node's clock says.
-pub(super) fn quota_time(control: &Control) -> Result<i64, Error> {
-    let clock = control.clock.seconds();
-    let open = control.catalog.read(|documents| documents.get(&keys::open_day()))?;
-    Ok(open.map_or(clock, |open| open.value.time(clock)))
 }

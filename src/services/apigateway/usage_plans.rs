@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::tagging::{Shown, show};
 use super::usage_plan_patches::{Draft, check, patch, throttle, throttles};
-use super::usage_plan_quotas::{QuotaParts, quota_time};
+use super::usage_plan_quotas::QuotaParts;
 use super::{Target, api_keys, plan_stages};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;
