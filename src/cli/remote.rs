@@ -7,13 +7,12 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Body, RequestBuilder, Response, StatusCode};
 use serde_json::Value;
 
+use turnpike_http::client::{Proxy, builder};
 use turnpike_identity::sigv4::{self, Credentials};
 use turnpike_observe::clock::Clock;
 
 /// What stands for itself in a URL.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-/// What nodes see of the program that calls.
-const NAME: &str = concat!("turnpike/", env!("CARGO_PKG_VERSION"));
 /// A call must be answered within this time; a deployment waits for all nodes.
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -65,11 +64,8 @@ impl Remote {
         let authority = endpoint.split_once("://").map(|(_, authority)| authority.to_owned());
         let authority = authority
             .with_context(|| format!("{endpoint} is not a URL like http://127.0.0.1:9000"))?;
-        let client = reqwest::Client::builder()
-            .user_agent(NAME)
-            .connect_timeout(DEADLINE)
-            .no_proxy()
-            .build()?;
+        // Direct: admin addresses are internal, and a proxy would see plain HTTP with secrets.
+        let client = builder(Proxy::Direct).connect_timeout(DEADLINE).build()?;
         let region = region.to_owned();
         Ok(Self {
             client,

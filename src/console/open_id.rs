@@ -17,6 +17,7 @@ use crate::failure::{Failure, Result};
 use crate::host::{Host, Login, Proof};
 use crate::text::{Json, clipped, encoded, query};
 use crate::{ROOT, layout, session, sign_in};
+use turnpike_http::client::{Proxy, builder};
 
 /// The purpose of the cookie that ties the provider's answer to the browser that has asked.
 const ATTEMPT: &str = "openid";
@@ -143,9 +144,9 @@ impl Provider {
     }
 
     async fn client(&self) -> Result<&Client> {
-        let builder =
-            Client::builder().timeout(TIMEOUT).redirect(reqwest::redirect::Policy::none());
-        let client = self.client.get_or_try_init(|| async { builder.no_proxy().build() }).await;
+        // Direct, as when the node fetches this provider's keys: the calls carry secrets.
+        let build = || async { builder(Proxy::Direct).timeout(TIMEOUT).build() };
+        let client = self.client.get_or_try_init(build).await;
         client.map_err(|error| unavailable(&error))
     }
 

@@ -178,7 +178,7 @@ pub(super) fn serve(
     // An authority asks these listeners.
     if let Some(authority) = config.authority.clone() {
         let catalog = &shared.control.catalog;
-        acme::start(authority, &shared.cluster, catalog, &shared.clock, &shared.reach.tls);
+        acme::start(authority, &shared.cluster, catalog, &shared.clock);
     }
     Ok((Servers { traffic, others }, addresses))
 }

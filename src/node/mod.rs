@@ -482,7 +482,7 @@ fn backends(
     functions::tell(cluster, functions.as_ref());
     let own = functions.clone().map(|it| (it, Roles::new(iam.clone(), catalog.clone())));
     let lambda = Lambda::new(aws.clone(), own);
-    let issuers = Issuers::new(Arc::clone(tls.plain()), clock.clone(), config.user_pools.clone());
+    let issuers = Issuers::new(clock.clone(), config.user_pools.clone());
     let memory = BodyMemory::new(config.limits.bodies);
     Ok((Reach { tls: Arc::clone(tls.plain()), aws, lambda, issuers, memory }, functions))
 }

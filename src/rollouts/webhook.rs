@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use turnpike_http::client::{Proxy, builder};
 use turnpike_model::id::{ApiId, StageName};
 
 use crate::rollout::Rollout;
@@ -22,9 +23,9 @@ pub(crate) async fn tell(
 
 /// Posts JSON, and follows no redirection. The error does not have the address.
 pub async fn post(address: &str, body: &Value) -> Result<(), reqwest::Error> {
-    let client =
-        reqwest::Client::builder().timeout(TIMEOUT).redirect(reqwest::redirect::Policy::none());
-    let sent = client
+    // Webhooks are mostly on the internet, which a node may reach only through a proxy.
+    let sent = builder(Proxy::FromEnvironment)
+        .timeout(TIMEOUT)
         .build()?
         .post(address)
         .header("content-type", "application/json")

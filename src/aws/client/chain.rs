@@ -213,7 +213,6 @@ async fn process(command: &str) -> Result<Session, String> {
 
 #[cfg(test)]
 mod tests {
-    use rustls::{ClientConfig, RootCertStore};
 
     use super::*;
     use crate::client::endpoints::Endpoints;
@@ -221,12 +220,7 @@ mod tests {
 
     fn chain(environment: Environment) -> Chain {
         let environment = Arc::new(environment);
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let tls = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .expect("versions");
-        let tls = tls.with_root_certificates(RootCertStore::empty()).with_no_client_auth();
-        let fetcher = Arc::new(Fetcher::new(Arc::new(tls)));
+        let fetcher = Arc::new(Fetcher::default());
         let endpoints = Arc::new(Endpoints::new(Arc::clone(&environment)));
         let sts = Sts {
             fetcher: Arc::clone(&fetcher),

@@ -1,11 +1,12 @@
 //! The HTTP client for sources of credentials and of keys: few calls, short responses, a timeout
 //! for each, and further attempts.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use reqwest::{Client, RequestBuilder, StatusCode};
-use rustls::ClientConfig;
+
+use turnpike_http::client::{Proxy, builder};
 
 /// Timeout for connecting to a source.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -19,28 +20,18 @@ const MAX_ATTEMPTS: usize = 3;
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// A client that is created when it is first needed.
+#[derive(Default)]
 pub(super) struct Fetcher {
-    tls: Arc<ClientConfig>,
     client: OnceLock<Client>,
 }
 
 impl Fetcher {
-    /// Trusts the certificates of `tls`.
-    pub(super) fn new(tls: Arc<ClientConfig>) -> Self {
-        Self { tls, client: OnceLock::new() }
-    }
-
-    /// The client. It uses no proxy and follows no redirect, because responses are secrets.
+    /// The client. It uses no proxy, because responses are secrets and metadata services are local.
     pub(super) fn client(&self) -> Result<Client, String> {
         if let Some(client) = self.client.get() {
             return Ok(client.clone());
         }
-        let builder = Client::builder()
-            .tls_backend_preconfigured(ClientConfig::clone(&self.tls))
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
-            .connect_timeout(CONNECT_TIMEOUT)
-            .timeout(TIMEOUT);
+        let builder = builder(Proxy::Direct).connect_timeout(CONNECT_TIMEOUT).timeout(TIMEOUT);
         let client = builder.build().map_err(|error| said(&error))?;
         Ok(self.client.get_or_init(|| client).clone())
     }

@@ -115,16 +115,15 @@ pub enum Error {
 
 impl Aws {
     /// Takes settings from an environment. `region` is where roles are assumed if the settings
-    /// don't say. `tls` has the certificates to trust when credentials are fetched; that is done in
-    /// the runtime that calls this function.
+    /// don't say. `tls` is for [`Self::client`]. Credentials are fetched in the
+    /// runtime that calls this function.
     pub fn new(
         environment: Environment,
         region: &str,
         clock: Clock,
         tls: Arc<ClientConfig>,
     ) -> Self {
-        let (environment, fetcher) =
-            (Arc::new(environment), Arc::new(Fetcher::new(Arc::clone(&tls))));
+        let (environment, fetcher) = (Arc::new(environment), Arc::new(Fetcher::default()));
         let endpoints = Arc::new(Endpoints::new(Arc::clone(&environment)));
         let sts = Sts {
             fetcher: Arc::clone(&fetcher),

@@ -2,7 +2,7 @@
 //! certificate.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -39,9 +39,9 @@ impl Identity {
     }
 }
 
-impl Upstream {
-    /// Trusts the certificate authorities of this machine.
-    pub fn of_this_machine() -> Result<Self, Error> {
+/// The certificate authorities of this machine, read once.
+pub(super) fn machine_roots() -> Arc<RootCertStore> {
+    static ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
         let mut roots = RootCertStore::empty();
         let found = rustls_native_certs::load_native_certs();
         for error in &found.errors {
@@ -53,16 +53,30 @@ impl Upstream {
                 "the machine has no certificate authorities: no https backend will be trusted"
             );
         }
-        Self::trusting(roots)
+        Arc::new(roots)
+    });
+    Arc::clone(&ROOTS)
+}
+
+/// Settings that verify servers against `roots` and present no client certificate.
+pub(super) fn config(roots: Arc<RootCertStore>) -> ClientConfig {
+    ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("the default provider supports the default versions")
+        .with_root_certificates(roots)
+        .with_no_client_auth()
+}
+
+impl Upstream {
+    /// Trusts the certificate authorities of this machine.
+    pub fn of_this_machine() -> Result<Self, Error> {
+        Self::trusting(machine_roots())
     }
 
-    fn trusting(roots: RootCertStore) -> Result<Self, Error> {
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
-            .with_safe_default_protocol_versions()?;
-        let roots = Arc::new(roots);
-        let plain =
-            Arc::new(config.with_root_certificates(Arc::clone(&roots)).with_no_client_auth());
+    fn trusting(roots: impl Into<Arc<RootCertStore>>) -> Result<Self, Error> {
+        let roots = roots.into();
+        let plain = Arc::new(config(Arc::clone(&roots)));
+        let provider = Arc::clone(plain.crypto_provider());
         let verifier =
             WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider)).build();
         let verifier = verifier.map_err(|error| Error::General(error.to_string()))?;

@@ -1,9 +1,6 @@
 //! The cluster's account at an authority, which is made when it is first needed.
 
-use std::sync::Arc;
-
 use instant_acme::{Account, AccountBuilder, AccountCredentials, NewAccount};
-use rustls::ClientConfig;
 
 use super::authority::Authority;
 use super::client::Http;
@@ -14,8 +11,6 @@ use turnpike_catalog::{Catalog, Edit, keys};
 pub(super) struct Registrar {
     pub(super) authority: Authority,
     pub(super) catalog: Catalog,
-    /// Which authorities of HTTPS servers are trusted.
-    pub(super) tls: Arc<ClientConfig>,
 }
 
 impl Registrar {
@@ -56,7 +51,7 @@ impl Registrar {
     }
 
     fn builder(&self) -> Result<AccountBuilder, Failure> {
-        let http = Http::new(&self.tls, &self.authority.directory).map_err(Failure::of)?;
+        let http = Http::new(&self.authority.directory).map_err(Failure::of)?;
         Ok(Account::builder_with_http(Box::new(http)))
     }
 }

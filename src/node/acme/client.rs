@@ -9,7 +9,8 @@ use http_for_h2::header::CONTENT_TYPE;
 use http_for_h2::{Request, Response};
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
 use reqwest::{Body, Client};
-use rustls::ClientConfig;
+
+use turnpike_http::client::{Proxy, builder};
 
 /// Timeout for connecting to the authority.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -18,17 +19,14 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum length of an answer, in bytes.
 const MAX_ANSWER: usize = 256 * 1024;
 
-/// A client that uses no proxy and follows no redirect, as the others of a node.
+/// A client that connects directly, like a node's calls to backends: the authority may be internal.
 pub(super) struct Http(Client);
 
 impl Http {
     /// A client for the authority with this directory. One that has HTTPS has it for everything.
-    pub(super) fn new(tls: &ClientConfig, directory: &str) -> Result<Self, reqwest::Error> {
-        let builder = Client::builder()
-            .tls_backend_preconfigured(tls.clone())
+    pub(super) fn new(directory: &str) -> Result<Self, reqwest::Error> {
+        let builder = builder(Proxy::Direct)
             .https_only(directory.starts_with("https:"))
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(TIMEOUT);
         builder.build().map(Self)

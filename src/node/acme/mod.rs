@@ -13,10 +13,6 @@ mod order;
 mod schedule;
 mod validation;
 
-use std::sync::Arc;
-
-use rustls::ClientConfig;
-
 use turnpike_catalog::Catalog;
 use turnpike_cluster::Cluster;
 use turnpike_observe::clock::Clock;
@@ -27,16 +23,9 @@ use issuer::Issuer;
 pub use authority::Authority;
 pub(super) use validation::{PROTOCOL, answer, is_validation, settings};
 
-/// Has this node get the cluster's certificates while it leads. `tls` says which authorities of
-/// HTTPS servers are trusted.
-pub(super) fn start(
-    authority: Authority,
-    cluster: &Cluster,
-    catalog: &Catalog,
-    clock: &Clock,
-    tls: &Arc<ClientConfig>,
-) {
-    let registrar = Registrar { authority, catalog: catalog.clone(), tls: Arc::clone(tls) };
+/// Has this node get the cluster's certificates while it leads.
+pub(super) fn start(authority: Authority, cluster: &Cluster, catalog: &Catalog, clock: &Clock) {
+    let registrar = Registrar { authority, catalog: catalog.clone() };
     let (cluster, catalog, clock) = (cluster.clone(), catalog.clone(), clock.clone());
     let issuer = Issuer { registrar, cluster, catalog, clock };
     actix_web::rt::spawn(issuer.run());

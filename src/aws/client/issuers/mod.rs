@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use quick_cache::sync::Cache;
-use rustls::ClientConfig;
 use tokio::runtime::Handle;
 
 use super::fetching::Fetcher;
@@ -47,11 +46,11 @@ pub struct Unavailable {
 }
 
 impl Issuers {
-    /// Knows which issuers stand in for user pools. `tls` has the certificates to trust when keys
-    /// are fetched; that is done in the runtime that calls this function.
-    pub fn new(tls: Arc<ClientConfig>, clock: Clock, stand_ins: Vec<StandIn>) -> Self {
+    /// Knows which issuers stand in for user pools. Keys are fetched in the runtime that calls
+    /// this function.
+    pub fn new(clock: Clock, stand_ins: Vec<StandIn>) -> Self {
         Self(Arc::new(Inner {
-            fetcher: Arc::new(Fetcher::new(tls)),
+            fetcher: Arc::default(),
             clock,
             runtime: Handle::current(),
             stand_ins,
