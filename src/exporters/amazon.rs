@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::delivery::{Exporter, Failure, TIMEOUT};
 use crate::xray;
-use turnpike_aws::client::{As, Aws, Input, Place, is_name_byte};
+use turnpike_aws::client::{As, Aws, Input, Place, is_name_byte, retry_after};
 use turnpike_http::client::http1::{Call, Client};
 use turnpike_http::{Body, Known};
 use turnpike_model::logs::DAY;
@@ -59,7 +59,9 @@ impl Service {
             || ["Throttl", "OperationAborted"].iter().any(|word| kind.contains(word));
         match answer.status {
             status if status.is_success() => Ok(body),
-            status if status.is_server_error() || is_busy => Err(Failure::Transient(why)),
+            status if status.is_server_error() || is_busy => {
+                Err(Failure::Transient(why, retry_after(|name| answer.headers.last_text(name))))
+            }
             _ => Err(Failure::Permanent(why)),
         }
     }
@@ -108,7 +110,7 @@ impl Exporter<LogEvent> for CloudWatch {
         if !is_refused(&created, "ResourceAlreadyExists") {
             created?;
         }
-        Err(Failure::Transient("the log stream was missing".to_owned()))
+        Err(Failure::Transient("the log stream was missing".to_owned(), None))
     }
 }
 

@@ -6,6 +6,7 @@ use futures_util::{StreamExt, stream};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
+use turnpike_aws::client::Retries;
 use turnpike_observe::queue::{Item, Queue};
 
 /// Timeout for one attempt.
@@ -16,22 +17,20 @@ const GATHER: Duration = Duration::from_millis(200);
 const BATCH: usize = 512 << 10;
 /// Maximum number of requests to one destination at a time.
 const MAX_PARALLEL: usize = 8;
-/// Pauses before further attempts, in milliseconds; each is longer than the one before.
-const PAUSES: [u64; 4] = [200, 1000, 4000, 10_000];
 /// Minimum time between two warnings about a destination.
 const WARN_EVERY: Duration = Duration::from_secs(60);
 
 /// Why items have not arrived. The text has no URL and no header, which may be secrets.
 pub(crate) enum Failure {
-    /// Another attempt may succeed.
-    Transient(String),
+    /// Another attempt may succeed. The destination may have asked for a delay.
+    Transient(String, Option<Duration>),
     /// The destination does not take them.
     Permanent(String),
 }
 
 impl<E: std::error::Error> From<E> for Failure {
     fn from(error: E) -> Self {
-        Self::Transient(error.to_string())
+        Self::Transient(error.to_string(), None)
     }
 }
 
@@ -79,12 +78,16 @@ pub(crate) async fn run<T: Item>(
 }
 
 async fn attempts<T>(exporter: &impl Exporter<T>, items: &[T]) -> Result<usize, String> {
-    let mut pauses = PAUSES.into_iter().map(Duration::from_millis);
+    let mut retries = Retries::BACKGROUND;
     loop {
         match timeout(TIMEOUT, exporter.send(items)).await.unwrap_or_else(|late| Err(late.into())) {
             Ok(rejected) => return Ok(rejected),
             Err(Failure::Permanent(why)) => return Err(why),
-            Err(Failure::Transient(why)) => sleep(pauses.next().ok_or(why)?).await,
+            Err(Failure::Transient(why, delay)) => {
+                if !retries.wait(delay).await {
+                    return Err(why);
+                }
+            }
         }
     }
 }

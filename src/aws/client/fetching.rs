@@ -4,8 +4,9 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use reqwest::{Client, RequestBuilder, StatusCode};
+use reqwest::{Client, RequestBuilder, Response, StatusCode};
 
+use super::{Retries, retry_after};
 use turnpike_http::client::{Proxy, builder};
 
 /// Timeout for connecting to a source.
@@ -14,10 +15,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum length of a response, in bytes.
 const MAX_RESPONSE: usize = 64 * 1024;
-/// Maximum number of attempts for one request.
-const MAX_ATTEMPTS: usize = 3;
-/// Pause after the first attempt. It doubles with each.
-const PAUSE: Duration = Duration::from_millis(200);
 
 /// A client that is created when it is first needed.
 #[derive(Default)]
@@ -44,18 +41,18 @@ pub(super) async fn answer(
     request: RequestBuilder,
     is_busy: impl Fn(&str) -> bool,
 ) -> Result<(StatusCode, String), String> {
-    let mut pause = PAUSE;
-    for _ in 1..MAX_ATTEMPTS {
-        let Some(attempt) = request.try_clone() else { break };
-        match answer_once(attempt).await {
-            Ok((status, text)) if !(may_pass(status) || is_busy(&text)) => {
-                return Ok((status, text));
-            }
-            _ => tokio::time::sleep(pause).await,
+    let mut retries = Retries::INTERACTIVE;
+    loop {
+        let Some(attempt) = request.try_clone() else { return answer_once(request).await };
+        let sent = attempt.send().await;
+        let delay = retry_after(|name| sent.as_ref().ok()?.headers().get(name)?.to_str().ok());
+        let result = read(sent).await;
+        let is_final =
+            matches!(&result, Ok((status, text)) if !(may_pass(*status) || is_busy(text)));
+        if is_final || !retries.wait(delay).await {
+            return result;
         }
-        pause *= 2;
     }
-    answer_once(request).await
 }
 
 fn may_pass(status: StatusCode) -> bool {
@@ -64,8 +61,12 @@ fn may_pass(status: StatusCode) -> bool {
 
 /// Sends a request once, and reads the whole response.
 pub(super) async fn answer_once(request: RequestBuilder) -> Result<(StatusCode, String), String> {
+    read(request.send().await).await
+}
+
+async fn read(sent: reqwest::Result<Response>) -> Result<(StatusCode, String), String> {
     let failed = |error: reqwest::Error| said(&error.without_url());
-    let mut response = request.send().await.map_err(failed)?;
+    let mut response = sent.map_err(failed)?;
     let mut body = Vec::new();
     while let Some(piece) = response.chunk().await.map_err(failed)? {
         if body.len() + piece.len() > MAX_RESPONSE {

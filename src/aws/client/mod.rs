@@ -17,6 +17,7 @@ mod operation;
 mod private_target;
 mod profiles;
 mod reachable;
+mod retry;
 mod roles;
 mod services;
 mod session;
@@ -48,6 +49,7 @@ pub use environment::Environment;
 pub use operation::Operation;
 pub use private_target::PrivateTarget;
 pub use reachable::{Reachable, STREAMING_PATH};
+pub use retry::{Retries, retry_after};
 pub use session::Session;
 pub use uri::{AwsUri, Callee, Place, Style, is_name_byte};
 

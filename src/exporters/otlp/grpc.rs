@@ -97,9 +97,9 @@ fn check(trailers: &HeaderMap) -> Result<(), Failure> {
     match trailers.get("grpc-status").and_then(|status| status.to_str().ok()?.parse().ok()) {
         Some(0) => Ok(()),
         Some(status) if TRANSIENT.contains(&status) => {
-            Err(Failure::Transient(format!("gRPC status {status}")))
+            Err(Failure::Transient(format!("gRPC status {status}"), None))
         }
         Some(status) => Err(Failure::Permanent(format!("gRPC status {status}"))),
-        None => Err(Failure::Transient("the response is not gRPC".to_owned())),
+        None => Err(Failure::Transient("the response is not gRPC".to_owned(), None)),
     }
 }

@@ -13,6 +13,7 @@ use rustls::ClientConfig;
 
 use crate::delivery::{Exporter, Failure, TIMEOUT};
 use collector::MAX_ANSWER;
+use turnpike_aws::client::retry_after;
 use turnpike_http::client::http1::{Call, Client};
 use turnpike_http::{Body, Headers, Known};
 use turnpike_observe::log_event::LogEvent;
@@ -69,7 +70,10 @@ impl Otlp {
         let answer = self.http.send(call).await?;
         match answer.status.as_u16() {
             200..300 => Ok(answer.body.whole(MAX_ANSWER as u64).await.unwrap_or_default()),
-            status @ (429 | 502..=504) => Err(Failure::Transient(format!("status {status}"))),
+            status @ (429 | 502..=504) => {
+                let delay = retry_after(|name| answer.headers.last_text(name));
+                Err(Failure::Transient(format!("status {status}"), delay))
+            }
             status => Err(Failure::Permanent(format!("status {status}"))),
         }
     }

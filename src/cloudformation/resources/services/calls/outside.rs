@@ -11,7 +11,7 @@ use super::protocols::read_answer;
 use crate::Stacks;
 use crate::handler::Declared;
 use crate::resources::services::properties::refusal;
-use turnpike_aws::client::{As, Endpoint};
+use turnpike_aws::client::{As, Endpoint, Retries, retry_after};
 use turnpike_control::wire::{Call, Error};
 use turnpike_http::client::http1;
 use turnpike_http::{Body, Headers};
@@ -20,9 +20,7 @@ use turnpike_http::{Body, Headers};
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum size of an answer, in bytes.
 const MAX_ANSWER: u64 = 1024 * 1024;
-/// The pauses after which a call that is throttled or not answered is repeated, in milliseconds.
-const PAUSES: [u64; 4] = [100, 400, 1500, 4000];
-/// The status of such an error. With 503 the engine would take it for the cluster's.
+/// The status of an error that is retried. With 503 the engine would take it for the cluster's.
 const BUSY: u16 = 502;
 
 /// A service of AWS's, or of an emulator.
@@ -50,9 +48,10 @@ impl Service {
 
     /// Makes a call with the node's credentials.
     pub(super) async fn send(&self, stacks: &Stacks, call: &Call) -> Result<Value, Error> {
-        let mut pauses = PAUSES.into_iter();
+        let mut retries = Retries::BACKGROUND;
         loop {
-            let exchange = Box::pin(self.exchange(stacks, call));
+            let mut delay = None;
+            let exchange = Box::pin(self.exchange(stacks, call, &mut delay));
             let answer = tokio::time::timeout(TIMEOUT, exchange)
                 .await
                 .unwrap_or_else(|late| Err(self.silent(&late)));
@@ -60,16 +59,21 @@ impl Service {
             if call.method == "PUT" && matches!(answer, Ok((..300, _))) {
                 return Ok(Value::Null);
             }
-            match (answer.and_then(|(status, body)| self.outcome(status, &body)), pauses.next()) {
-                (Err(Error::Told { status: BUSY, .. }), Some(pause)) => {
-                    tokio::time::sleep(Duration::from_millis(pause)).await
-                }
-                (result, _) => return result,
+            let result = answer.and_then(|(status, body)| self.outcome(status, &body));
+            let is_busy = matches!(result, Err(Error::Told { status: BUSY, .. }));
+            if !is_busy || !retries.wait(delay).await {
+                return result;
             }
         }
     }
 
-    async fn exchange(&self, stacks: &Stacks, call: &Call) -> Result<(u16, Bytes), Error> {
+    /// Sets `delay` to the response's `Retry-After`.
+    async fn exchange(
+        &self,
+        stacks: &Stacks,
+        call: &Call,
+        delay: &mut Option<Duration>,
+    ) -> Result<(u16, Bytes), Error> {
         let endpoint = self.endpoint(stacks).map_err(Error::validation)?;
         let mut headers = Headers::default();
         for (name, value) in &call.headers {
@@ -94,6 +98,7 @@ impl Service {
         signed.await.map_err(|why| Error::access_denied(why.to_string()))?;
         let client = stacks.control.aws.client();
         let answer = client.send(call).await.map_err(|why| self.silent(&why))?;
+        *delay = retry_after(|name| answer.headers.last_text(name));
         Ok((
             answer.status.as_u16(),
             answer.body.whole(MAX_ANSWER).await.map_err(|why| self.silent(&why))?,
