@@ -13,6 +13,7 @@ use futures_util::{TryStreamExt, stream};
 use http::{HeaderName, HeaderValue};
 
 use super::service::{Answer, Client, Received, Service, bad_request};
+use super::tunnel;
 use crate::{Body, BodyError, Headers, Name, Reply};
 
 /// An actix-web application, as a function.
@@ -20,9 +21,12 @@ pub type Application = Rc<dyn Fn(Request) -> LocalBoxFuture<'static, Response<Bo
 
 impl Service for Application {
     async fn answer(&self, received: Received, client: &Client) -> Answer {
-        match request(received, client) {
-            Some(request) => Answer::Reply(reply(self(request).await)),
-            None => Answer::Last(bad_request()),
+        let Some(request) = request(received, client) else { return Answer::Last(bad_request()) };
+        let mut response = self(request).await;
+        let inbound = response.extensions_mut().remove();
+        match inbound {
+            Some(inbound) => Answer::Upgrade(tunnel::opening(reply(response), inbound)),
+            None => Answer::Reply(reply(response)),
         }
     }
 }

@@ -7,6 +7,7 @@ mod application;
 
 mod service;
 mod timeouts;
+mod tunnel;
 
 use std::rc::Rc;
 
@@ -19,6 +20,7 @@ use turnpike_observe::clock::Clock;
 pub use application::Application;
 pub use service::{Answer, Client, Opening, Received, Service, bad_request, whole};
 pub use timeouts::{ReadTimeouts, Timeouts};
+pub use tunnel::Inbound;
 
 /// The HTTP server of one worker thread. It shares nothing with those of others.
 pub struct Server {
