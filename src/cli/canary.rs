@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Map, Value, json};
-use tokio::time::sleep;
 
 use super::apis::find_any;
 use super::endpoint::Admin;
+use super::feed::Feed;
 use super::output::{self, Output};
 use super::remote::{Remote, encoded};
 use super::{block_on, canary_view};
 
-/// Interval between looks at a rollout that is watched.
-const LOOK: Duration = Duration::from_secs(2);
+/// Pause between two polls of a node that offers no feed.
+const POLL: Duration = Duration::from_secs(2);
 
 /// Roll a deployment out step by step, and back if it is worse.
 #[derive(Args)]
@@ -161,18 +161,17 @@ async fn carry_out(Arguments { command, admin, output }: Arguments) -> anyhow::R
 /// Shows a rollout; on a terminal until it is over.
 async fn watch(remote: &Remote, stage: &Stage, once: bool, output: Output) -> anyhow::Result<()> {
     let place = place(remote, stage).await?;
-    let is_live = !once && output == Output::Table && io::stdout().is_terminal();
+    if once || output != Output::Table || !io::stdout().is_terminal() {
+        return show(&remote.call("GET", &place, None).await?, output);
+    }
+    let mut feed = Feed::new(POLL);
     loop {
-        let standing = remote.call("GET", &place, None).await?;
-        let is_open = !standing["now"].is_null();
-        if is_live {
-            output::clear_screen();
-        }
+        let standing = feed.response(remote, &place).await?;
+        output::clear_screen();
         show(&standing, output)?;
-        if !is_live || !is_open {
+        if standing["now"].is_null() {
             return Ok(());
         }
-        sleep(LOOK).await;
     }
 }
 

@@ -1,29 +1,23 @@
 //! `turnpike logs`: the access log and the execution log of a stage, from all nodes.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::time::Duration;
+use std::collections::BTreeSet;
 
-use anyhow::bail;
 use clap::Args;
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
 use super::apis::{ApiType, find_any};
 use super::block_on;
 use super::endpoint::Admin;
+use super::feed::Feed;
 use super::output::{self, Output};
 use super::remote::{Refused, Remote, encoded};
+use crate::node::log_tail::{self, Batch, Event, Page, Tail};
 use turnpike_model::duration;
 use turnpike_model::logs::{rest_execution_group, socket_execution_group};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::log_event::Destination;
-
-/// Pause between two looks for new events.
-const POLL: Duration = Duration::from_millis(500);
-/// Milliseconds before the latest event that are read again, since the clocks of nodes differ.
-const OVERLAP: i64 = 2000;
 
 /// Show the access log and the execution log of a stage, from all nodes.
 #[derive(Args)]
@@ -54,51 +48,53 @@ fn millis(text: &str) -> Result<i64, &'static str> {
     millis.ok_or("a duration is wanted, such as 90s, 2h or 7d")
 }
 
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Event {
-    timestamp: i64,
-    #[serde(default)]
-    log_group_name: String,
-    log_stream_name: String,
-    event_id: String,
-    message: String,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct Page {
-    events: VecDeque<Event>,
-    next_token: Option<String>,
-    missing_nodes: Vec<u64>,
-}
-
-/// Reads one group, page by page.
-#[derive(Default)]
-struct Reader {
-    group: String,
-    filter: Option<String>,
-    /// The time from which it reads, in milliseconds since 1970.
-    start: i64,
-    page: Page,
-    /// Times and IDs of the events since `start` that were shown.
-    shown: BTreeSet<(i64, String)>,
-}
-
 pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     block_on(async {
-        let remote = arguments.admin.remote()?;
-        let start = (Clock::system().millis() - arguments.since).max(0);
-        let reader =
-            |group| Reader { group, filter: arguments.filter.clone(), start, ..Reader::default() };
-        let mut readers: Vec<_> =
-            groups(&remote, arguments).await?.into_iter().map(reader).collect();
-        let remote = remote.of_service("logs");
-        while show(&remote, &mut readers, arguments.output).await? && arguments.follow {
-            tokio::time::sleep(POLL).await;
+        let (remote, clock) = (arguments.admin.remote()?, Clock::system());
+        let start = (clock.millis() - arguments.since).max(0);
+        let groups = groups(&remote, arguments).await?.into_iter().map(|group| (group, start));
+        let mut tail = Tail::new(groups, arguments.filter.clone(), clock);
+        let logs = arguments.admin.remote()?.of_service("logs");
+        let (mut feed, mut missing) = (Feed::new(log_tail::INTERVAL), Vec::new());
+        loop {
+            let pushed = match arguments.follow && tail.is_at_end() {
+                true => feed.next(&remote, &feed_target(&tail, arguments)).await,
+                false => None,
+            };
+            let batch = match pushed {
+                Some(batch) => Ok(tail.merge(batch)),
+                None => tail.next(async |input| search(&logs, &input).await).await,
+            };
+            let batch = if arguments.follow { feed.outcome(batch)? } else { Some(batch?) };
+            let Some(batch) = batch else {
+                tail.discard_pages();
+                continue;
+            };
+            show(batch, &mut missing, arguments.output)?;
+            if output::is_closed() || (!arguments.follow && tail.is_at_end()) {
+                return Ok(());
+            }
         }
-        Ok(())
     })
+}
+
+/// The feed that continues where the tail is.
+fn feed_target(tail: &Tail, arguments: &Arguments) -> String {
+    let groups =
+        tail.starts().map(|(group, start)| format!("group={}&start={start}", encoded(group)));
+    let filter = arguments.filter.iter().map(|filter| format!("filter={}", encoded(filter)));
+    format!("/_turnpike/logs?{}", groups.chain(filter).collect::<Vec<_>>().join("&"))
+}
+
+async fn search(logs: &Remote, input: &Value) -> anyhow::Result<Page> {
+    match logs.operation(log_tail::OPERATION, input).await {
+        Ok(page) => Ok(serde_json::from_value(page)?),
+        // A group comes with its first event.
+        Err(error) if error.downcast_ref::<Refused>().is_some_and(Refused::is_not_found) => {
+            Ok(Page::default())
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// The groups that the stage writes to.
@@ -125,70 +121,16 @@ fn has_level(settings: &Value) -> bool {
         || settings.as_object().is_some_and(|members| members.values().any(has_level))
 }
 
-/// Shows the new events of all groups in the order of their times. Returns whether anybody reads on.
-async fn show(remote: &Remote, readers: &mut [Reader], output: Output) -> anyhow::Result<bool> {
-    for reader in &mut *readers {
-        reader.fetch(remote).await?;
+/// Prints events, and reports a change of the `missing` nodes.
+fn show(batch: Batch, missing: &mut Vec<u64>, output: Output) -> anyhow::Result<()> {
+    if !batch.missing_nodes.is_empty() && batch.missing_nodes != *missing {
+        output::mention(format!(
+            "turnpike: nodes {:?} don't answer: their events are missing",
+            batch.missing_nodes
+        ));
     }
-    loop {
-        let heads =
-            readers.iter_mut().filter_map(|it| Some((it.page.events.front()?.timestamp, it)));
-        let Some((_, reader)) = heads.min_by_key(|(time, _)| *time) else { return Ok(true) };
-        if let Some(event) = reader.take() {
-            print(&event, output)?;
-        }
-        if output::is_closed() {
-            return Ok(false);
-        }
-        if reader.page.events.is_empty() && reader.page.next_token.is_some() {
-            reader.fetch(remote).await?;
-        }
-    }
-}
-
-impl Reader {
-    /// Gets the next page that has events, or the last one.
-    async fn fetch(&mut self, remote: &Remote) -> anyhow::Result<()> {
-        loop {
-            let input = json!({
-                "logGroupName": self.group,
-                "filterPattern": self.filter,
-                "startTime": self.start,
-                "nextToken": self.page.next_token,
-            });
-            let page: Page = match remote.operation("Logs_20140328.FilterLogEvents", &input).await {
-                Ok(page) => serde_json::from_value(page)?,
-                // A group comes with its first event.
-                Err(error)
-                    if error.downcast_ref::<Refused>().is_some_and(Refused::is_not_found) =>
-                {
-                    Page::default()
-                }
-                Err(error) => bail!(error),
-            };
-            if !page.missing_nodes.is_empty() && page.missing_nodes != self.page.missing_nodes {
-                output::mention(format!(
-                    "turnpike: nodes {:?} don't answer: their events are missing",
-                    page.missing_nodes
-                ));
-            }
-            self.page = page;
-            if !self.page.events.is_empty() || self.page.next_token.is_none() {
-                return Ok(());
-            }
-        }
-    }
-
-    /// Takes the page's next event, and returns it unless it was shown before.
-    fn take(&mut self) -> Option<Event> {
-        let event = self.page.events.pop_front()?;
-        self.start = self.start.max(event.timestamp.min(Clock::system().millis()) - OVERLAP);
-        while self.shown.first().is_some_and(|(time, _)| *time < self.start) {
-            self.shown.pop_first();
-        }
-        let is_new = self.shown.insert((event.timestamp, event.event_id.clone()));
-        is_new.then(|| Event { log_group_name: self.group.clone(), ..event })
-    }
+    *missing = batch.missing_nodes;
+    batch.events.iter().try_for_each(|event| print(event, output))
 }
 
 fn print(event: &Event, output: Output) -> anyhow::Result<()> {

@@ -22,6 +22,7 @@ mod endpoint;
 mod env;
 mod explain;
 mod export;
+mod feed;
 mod function_process;
 mod functions;
 mod import;

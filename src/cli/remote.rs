@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Body, RequestBuilder, Response, StatusCode};
 use serde_json::Value;
@@ -171,6 +173,19 @@ impl Remote {
         let request = self.request("GET", target, &sigv4::hex_sha256(b""))?;
         let request = request.timeout(DEADLINE).header("accept", accept);
         Ok(self.send("GET", target, request).await?.bytes().await?.to_vec())
+    }
+
+    /// Opens a WebSocket connection.
+    pub(super) async fn upgrade(&self, target: &str) -> anyhow::Result<reqwest::Upgraded> {
+        let request = self
+            .request("GET", target, &sigv4::hex_sha256(b""))?
+            .header("connection", "upgrade")
+            .header("upgrade", "websocket")
+            .header("sec-websocket-version", "13")
+            .header("sec-websocket-key", BASE64.encode(rand::random::<[u8; 16]>()));
+        let response = tokio::time::timeout(DEADLINE, request.send()).await??;
+        anyhow::ensure!(response.status() == StatusCode::SWITCHING_PROTOCOLS, "not upgraded");
+        Ok(response.upgrade().await?)
     }
 
     /// The address of a target that whoever has it may read, for `seconds`.

@@ -8,8 +8,12 @@ use serde_json::Value;
 
 use super::block_on;
 use super::endpoint::Admin;
+use super::feed::Feed;
 use super::output::{self, Output, table};
 
+const ACTIVITY: &str = "/_turnpike/activity";
+/// Pause between two polls of a node that offers no feed.
+const POLL: Duration = Duration::from_secs(1);
 /// The members of a row with their titles.
 const FIGURES: [(&str, &str); 5] = [
     ("requestsPerSecond", "REQUESTS/S"),
@@ -40,24 +44,19 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     block_on(async {
         let remote = arguments.admin.remote()?;
-        let ask = || remote.call("GET", "/_turnpike/activity", None);
-        let activity = ask().await?;
-        if arguments.output == Output::Json {
-            return Ok(output::json(&activity)?);
-        }
-        let mut page = tables(&activity, arguments.stages);
-        if arguments.once || !io::stdout().is_terminal() {
-            output::say(page);
+        if arguments.once || arguments.output == Output::Json || !io::stdout().is_terminal() {
+            let activity = remote.call("GET", ACTIVITY, None).await?;
+            match arguments.output {
+                Output::Json => output::json(&activity)?,
+                Output::Table => output::say(tables(&activity, arguments.stages)),
+            }
             return Ok(());
         }
+        let mut feed = Feed::new(POLL);
         loop {
+            let activity = feed.response(&remote, ACTIVITY).await?;
             output::clear_screen();
-            output::say(&page);
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            page = ask().await.map_or_else(
-                |error| format!("{error:#}"),
-                |activity| tables(&activity, arguments.stages),
-            );
+            output::say(tables(&activity, arguments.stages));
         }
     })
 }

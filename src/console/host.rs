@@ -4,6 +4,7 @@ use actix_web::HttpResponse;
 use actix_web::web::Payload;
 use bytes::Bytes;
 use futures_util::future::LocalBoxFuture;
+use futures_util::stream::LocalBoxStream;
 use serde::{Deserialize, Serialize};
 
 use crate::failure::Result;
@@ -34,6 +35,12 @@ pub trait Host {
         login: Option<&'a Login>,
         request: Request,
     ) -> LocalBoxFuture<'a, HttpResponse>;
+
+    /// Accepts the request as a WebSocket handshake, and sends these messages on the connection.
+    fn feed(
+        &self,
+        messages: LocalBoxStream<'static, String>,
+    ) -> LocalBoxFuture<'_, Result<HttpResponse>>;
 
     /// Checks who somebody is, and begins a session. The audit trail records both outcomes.
     fn sign_in<'a>(&'a self, proof: Proof<'a>) -> LocalBoxFuture<'a, Result<Login>>;

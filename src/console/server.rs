@@ -103,7 +103,7 @@ impl Console {
         if !is_post && !request.method().is_safe() {
             return Err(Failure::new(405, "The console takes GET and POST."));
         }
-        if is_post && !is_from_console(&*host, request) {
+        if (is_post || wants_feed(request)) && !is_from_console(&*host, request) {
             return Err(Failure::new(403, "This request comes from another site."));
         }
         if let Some(asset) = assets::answer(path) {
@@ -129,6 +129,7 @@ impl Console {
             return Err(Failure::new(403, "This page is from another session. Load it again."));
         }
         let (show, names) = pages::find(path);
+        let renewed = (path != "/pulse").then_some(show);
         let visit =
             Visit { host, login, person, path: format!("{ROOT}{path}"), names, parameters: given };
         match path {
@@ -138,9 +139,8 @@ impl Console {
                 let body = visit.host.read_body(payload, MAX_FORM, is_import).await?;
                 submit(&visit, show, &body).await
             }
-            _ if wants_events(request) => {
-                Ok(live::events(visit, (path != "/pulse").then_some(show)))
-            }
+            _ if wants_feed(request) => live::feed(visit, renewed).await,
+            _ if wants_events(request) => Ok(live::server_sent(visit, renewed)),
             _ => Ok(page(&visit, show, request).await),
         }
     }
@@ -181,13 +181,17 @@ fn is_from_console(host: &dyn Host, request: &HttpRequest) -> bool {
     }
 }
 
+fn wants_feed(request: &HttpRequest) -> bool {
+    header(request, "upgrade").eq_ignore_ascii_case("websocket")
+}
+
 fn wants_events(request: &HttpRequest) -> bool {
     header(request, "accept") == "text/event-stream"
 }
 
 /// Answers somebody without a session.
 fn stranger(request: &HttpRequest) -> Result<HttpResponse> {
-    if request.method() == Method::POST {
+    if request.method() == Method::POST || wants_feed(request) {
         return Err(Failure::new(401, "Your session has ended. Nothing was changed."));
     }
     if wants_events(request) {

@@ -46,22 +46,6 @@ pub fn handle<'r>(
     })
 }
 
-/// Reads a request to one of the node's own endpoints. A stranger is rejected before the body is
-/// read. A rejection is recorded if the call is `audited`.
-pub async fn call(
-    request: &HttpRequest,
-    payload: Payload,
-    control: &Control,
-    audited: fn(&Call) -> Option<Audited>,
-) -> Result<Call, Answer> {
-    let head = head(request);
-    let body = async {
-        control.admit(&head)?;
-        control.bodies.read(payload, &head, Expected::JSON).await
-    };
-    control.receive(&head, audited(&head), body).await
-}
-
 impl Control {
     /// Completes a call with its body, or records and encodes the error.
     async fn receive(

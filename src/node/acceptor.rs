@@ -11,6 +11,7 @@ use actix_web::dev::{Server, ServerHandle};
 use actix_web::rt::spawn;
 use tokio::net::TcpStream;
 
+use super::control_threads::ControlThreads;
 use super::files::Reserve;
 use super::handlers::Role;
 use super::shared::Shared;
@@ -48,14 +49,20 @@ pub(super) struct Acceptor {
     role: Role,
     tls: Option<Arc<tls::Settings>>,
     shared: Shared,
+    threads: ControlThreads,
     reserve: Arc<Reserve>,
 }
 
 impl Acceptor {
-    pub(super) fn new(role: Role, tls: Option<Arc<tls::Settings>>, shared: Shared) -> Self {
+    pub(super) fn new(
+        role: Role,
+        tls: Option<Arc<tls::Settings>>,
+        shared: Shared,
+        threads: ControlThreads,
+    ) -> Self {
         let reserve =
             if role.serves_apis() { Reserve::of_callers() } else { Reserve::of_operators() };
-        Self { role, tls, shared, reserve: Arc::new(reserve) }
+        Self { role, tls, shared, threads, reserve: Arc::new(reserve) }
     }
 
     /// Serves a socket with this number of threads. When they stop, requests have `drain` to end.
@@ -91,9 +98,9 @@ impl Acceptor {
     }
 
     async fn worker(self, port: u16) -> Result<Worker, ()> {
-        let Self { role, tls, shared, reserve } = self;
+        let Self { role, tls, shared, threads, reserve } = self;
         let read = if role.serves_apis() { CALLERS } else { OPERATORS };
-        let listener = Rc::new(role.listener(&shared, port, tls.is_some()).await?);
+        let listener = Rc::new(role.listener(&shared, threads, port, tls.is_some()).await?);
         let timeouts = Timeouts { read, idle: KEEP_ALIVE };
         let server = server::Server::new(timeouts, shared.clock.clone());
         Ok(Worker { reserve, handshakes: tls.map(Handshakes::new), server, listener })

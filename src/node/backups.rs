@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
+use actix_web::HttpResponse;
 use actix_web::body::BodyStream;
 use actix_web::web::Payload;
-use actix_web::{HttpRequest, HttpResponse};
 use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
@@ -18,16 +18,11 @@ use turnpike_cluster::backup::{Backup, BackupError, RestoreError};
 use turnpike_cluster::{BlobError, BlobId, Cluster};
 
 use super::errors::chain;
-use super::permissions;
 use super::shared::Shared;
 use turnpike_catalog::{Catalog, keys};
 use turnpike_control::listener;
-use turnpike_control::wire::{Answer, Error};
+use turnpike_control::wire::{Answer, Call, Error};
 
-/// Where a backup is made.
-pub(super) const BACKUP: &str = "/_turnpike/cluster/backup";
-/// Where one is restored.
-pub(super) const RESTORE: &str = "/_turnpike/cluster/restore";
 /// Maximum size of a backup that is restored, in bytes. Documents have a lower limit of their own;
 /// the rest are packages of functions, which need only the disk.
 const MAX_BACKUP: u64 = 1024 * 1024 * 1024 * 1024;
@@ -81,17 +76,13 @@ pub(super) async fn may_receive(shared: &Shared) -> Result<Answer, Error> {
     Ok(Answer::json(200, json!({})))
 }
 
-/// Takes a backup in and restores it.
+/// Takes a backup in and restores it. `signed` is the SHA-256 that it must have.
 pub(super) async fn receive(
-    request: &HttpRequest,
-    payload: Payload,
     shared: &Shared,
-) -> Result<HttpResponse, Error> {
-    let head = listener::head(request);
-    shared.control.admit(&head)?;
-    shared.control.catch_up(&head).await?;
-    let (caller, signed) = shared.control.authenticate_ahead(&head)?;
-    permissions::check(&shared.control, &caller, "POST", RESTORE)?;
+    head: &Call,
+    payload: Payload,
+    signed: Option<String>,
+) -> Result<Answer, Error> {
     let _turn = shared.restoring.try_lock().map_err(|_| {
         Error::conflict("This node is restoring another backup; see turnpike cluster status for when it is done.")
     })?;
@@ -108,7 +99,7 @@ pub(super) async fn receive(
         hash.update(piece);
         file.write_all(piece).map_err(not_stored)
     };
-    listener::stream(payload, &head, MAX_BACKUP, take).await?;
+    listener::stream(payload, head, MAX_BACKUP, take).await?;
     if signed.is_some_and(|signed| signed != hex::encode(hash.finish().as_ref())) {
         return Err(Error::bad_request(
             "The backup that arrived is not the one that was signed; nothing was restored.",
@@ -139,7 +130,7 @@ pub(super) async fn receive(
         "lagging": settled.lagging,
         "absent": settled.absent,
     });
-    Ok(listener::respond(Answer::json(200, answer)))
+    Ok(Answer::json(200, answer))
 }
 
 /// The restore that goes on or was cut short, for the cluster's status.

@@ -4,7 +4,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use actix_web::body::{BodyStream, MessageBody};
+use actix_web::{HttpRequest, HttpResponse};
 use futures_util::stream;
 use turnpike_catalog::{Catalog, keys};
 use turnpike_cluster::{Cluster, Metrics, Role};
@@ -46,13 +46,23 @@ impl Figures {
     }
 
     /// The page that Prometheus collects.
-    pub(super) fn page(&self, format: Format) -> impl MessageBody + use<> {
+    pub(super) fn page(&self, request: &HttpRequest, has_traces: bool) -> HttpResponse {
+        let accept = request.headers().get("accept").and_then(|value| value.to_str().ok());
+        let is_asked = accept.is_some_and(|types| types.contains("application/openmetrics-text"));
+        // Prometheus asks by default, and without traces the format has nothing more to tell.
+        let (format, kind) = match is_asked && has_traces {
+            true => {
+                (Format::OpenMetrics, "application/openmetrics-text; version=1.0.0; charset=utf-8")
+            }
+            false => (Format::Prometheus, "text/plain; version=0.0.4; charset=utf-8"),
+        };
         process::record();
         record(&self.cluster);
         let pieces = self.recorder.pieces(format, process::cpu_seconds());
         // Afterwards, so that the last counts are collected once more.
         self.remove_deleted();
-        BodyStream::new(stream::iter(pieces.map(|piece| Ok::<_, Infallible>(piece.into()))))
+        let pieces = pieces.map(|piece| Ok::<_, Infallible>(piece.into()));
+        HttpResponse::Ok().content_type(kind).streaming(stream::iter(pieces))
     }
 
     /// Removes the series of what was deleted some time ago.

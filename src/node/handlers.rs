@@ -2,16 +2,15 @@
 
 use std::rc::Rc;
 
-use actix_service::{IntoServiceFactory, Service, ServiceFactory};
-use actix_web::dev::AppConfig;
-use actix_web::web::{self, Payload};
-use actix_web::{App, HttpRequest, HttpResponse};
+use actix_web::web::{self, Data, Payload};
+use actix_web::{HttpRequest, HttpResponse};
 
+use super::admin::{self, Place};
+use super::control_threads::ControlThreads;
 use super::shared::Shared;
-use super::{acme, admin, console};
+use super::{acme, console};
 use turnpike_control::listener as control;
 use turnpike_http::server::Application;
-use turnpike_observe::recorder::Format;
 use turnpike_traffic::execute::address;
 use turnpike_traffic::ingress::{Apis, Destination, Listener};
 use turnpike_traffic::websocket::Upgrader;
@@ -39,10 +38,11 @@ impl Role {
     pub(super) async fn listener(
         self,
         shared: &Shared,
+        threads: ControlThreads,
         port: u16,
         is_secure: bool,
     ) -> Result<Listener, ()> {
-        let application = self.application(Rc::new(shared.clone()), is_secure).await?;
+        let application = self.application(shared.clone(), threads, is_secure).await?;
         Ok(Listener {
             apis: self.serves_apis().then(|| self.apis(shared.clone(), port)),
             application,
@@ -70,31 +70,40 @@ impl Role {
         Apis { destination, execute, upgrader, management, port }
     }
 
-    async fn application(self, shared: Rc<Shared>, is_secure: bool) -> Result<Application, ()> {
-        let app =
-            App::new().default_service(web::to(move |request: HttpRequest, payload: Payload| {
-                let shared = Rc::clone(&shared);
-                async move {
-                    match self {
-                        Self::Admin if console::is_meant(&request) => {
-                            console::answer(&request, payload, shared).await
-                        }
-                        Self::Edge if console::is_meant(&request) => {
-                            console::refer(&request, &shared)
-                        }
-                        Self::Admin | Self::Edge => operate(&request, payload, &shared).await,
-                        Self::Metrics => prometheus(&request, &shared),
-                        Self::Gateway => HttpResponse::NotFound().finish(),
-                    }
+    /// The application on the listener's own thread. It does no work that could take long.
+    async fn application(
+        self,
+        shared: Shared,
+        threads: ControlThreads,
+        is_secure: bool,
+    ) -> Result<Application, ()> {
+        let other = move |request: HttpRequest, payload: Payload, shared: Data<Shared>| {
+            let threads = threads.clone();
+            async move {
+                match self {
+                    Self::Edge if console::is_meant(&request) => console::refer(&request, &shared),
+                    Self::Admin | Self::Edge => threads.serve(&request, payload, is_secure).await,
+                    Self::Metrics => HttpResponse::NotFound().body("metrics are at /metrics\n"),
+                    Self::Gateway => HttpResponse::NotFound().finish(),
                 }
-            }));
-        let app = if is_secure { app.app_data(control::Https) } else { app };
-        let app = app.into_factory().new_service(AppConfig::default()).await?;
-        Ok(Rc::new(move |request| {
-            let answering = app.call(request);
-            Box::pin(async move { answering.await.map_or_else(Into::into, Into::into) })
-        }))
+            }
+        };
+        let place = if self == Self::Metrics { Place::Metrics } else { Place::Listener };
+        admin::application(place, shared, web::to(other)).await
     }
+}
+
+/// The threads that serve the control plane, the console and the node's own endpoints.
+pub(super) fn control_threads(shared: Shared) -> ControlThreads {
+    let other = async |request: HttpRequest, payload: Payload, shared: Data<Shared>| {
+        if console::is_meant(&request) {
+            return console::answer(&request, payload, shared).await;
+        }
+        console::confine(&request, control::handle(&request, payload, &shared.control).await)
+    };
+    ControlThreads::new(move || {
+        Box::pin(admin::application(Place::Control, shared.clone(), web::to(other)))
+    })
 }
 
 fn names_api(host: &str, path: &str, shared: &Shared) -> bool {
@@ -102,27 +111,4 @@ fn names_api(host: &str, path: &str, shared: &Shared) -> bool {
     address::find(host, path).is_some()
         || names.find(host).is_some()
         || names.api_of(host).is_some()
-}
-
-async fn operate(request: &HttpRequest, payload: Payload, shared: &Shared) -> HttpResponse {
-    match admin::handle(request, payload, shared).await {
-        Ok(response) => response,
-        Err(payload) => {
-            console::confine(request, control::handle(request, payload, &shared.control).await)
-        }
-    }
-}
-
-fn prometheus(request: &HttpRequest, shared: &Shared) -> HttpResponse {
-    if request.uri().path() != "/metrics" {
-        return HttpResponse::NotFound().body("metrics are at /metrics\n");
-    }
-    let accept = request.headers().get("accept").and_then(|value| value.to_str().ok());
-    let is_asked = accept.is_some_and(|types| types.contains("application/openmetrics-text"));
-    // Prometheus asks by default, and without traces the format has nothing more to tell.
-    let (format, kind) = match is_asked && shared.monitor.tracer.is_some() {
-        true => (Format::OpenMetrics, "application/openmetrics-text; version=1.0.0; charset=utf-8"),
-        false => (Format::Prometheus, "text/plain; version=0.0.4; charset=utf-8"),
-    };
-    HttpResponse::Ok().content_type(kind).body(shared.figures.page(format))
 }

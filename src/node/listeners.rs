@@ -9,7 +9,8 @@ use actix_web::dev::ServerHandle;
 use futures_util::future::join_all;
 
 use super::acceptor::Acceptor;
-use super::handlers::Role;
+use super::feeds::Feeds;
+use super::handlers::{self, Role};
 use super::shared::Shared;
 use super::{Config, Error, acme, tls};
 
@@ -107,9 +108,15 @@ pub(super) struct Servers {
     /// Those that serve requests to APIs: they are drained first.
     traffic: Vec<ServerHandle>,
     others: Vec<ServerHandle>,
+    feeds: Feeds,
 }
 
 impl Servers {
+    /// Closes the operators' feeds, whose connections have left the servers.
+    pub(super) async fn close_feeds(&self) {
+        self.feeds.close().await;
+    }
+
     /// Stops serving APIs when all requests to them are answered.
     pub(super) async fn stop_traffic(&self) {
         join_all(self.traffic.iter().map(|server| server.stop(true))).await;
@@ -159,7 +166,7 @@ pub(super) fn serve(
         tls.serve_domains(&shared.control.catalog);
     }
     let (mut traffic, mut others) = (Vec::new(), Vec::new());
-    let tls = sockets.tls.as_ref();
+    let (tls, threads) = (sockets.tls.as_ref(), handlers::control_threads(shared.clone()));
     for (name, socket, role, tls) in [
         (GATEWAY, Some(sockets.gateway), Role::Gateway, None),
         (TLS_GATEWAY, sockets.tls_gateway, Role::Gateway, tls),
@@ -171,7 +178,7 @@ pub(super) fn serve(
     ] {
         let Some(socket) = socket else { continue };
         let workers = if role == Role::Gateway { config.workers } else { 1 };
-        let acceptor = Acceptor::new(role, tls.cloned(), shared.clone());
+        let acceptor = Acceptor::new(role, tls.cloned(), shared.clone(), threads.clone());
         let server = acceptor.start(socket, workers, config.drain).map_err(failed(name))?;
         if role.serves_apis() { traffic.push(server) } else { others.push(server) }
     }
@@ -180,5 +187,5 @@ pub(super) fn serve(
         let catalog = &shared.control.catalog;
         acme::start(authority, &shared.cluster, catalog, &shared.clock);
     }
-    Ok((Servers { traffic, others }, addresses))
+    Ok((Servers { traffic, others, feeds: shared.feeds }, addresses))
 }

@@ -10,20 +10,22 @@ mod backups;
 mod clocks;
 mod config;
 mod console;
+mod control_threads;
 mod credentials;
 mod departure;
 mod drains;
 mod encryption;
 mod errors;
+pub(crate) mod feeds;
 mod figures;
 mod files;
 mod functions;
 mod handlers;
 mod health;
 mod listeners;
-mod permissions;
+pub(crate) mod log_tail;
+mod relay;
 mod request_traces;
-mod rollouts;
 mod service;
 mod services;
 mod shared;
@@ -34,6 +36,7 @@ mod systemd;
 mod telemetry;
 pub(crate) mod tls;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -61,6 +64,7 @@ use turnpike_traffic::websocket::{
 
 use departure::Departure;
 use encryption::Encryption;
+use feeds::Feeds;
 use figures::Figures;
 use service::Service;
 use shared::Shared;
@@ -161,8 +165,7 @@ impl Node {
         let iam = root.identities(&config, &catalog, &clock);
         let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
         let (settings, owner) = (settings(&config, &root, &sockets)?, owner(&config));
-        let (reach, functions) =
-            backends(&config, &cluster, &catalog, &clock, &plane, (&iam, &sockets))?;
+        let (reach, functions) = backends(&config, &catalog, &clock, &plane, &iam, admin)?;
         let invoker = invoker(&config, &plane.tls, &reach, &clock, &owner);
         let (clients, runtime) = ((reach.aws.clone(), reach.issuers.clone()), functions.clone());
         let (stores, departure) = (plane.telemetry.stores.clone(), Departure::default());
@@ -188,6 +191,7 @@ impl Node {
             connection_limiter: ConnectionLimiter::new(&config.connections),
             service: service.clone(),
             departure: departure.clone(),
+            feeds: Feeds::default(),
             restoring: Arc::default(),
             encryption: encryption.clone(),
             console: config.console.clone(),
@@ -232,6 +236,7 @@ impl Node {
         let _reports = systemd::Reports::of_stop(self.connections.clone(), drains);
         // First of all, so that writes elsewhere go on while this node finishes its requests.
         self.cluster.hand_over().await;
+        self.servers.close_feeds().await;
         self.connections.drain(self.websocket_drain).await;
         self.servers.stop_traffic().await;
         let leaves = ended.is_ok() && self.departure.is_wanted();
@@ -337,7 +342,7 @@ impl DataPlane {
         let detector = FailureDetector::start(catalog.clone(), cluster.clone());
         let (disconnects, orphans) =
             DisconnectCoordinator::start(catalog.clone(), detector.clone(), connections.clone());
-        let count = rollouts::count(&directory);
+        let count = stages::count(&directory);
         let rollouts = Rollouts::new(catalog.clone(), cluster.clone(), clock.clone(), count);
         let listeners: Vec<Box<dyn ChangeListener>> = vec![
             Box::new(plans.clone()),
@@ -409,6 +414,7 @@ fn start_tasks(shared: &Shared, config: &Config, orphans: OrphanedConnections) {
     actix_web::rt::spawn(orphans.run(shared.execute()));
     actix_web::rt::spawn(shared.figures.clone().upkeep());
     actix_web::rt::spawn(Arc::clone(&shared.stacks).run(shared.cluster.clone()));
+    functions::tell(&shared.cluster, shared.control.functions());
     alarms::start(shared);
     audit::start(shared, config);
 }
@@ -465,21 +471,19 @@ fn invoker(
 /// control plane is where functions find the cluster's services.
 fn backends(
     config: &Config,
-    cluster: &Cluster,
     catalog: &Catalog,
     clock: &Clock,
     DataPlane { tls, telemetry, .. }: &DataPlane,
-    (iam, sockets): (&Iam, &listeners::Sockets),
+    iam: &Iam,
+    admin: SocketAddr,
 ) -> Result<(Reach, Option<Functions>), Error> {
     let aws = telemetry.aws.clone();
     let scope = ArnScope { account: config.account.clone(), region: config.region.clone() };
-    let admin = sockets.admin_address()?;
     let start = |settings: FunctionSettings| {
         let credentials = functions::credentials(&aws, iam, admin, settings.credentials);
         Functions::start(catalog.clone(), clock.clone(), scope, settings, Some(credentials))
     };
     let functions = telemetry.functions(config).map(start).transpose()?;
-    functions::tell(cluster, functions.as_ref());
     let own = functions.clone().map(|it| (it, Roles::new(iam.clone(), catalog.clone())));
     let lambda = Lambda::new(aws.clone(), own);
     let issuers = Issuers::new(clock.clone(), config.user_pools.clone());

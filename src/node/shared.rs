@@ -6,6 +6,7 @@ use turnpike_cluster::Cluster;
 
 use super::departure::Departure;
 use super::encryption::Encryption;
+use super::feeds::Feeds;
 use super::figures::Figures;
 use super::service::Service;
 use turnpike_cloudformation::Stacks;
@@ -43,6 +44,7 @@ pub(super) struct Shared {
     pub(super) registry: Registry,
     pub(super) connection_limiter: ConnectionLimiter,
     pub(super) service: Service,
+    pub(super) feeds: Feeds,
     pub(super) departure: Departure,
     /// Held while a backup is received: one at a time takes the disk's room.
     pub(super) restoring: Arc<tokio::sync::Mutex<()>>,

@@ -1,5 +1,6 @@
 //! The start of what compiles and serves stages.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Arbiter;
@@ -7,6 +8,7 @@ use tokio::sync::watch;
 
 use turnpike_catalog::{Catalog, ChangeListener};
 use turnpike_http::client::Upstream;
+use turnpike_rollouts::Counted;
 use turnpike_traffic::stage::{Directory, StageSupervisor};
 
 /// Timeout for compiling all stages when a node starts.
@@ -40,4 +42,18 @@ pub(super) async fn wait_until_served(
             "stages are still being compiled after {COMPILE_TIMEOUT:?}; those that are ready are served"
         );
     }
+}
+
+/// Tells rollouts what this node has counted of a stage.
+pub(super) fn count(directory: &Directory) -> turnpike_rollouts::Count {
+    let directory = directory.clone();
+    Arc::new(move |api, stage| {
+        let measured = directory.measured(api, stage)?;
+        Some(Counted {
+            measurement: measured.measurement,
+            milliseconds: u64::try_from(measured.age.as_millis()).unwrap_or(u64::MAX),
+            base: measured.base,
+            canary: measured.canary,
+        })
+    })
 }

@@ -1,4 +1,4 @@
-// Keeps a page up to date by server-sent events, and says when its node or its session is gone.
+// Keeps a page up to date by a WebSocket feed, and says when its node or its session is gone.
 
 import { note } from "./forms.js";
 
@@ -53,6 +53,7 @@ const events = {
 };
 
 function stop() {
+  if (source) source.onclose = null;
   source?.close();
   clearTimeout(timer);
 }
@@ -71,20 +72,28 @@ function lost() {
   }, RETRY);
 }
 
+function receive(name, data) {
+  clearTimeout(timer);
+  timer = setTimeout(lost, SILENCE);
+  events[name](data);
+}
+
 function connect() {
   stop();
-  // A browser has six connections to a host, for all its tabs.
+  // A node serves a limited number of feeds.
   if (document.hidden) return;
-  source = new EventSource(isLive ? location.href : "/_console/pulse");
-  source.onerror = lost;
+  const url = new URL(isLive ? location.pathname + location.search : "/_console/pulse", location);
   timer = setTimeout(lost, SILENCE);
-  for (const [name, act] of Object.entries(events)) {
-    source.addEventListener(name, ({ data }) => {
-      clearTimeout(timer);
-      timer = setTimeout(lost, SILENCE);
-      act(JSON.parse(data));
-    });
-  }
+  source = new WebSocket(url.href.replace("http", "ws"));
+  source.onmessage = ({ data }) => receive(...JSON.parse(data));
+  // Server-sent events also pass a proxy that rejects upgrades. They end with `again`.
+  source.onclose = () => {
+    source = new EventSource(url);
+    source.onerror = lost;
+    for (const name of Object.keys(events)) {
+      source.addEventListener(name, ({ data }) => receive(name, JSON.parse(data)));
+    }
+  };
 }
 
 function setLive(wanted) {

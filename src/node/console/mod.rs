@@ -12,10 +12,12 @@ use std::time::Duration;
 
 use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use actix_web::http::uri::Authority;
-use actix_web::web::Payload;
+use actix_web::web::{Data, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use bytes::Bytes;
+use futures_util::StreamExt;
 use futures_util::future::LocalBoxFuture;
+use futures_util::stream::LocalBoxStream;
 
 use super::admin;
 use super::shared::Shared;
@@ -86,7 +88,7 @@ pub(super) fn refer(request: &HttpRequest, shared: &Shared) -> HttpResponse {
 pub(super) async fn answer(
     request: &HttpRequest,
     payload: Payload,
-    shared: Rc<Shared>,
+    shared: Data<Shared>,
 ) -> HttpResponse {
     if !has_cookies(request.path()) {
         return redirect("");
@@ -109,18 +111,19 @@ pub(super) async fn answer(
         region: control.settings.region.clone(),
         account: control.settings.account.clone(),
     };
-    let browser = Browser { shared: Rc::clone(&shared), site, name, head };
+    let browser = Browser { shared: shared.clone(), site, name, head, request: request.clone() };
     shared.console.answer(Rc::new(browser), request, payload).await
 }
 
 /// This node, for one request of a browser.
 struct Browser {
-    shared: Rc<Shared>,
+    shared: Data<Shared>,
     site: Site,
     /// The host that it has named, without the port.
     name: String,
     /// The browser's request, without its body.
     head: Call,
+    request: HttpRequest,
 }
 
 impl Browser {
@@ -160,7 +163,7 @@ impl Browser {
 
     /// Answers a call of `@connections`; `None` if no WebSocket API is served at its path.
     async fn connections(&self, call: Call) -> Option<Answer> {
-        let Shared { management, control, clock, .. } = &*self.shared;
+        let Shared { management, control, clock, .. } = self.shared.get_ref();
         let mut headers = turnpike_http::Headers::default();
         for (name, value) in &call.headers {
             headers.append_text(turnpike_http::Name::given(name.as_bytes()).ok()?, value);
@@ -228,15 +231,21 @@ impl Host for Browser {
         Box::pin(async move {
             let call = self.call(login, request);
             listener::respond(match call.path.split('/').nth(1) {
-                Some("_turnpike" | "docs") => {
-                    return Box::pin(admin::serve(&call, &self.shared)).await;
-                }
+                Some("_turnpike" | "docs") => return admin::call(&self.request, call).await,
                 Some("_aws") => self.connections(call).await.unwrap_or_else(|| {
                     Error::not_found("No WebSocket API is deployed to this stage.").answer()
                 }),
                 _ => Box::pin(self.shared.control.serve(call)).await,
             })
         })
+    }
+
+    fn feed(
+        &self,
+        messages: LocalBoxStream<'static, String>,
+    ) -> LocalBoxFuture<'_, Result<HttpResponse, Failure>> {
+        let opening = self.shared.feeds.open(&self.request, messages.map(Ok).boxed_local());
+        Box::pin(async { opening.await.map_err(|error| Failure::new(error.parts().0, &error)) })
     }
 
     fn sign_in<'a>(&'a self, proof: Proof<'a>) -> LocalBoxFuture<'a, Result<Login, Failure>> {

@@ -466,6 +466,24 @@ def test_things_are_deleted(world: World) -> None:
         assert world.visitor.ask(ROOT + world.named(path)).status in (400, 404), path
 
 
+def test_a_live_page_is_renewed_by_its_feed(node: Node, tab: Tab) -> None:
+    tab.go("/alarms")
+    # The page reconnects, and cannot fall back to server-sent events.
+    tab.page.evaluate("delete EventSource; document.dispatchEvent(new Event('visibilitychange'))")
+    node.client("cloudwatch").put_metric_alarm(
+        AlarmName="pushed",
+        Namespace="AWS/ApiGateway",
+        MetricName="Count",
+        Statistic="Sum",
+        Period=60,
+        EvaluationPeriods=1,
+        Threshold=1,
+        ComparisonOperator="GreaterThanThreshold",
+    )
+    tab.sees("pushed")
+    node.client("cloudwatch").delete_alarms(AlarmNames=["pushed"])
+
+
 def test_an_open_page_outlives_its_node(node: Node, tab: Tab) -> None:
     tab.go("/plans?do=create")
     tab.fill("Name", "Patient")

@@ -1,0 +1,96 @@
+//! Rollouts of canaries at the admin address: begun, watched and changed on any node.
+
+use serde_json::{Map, Value, json};
+
+use super::guard::Context;
+use turnpike_control::wire::{Answer, Call, Error};
+use turnpike_model::id::{ApiId, DeploymentId};
+use turnpike_rollouts::{Order, read_start, shown};
+
+/// The state of a stage's rollout.
+pub(super) async fn status(context: &Context) -> Result<Answer, Error> {
+    let (api, stage) = context.stage();
+    let standing = context.shared.rollouts.standing(&api, &stage).await.map_err(refused)?;
+    Ok(Answer::json(200, shown(&standing)))
+}
+
+pub(super) async fn start(context: &Context) -> Result<Answer, Error> {
+    let (Context { shared, call, caller, .. }, (api, stage)) = (context, context.stage());
+    let start = read_start(&body(call)?, call.caller()).map_err(refused)?;
+    turnpike_services::apigateway::check_stage_variables(&start.variables)?;
+    shared.control.authorize_stage_variables(caller, (&api, &stage), &start.variables).await?;
+    let index = shared.rollouts.start(&api, &stage, start).await.map_err(refused)?;
+    shared.control.settle(index).await?;
+    Ok(Answer::json(200, json!({})))
+}
+
+/// Pauses, resumes, changes or ends a rollout.
+pub(super) async fn change(context: &Context) -> Result<Answer, Error> {
+    let (Context { shared, call, .. }, (api, stage)) = (context, context.stage());
+    let order = order(context.name("action"), &body(call)?).ok_or_else(|| context.unknown())?;
+    let index = shared.rollouts.obey(&api, &stage, order, call.caller()).await.map_err(refused)?;
+    shared.control.settle(index).await?;
+    Ok(Answer::json(200, json!({})))
+}
+
+/// Compares two deployments of an API.
+pub(super) async fn differences(context: &Context) -> Result<Answer, Error> {
+    let id = |name: &'static str| {
+        let given = context.call.parameter(name).map(DeploymentId::new);
+        given.ok_or_else(|| refused(turnpike_rollouts::Error::Missing(name)))
+    };
+    let api = ApiId::new(context.name("api"));
+    let found = context.shared.rollouts.differences(&api, &id("from")?, &id("to")?);
+    Ok(Answer::json(200, json!({ "differences": found.map_err(refused)? })))
+}
+
+/// The deployments that a stage has served.
+pub(super) async fn history(context: &Context) -> Result<Answer, Error> {
+    let (api, stage) = context.stage();
+    Ok(Answer::json(200, context.shared.rollouts.history(&api, &stage).map_err(refused)?))
+}
+
+pub(super) async fn roll_back(context: &Context) -> Result<Answer, Error> {
+    let (Context { shared, call, .. }, (api, stage)) = (context, context.stage());
+    let to = body(call)?.get("deploymentId").and_then(Value::as_str).map(DeploymentId::new);
+    let done = shared.rollouts.roll_back(&api, &stage, to, call.caller()).await;
+    let (index, deployment) = done.map_err(refused)?;
+    shared.control.settle(index).await?;
+    Ok(Answer::json(200, json!({ "deploymentId": deployment })))
+}
+
+fn order(action: &str, body: &Map<String, Value>) -> Option<Order> {
+    Some(match action {
+        "pause" => Order::Pause,
+        "resume" => Order::Resume,
+        "promote" => Order::Promote,
+        "rollback" => Order::RollBack,
+        // What is no number is no percentage either.
+        "set" => Order::Set(body.get("percentTraffic").and_then(Value::as_f64).unwrap_or(f64::NAN)),
+        _ => return None,
+    })
+}
+
+fn body(call: &Call) -> Result<Map<String, Value>, Error> {
+    if call.body.is_empty() {
+        return Ok(Map::new());
+    }
+    serde_json::from_slice(&call.body).map_err(|error| Error::bad_request(error.to_string()))
+}
+
+fn refused(error: turnpike_rollouts::Error) -> Error {
+    use turnpike_rollouts::Error as Refused;
+    match error {
+        Refused::NoStage | Refused::NoDeployment(_) => Error::not_found(error.to_string()),
+        Refused::UnderWay
+        | Refused::OtherCanary(_)
+        | Refused::NoneUnderWay
+        | Refused::EarlierRelease => Error::conflict(error.to_string()),
+        Refused::Catalog(error) => error.into(),
+        Refused::Missing(_)
+        | Refused::NothingBefore
+        | Refused::Served(_)
+        | Refused::Percent(_)
+        | Refused::Plan(_) => Error::bad_request(error.to_string()),
+    }
+}

@@ -1,0 +1,194 @@
+//! The table of the node's own endpoints. docs/admin-api.md lists them for operators.
+
+use actix_web::web::{self, Data, Payload};
+use actix_web::{HttpRequest, HttpResponse, http};
+use futures_util::future::{LocalBoxFuture, ready};
+use serde_json::json;
+
+use super::guard::Context;
+use super::guard::Handler::{self, Buffered, Download, Feed, Live, Upload};
+use super::guard::Permission::{self, Audited, Delegated, Read, Status};
+use super::{logs, members, rollouts, templates};
+use crate::node::service::Order;
+use crate::node::shared::Shared;
+use crate::node::{activity, audit, backups, clocks, functions, health, request_traces, stacks};
+use Method::{Any, Delete, Get, Post, Put};
+use Route::{Public, Signed};
+use turnpike_control::wire::{Answer, Error};
+use turnpike_services::conversion::conversion;
+use turnpike_services::{apigateway, lambda};
+
+/// A route. One that is not explicitly public has a permission.
+pub(super) enum Route {
+    /// Serves any method without a signature.
+    Public(Place, &'static str, PublicHandler),
+    /// Serves callers who have the permission, on a control thread.
+    Signed(Method, &'static str, Permission, Handler),
+}
+
+type PublicHandler =
+    fn(HttpRequest, Payload, Data<Shared>) -> LocalBoxFuture<'static, HttpResponse>;
+
+/// The thread that serves a route.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::node) enum Place {
+    /// The thread of an admin or edge listener. Its handlers must never block.
+    Listener,
+    /// The thread of a metrics listener.
+    Metrics,
+    /// A control thread.
+    Control,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Method {
+    Get,
+    Post,
+    Put,
+    Delete,
+    Any,
+}
+
+impl Method {
+    pub(super) fn route(self) -> actix_web::Route {
+        web::method(match self {
+            Get => http::Method::GET,
+            Post => http::Method::POST,
+            Put => http::Method::PUT,
+            Delete => http::Method::DELETE,
+            Any => return web::route(),
+        })
+    }
+}
+
+const CLUSTER_STATUS: Permission = Status("GetClusterStatus");
+const OPERATE: Permission = Audited("OperateCluster");
+const DEPLOYMENTS: Permission = Read("GetDeployments");
+const DEPLOY: Permission = Audited("ManageDeployments");
+const TRUST_STORE: Handler =
+    Buffered(|it| Box::pin(apigateway::trust_store(&it.shared.control, &it.call, it.name("name"))));
+const UNKNOWN: Handler = Buffered(|it| Box::pin(ready(Err(it.unknown()))));
+
+/// The first route that matches serves a request.
+#[rustfmt::skip]
+pub(super) const ROUTES: &[Route] = &[
+    Public(Place::Listener, "/health/live", |_, _, _| Box::pin(ready(health::live()))),
+    Public(Place::Listener, "/health/ready",
+        |_, _, it| Box::pin(ready(health::ready(it.service.is_ready(), &it.cluster)))),
+    Public(Place::Metrics, "/metrics",
+        |request, _, it| Box::pin(ready(it.figures.page(&request, it.monitor.tracer.is_some())))),
+    // The path of a signal contains its own credential.
+    Public(Place::Control, "/_signals/{rest:.*}", |request, payload, it| {
+        Box::pin(async move { stacks::signal(&request, payload, &it.control, &it.stacks).await })
+    }),
+
+    Signed(Get, "/_turnpike/cluster/status", CLUSTER_STATUS,
+        Buffered(|it| Box::pin(members::status(&it.shared)))),
+    Signed(Get, "/_turnpike/cluster/clocks", CLUSTER_STATUS, Buffered(|it| {
+        Box::pin(async { Ok(clocks::compare(&it.shared.cluster, &it.shared.clock).await) })
+    })),
+    // A node that joins gets the cluster's secret, and with it the root credentials and all keys.
+    Signed(Post, "/_turnpike/cluster/token", Audited("CreateJoinToken"),
+        Buffered(|it| Box::pin(members::token(it)))),
+    Signed(Post, "/_turnpike/cluster/rekey", OPERATE,
+        Buffered(|it| Box::pin(it.shared.encryption.rekey()))),
+    Signed(Post, "/_turnpike/cluster/leave", OPERATE,
+        Buffered(|it| Box::pin(members::leave(it)))),
+    Signed(Post, "/_turnpike/cluster/members/{id}/promote", OPERATE,
+        Buffered(|it| Box::pin(members::promote(it)))),
+    Signed(Post, "/_turnpike/cluster/members/{id}/remove", OPERATE,
+        Buffered(|it| Box::pin(members::remove(it)))),
+    Signed(Get, "/_turnpike/cluster/members/{id}/drain", CLUSTER_STATUS,
+        Buffered(|it| Box::pin(members::order(it, Order::Look)))),
+    Signed(Post, "/_turnpike/cluster/members/{id}/drain", OPERATE,
+        Buffered(|it| Box::pin(members::drain(it)))),
+    Signed(Delete, "/_turnpike/cluster/members/{id}/drain", OPERATE,
+        Buffered(|it| Box::pin(members::order(it, Order::Undo)))),
+    Signed(Get, "/_turnpike/cluster/backup", Audited("CreateBackup"),
+        Download(|it| Box::pin(backups::send(&it.shared)))),
+    Signed(Get, "/_turnpike/cluster/restore", Read("RestoreBackup"),
+        Buffered(|it| Box::pin(backups::may_receive(&it.shared)))),
+    Signed(Post, "/_turnpike/cluster/restore", Audited("RestoreBackup"),
+        Upload(|it, body, hash| Box::pin(backups::receive(&it.shared, &it.call, body, hash)))),
+
+    Signed(Get, "/_turnpike/activity", Status("GetActivity"),
+        Live(|it| Box::pin(async { Ok(activity::answer(&it.shared.control.metrics).await) }))),
+    // Each search needs `logs:FilterLogEvents` on its group.
+    Signed(Get, "/_turnpike/logs", Delegated, Feed(logs::feed)),
+    Signed(Get, "/_turnpike/digests/{bucket}", Read("GetDigests"),
+        Buffered(|it| Box::pin(audit::expected(&it.shared, it.name("bucket"))))),
+    Signed(Get, "/_turnpike/requests/{id}", Read("GetRequestTrace"), Buffered(|it| {
+        let Shared { cluster, monitor, .. } = it.shared.get_ref();
+        Box::pin(request_traces::find(cluster, &monitor.explain, it.name("id")))
+    })),
+    Signed(Post, "/_turnpike/explain", Audited("TraceRequests"), Buffered(|it| {
+        Box::pin(ready(request_traces::allow(&it.shared.monitor.explain, &it.call.body)))
+    })),
+    Signed(Get, "/_turnpike/functions/{name}/log", Read("GetFunctionLog"),
+        Buffered(|it| Box::pin(functions::log(&it.shared, it.name("name"))))),
+    Signed(Get, "/_turnpike/functions/{name}/code/{version}", Read("GetFunctionCode"),
+        Buffered(|it| {
+            Box::pin(lambda::package(&it.shared.control, it.name("name"), it.name("version")))
+        })),
+    Signed(Get, "/_turnpike/usage", Read("GetUsage"),
+        Buffered(|it| Box::pin(quotas(it)))),
+    Signed(Get, "/_turnpike/usage/{plan}", Read("GetUsage"), Buffered(|it| {
+        Box::pin(apigateway::usage_report(&it.shared.control, &it.call, it.name("plan")))
+    })),
+
+    Signed(Get, "/_turnpike/rollouts/{api}/{stage}", DEPLOYMENTS,
+        Live(|it| Box::pin(rollouts::status(it)))),
+    Signed(Post, "/_turnpike/rollouts/{api}/{stage}", DEPLOY,
+        Buffered(|it| Box::pin(rollouts::start(it)))),
+    Signed(Post, "/_turnpike/rollouts/{api}/{stage}/{action}", DEPLOY,
+        Buffered(|it| Box::pin(rollouts::change(it)))),
+    Signed(Get, "/_turnpike/deployments/{api}", DEPLOYMENTS,
+        Buffered(|it| Box::pin(rollouts::differences(it)))),
+    Signed(Get, "/_turnpike/deployments/{api}/{stage}", DEPLOYMENTS,
+        Buffered(|it| Box::pin(rollouts::history(it)))),
+    Signed(Post, "/_turnpike/deployments/{api}/{stage}/rollback", DEPLOY,
+        Buffered(|it| Box::pin(rollouts::roll_back(it)))),
+
+    Signed(Get, "/_turnpike/truststores/{name}", Read("GetTrustStore"), TRUST_STORE),
+    Signed(Put, "/_turnpike/truststores/{name}", Audited("ManageTrustStores"), TRUST_STORE),
+    Signed(Delete, "/_turnpike/truststores/{name}", Audited("ManageTrustStores"), TRUST_STORE),
+    Signed(Get, "/_turnpike/conversions/{api}", Read("ConvertApi"),
+        Buffered(|it| Box::pin(conversion(&it.shared.control, &it.call, it.name("api"))))),
+    Signed(Post, "/_turnpike/templates/eval", Read("TestTemplate"),
+        Buffered(|it| Box::pin(ready(templates::try_template(&it.call.body))))),
+    // A browser cannot sign: it follows a presigned URL.
+    Signed(Get, "/docs/{api}/{stage}", Read("GetDocumentation"),
+        Buffered(|it| Box::pin(documentation(it)))),
+
+    Signed(Any, "/_turnpike/{rest:.*}", Delegated, UNKNOWN),
+    Signed(Any, "/docs/{rest:.*}", Delegated, UNKNOWN),
+];
+
+/// This node's shares of the quotas of the plans that are in use here.
+async fn quotas(context: &Context) -> Result<Answer, Error> {
+    Ok(Answer::json(200, json!({"plans": context.shared.plans.observe().await})))
+}
+
+async fn documentation(context: &Context) -> Result<Answer, Error> {
+    let (api, stage) = context.stage();
+    apigateway::documentation_page(&context.shared.control, &context.call, &api, &stage).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The scenarios call each documented route without its permission.
+    #[test]
+    fn the_documentation_has_every_route_with_its_permission() {
+        let routes = include_str!("../../../docs/admin-api.md");
+        let permissions = include_str!("../../../docs/permissions.md");
+        for route in ROUTES {
+            let Signed(method, path, permission, _) = route else { continue };
+            let Some(action) = permission.action() else { continue };
+            let row = format!("| `{} {path}` | `{action}` |", format!("{method:?}").to_uppercase());
+            assert!(routes.contains(&row), "{row}");
+            assert!(permissions.contains(&format!("`turnpike:{action}`")), "{action}");
+        }
+    }
+}
