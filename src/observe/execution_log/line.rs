@@ -76,6 +76,10 @@ impl Entry for Line<'_> {
         self.is_data() || matches!(self, Self::EndpointUri(_) | Self::Sending(_))
     }
 
+    fn may_quote_secrets(&self) -> bool {
+        self.needs_data_trace() || matches!(self, Self::Failed(_))
+    }
+
     fn is_data(&self) -> bool {
         matches!(
             self,

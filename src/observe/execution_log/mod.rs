@@ -7,6 +7,7 @@
 mod access;
 mod connection;
 mod line;
+mod secrets;
 
 use std::borrow::Cow;
 use std::fmt::{self, Display, Formatter, Write};
@@ -21,21 +22,7 @@ use super::map_order;
 pub use access::AccessLine;
 pub use connection::ConnectionLine;
 pub use line::Line;
-
-/// Maximum length of a line, in bytes without its time; a longer one is truncated.
-const MAX_LINE: usize = 1024;
-/// Ending of a truncated line.
-const TRUNCATED: &str = " [TRUNCATED]";
-/// Maximum number of characters at the end of a secret that are shown; never more than half of it.
-const VISIBLE_END: usize = 6;
-/// Lowercase names of header fields whose values are secrets.
-const SECRETS: [&str; 5] = [
-    "authorization",
-    "proxy-authorization",
-    "x-amz-security-token",
-    "x-api-key",
-    "x-turnpike-explain",
-];
+pub use secrets::{Secrets, is_secret, mask};
 
 const TIME: &[BorrowedFormatItem<'_>] = format_description!(
     "[weekday repr:short] [month repr:short] [day] [hour]:[minute]:[second] UTC [year]"
@@ -51,6 +38,11 @@ pub trait Entry: Display {
     fn needs_data_trace(&self) -> bool {
         self.is_data()
     }
+
+    /// Whether the line contains text into which a secret may have been copied.
+    fn may_quote_secrets(&self) -> bool {
+        self.needs_data_trace()
+    }
 }
 
 /// The execution log of one request.
@@ -60,6 +52,7 @@ pub struct ExecutionLog {
     /// The time of each in seconds, its text, and whether it needs data trace.
     lines: Vec<(i64, String, bool)>,
     hides_data: bool,
+    secrets: Secrets,
 }
 
 /// Names and values, shown as `{name=value, name=value}`; secrets among them are masked.
@@ -90,12 +83,28 @@ impl<'a> Pairs<'a> {
 impl ExecutionLog {
     /// An empty log.
     pub fn new(request: impl Into<String>, clock: Clock) -> Self {
-        Self { request: request.into(), clock, lines: Vec::new(), hides_data: false }
+        Self {
+            request: request.into(),
+            clock,
+            lines: Vec::new(),
+            hides_data: false,
+            secrets: Secrets::default(),
+        }
     }
 
     /// From now on leaves out lines with data of callers and endpoints.
     pub fn hide_data(&mut self) {
         self.hides_data = true;
+    }
+
+    /// The values that later lines mask.
+    pub fn secrets(&self) -> &Secrets {
+        &self.secrets
+    }
+
+    /// Returns `true` if lines with data of callers and endpoints are written.
+    pub fn shows_data(&self) -> bool {
+        !self.hides_data
     }
 
     /// The ID of the request.
@@ -108,10 +117,9 @@ impl ExecutionLog {
         if self.hides_data && line.is_data() {
             return;
         }
-        let mut text = Bounded { text: String::new(), truncated: false };
-        // Fails only when the line is truncated.
-        let _ = write!(text, "{line}");
-        self.lines.push((self.clock.seconds(), text.finish(), line.needs_data_trace()));
+        // Callers choose their secrets, and must not be able to blank out the gateway's own lines.
+        let secrets = if line.may_quote_secrets() { &self.secrets } else { &Secrets::default() };
+        self.lines.push((self.clock.seconds(), secrets.conceal(line), line.needs_data_trace()));
     }
 
     /// The lines, without timestamps.
@@ -151,61 +159,11 @@ impl Display for Pairs<'_> {
     }
 }
 
-/// Whether the values of a header field are secrets.
-pub fn is_secret(name: &str) -> bool {
-    SECRETS.iter().any(|secret| name.eq_ignore_ascii_case(secret))
-}
-
-/// Masks a secret, leaving only its end readable.
-pub fn mask(secret: &str) -> String {
-    let length = secret.chars().count();
-    let hidden = length - VISIBLE_END.min(length / 2);
-    secret
-        .chars()
-        .enumerate()
-        .map(|(at, character)| if at < hidden { '*' } else { character })
-        .collect()
-}
-
-/// Collects a line up to the maximum length, so that formatting a large body stops there.
-struct Bounded {
-    text: String,
-    truncated: bool,
-}
-
-impl Bounded {
-    fn finish(mut self) -> String {
-        if self.truncated {
-            self.text.truncate(boundary(&self.text, MAX_LINE - TRUNCATED.len()));
-            self.text.push_str(TRUNCATED);
-        }
-        self.text
-    }
-}
-
-impl Write for Bounded {
-    fn write_str(&mut self, piece: &str) -> fmt::Result {
-        let room = MAX_LINE - self.text.len();
-        if piece.len() <= room {
-            self.text.push_str(piece);
-            return Ok(());
-        }
-        self.text.push_str(&piece[..boundary(piece, room)]);
-        self.truncated = true;
-        Err(fmt::Error)
-    }
-}
-
-/// The last character boundary up to `limit` bytes.
-fn boundary(text: &str, limit: usize) -> usize {
-    let limit = limit.min(text.len());
-    (0..=limit).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
-}
-
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
+    use super::secrets::{MAX_LINE, TRUNCATED};
     use super::*;
 
     fn pairs(given: &[(&'static str, &'static str)]) -> Pairs<'static> {

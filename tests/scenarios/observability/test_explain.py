@@ -1,9 +1,13 @@
 """Why an answer is what it is: traces of requests, from whichever node they ran on."""
 
+import base64
 import json
+
+import pytest
 
 from conftest import fetch, replace, serve
 from integrations import http, mock, parameter, post
+from plans import COMPONENTS, KEYED, make_key, make_plan
 from stories import explain, story
 
 
@@ -89,3 +93,42 @@ def test_a_requests_story_is_told_by_any_node(three, backend):
     for wrong in (forged, "", "1.00"):
         unknown = fetch(three[2].url(api, "prod", "/broken"), headers={name: wrong})
         assert explain(three[0], unknown.headers["x-amzn-RequestId"]).returncode == 1
+
+
+TOKEN = "tok/en+of=the-caller-0123456789"
+SECRET_SOURCES = {
+    "context.identity.apiKey": "$context.identity.apiKey",
+    "method.request.header.Authorization": "$input.params('Authorization')",
+}
+
+
+@pytest.mark.parametrize("source, variable", SECRET_SOURCES.items())
+def test_secrets_are_masked_under_any_name(one, backend, source, variable):
+    places = ["header", "querystring"] + (["path"] if "apiKey" in source else [])
+    mappings = {f"integration.request.{place}.k": source for place in places}
+    encoded = f"$util.base64Encode({variable})"
+    answer = {"statusCode": "200", "responseTemplates": {"application/json": f"<{encoded}>"}}
+    override = f"#set($context.requestOverride.querystring.k = {encoded})"
+    integrations = {
+        # The backend echoes the request, so the response has the secret as well.
+        "/mapped": http(backend, "/{k}" if "path" in places else "/", requestParameters=mappings),
+        "/copied": http(backend, template=f"<{variable}>"),
+        "/encoded": http(backend, "/say", f"<{encoded}>"),
+        "/overridden": http(backend, "/say", override + "<>"),
+        "/returned": http(backend, "/say", responses={"default": answer}),
+    }
+    method = KEYED | {"parameters": [parameter("header", "Authorization")]}
+    paths = {path: {"POST": (integration, method)} for path, integration in integrations.items()}
+    url, client = serve(one, paths, components=COMPONENTS), one.client()
+    api = url("").split("/")[-2]
+    trace = replace("/*/*/logging/dataTrace", "true")
+    client.update_stage(restApiId=api, stageName="prod", patchOperations=trace)
+    _, key = make_key(client, make_plan(client, api))
+    secret = key if "apiKey" in source else f"Bearer {TOKEN}"
+    for path in paths:
+        response = post(url(path), **{"x-api-key": key, "Authorization": f"Bearer {TOKEN}"})
+        assert response.status == 200 and "*****" not in response.text, path
+        logged = json.dumps(story(one, response))
+        for part in [key[:12], "the-caller", base64.b64encode(secret.encode()).decode()[:16]]:
+            assert part not in logged, (path, logged)
+        assert path == "/mapped" or "transformations: <" in logged

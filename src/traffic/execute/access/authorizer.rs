@@ -62,6 +62,7 @@ pub(crate) async fn ask(
     let id = step.authorizer.model.id.as_str();
     if let Some(log) = outcome.log() {
         log.write(&AccessLine::StartingAuthorizer { authorizer: id, request });
+        outcome.note_secrets();
     }
     let result = permit(step, backends, outcome).await;
     if let Some(log) = outcome.log() {

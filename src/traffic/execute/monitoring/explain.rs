@@ -131,7 +131,7 @@ impl Explain {
                     .map_or("FORBIDDEN", |kind| kind.as_str())
                     .to_owned(),
                 message: refusal.logged_message().to_owned(),
-                reason: refusal.reason.to_string(),
+                reason: context.concealed(refusal.reason.to_string()),
             }),
             phases,
             log: log.lines().map(str::to_owned).collect(),

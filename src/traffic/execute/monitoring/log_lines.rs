@@ -12,6 +12,10 @@ use turnpike_observe::execution_log::{ConnectionLine, ExecutionLog, Line, Pairs}
 
 /// The method request.
 pub(crate) fn request(outcome: &mut Outcome, routed: &Routed) {
+    if outcome.log().is_none() {
+        return;
+    }
+    outcome.note_secrets();
     let context = outcome.context().clone();
     let Some(log) = outcome.log() else { return };
     let request = &routed.request;
@@ -33,6 +37,7 @@ pub(crate) fn event(outcome: &mut Outcome, routed: &Routed) {
     if outcome.log().is_none() {
         return;
     }
+    outcome.note_secrets();
     let context = outcome.context().clone();
     let (Some(log), Some(event)) = (outcome.log(), context.kind.event()) else { return };
     let variable = |name: &str| context.variable(name).unwrap_or_default();

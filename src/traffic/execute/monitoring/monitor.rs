@@ -6,7 +6,7 @@ use http::StatusCode;
 use super::access_log::{self, Ending};
 use super::explain::Explain;
 use super::tracer::Tracer;
-use crate::execute::state::Outcome;
+use crate::execute::state::{Outcome, secrets};
 use crate::stage::{Logging, Side};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::execution_log::{ExecutionLog, Line};
@@ -86,6 +86,7 @@ impl Monitor {
             (Some(log), _) if logging >= Logging::Info => &*log,
             (_, Some(refusal)) if logging >= Logging::Error => {
                 failure = ExecutionLog::new(context.request_id(), self.clock.clone());
+                secrets::collect(&context, failure.secrets());
                 failure.write(&Line::Failed(&refusal.reason));
                 failure.write(&Line::Completed { status: ending.status.as_u16() });
                 &failure

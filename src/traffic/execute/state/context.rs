@@ -21,6 +21,7 @@ use turnpike_iam::KnownCaller;
 use turnpike_mapping::input::{self, Parameters};
 use turnpike_mapping::query::Query;
 use turnpike_model::rest::Strings;
+use turnpike_observe::execution_log::Secrets;
 
 /// Variables of a request that nobody signed, in AWS's order, with `identity` and the overrides
 /// among them.
@@ -147,6 +148,8 @@ pub(crate) struct Context {
     pub(crate) kind: ApiKind,
     /// The distributed trace that the gateway takes part in.
     trace: Option<Rc<Trace>>,
+    /// The secrets that the execution log masks, if it shows data.
+    pub(crate) secrets: Option<Secrets>,
 }
 
 impl Context {
@@ -168,6 +171,7 @@ impl Context {
             parameters: OnceCell::new(),
             kind: ApiKind::Rest,
             trace: None,
+            secrets: None,
         }
     }
 
@@ -261,6 +265,17 @@ impl Context {
     /// them.
     pub(crate) fn give(&mut self, variables: Strings) {
         self.given = Some(Rc::new(variables));
+    }
+
+    /// Masks the request's secrets in a text for its request trace.
+    pub(crate) fn concealed(&self, text: String) -> String {
+        self.secrets.as_ref().map(|secrets| secrets.conceal(&text)).unwrap_or(text)
+    }
+
+    /// A copy with another head and other given variables.
+    pub(super) fn with_input(&self, head: Head, given: Strings) -> Self {
+        let (head, given) = (Rc::new(head), Some(Rc::new(given)));
+        Self { head, given, parameters: OnceCell::new(), secrets: None, ..self.clone() }
     }
 
     /// The value of a `$context` variable that an operator supplied.
@@ -415,7 +430,7 @@ impl Context {
             }
             "identity.userArn" => Cow::Borrowed(&self.caller.as_ref()?.principal.arn),
             "identity.accessKey" => Cow::Borrowed(self.caller.as_ref()?.access_key_id()),
-            "identity.apiKey" => Cow::Borrowed(self.key.as_ref()?.value()),
+            "identity.apiKey" => self.given(name).or(self.key.as_ref().map(|k| k.value()))?.into(),
             "identity.apiKeyId" => Cow::Borrowed(self.key.as_ref()?.id()),
             "identity.userAgent" => Cow::Borrowed(head.headers.last_text("user-agent")?),
             _ => Cow::Borrowed(self.of_domain(name)?),

@@ -7,6 +7,7 @@ mod outcome;
 mod overrides;
 mod owner;
 pub(super) mod request_time;
+pub(super) mod secrets;
 mod socket_event;
 mod steps;
 mod trace;

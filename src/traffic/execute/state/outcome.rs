@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::context::{ApiKind, Context};
 use super::owner::Owner;
+use super::secrets;
 use super::trace::Trace;
 use crate::authorizer::{Authorized, Denied};
 use crate::execute::headers::spelled_trace_id;
@@ -103,6 +104,17 @@ impl Outcome {
         self.log = Some(Box::new(log));
     }
 
+    /// Masks the secrets that are known by now in all later lines of the log.
+    #[cold]
+    pub(crate) fn note_secrets(&mut self) {
+        let shows_values = |log: &&ExecutionLog| log.shows_data() || self.phases.is_some();
+        let Some(log) = self.log.as_deref().filter(shows_values) else { return };
+        secrets::collect(&self.context, log.secrets());
+        if !log.secrets().is_empty() {
+            Rc::make_mut(&mut self.context).secrets = Some(log.secrets().clone());
+        }
+    }
+
     /// Takes part in a distributed trace from here on.
     pub(crate) fn join(&mut self, trace: Trace) {
         self.is_watched |= trace.is_sampled();
@@ -139,7 +151,7 @@ impl Outcome {
         *last = now;
         steps.push(PhaseTrace {
             phase: phase.to_owned(),
-            decision: decision(&self.context),
+            decision: self.context.concealed(decision(&self.context)),
             took_micros,
         });
     }
@@ -233,6 +245,7 @@ impl Outcome {
     pub(crate) fn refused(&mut self, refusal: &Refusal) {
         self.reason = Some(refusal.reason.clone().into_owned());
         if let Some(log) = &mut self.log {
+            secrets::collect(&self.context, log.secrets());
             log.write(&Line::Failed(&refusal.reason));
             log.write(&Line::Completed { status: refusal.status.as_u16() });
         }

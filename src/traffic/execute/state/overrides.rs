@@ -83,6 +83,13 @@ impl Overrides {
         entries(self.0.response.get(), "header")
     }
 
+    /// The name and value of every override of a parameter or a header.
+    pub(crate) fn values(&self) -> Vec<(String, String)> {
+        let of_request = ["path", "header", "querystring"].map(|place| self.of_request(place));
+        let all = of_request.into_iter().flatten().chain(self.of_response_headers());
+        all.map(|(name, values)| (name, values.join(","))).collect()
+    }
+
     /// The override of the response's status, if it is valid.
     pub(crate) fn status(&self) -> Option<http::StatusCode> {
         let text = touched(self.0.response.get())?.get("status").text();

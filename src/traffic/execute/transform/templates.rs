@@ -6,7 +6,7 @@ use std::rc::Rc;
 use http::HeaderValue;
 
 use super::content::Content;
-use crate::execute::state::{Context, NAMES, Overrides};
+use crate::execute::state::{Context, NAMES, Overrides, secrets};
 use crate::message::ClientCertificate;
 use turnpike_http::{Headers, Name};
 use turnpike_mapping::document::Document;
@@ -46,25 +46,41 @@ pub(crate) fn render<'t>(
         Template::Broken(error) => return Err(error.to_string()),
         Template::Velocity(language) => language,
     };
-    let variable = |name: &str| {
-        Some(match name {
-            "input" => {
-                let request = Rc::new(InputRequest(Rc::clone(context)));
-                Input::value(content.bytes.clone(), document.clone(), request)
-            }
-            "util" => Util::value(),
-            "context" => {
-                let overrides = overrides.get_or_insert_default().clone();
-                Value::Object(Rc::new(ContextObject { context: Rc::clone(context), overrides }))
-            }
-            "stageVariables" => stage_variables(context),
-            _ => return None,
-        })
+    let evaluate = |context: &Rc<Context>, overrides: &mut Option<Overrides>| {
+        let variable = |name: &str| {
+            Some(match name {
+                "input" => {
+                    let request = Rc::new(InputRequest(Rc::clone(context)));
+                    Input::value(content.bytes.clone(), document.clone(), request)
+                }
+                "util" => Util::value(),
+                "context" => {
+                    let overrides = overrides.get_or_insert_default().clone();
+                    Value::Object(Rc::new(ContextObject { context: Rc::clone(context), overrides }))
+                }
+                "stageVariables" => stage_variables(context),
+                _ => return None,
+            })
+        };
+        language
+            .render_pausing(variable, &Template::LIMITS, pause)
+            .map_err(|error| error.to_string())
     };
-    language
-        .render_pausing(variable, &Template::LIMITS, pause)
-        .map(Cow::Owned)
-        .map_err(|error| error.to_string())
+    let rendered = evaluate(context, overrides)?;
+    if let Some(known) = &context.secrets {
+        // A template can encode or split a secret. Its output for masked secrets shows where.
+        let mut others = None;
+        let control = evaluate(&Rc::new(secrets::masked(context)), &mut others);
+        known.add_derived(&rendered, &control.unwrap_or_default());
+        let others = others.unwrap_or_default().values();
+        for (name, value) in overrides.iter().flat_map(Overrides::values) {
+            let control = others.iter().find(|(other, _)| *other == name);
+            let control = control.map_or("", |(_, value)| value);
+            known.add_derived(&value, control);
+            known.add_derived(&query::encoded(&value), &query::encoded(control));
+        }
+    }
+    Ok(Cow::Owned(rendered))
 }
 
 /// The request behind `$input`.
