@@ -11,6 +11,7 @@ pub mod cloudtrail;
 pub mod cloudwatch;
 pub mod conversion;
 pub mod ecr;
+mod gateway_call;
 pub mod iam;
 mod jwt_configuration;
 pub mod lambda;

@@ -4,7 +4,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 
-use super::{Call, Error};
+use super::{Answer, Call, Error, Members};
 
 const DEFAULT: usize = 25;
 const MAX: usize = 500;
@@ -73,6 +73,17 @@ impl Page {
         let more = rest.next().is_some();
         let position = page.last().filter(|_| more).map(|last| Self::position(key(last)));
         (page, position)
+    }
+
+    /// The response of a V1 list operation: this page of `items`, which are sorted by `key`.
+    pub fn list<T>(
+        &self,
+        items: Vec<T>,
+        key: impl Fn(&T) -> &str,
+        members: impl Fn(&T) -> Members,
+    ) -> Answer {
+        let (items, position) = self.take(items, key);
+        Answer::list(items.iter().map(|item| members(item).into()).collect(), position)
     }
 }
 

@@ -119,6 +119,17 @@ pub fn operations_and(
     operations.into_iter().map(complete).collect()
 }
 
+/// A copy of `value` with the operations applied in order.
+pub fn patched<T: Clone>(
+    value: &T,
+    operations: &[Operation],
+    patch: impl Fn(&mut T, &Operation) -> Result<(), Error>,
+) -> Result<T, Error> {
+    let mut changed = value.clone();
+    operations.iter().try_for_each(|operation| patch(&mut changed, operation))?;
+    Ok(changed)
+}
+
 /// Splits a JSON pointer.
 fn split(path: &str) -> Vec<String> {
     let path = path.strip_prefix('/').unwrap_or(path);

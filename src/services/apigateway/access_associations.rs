@@ -42,7 +42,7 @@ impl Target<'_> {
             tags: tagging::read(self.body)?,
         };
         let key = keys::access_association(&association.arn);
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             domain_name_lookup::find(documents, &label)?;
             if documents.exists(&key) {
                 return Err(Error::conflict("Domain name access association already exists"));
@@ -55,7 +55,7 @@ impl Target<'_> {
             Ok(())
         })?;
         let edit = Edit::new().create(&key, &association).require(&keys::domain_name(&label));
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(201, members(&association)))
     }
 
@@ -66,17 +66,10 @@ impl Target<'_> {
         if self.owner_is_another()? {
             return Ok(Answer::list(Vec::new(), None));
         }
-        let found =
-            self.control.catalog.read(|documents| documents.list(&keys::access_associations()))?;
-        let mut found: Vec<AccessAssociation> =
-            found.into_iter().map(|found| found.value).collect();
+        let mut found = self.list(&keys::access_associations())?;
         // In a key a slash is written otherwise, so that the order of keys is another.
         found.sort_by(|one, other| one.arn.cmp(&other.arn));
-        let (found, position) = page.take(found, |association| &association.arn);
-        Ok(Answer::list(
-            found.iter().map(|association| members(association).into()).collect(),
-            position,
-        ))
+        Ok(page.list(found, |association| &association.arn, members))
     }
 
     /// Removes the association alone; its domain name stays.
@@ -84,11 +77,8 @@ impl Target<'_> {
         &self,
         arn: &str,
     ) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, arn))?;
-        self.control
-            .catalog
-            .commit(Edit::new().delete(&keys::access_association(arn), &found))
-            .await?;
+        let found = self.read(|documents| find(documents, arn))?;
+        self.commit(Edit::new().delete(&keys::access_association(arn), &found)).await?;
         Ok(Answer::empty(202))
     }
 
@@ -105,17 +95,14 @@ impl Target<'_> {
         )?;
         let domain = required("domainNameArn", "Domain name ARN must be specified")?;
         let label = self.private_label(&domain)?;
-        let found = self.control.catalog.read(|documents| {
+        let found = self.read(|documents| {
             domain_name_lookup::find(documents, &label)?;
             find(documents, &arn)
         })?;
         if !is_of(&found.value, &label) {
             return Err(Error::not_found(MISSING));
         }
-        self.control
-            .catalog
-            .commit(Edit::new().delete(&keys::access_association(&arn), &found))
-            .await?;
+        self.commit(Edit::new().delete(&keys::access_association(&arn), &found)).await?;
         Ok(Answer::empty(202))
     }
 

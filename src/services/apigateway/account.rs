@@ -2,7 +2,7 @@
 
 use super::Target;
 use turnpike_catalog::{Edit, Stored, keys};
-use turnpike_control::wire::{Answer, Error, Members, Op, Operation, any_of, operations};
+use turnpike_control::wire::{Answer, Error, Members, Op, Operation, any_of, operations, patched};
 use turnpike_model::arn;
 use turnpike_model::rest::Account;
 
@@ -27,16 +27,13 @@ impl Target<'_> {
         let found: Option<Stored<Account>> =
             self.control.catalog.read(|documents| documents.get(&key))?;
         let before = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
-        let mut changed = before.clone();
-        for operation in &operations {
-            patch(&mut changed, operation)?;
-        }
+        let changed = patched(&before, &operations, patch)?;
         if changed != before {
             let edit = match &found {
                 Some(found) => Edit::new().update(&key, found, &changed),
                 None => Edit::new().create(&key, &changed),
             };
-            self.control.catalog.commit(edit).await?;
+            self.commit(edit).await?;
         }
         Ok(Answer::json(200, members(&changed)))
     }

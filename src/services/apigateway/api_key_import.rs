@@ -31,16 +31,14 @@ impl Target<'_> {
         violations.check()?;
         let file = api_key_file::read(&self.call.body)?;
         let rows: Vec<Sealing> = file.rows.into_iter().map(|row| self.seal(row)).collect();
-        let (edit, ids, refused) =
-            self.control.catalog.read(|documents| self.import(documents, &rows))?;
+        let (edit, ids, refused) = self.read(|documents| self.import(documents, &rows))?;
         let mut warnings = file.warnings;
         warnings.extend(refused);
         let must_be_clean = self.call.parameter("failonwarnings").as_deref() == Some("true");
         if must_be_clean && !warnings.is_empty() {
             return Err(told(&warnings));
         }
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await?;
+        self.publish(edit).await?;
         Ok(Answer::json(201, Members::new().set("ids", ids).set("warnings", warnings)))
     }
 

@@ -6,7 +6,7 @@ use super::tagging::{Shown, show};
 use super::{Target, kinds, plan_stages};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{
-    Answer, Error, Members, Op, Operation, any_of, as_boolean, operations,
+    Answer, Error, Members, Op, Operation, any_of, as_boolean, operations, patched,
 };
 use turnpike_model::id::{ApiId, ApiKeyId, StageName};
 use turnpike_model::rest::{ApiKey, SealedValue, Strings};
@@ -56,7 +56,7 @@ impl Target<'_> {
         };
         key.value = self.control.catalog.seal_value(&value);
         let claim = keys::api_key_by_value(&self.control.catalog.fingerprint(value.as_bytes()));
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             if documents.exists(&claim) {
                 return Err(Error::conflict(TAKEN));
             }
@@ -65,7 +65,7 @@ impl Target<'_> {
                 .try_fold(Edit::new(), |edit, stage| self.require_stage(documents, stage, edit))
         })?;
         let edit = edit.create(&keys::api_key(&key.id), &key).create(&claim, &key.id);
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(201, members(&key, Some(value), Shown::UnlessEmpty)))
     }
 
@@ -131,7 +131,7 @@ impl Target<'_> {
     /// Shows the value only with `includeValue`, and refuses if this cluster can't unseal it.
     pub(super) fn get_api_key(&self, key: &str) -> Result<Answer, Error> {
         let key = ApiKeyId::new(key);
-        let found = self.control.catalog.read(|documents| find(documents, &key))?;
+        let found = self.read(|documents| find(documents, &key))?;
         let value = match self.call.parameter("includeValue").as_deref() {
             Some("true") => {
                 Some(self.value(&found.value).ok_or_else(|| Error::conflict(unreadable(&key)))?)
@@ -146,23 +146,19 @@ impl Target<'_> {
     pub(super) async fn update_api_key(&self, key: &str) -> Result<Answer, Error> {
         let key = ApiKeyId::new(key);
         let operations = operations(self.body, "updateApiKeyInput")?;
-        let (found, mut changed, edit) = self.control.catalog.read(|documents| {
+        let (found, mut changed, edit) = self.read(|documents| {
             let found = find(documents, &key)?;
-            let mut changed = found.value.clone();
-            for operation in &operations {
-                patch(&mut changed, operation)?;
-            }
+            let changed = patched(&found.value, &operations, patch)?;
             let mut added =
                 changed.stage_keys.iter().filter(|stage| !found.value.stage_keys.contains(stage));
             let edit = added
                 .try_fold(Edit::new(), |edit, stage| self.require_stage(documents, stage, edit))?;
-            Ok::<_, Error>((found, changed, edit))
+            Ok((found, changed, edit))
         })?;
         if changed != found.value {
             changed.updated = self.control.clock.seconds();
             let edit = edit.update(&keys::api_key(&key), &found, &changed);
-            let index = self.control.catalog.commit(edit).await?;
-            self.control.settle(index).await?;
+            self.publish(edit).await?;
         }
         Ok(Answer::json(200, members(&changed, None, Shown::Always)))
     }
@@ -171,7 +167,7 @@ impl Target<'_> {
     /// the call is answered.
     pub(super) async fn delete_api_key(&self, key: &str) -> Result<Answer, Error> {
         let key = ApiKeyId::new(key);
-        let found = self.control.catalog.read(|documents| find(documents, &key))?;
+        let found = self.read(|documents| find(documents, &key))?;
         let edit =
             plan_stages::leave_all(&found.value, Edit::new().delete(&keys::api_key(&key), &found));
         // The claim of a value that another cluster has sealed can't be told. It is in nobody's
@@ -182,8 +178,7 @@ impl Target<'_> {
             )),
             None => edit,
         };
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await?;
+        self.publish(edit).await?;
         Ok(Answer::empty(202))
     }
 }

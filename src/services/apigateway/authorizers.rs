@@ -78,7 +78,7 @@ impl Target<'_> {
         complete(&mut authorizer);
         check(&authorizer)?;
         let authorizers = keys::authorizers(api);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             if !documents.exists(&keys::rest_api(api)) {
                 // AWS's words, whatever it means by them
                 // (docs/aws-behaviour/control-plane.md#unknown-apis).
@@ -93,30 +93,19 @@ impl Target<'_> {
             // No other may take the name between this look and the commit.
             Ok(Edit::new().require(&keys::rest_api(api)).unchanged(documents, &authorizers))
         })?;
-        self.control
-            .catalog
-            .commit(edit.create(&keys::authorizer(api, &authorizer.id), &authorizer))
-            .await?;
+        self.commit(edit.create(&keys::authorizer(api, &authorizer.id), &authorizer)).await?;
         Ok(Answer::json(201, members(&authorizer)))
     }
 
     /// Pages are in the order of ids.
     pub(super) fn get_authorizers(&self, api: &ApiId) -> Result<Answer, Error> {
-        let authorizers = self.control.catalog.read(|documents| {
-            self.find_api(documents, api)?;
-            Ok::<_, Error>(documents.list(&keys::authorizers(api))?)
-        })?;
-        let (authorizers, position) =
-            Page::read(self.call)?.take(authorizers, |found| found.value.id.as_str());
-        Ok(Answer::list(
-            authorizers.iter().map(|found| members(&found.value).into()).collect(),
-            position,
-        ))
+        let authorizers = self.list_in(api, &keys::authorizers(api))?;
+        Ok(Page::read(self.call)?.list(authorizers, |found| found.id.as_str(), members))
     }
 
     /// Shows the authorizer as it is now; stages use the one that was deployed.
     pub(super) fn get_authorizer(&self, api: &ApiId, id: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, api, id))?;
+        let found = self.read(|documents| find(documents, api, id))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
@@ -125,7 +114,7 @@ impl Target<'_> {
     pub(super) async fn update_authorizer(&self, api: &ApiId, id: &str) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateAuthorizerInput")?;
         let jwt = self.replaced_configuration(&operations).await?;
-        let (found, changed, edit) = self.control.catalog.read(|documents| {
+        let (found, changed, edit) = self.read(|documents| {
             let found = find(documents, api, id)?;
             let mut changed = found.value.clone();
             for operation in &operations {
@@ -149,12 +138,9 @@ impl Target<'_> {
                 }
                 edit = edit.unchanged(documents, &keys::resources(api));
             }
-            Ok::<_, Error>((found, changed, edit))
+            Ok((found, changed, edit))
         })?;
-        if changed != found.value {
-            let key = keys::authorizer(api, &changed.id);
-            self.control.catalog.commit(edit.update(&key, &found, &changed)).await?;
-        }
+        self.save(edit, &keys::authorizer(api, &changed.id), &found, &changed).await?;
         Ok(Answer::json(200, members(&changed)))
     }
 
@@ -190,16 +176,16 @@ impl Target<'_> {
 
     /// Refuses while a method uses it; those of deployments don't count, as they have a copy.
     pub(super) async fn delete_authorizer(&self, api: &ApiId, id: &str) -> Result<Answer, Error> {
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = find(documents, api, id)?;
             refuse_used(documents, api, &format!("authorizer '{}'", found.value.name), |method| {
                 method.authorizer_id.as_deref() == Some(id)
             })?;
             // No method may come to use it between this look and the commit.
             let edit = Edit::new().unchanged(documents, &keys::resources(api));
-            Ok::<_, Error>(edit.delete(&keys::authorizer(api, &found.value.id), &found))
+            Ok(edit.delete(&keys::authorizer(api, &found.value.id), &found))
         })?;
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(202))
     }
 }

@@ -4,7 +4,9 @@
 use super::domain_name_lookup;
 use super::{Target, mappings};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
-use turnpike_control::wire::{Answer, Error, Members, Op, Operation, Page, any_of, operations};
+use turnpike_control::wire::{
+    Answer, Error, Members, Op, Operation, Page, any_of, operations, patched,
+};
 use turnpike_model::id::{ApiId, StageName, lowercase_alphanumeric};
 use turnpike_model::rest::BasePathMapping;
 
@@ -29,10 +31,8 @@ impl Target<'_> {
             stage: self.body.text("stage")?.filter(|stage| !stage.is_empty()).map(StageName::new),
             domain,
         };
-        let edit =
-            self.control.catalog.read(|documents| mappings::create(documents, &mapping, TAKEN))?;
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await?;
+        let edit = self.read(|documents| mappings::create(documents, &mapping, TAKEN))?;
+        self.publish(edit).await?;
         Ok(Answer::json(201, members(&mapping)))
     }
 
@@ -40,15 +40,10 @@ impl Target<'_> {
     pub(super) fn get_base_path_mappings(&self, domain_name: &str) -> Result<Answer, Error> {
         let page = Page::read(self.call)?;
         let domain = self.label(domain_name);
-        let found = self.control.catalog.read(|documents| {
-            domain_name_lookup::find(documents, &domain)?;
-            Ok::<_, Error>(documents.list(&keys::base_path_mappings(&domain))?)
+        let found = self.list_below(&keys::base_path_mappings(&domain), |documents| {
+            domain_name_lookup::find(documents, &domain)
         })?;
-        let (found, position) = page.take(found, |mapping| shown(&mapping.value));
-        Ok(Answer::list(
-            found.iter().map(|mapping| members(&mapping.value).into()).collect(),
-            position,
-        ))
+        Ok(page.list(found, shown, members))
     }
 
     /// Finds the mapping by its base path, with `(none)` for the empty one.
@@ -58,7 +53,7 @@ impl Target<'_> {
         path: &str,
     ) -> Result<Answer, Error> {
         let domain = self.label(domain_name);
-        let found = self.control.catalog.read(|documents| find(documents, &domain, path))?;
+        let found = self.read(|documents| find(documents, &domain, path))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
@@ -71,21 +66,17 @@ impl Target<'_> {
     ) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateBasePathMappingInput")?;
         let domain = self.label(domain_name);
-        let (changed, edit) = self.control.catalog.read(|documents| {
+        let (changed, edit) = self.read(|documents| {
             let found = find(documents, &domain, path)?;
-            let mut changed = found.value.clone();
-            for operation in &operations {
-                patch(&mut changed, operation)?;
-            }
+            let changed = patched(&found.value, &operations, patch)?;
             let edit = match changed == found.value {
                 true => None,
                 false => Some(mappings::update(documents, &found, &changed, TAKEN)?),
             };
-            Ok::<_, Error>((changed, edit))
+            Ok((changed, edit))
         })?;
         if let Some(edit) = edit {
-            let index = self.control.catalog.commit(edit).await?;
-            self.control.settle(index).await?;
+            self.publish(edit).await?;
         }
         Ok(Answer::json(200, members(&changed)))
     }
@@ -97,9 +88,8 @@ impl Target<'_> {
         path: &str,
     ) -> Result<Answer, Error> {
         let domain = self.label(domain_name);
-        let found = self.control.catalog.read(|documents| find(documents, &domain, path))?;
-        let index = self.control.catalog.commit(mappings::delete(&found, Edit::new())).await?;
-        self.control.settle(index).await?;
+        let found = self.read(|documents| find(documents, &domain, path))?;
+        self.publish(mappings::delete(&found, Edit::new())).await?;
         Ok(Answer::empty(202))
     }
 }

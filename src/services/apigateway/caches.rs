@@ -37,7 +37,7 @@ impl Target<'_> {
         stage: &StageName,
         count: fn(&mut Flushes),
     ) -> Result<Answer, Error> {
-        let (found, key, edit) = self.control.catalog.read(|documents| {
+        let (found, key, edit) = self.read(|documents| {
             let key = if kinds::protocol(documents, api)? == Some(Protocol::Http) {
                 keys::api_flushes(api, stage)
             } else {
@@ -46,7 +46,7 @@ impl Target<'_> {
             };
             let edit = kinds::require_stage(documents, api, stage, Edit::new())
                 .ok_or_else(|| Error::not_found("Invalid stage identifier specified"))?;
-            Ok::<_, Error>((documents.get(&key)?, key, edit))
+            Ok((documents.get(&key)?, key, edit))
         })?;
         let mut flushes = found.as_ref().map(|found| found.value).unwrap_or_default();
         count(&mut flushes);
@@ -54,8 +54,7 @@ impl Target<'_> {
             Some(found) => edit.update(&key, found, &flushes),
             None => edit.create(&key, &flushes),
         };
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await?;
+        self.publish(edit).await?;
         Ok(Answer::empty(202))
     }
 }

@@ -9,15 +9,14 @@ use rcgen::{
     CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose,
 };
 
-use super::{Target, bounded, kinds};
+use super::{Target, bounded, kinds, patch_description};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
-use turnpike_control::wire::{Answer, Error, Members, Op, Operation, Page, any_of, operations};
+use turnpike_control::wire::{Answer, Error, Members, Page, operations, patched};
 use turnpike_model::id::{ApiId, ClientCertificateId, StageName};
 use turnpike_model::rest::ClientCertificate;
 
 /// AWS's message for a certificate that there isn't.
 pub(super) const MISSING: &str = "Invalid Client Certificate identifier specified";
-const PATHS: &[&str] = &["/description"];
 const MAX_DESCRIPTION: usize = 1024;
 /// Maximum number of client certificates of an account: AWS's own limit is 60.
 const MAX_CERTIFICATES: u64 = 500;
@@ -49,26 +48,21 @@ impl Target<'_> {
                 &keys::client_certificate_key(&certificate.id),
                 &self.control.catalog.seal(key.as_bytes()),
             );
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(201, members(&certificate)))
     }
 
     /// Pages are in the order of ids.
     pub(super) fn get_client_certificates(&self) -> Result<Answer, Error> {
         let page = Page::read(self.call)?;
-        let found =
-            self.control.catalog.read(|documents| documents.list(&keys::client_certificates()))?;
-        let (found, position) = page.take(found, |certificate| certificate.value.id.as_str());
-        Ok(Answer::list(
-            found.iter().map(|certificate| members(&certificate.value).into()).collect(),
-            position,
-        ))
+        let found = self.list(&keys::client_certificates())?;
+        Ok(page.list(found, |certificate| certificate.id.as_str(), members))
     }
 
     /// Shows the certificate as PEM, for backends that are to trust it.
     pub(super) fn get_client_certificate(&self, id: &str) -> Result<Answer, Error> {
         let id = ClientCertificateId::new(id);
-        let found = self.control.catalog.read(|documents| find(documents, &id))?;
+        let found = self.read(|documents| find(documents, &id))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
@@ -76,25 +70,19 @@ impl Target<'_> {
     pub(super) async fn update_client_certificate(&self, id: &str) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateClientCertificateInput")?;
         let id = ClientCertificateId::new(id);
-        let found = self.control.catalog.read(|documents| find(documents, &id))?;
-        let mut changed = found.value.clone();
-        for operation in &operations {
-            patch(&mut changed, operation)?;
-        }
-        if changed != found.value {
-            let edit = Edit::new().update(&keys::client_certificate(&id), &found, &changed);
-            self.control.catalog.commit(edit).await?;
-        }
+        let found = self.read(|documents| find(documents, &id))?;
+        let changed = patched(&found.value, &operations, |certificate, operation| {
+            patch_description(&mut certificate.description, operation, MAX_DESCRIPTION)
+        })?;
+        self.save(Edit::new(), &keys::client_certificate(&id), &found, &changed).await?;
         Ok(Answer::json(200, members(&changed)))
     }
 
     /// Refuses while a stage of any API presents it. The private key goes with it.
     pub(super) async fn delete_client_certificate(&self, id: &str) -> Result<Answer, Error> {
         let id = ClientCertificateId::new(id);
-        let (found, stages) = self
-            .control
-            .catalog
-            .read(|documents| Ok::<_, Error>((find(documents, &id)?, kinds::stages(documents))))?;
+        let (found, stages) =
+            self.read(|documents| Ok((find(documents, &id)?, kinds::stages(documents))))?;
         for (api, name, stage) in stages {
             if stage.client_certificate_id()?.as_deref() == Some(id.as_str()) {
                 return Err(in_use(&id, &api, &name));
@@ -103,7 +91,7 @@ impl Target<'_> {
         // A stage that takes the certificate meanwhile writes it anew (`rely_on_certificate`): its
         // revision tells.
         let key = keys::client_certificate(&id);
-        self.control.catalog.commit(Edit::new().delete(&key, &found).discard_below(&key)).await?;
+        self.commit(Edit::new().delete(&key, &found).discard_below(&key)).await?;
         Ok(Answer::empty(202))
     }
 }
@@ -161,16 +149,4 @@ fn members(certificate: &ClientCertificate) -> Members {
         .set("createdDate", certificate.created)
         .set("expirationDate", certificate.expires)
         .unless_empty("tags", serde_json::json!(certificate.tags))
-}
-
-/// What of a client certificate can be patched, and how.
-fn patch(certificate: &mut ClientCertificate, operation: &Operation) -> Result<(), Error> {
-    match (operation.op, operation.parts().as_slice()) {
-        (Op::Replace, ["description"]) => {
-            certificate.description =
-                bounded(operation.some_text(), "description", MAX_DESCRIPTION)?;
-        }
-        _ => return Err(any_of(operation, PATHS)),
-    }
-    Ok(())
 }

@@ -6,10 +6,11 @@
 use serde_json::{Map, Value};
 
 use super::api::Tree;
-use super::stage_variables;
 use super::{Target, bounded, canary, stages};
-use turnpike_catalog::{Documents, Edit, Stored, keys};
-use turnpike_control::wire::{Answer, Error, Members, Op, Page, any_of, operations};
+use super::{patch_description, stage_variables};
+use crate::gateway_call::values;
+use turnpike_catalog::{Documents, Edit, keys};
+use turnpike_control::wire::{Answer, Error, Members, Page, operations};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{Deployment, RestApi, Snapshot, SnapshotResource, Stage, Strings};
 
@@ -36,11 +37,11 @@ impl Target<'_> {
         }
         let name = name.filter(|name| !name.is_empty()).map(StageName::new);
         let variables = body.strings("variables")?;
-        let (snapshot, edit) = self.control.catalog.read(|documents| {
+        let (snapshot, edit) = self.read(|documents| {
             let found = self.find_api(documents, api)?;
             let snapshot = take(documents, api, found.value)?;
             let mut edit = Edit::new();
-            let Some(name) = &name else { return Ok::<_, Error>((snapshot, edit)) };
+            let Some(name) = &name else { return Ok((snapshot, edit)) };
             let key = keys::stage(api, name);
             edit = match (documents.get(&key)?, &canary) {
                 (None, Some(_)) => return Err(canary::no_stage(name)),
@@ -71,7 +72,7 @@ impl Target<'_> {
             .require(&keys::rest_api(api))
             .create(&keys::deployment(api, &deployment.id), &deployment)
             .create(&keys::snapshot(api, &deployment.id), &snapshot);
-        let index = self.control.catalog.commit(edit).await?;
+        let index = self.commit(edit).await?;
         if name.is_some() {
             self.control.settle(index).await?;
         }
@@ -107,12 +108,12 @@ impl Target<'_> {
     /// Reads the snapshot only if `embed=apisummary` asks for it.
     pub(super) fn get_deployment(&self, api: &ApiId, id: &DeploymentId) -> Result<Answer, Error> {
         let summary = self.embeds("apisummary");
-        let (found, snapshot) = self.control.catalog.read(|documents| {
+        let (found, snapshot) = self.read(|documents| {
             self.find_api(documents, api)?;
             let found = documents
                 .get(&keys::deployment(api, id))?
                 .ok_or_else(|| Error::not_found(MISSING))?;
-            Ok::<_, Error>((found, documents.pick(&keys::snapshot(api, id))))
+            Ok((found, documents.pick(&keys::snapshot(api, id))))
         })?;
         let mut members = members(&found.value);
         if summary && let Some(snapshot) = snapshot {
@@ -123,16 +124,8 @@ impl Target<'_> {
 
     /// Pages are in the order of ids, which is not that of their creation.
     pub(super) fn get_deployments(&self, api: &ApiId) -> Result<Answer, Error> {
-        let deployments = self.control.catalog.read(|documents| {
-            self.find_api(documents, api)?;
-            Ok::<_, Error>(documents.list(&keys::deployments(api))?)
-        })?;
-        let (deployments, position) =
-            Page::read(self.call)?.take(deployments, |found| found.value.id.as_str());
-        Ok(Answer::list(
-            deployments.iter().map(|found| members(&found.value).into()).collect(),
-            position,
-        ))
+        let deployments = self.list_in(api, &keys::deployments(api))?;
+        Ok(Page::read(self.call)?.list(deployments, |found| found.id.as_str(), members))
     }
 
     /// Changes the description alone: what was deployed never changes.
@@ -143,23 +136,15 @@ impl Target<'_> {
     ) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateDeploymentInput")?;
         let key = keys::deployment(api, id);
-        let found = self.control.catalog.read(|documents| {
+        let found = self.read(|documents| {
             self.find_api(documents, api)?;
             documents.get(&key)?.ok_or_else(|| Error::not_found(MISSING))
         })?;
         let mut changed = found.value.clone();
         for operation in &operations {
-            match (operation.op, operation.parts().as_slice()) {
-                (Op::Replace, ["description"]) => {
-                    changed.description =
-                        bounded(operation.some_text(), "description", MAX_DESCRIPTION)?;
-                }
-                _ => return Err(any_of(operation, &["/description"])),
-            }
+            patch_description(&mut changed.description, operation, MAX_DESCRIPTION)?;
         }
-        if changed != found.value {
-            self.control.catalog.commit(Edit::new().update(&key, &found, &changed)).await?;
-        }
+        self.save(Edit::new(), &key, &found, &changed).await?;
         Ok(Answer::json(200, members(&changed)))
     }
 
@@ -170,7 +155,7 @@ impl Target<'_> {
         id: &DeploymentId,
     ) -> Result<Answer, Error> {
         let key = keys::deployment(api, id);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             self.find_api(documents, api)?;
             let found = documents.get(&key)?.ok_or_else(|| Error::not_found(MISSING))?;
             let stages = keys::stages(api);
@@ -195,7 +180,7 @@ impl Target<'_> {
             let edit = Edit::new().unchanged(documents, &stages).delete(&key, &found);
             Ok(if is_served { edit } else { edit.discard(&keys::snapshot(api, id)) })
         })?;
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(202))
     }
 }
@@ -246,10 +231,6 @@ pub(crate) fn snapshot(
     let request_validators = values(documents.list(&keys::request_validators(id))?);
     let gateway_responses = values(documents.list(&keys::gateway_responses(id))?);
     Ok(Snapshot { api, resources, models, authorizers, request_validators, gateway_responses })
-}
-
-fn values<T>(found: Vec<Stored<T>>) -> Vec<T> {
-    found.into_iter().map(|found| found.value).collect()
 }
 
 fn api_summary(snapshot: &Snapshot) -> Value {

@@ -32,7 +32,7 @@ impl Target<'_> {
     pub(super) async fn import_documentation_parts(&self, api: &ApiId) -> Result<Answer, Error> {
         let replaces_all = self.replaces_all()?;
         // The API is looked for before its document is read, which may take longer than a look may.
-        self.control.catalog.read(|documents| self.find_api(documents, api).map(|_| ()))?;
+        self.read(|documents| self.find_api(documents, api).map(|_| ()))?;
         let Texts { found: texts, warnings } = read(&self.call.body)?;
         if !warnings.is_empty() && self.call.parameter("failonwarnings").as_deref() == Some("true")
         {
@@ -41,7 +41,7 @@ impl Target<'_> {
                 warnings.join("\n\t")
             )));
         }
-        let (ids, edit) = self.control.catalog.read(|documents| {
+        let (ids, edit) = self.read(|documents| {
             self.find_api(documents, api)?;
             let all = keys::documentation_parts(api);
             let mut known: BTreeMap<Location, Stored<DocumentationPart>> = documents
@@ -82,9 +82,9 @@ impl Target<'_> {
                     edit = edit.discard(&keys::documentation_location(api, &old.value.location));
                 }
             }
-            Ok::<_, Error>((ids, edit))
+            Ok((ids, edit))
         })?;
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         let ids: Vec<_> = ids.iter().map(DocumentationPartId::as_str).collect();
         Ok(Answer::json(200, Members::new().set("ids", ids).unless_empty("warnings", warnings)))
     }

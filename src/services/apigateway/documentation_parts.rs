@@ -59,7 +59,7 @@ impl Target<'_> {
         check_properties(&properties)?;
         let part = DocumentationPart { id: DocumentationPartId::random(), location, properties };
         let claim = keys::documentation_location(api, &part.location);
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             self.find_api(documents, api)?;
             if documents.exists(&claim) {
                 return Err(Error::conflict(format!(
@@ -71,7 +71,7 @@ impl Target<'_> {
         })?;
         let edit = Edit::new().require(&keys::rest_api(api)).create(&claim, &part.id);
         let edit = edit.create(&keys::documentation_part(api, &part.id), &part);
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(201, members(&part)))
     }
 
@@ -92,31 +92,23 @@ impl Target<'_> {
         violations.check()?;
         let page = Page::read(self.call)?;
         if status.as_deref() == Some("UNDOCUMENTED") {
-            let things = self.control.catalog.read(|documents| {
+            let things = self.read(|documents| {
                 self.find_api(documents, api)?;
                 undocumented::locations(documents, api)
             })?;
             let things =
                 things.into_iter().filter(|(_, location)| filter.takes(location)).collect();
-            let (things, position) = page.take(things, |(spelled, _): &(String, Location)| spelled);
-            let shown = things
-                .iter()
-                .map(|(_, location)| Members::new().set("location", spell(location)).into());
-            return Ok(Answer::list(shown.collect(), position));
+            let shown = |(_, at): &(String, Location)| Members::new().set("location", spell(at));
+            return Ok(page.list(things, |(spelled, _)| spelled, shown));
         }
-        let parts = self.control.catalog.read(|documents| {
-            self.find_api(documents, api)?;
-            Ok::<_, Error>(documents.list(&keys::documentation_parts(api))?)
-        })?;
-        let parts = parts.into_iter().filter(|found| filter.takes(&found.value.location)).collect();
-        let (parts, position) =
-            page.take(parts, |found: &Stored<DocumentationPart>| found.value.id.as_str());
-        Ok(Answer::list(parts.iter().map(|found| members(&found.value).into()).collect(), position))
+        let parts = self.list_in(api, &keys::documentation_parts(api))?;
+        let parts = parts.into_iter().filter(|found| filter.takes(&found.location)).collect();
+        Ok(page.list(parts, |found| found.id.as_str(), members))
     }
 
     /// Shows the part as it is now; versions have copies.
     pub(super) fn get_documentation_part(&self, api: &ApiId, id: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, api, id))?;
+        let found = self.read(|documents| find(documents, api, id))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
@@ -138,10 +130,8 @@ impl Target<'_> {
                 _ => return Err(any_of(operation, &["/properties"])),
             }
         }
-        if changed != found.value {
-            let key = keys::documentation_part(api, &changed.id);
-            self.control.catalog.commit(Edit::new().update(&key, &found, &changed)).await?;
-        }
+        self.save(Edit::new(), &keys::documentation_part(api, &changed.id), &found, &changed)
+            .await?;
         Ok(Answer::json(200, members(&changed)))
     }
 
@@ -155,13 +145,13 @@ impl Target<'_> {
         let part = &found.value;
         let edit = Edit::new().delete(&keys::documentation_part(api, &part.id), &found);
         let edit = edit.discard(&keys::documentation_location(api, &part.location));
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(202))
     }
 
     /// A part that is to be changed: what is missing may be the API.
     fn find_part(&self, api: &ApiId, id: &str) -> Result<Stored<DocumentationPart>, Error> {
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             self.find_api(documents, api)?;
             find(documents, api, id)
         })

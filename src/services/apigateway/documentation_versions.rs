@@ -3,9 +3,9 @@
 //!
 //! A version is all parts of an API as they were at one commit.
 
-use super::{Target, bounded};
+use super::{Target, bounded, patch_description};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
-use turnpike_control::wire::{Answer, Error, Members, Op, Page, any_of, operations};
+use turnpike_control::wire::{Answer, Error, Members, Page, operations};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{DocumentationVersion, Stage};
 
@@ -28,7 +28,7 @@ impl Target<'_> {
         let stage = body.text("stageName")?.filter(|name| !name.is_empty()).map(StageName::new);
         let now = self.control.clock.seconds();
         let key = keys::documentation_version(api, &name);
-        let (version, edit) = self.control.catalog.read(|documents| {
+        let (version, edit) = self.read(|documents| {
             self.find_api(documents, api)?;
             if documents.exists(&key) {
                 return Err(Error::conflict(format!(
@@ -57,7 +57,7 @@ impl Target<'_> {
             };
             Ok((version, edit.update(&key, &found, &changed)))
         })?;
-        let index = self.control.catalog.commit(edit.create(&key, &version)).await?;
+        let index = self.commit(edit.create(&key, &version)).await?;
         if stage.is_some() {
             self.control.settle(index).await?;
         }
@@ -66,19 +66,11 @@ impl Target<'_> {
 
     /// Pages are in the order of names.
     pub(super) fn get_documentation_versions(&self, api: &ApiId) -> Result<Answer, Error> {
-        let mut versions = self.control.catalog.read(|documents| {
-            self.find_api(documents, api)?;
-            Ok::<_, Error>(documents.list(&keys::documentation_versions(api))?)
-        })?;
+        let mut versions = self.list_in(api, &keys::documentation_versions(api))?;
         // Keys spell a slash in another way: their order need not be that of the names, by which
         // pages go on.
-        versions.sort_by(|one, other| one.value.version.cmp(&other.value.version));
-        let (versions, position) =
-            Page::read(self.call)?.take(versions, |found| found.value.version.as_str());
-        Ok(Answer::list(
-            versions.iter().map(|found| members(&found.value).into()).collect(),
-            position,
-        ))
+        versions.sort_by(|one, other| one.version.cmp(&other.version));
+        Ok(Page::read(self.call)?.list(versions, |found| found.version.as_str(), members))
     }
 
     /// Shows name and description; the copied parts are seen in exports only.
@@ -87,8 +79,7 @@ impl Target<'_> {
         api: &ApiId,
         name: &str,
     ) -> Result<Answer, Error> {
-        let found =
-            self.control.catalog.read(|documents| self.find_version(documents, api, name))?;
+        let found = self.read(|documents| self.find_version(documents, api, name))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
@@ -99,22 +90,12 @@ impl Target<'_> {
         name: &str,
     ) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateDocumentationVersionInput")?;
-        let found =
-            self.control.catalog.read(|documents| self.find_version(documents, api, name))?;
+        let found = self.read(|documents| self.find_version(documents, api, name))?;
         let mut changed = found.value.clone();
         for operation in &operations {
-            match (operation.op, operation.parts().as_slice()) {
-                (Op::Replace, ["description"]) => {
-                    changed.description =
-                        bounded(operation.some_text(), "description", MAX_DESCRIPTION)?;
-                }
-                _ => return Err(any_of(operation, &["/description"])),
-            }
+            patch_description(&mut changed.description, operation, MAX_DESCRIPTION)?;
         }
-        if changed != found.value {
-            let key = keys::documentation_version(api, name);
-            self.control.catalog.commit(Edit::new().update(&key, &found, &changed)).await?;
-        }
+        self.save(Edit::new(), &keys::documentation_version(api, name), &found, &changed).await?;
         Ok(Answer::json(200, members(&changed)))
     }
 
@@ -124,7 +105,7 @@ impl Target<'_> {
         api: &ApiId,
         name: &str,
     ) -> Result<Answer, Error> {
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = self.find_version(documents, api, name)?;
             let stages = keys::stages(api);
             let stands =
@@ -139,7 +120,7 @@ impl Target<'_> {
             let edit = Edit::new().unchanged(documents, &stages);
             Ok(edit.delete(&keys::documentation_version(api, name), &found))
         })?;
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(202))
     }
 

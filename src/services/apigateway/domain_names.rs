@@ -13,7 +13,7 @@ use super::{Target, access_associations, domain_certificates, mappings, tagging,
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{
-    Answer, Error, Input, Members, Operation, Page, Violations, operations,
+    Answer, Error, Input, Members, Operation, Page, Violations, operations, patched,
 };
 use turnpike_model::arn;
 use turnpike_model::id::lowercase_alphanumeric;
@@ -159,18 +159,15 @@ impl Target<'_> {
         let found =
             found.iter().map(|packed| packed.read()).collect::<Result<Vec<DomainName>, _>>()?;
         let found = found.into_iter().map(|domain| (domain.label(), domain)).collect();
-        let (found, position) = page.take(found, |(label, _)| label);
-        let items = found
-            .iter()
-            .map(|(_, domain)| self.domain_members(domain, Shown::UnlessEmpty).into())
-            .collect();
-        Ok(Answer::list(items, position))
+        let members =
+            |(_, domain): &(String, DomainName)| self.domain_members(domain, Shown::UnlessEmpty);
+        Ok(page.list(found, |(label, _)| label, members))
     }
 
     /// Finds private domain names by name and id together: several may have one name.
     pub(super) fn get_domain_name(&self, name: &str) -> Result<Answer, Error> {
         let label = self.label(name);
-        let found = self.control.catalog.read(|documents| find(documents, &label))?;
+        let found = self.read(|documents| find(documents, &label))?;
         Ok(Answer::json(200, self.domain_members(&found.value, Shown::Always)))
     }
 
@@ -179,11 +176,8 @@ impl Target<'_> {
     pub(super) async fn update_domain_name(&self, name: &str) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateDomainNameInput")?;
         let label = self.label(name);
-        let found = self.control.catalog.read(|documents| find(documents, &label))?;
-        let mut changed = found.value.clone();
-        for operation in &operations {
-            patch(&mut changed, operation)?;
-        }
+        let found = self.read(|documents| find(documents, &label))?;
+        let mut changed = patched(&found.value, &operations, patch)?;
         let trusts =
             |operation: &Operation| operation.parts().first() == Some(&"mutualTlsAuthentication");
         let trusts_anew = operations.iter().any(trusts);

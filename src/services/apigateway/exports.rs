@@ -136,13 +136,13 @@ impl Target<'_> {
         api: &ApiId,
         name: &StageName,
     ) -> Result<(Snapshot, Option<Documentation>), Error> {
-        let (snapshot, version) = self.control.catalog.read(|documents| {
+        let (snapshot, version) = self.read(|documents| {
             let stage = canary::shown(&self.find_stage(documents, api, name)?.value);
             let snapshot = documents.pick(&keys::snapshot(api, &stage.deployment));
             let version = stage.documentation_version;
             let version = version
                 .and_then(|version| documents.pick(&keys::documentation_version(api, &version)));
-            Ok::<_, Error>((snapshot, version))
+            Ok((snapshot, version))
         })?;
         let snapshot = snapshot
             .ok_or_else(|| Error::not_found("Invalid Deployment identifier specified"))?

@@ -40,17 +40,14 @@ const MAX_ENTRIES: usize = 100;
 impl Target<'_> {
     /// Lists all types, with the default where nobody has customized one.
     pub(super) fn get_gateway_responses(&self, api: &ApiId) -> Result<Answer, Error> {
-        let all = self.control.catalog.read(|documents| {
+        let all = self.read(|documents| {
             self.find_api(documents, api)?;
             let found = GatewayResponseType::ALL
                 .map(|kind| Ok::<_, Error>((kind, find(documents, api, kind)?)));
             found.into_iter().collect::<Result<Vec<_>, _>>()
         })?;
-        let (page, position) = Page::read(self.call)?.take(all, |(kind, _)| kind.as_str());
-        Ok(Answer::list(
-            page.iter().map(|(kind, found)| shown(*kind, found.as_ref()).into()).collect(),
-            position,
-        ))
+        let page = Page::read(self.call)?;
+        Ok(page.list(all, |(kind, _)| kind.as_str(), |(kind, found)| shown(*kind, found.as_ref())))
     }
 
     /// Shows the default if nobody has customized the type.
@@ -83,11 +80,11 @@ impl Target<'_> {
             response.templates = templates;
         }
         check(&response)?;
-        self.control.catalog.read(|documents| self.find_api(documents, api).map(|_| ()))?;
+        self.read(|documents| self.find_api(documents, api).map(|_| ()))?;
         let edit = Edit::new()
             .require(&keys::rest_api(api))
             .put(&keys::gateway_response(api, kind), &response);
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(201, members(&response, false)))
     }
 
@@ -120,7 +117,7 @@ impl Target<'_> {
             Some(found) => Edit::new().update(&key, found, &changed),
             None => Edit::new().require(&keys::rest_api(api)).create(&key, &changed),
         };
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(200, members(&changed, false)))
     }
 
@@ -134,7 +131,7 @@ impl Target<'_> {
         let found =
             self.find_gateway_response(api, kind)?.ok_or_else(|| Error::not_found(MISSING))?;
         let edit = Edit::new().delete(&keys::gateway_response(api, kind), &found);
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(202))
     }
 
@@ -143,7 +140,7 @@ impl Target<'_> {
         api: &ApiId,
         kind: GatewayResponseType,
     ) -> Result<Option<Stored<GatewayResponse>>, Error> {
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             self.find_api(documents, api)?;
             find(documents, api, kind)
         })

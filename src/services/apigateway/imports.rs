@@ -90,16 +90,16 @@ impl Target<'_> {
         };
         self.endpoint_type()?;
         // Whether there is such an API is told before anything about the document is.
-        let models = self.control.catalog.read(|documents| {
+        let models = self.read(|documents| {
             self.find_api(documents, api)?;
-            Ok::<_, Error>(match mode {
+            Ok(match mode {
                 Mode::Merge => documents.list(&keys::models(api))?,
                 Mode::Overwrite => Vec::new(),
             })
         })?;
         let models = models.into_iter().map(|model| model.value.name).collect();
         let (description, mut report) = self.read_document(api, models).await?;
-        let before = self.control.catalog.read(|documents| {
+        let before = self.read(|documents| {
             let found = self.find_api(documents, api)?;
             Before::read(documents, found)
         })?;
@@ -179,7 +179,7 @@ impl Target<'_> {
             return Ok(Answer::json(200, members.unless_empty("warnings", warnings)));
         }
         if !plan.changes.is_empty() {
-            self.control.catalog.commit(plan.edit).await?;
+            self.commit(plan.edit).await?;
         }
         Ok(Answer::json(
             status,

@@ -27,7 +27,7 @@ impl Target<'_> {
     /// method declares.
     pub(super) async fn put_integration(&self, place: &Place) -> Result<Answer, Error> {
         let integration = read(self.body, place.resource.as_str())?;
-        let found = self.control.catalog.read(|documents| place.find(documents))?;
+        let found = self.read(|documents| place.find(documents))?;
         check(&integration, &found.value)?;
         check_timeout(&integration, self.control.settings.longest_integration)?;
         let mut changed = found.value.clone();
@@ -38,7 +38,7 @@ impl Target<'_> {
 
     /// The method whose integration is meant.
     pub(super) fn find_integration(&self, place: &Place) -> Result<Stored<Method>, Error> {
-        self.control.catalog.read(|documents| place.find(documents))
+        self.read(|documents| place.find(documents))
     }
 
     /// Shows the integration with its responses.
@@ -54,7 +54,7 @@ impl Target<'_> {
         let operations = operations(self.body, "updateIntegrationInput")?;
         // Names the integration where the method is missing
         // (docs/aws-behaviour/control-plane.md#unknown-apis).
-        let found = self.control.catalog.read(|documents| place.look_up(documents))?;
+        let found = self.read(|documents| place.look_up(documents))?;
         let found = found.ok_or_else(|| Error::not_found(MISSING))?;
         let mut changed = found.value.clone();
         let integration = changed.integration.as_mut().ok_or_else(|| Error::not_found(MISSING))?;
@@ -74,7 +74,7 @@ impl Target<'_> {
     /// Removes the integration's responses as well; the method can't be deployed without another
     /// one.
     pub(super) async fn delete_integration(&self, place: &Place) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| place.find(documents))?;
+        let found = self.read(|documents| place.find(documents))?;
         let mut changed = found.value.clone();
         changed.integration.take().ok_or_else(|| Error::not_found(MISSING))?;
         place.update(self.control, &found, &changed).await?;

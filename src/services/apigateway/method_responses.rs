@@ -23,11 +23,11 @@ impl Target<'_> {
     ) -> Result<Answer, Error> {
         check_status(status)?;
         let response = read(self.body)?;
-        let (found, edit) = self.control.catalog.read(|documents| {
+        let (found, edit) = self.read(|documents| {
             let found = place.find(documents)?;
             let models = response.models.clone().unwrap_or_default();
             let edit = rely_on_models(documents, &place.api, &models, Edit::new())?;
-            Ok::<_, Error>((found, edit))
+            Ok((found, edit))
         })?;
         if found.value.responses.contains_key(status) {
             return Err(Error::conflict("Response already exists for this resource"));
@@ -41,7 +41,7 @@ impl Target<'_> {
     /// Checks the status code's form before it looks for the method.
     pub(super) fn get_method_response(&self, place: &Place, status: &str) -> Result<Answer, Error> {
         check_status(status)?;
-        let found = self.control.catalog.read(|documents| place.find(documents))?;
+        let found = self.read(|documents| place.find(documents))?;
         let response =
             found.value.responses.get(status).ok_or_else(|| Error::not_found(MISSING))?;
         Ok(Answer::json(200, members(status, response)))
@@ -56,7 +56,7 @@ impl Target<'_> {
         let operations = operations_and(self.body, "updateMethodResponseInput", |violations| {
             violations.status_code(status)
         })?;
-        let (found, changed, response, edit) = self.control.catalog.read(|documents| {
+        let (found, changed, response, edit) = self.read(|documents| {
             let found = place.find(documents)?;
             let mut changed = found.value.clone();
             let response =
@@ -67,7 +67,7 @@ impl Target<'_> {
             let response = response.clone();
             let models = response.models.clone().unwrap_or_default();
             let edit = rely_on_models(documents, &place.api, &models, Edit::new())?;
-            Ok::<_, Error>((found, changed, response, edit))
+            Ok((found, changed, response, edit))
         })?;
         place.update_relying(self.control, &found, &changed, edit).await?;
         Ok(Answer::json(201, members(status, &response)))
@@ -81,7 +81,7 @@ impl Target<'_> {
         status: &str,
     ) -> Result<Answer, Error> {
         check_status(status)?;
-        let found = self.control.catalog.read(|documents| place.find(documents))?;
+        let found = self.read(|documents| place.find(documents))?;
         let mut changed = found.value.clone();
         changed.responses.remove(status).ok_or_else(|| Error::not_found(MISSING))?;
         place.update(self.control, &found, &changed).await?;

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::method_responses::{self, ONLY_MAP_OPERATIONS};
 use super::{Place, Target, expressions, find_resource, integrations, request_validators};
 use turnpike_catalog::{Documents, Edit, keys};
-use turnpike_control::wire::{Answer, Error, Members, Op, Operation, as_boolean, operations};
+use turnpike_control::wire::{
+    Answer, Error, Members, Op, Operation, as_boolean, operations, patched,
+};
 use turnpike_model::id::{ApiId, AuthorizerId, RequestValidatorId};
 use turnpike_model::rest::{AuthorizationType, AuthorizerType, Flags, Method, Verb};
 
@@ -24,7 +26,7 @@ impl Target<'_> {
     pub(super) async fn put_method(&self, place: &Place) -> Result<Answer, Error> {
         let find =
             |documents: &Documents<'_>| find_resource(documents, &place.api, &place.resource);
-        self.control.catalog.read(find)?;
+        self.read(find)?;
         let verb = Verb::parse(&place.verb).ok_or_else(|| Error::bad_request(BAD_VERB))?;
         let body = self.body;
         let mut method = Method {
@@ -44,7 +46,7 @@ impl Target<'_> {
         };
         drop_unused_authorizer(&mut method);
         let key = keys::method(&place.api, &place.resource, verb);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             find(documents)?;
             if documents.exists(&key) {
                 return Err(Error::conflict("Method already exists for this resource"));
@@ -52,13 +54,13 @@ impl Target<'_> {
             check(documents, &place.api, &method)
         })?;
         let edit = edit.require(&keys::resource(&place.api, &place.resource)).create(&key, &method);
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(201, members(&method)))
     }
 
     /// Shows the method with its responses and its integration.
     pub(super) fn get_method(&self, place: &Place) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| place.find(documents))?;
+        let found = self.read(|documents| place.find(documents))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
@@ -66,15 +68,12 @@ impl Target<'_> {
     /// together. An authorizer that the type doesn't use is dropped silently, as at AWS.
     pub(super) async fn update_method(&self, place: &Place) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateMethodInput")?;
-        let (found, changed, edit) = self.control.catalog.read(|documents| {
+        let (found, changed, edit) = self.read(|documents| {
             let found = place.find(documents)?;
-            let mut changed = found.value.clone();
-            for operation in &operations {
-                patch(&mut changed, operation)?;
-            }
+            let mut changed = patched(&found.value, &operations, patch)?;
             drop_unused_authorizer(&mut changed);
             let edit = check(documents, &place.api, &changed)?;
-            Ok::<_, Error>((found, changed, edit))
+            Ok((found, changed, edit))
         })?;
         place.update_relying(self.control, &found, &changed, edit).await?;
         Ok(Answer::json(200, members(&changed)))
@@ -82,9 +81,9 @@ impl Target<'_> {
 
     /// Removes responses and integration with it, which are in the same document.
     pub(super) async fn delete_method(&self, place: &Place) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| place.find(documents))?;
+        let found = self.read(|documents| place.find(documents))?;
         let key = keys::method(&place.api, &place.resource, found.value.verb);
-        self.control.catalog.commit(Edit::new().delete(&key, &found)).await?;
+        self.commit(Edit::new().delete(&key, &found)).await?;
         Ok(Answer::empty(204))
     }
 }

@@ -66,11 +66,12 @@ mod usage_plan_quotas;
 mod usage_plans;
 mod vpc_links;
 
-use turnpike_catalog::{Documents, Edit, Stored, keys};
+use crate::gateway_call::GatewayCall;
+use turnpike_catalog::{Document, Documents, Edit, Prefix, Stored, keys};
 use turnpike_control::bodies::Expected;
 use turnpike_control::protocols::Rest;
-use turnpike_control::wire::{Call, Error, Input};
-use turnpike_control::{Context, Control, Service};
+use turnpike_control::wire::{Error, Op, Operation, any_of};
+use turnpike_control::{Control, Service};
 use turnpike_identity::sigv4;
 use turnpike_model::id::{ApiId, ResourceId};
 use turnpike_model::rest::{Method, Resource, RestApi, Verb};
@@ -135,11 +136,7 @@ const LABELS: &[(&str, &str)] = &[
 ];
 
 /// A call that has found its operation.
-pub(crate) struct Target<'a> {
-    pub(crate) control: &'a Control,
-    pub(crate) call: &'a Call,
-    pub(crate) body: &'a Input,
-}
+pub(crate) type Target<'a> = GatewayCall<'a, 1>;
 
 /// A method's place, as a path names it; the verb is the caller's text.
 struct Place {
@@ -148,11 +145,7 @@ struct Place {
     verb: String,
 }
 
-impl<'a> Target<'a> {
-    fn new(context: &'a Context) -> Result<Self, Error> {
-        Ok(Self { control: &context.control, call: &context.call, body: &context.input.members })
-    }
-
+impl Target<'_> {
     /// A list of repeated `embed` parameters has this one.
     fn embeds(&self, what: &str) -> bool {
         let values = self.call.parameters("embed");
@@ -168,6 +161,11 @@ impl<'a> Target<'a> {
 
     fn find_api(&self, documents: &Documents<'_>, api: &ApiId) -> Result<Stored<RestApi>, Error> {
         documents.get(&keys::rest_api(api))?.ok_or_else(|| self.unknown_api(api))
+    }
+
+    /// The documents of an API under a prefix. Fails if the API does not exist.
+    fn list_in<T: Document>(&self, api: &ApiId, prefix: &Prefix<T>) -> Result<Vec<T>, Error> {
+        self.list_below(prefix, |documents| self.find_api(documents, api))
     }
 }
 
@@ -234,4 +232,17 @@ fn bounded(text: Option<String>, what: &str, limit: usize) -> Result<Option<Stri
         }
         text => Ok(text),
     }
+}
+
+/// The patch of a resource that has no other member to change than its description.
+fn patch_description(
+    description: &mut Option<String>,
+    operation: &Operation,
+    limit: usize,
+) -> Result<(), Error> {
+    if operation.op != Op::Replace || operation.parts() != ["description"] {
+        return Err(any_of(operation, &["/description"]));
+    }
+    *description = bounded(operation.some_text(), "description", limit)?;
+    Ok(())
 }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use super::references;
 use super::{Target, bounded, model_schemas, model_templates};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
-use turnpike_control::wire::{Answer, Error, Members, Op, Operation, Page, any_of, operations};
+use turnpike_control::wire::{
+    Answer, Error, Members, Op, Operation, Page, any_of, operations, patched,
+};
 use turnpike_model::id::{ApiId, lowercase_alphanumeric};
 use turnpike_model::rest::schema::{flatten, referred_models};
 use turnpike_model::rest::{Model, Strings};
@@ -45,7 +47,7 @@ impl Target<'_> {
         };
         let schema = model_schemas::check(&model.content_type, model.schema.as_deref())?;
         let key = keys::model(api, &model.name);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             self.find_api(documents, api)?;
             if documents.exists(&key) {
                 return Err(Error::conflict("Model name already exists for this REST API"));
@@ -63,31 +65,23 @@ impl Target<'_> {
                 None => Ok(edit),
             }
         })?;
-        self.control.catalog.commit(edit.create(&key, &model)).await?;
+        self.commit(edit.create(&key, &model)).await?;
         Ok(Answer::json(201, members(&model)))
     }
 
     /// Pages are in the order of names.
     pub(super) fn get_models(&self, api: &ApiId) -> Result<Answer, Error> {
-        let models = self.control.catalog.read(|documents| {
-            self.find_api(documents, api)?;
-            Ok::<_, Error>(documents.list(&keys::models(api))?)
-        })?;
-        let (models, position) =
-            Page::read(self.call)?.take(models, |found| found.value.name.as_str());
-        Ok(Answer::list(
-            models.iter().map(|found| members(&found.value).into()).collect(),
-            position,
-        ))
+        let models = self.list_in(api, &keys::models(api))?;
+        Ok(Page::read(self.call)?.list(models, |found| found.name.as_str(), members))
     }
 
     /// With `flatten` the schema has all models that it refers to in it, up to a size.
     pub(super) fn get_model(&self, api: &ApiId, name: &str) -> Result<Answer, Error> {
         let flat = self.call.parameter("flatten").as_deref() == Some("true");
-        let (mut model, all) = self.control.catalog.read(|documents| {
+        let (mut model, all) = self.read(|documents| {
             let found = find_model(documents, api, name)?;
             let all = if flat { documents.list(&keys::models(api))? } else { Vec::new() };
-            Ok::<_, Error>((found.value, all))
+            Ok((found.value, all))
         })?;
         if flat {
             let schemas = all.iter().filter_map(|found| {
@@ -109,12 +103,9 @@ impl Target<'_> {
     /// Checks the schema only if it changes. Stages use the model that was deployed.
     pub(super) async fn update_model(&self, api: &ApiId, name: &str) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateModelInput")?;
-        let (found, changed, edit) = self.control.catalog.read(|documents| {
+        let (found, changed, edit) = self.read(|documents| {
             let found = find_model(documents, api, name)?;
-            let mut changed = found.value.clone();
-            for operation in &operations {
-                patch(&mut changed, operation)?;
-            }
+            let changed = patched(&found.value, &operations, patch)?;
             let mut edit = Edit::new();
             if changed.schema != found.value.schema
                 && let Some(schema) =
@@ -122,21 +113,16 @@ impl Target<'_> {
             {
                 edit = model_schemas::rely_on_models(documents, api, name, &schema, edit)?;
             }
-            Ok::<_, Error>((found, changed, edit))
+            Ok((found, changed, edit))
         })?;
-        if changed != found.value {
-            self.control
-                .catalog
-                .commit(edit.update(&keys::model(api, name), &found, &changed))
-                .await?;
-        }
+        self.save(edit, &keys::model(api, name), &found, &changed).await?;
         Ok(Answer::json(200, members(&changed)))
     }
 
     /// Refuses while a method request, a method response or another model refers to it, and tells
     /// which.
     pub(super) async fn delete_model(&self, api: &ApiId, name: &str) -> Result<Answer, Error> {
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = find_model(documents, api, name)?;
             let refused = |by: String| {
                 Err(Error::conflict(format!("Cannot delete model '{name}', is referenced in {by}"))
@@ -168,15 +154,15 @@ impl Target<'_> {
                 .unchanged(documents, &models);
             Ok(edit.delete(&keys::model(api, name), &found))
         })?;
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(202))
     }
 
     /// Makes the template of the flattened schema, so that models it refers to are written out.
     pub(super) fn get_model_template(&self, api: &ApiId, name: &str) -> Result<Answer, Error> {
-        let all = self.control.catalog.read(|documents| {
+        let all = self.read(|documents| {
             find_model(documents, api, name)?;
-            Ok::<_, Error>(documents.list(&keys::models(api))?)
+            Ok(documents.list(&keys::models(api))?)
         })?;
         let schemas = all.iter().filter_map(|found| {
             Some((found.value.name.as_str(), model_schemas::read(&found.value)?))

@@ -12,7 +12,7 @@ use super::kinds::{require_feature, require_stage};
 use turnpike_catalog::{Documents, Edit, Prefix, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::http::RestFeature;
-use turnpike_model::id::{ApiKeyId, UsagePlanId};
+use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{ApiKey, ApiStage, UsagePlan, UsagePlanKey};
 
 /// Maximum number of usage plans of a key.
@@ -91,7 +91,7 @@ impl Target<'_> {
         let prefix = keys::usage_plan_keys(plan);
         let mut after: Option<String> = None;
         loop {
-            let (clash, last) = self.control.catalog.read(|documents| {
+            let (clash, last) = self.read(|documents| {
                 let piece = documents.piece(&prefix, after.as_deref(), PIECE);
                 let joined =
                     piece.iter().map(|packed| packed.read().map(|joined: UsagePlanKey| joined.key));
@@ -105,7 +105,7 @@ impl Target<'_> {
                     .last()
                     .filter(|_| joined.len() == PIECE)
                     .map(|key| key.as_str().to_owned());
-                Ok::<_, Error>((clash, last))
+                Ok((clash, last))
             })?;
             if let Some(clash) = clash {
                 return Err(clash);
@@ -183,14 +183,34 @@ pub(super) fn leave_all(key: &ApiKey, edit: Edit) -> Edit {
     key.plans.iter().fold(edit, |edit, plan| edit.discard(&keys::usage_plan_key(plan, &key.id)))
 }
 
+/// Takes all stages of an API out of their usage plans.
+pub(crate) fn release_api(
+    documents: &Documents<'_>,
+    api: &ApiId,
+    edit: Edit,
+) -> Result<Edit, Error> {
+    release(documents, &keys::plans_of_api(api), |stage| stage.api == *api, edit)
+}
+
+/// Takes one stage out of its usage plans.
+pub(crate) fn release_stage(
+    documents: &Documents<'_>,
+    api: &ApiId,
+    name: &StageName,
+    edit: Edit,
+) -> Result<Edit, Error> {
+    let is_gone = |stage: &ApiStage| stage.api == *api && stage.stage == *name;
+    release(documents, &keys::plans_of_stage(api, name), is_gone, edit)
+}
+
 /// Adds to the deletion of a stage, or of an API with all of its stages, that no plan opens it any
 /// longer. As at AWS: it is the plan that can't be deleted while it opens stages.
-pub(crate) fn release(
+fn release(
     documents: &Documents<'_>,
     openers: &Prefix<UsagePlanId>,
     is_gone: impl Fn(&ApiStage) -> bool,
     edit: Edit,
-) -> Result<Edit, turnpike_catalog::Error> {
+) -> Result<Edit, Error> {
     let mut edit = edit.unchanged(documents, openers);
     let plans: BTreeSet<_> =
         documents.list(openers)?.into_iter().map(|found| found.value).collect();

@@ -5,7 +5,7 @@ use super::references::refuse_used;
 use super::{Target, bounded};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{
-    Answer, Error, Members, Op, Operation, Page, any_of, as_boolean, operations,
+    Answer, Error, Members, Op, Operation, Page, any_of, as_boolean, operations, patched,
 };
 use turnpike_model::id::{ApiId, RequestValidatorId};
 use turnpike_model::rest::RequestValidator;
@@ -27,7 +27,7 @@ impl Target<'_> {
             validate_body: body.boolean("validateRequestBody")?.unwrap_or_default(),
             validate_parameters: body.boolean("validateRequestParameters")?.unwrap_or_default(),
         };
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             if !documents.exists(&keys::rest_api(api)) {
                 return Err(Error::bad_request("Invalid REST API identifier specified"));
             }
@@ -40,27 +40,19 @@ impl Target<'_> {
         })?;
         let key = keys::request_validator(api, &validator.id);
         let edit = Edit::new().require(&keys::rest_api(api)).create(&key, &validator);
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(201, members(&validator)))
     }
 
     /// Pages are in the order of ids.
     pub(super) fn get_request_validators(&self, api: &ApiId) -> Result<Answer, Error> {
-        let validators = self.control.catalog.read(|documents| {
-            self.find_api(documents, api)?;
-            Ok::<_, Error>(documents.list(&keys::request_validators(api))?)
-        })?;
-        let (validators, position) =
-            Page::read(self.call)?.take(validators, |found| found.value.id.as_str());
-        Ok(Answer::list(
-            validators.iter().map(|found| members(&found.value).into()).collect(),
-            position,
-        ))
+        let validators = self.list_in(api, &keys::request_validators(api))?;
+        Ok(Page::read(self.call)?.list(validators, |found| found.id.as_str(), members))
     }
 
     /// Shows the validator as it is now; stages use the one that was deployed.
     pub(super) fn get_request_validator(&self, api: &ApiId, id: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, api, id))?;
+        let found = self.read(|documents| find(documents, api, id))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
@@ -71,15 +63,10 @@ impl Target<'_> {
         id: &str,
     ) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateRequestValidatorInput")?;
-        let found = self.control.catalog.read(|documents| find(documents, api, id))?;
-        let mut changed = found.value.clone();
-        for operation in &operations {
-            patch(&mut changed, operation)?;
-        }
-        if changed != found.value {
-            let key = keys::request_validator(api, &changed.id);
-            self.control.catalog.commit(Edit::new().update(&key, &found, &changed)).await?;
-        }
+        let found = self.read(|documents| find(documents, api, id))?;
+        let changed = patched(&found.value, &operations, patch)?;
+        self.save(Edit::new(), &keys::request_validator(api, &changed.id), &found, &changed)
+            .await?;
         Ok(Answer::json(200, members(&changed)))
     }
 
@@ -89,16 +76,16 @@ impl Target<'_> {
         api: &ApiId,
         id: &str,
     ) -> Result<Answer, Error> {
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = find(documents, api, id)?;
             refuse_used(documents, api, &format!("request validator '{id}'"), |method| {
                 method.request_validator_id.as_deref() == Some(id)
             })?;
             // No method may come to use it between this look and the commit.
             let edit = Edit::new().unchanged(documents, &keys::resources(api));
-            Ok::<_, Error>(edit.delete(&keys::request_validator(api, &found.value.id), &found))
+            Ok(edit.delete(&keys::request_validator(api, &found.value.id), &found))
         })?;
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(202))
     }
 }

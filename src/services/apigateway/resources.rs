@@ -28,7 +28,7 @@ impl Target<'_> {
         check_part(&part)?;
         let resource =
             Resource { id: ResourceId::random(), parent: Some(parent.clone()), path_part: part };
-        let path = self.control.catalog.read(|documents| {
+        let path = self.read(|documents| {
             let found = find_resource(documents, api, parent)?;
             check_parent(&found.value.path_part)?;
             check_siblings(documents, api, &resource)?;
@@ -37,19 +37,19 @@ impl Target<'_> {
                     "An API may have at most {MAX_RESOURCES} resources"
                 )));
             }
-            Ok::<_, Error>(Tree::path_of(documents, api, &resource)?)
+            Ok(Tree::path_of(documents, api, &resource)?)
         })?;
         let edit = Edit::new()
             .require(&keys::resource(api, parent))
             .create(&keys::child(api, parent, &resource.path_part), &resource.id)
             .create(&keys::resource(api, &resource.id), &resource);
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(201, members(&resource, path, Value::Null)))
     }
 
     /// Shows methods by verb only, unless `embed=methods` asks for all of them.
     pub(super) fn get_resource(&self, api: &ApiId, id: &ResourceId) -> Result<Answer, Error> {
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             let found = find_resource(documents, api, id)?;
             let path = Tree::path_of(documents, api, &found.value)?;
             let methods = self.resource_methods(documents, api, id)?;
@@ -60,7 +60,7 @@ impl Target<'_> {
     /// Pages are in the order of ids. An unknown API is an unknown resource in AWS's message.
     pub(super) fn get_resources(&self, api: &ApiId) -> Result<Answer, Error> {
         let page = Page::read(self.call)?;
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             if !documents.exists(&keys::rest_api(api)) {
                 return Err(Error::not_found("Invalid Resource identifier specified"));
             }
@@ -103,7 +103,7 @@ impl Target<'_> {
         id: &ResourceId,
     ) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateResourceInput")?;
-        let (found, changed, edit, path, methods) = self.control.catalog.read(|documents| {
+        let (found, changed, edit, path, methods) = self.read(|documents| {
             let found = find_resource(documents, api, id)?;
             let tree = Tree::read(documents, api)?;
             let mut changed = found.value.clone();
@@ -131,10 +131,7 @@ impl Target<'_> {
             let path = tree.path(&changed);
             Ok((found, changed, edit, path, self.resource_methods(documents, api, id)?))
         })?;
-        if changed != found.value {
-            let edit = edit.update(&keys::resource(api, id), &found, &changed);
-            self.control.catalog.commit(edit).await?;
-        }
+        self.save(edit, &keys::resource(api, id), &found, &changed).await?;
         Ok(Answer::json(200, members(&changed, path, methods)))
     }
 
@@ -144,7 +141,7 @@ impl Target<'_> {
         api: &ApiId,
         id: &ResourceId,
     ) -> Result<Answer, Error> {
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = find_resource(documents, api, id)?;
             let Some(parent) = &found.value.parent else {
                 return Err(Error::bad_request("Root resource cannot be deleted."));
@@ -161,7 +158,7 @@ impl Target<'_> {
             }
             Ok(edit)
         })?;
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(202))
     }
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{Target, bounded, clones, mappings, plan_stages};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::{
-    Answer, Error, Input, Members, Op, Operation, Page, Violations, as_boolean, operations,
+    Answer, Error, Input, Members, Op, Operation, Page, Violations, as_boolean, operations, patched,
 };
 use turnpike_identity::policy::ResourcePolicy;
 use turnpike_model::id::{ApiId, ResourceId, lowercase_alphanumeric};
@@ -70,7 +70,7 @@ impl Target<'_> {
         };
         let root = Resource { id: api.root.clone(), parent: None, path_part: String::new() };
         let edit = match body.text("cloneFrom")?.filter(|id| !id.is_empty()).map(ApiId::new) {
-            Some(source) => self.control.catalog.read(|documents| {
+            Some(source) => self.read(|documents| {
                 let source = self.find_api(documents, &source)?.value;
                 take_over(&mut api, &source, body)?;
                 clones::copy(documents, &source, &api, Edit::new())
@@ -82,7 +82,7 @@ impl Target<'_> {
         let edit = edit
             .create(&keys::rest_api(&api.id), &api)
             .create(&keys::resource(&api.id, &api.root), &root);
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(201, members(&api, Tags::UnlessEmpty)))
     }
 
@@ -160,32 +160,23 @@ impl Target<'_> {
 
     /// Pages are in the order of ids. Tags are left out if there are none, unlike in `GetRestApi`.
     pub(super) fn get_rest_apis(&self) -> Result<Answer, Error> {
-        let apis = self.control.catalog.read(|documents| documents.list(&keys::rest_apis()))?;
-        let (apis, position) = Page::read(self.call)?.take(apis, |api| api.value.id.as_str());
-        let items = apis.iter().map(|api| members(&api.value, Tags::UnlessEmpty).into()).collect();
-        Ok(Answer::list(items, position))
+        let apis = self.list(&keys::rest_apis())?;
+        let page = Page::read(self.call)?;
+        Ok(page.list(apis, |api| api.id.as_str(), |api| members(api, Tags::UnlessEmpty)))
     }
 
     /// Shows `tags` even if there are none.
     pub(super) fn get_rest_api(&self, api: &ApiId) -> Result<Answer, Error> {
-        let api = self.control.catalog.read(|documents| self.find_api(documents, api))?;
+        let api = self.read(|documents| self.find_api(documents, api))?;
         Ok(Answer::json(200, members(&api.value, Tags::Always)))
     }
 
     /// Stages see the change with their next deployment, so that there is no node to wait for.
     pub(super) async fn update_rest_api(&self, api: &ApiId) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateRestApiInput")?;
-        let found = self.control.catalog.read(|documents| self.find_api(documents, api))?;
-        let mut changed = found.value.clone();
-        for operation in &operations {
-            patch(&mut changed, operation)?;
-        }
-        if changed != found.value {
-            self.control
-                .catalog
-                .commit(Edit::new().update(&keys::rest_api(api), &found, &changed))
-                .await?;
-        }
+        let found = self.read(|documents| self.find_api(documents, api))?;
+        let changed = patched(&found.value, &operations, patch)?;
+        self.save(Edit::new(), &keys::rest_api(api), &found, &changed).await?;
         Ok(Answer::json(200, members(&changed, Tags::Always)))
     }
 
@@ -193,19 +184,14 @@ impl Target<'_> {
     /// commit, and usage plans lose its stages.
     pub(super) async fn delete_rest_api(&self, api: &ApiId) -> Result<Answer, Error> {
         let key = keys::rest_api(api);
-        let (stages, edit) = self.control.catalog.read(|documents| {
+        let (stages, edit) = self.read(|documents| {
             let found = self.find_api(documents, api)?;
             let edit = mappings::refuse_mapped_api(documents, api, "RestApi")?;
             let edit = edit.delete(&key, &found).discard_below(&key);
-            let edit = plan_stages::release(
-                documents,
-                &keys::plans_of_api(api),
-                |stage| stage.api == *api,
-                edit,
-            )?;
-            Ok::<_, Error>((documents.count(&keys::stages(api)), edit))
+            let edit = plan_stages::release_api(documents, api, edit)?;
+            Ok((documents.count(&keys::stages(api)), edit))
         })?;
-        let index = self.control.catalog.commit(edit).await?;
+        let index = self.commit(edit).await?;
         if stages > 0 {
             self.control.settle(index).await?;
         }

@@ -8,7 +8,7 @@ use super::{Target, bounded, canary, mappings, method_settings, plan_stages};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Op, Operation, as_boolean, operations};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::{AccessLog, ApiStage, Stage};
+use turnpike_model::rest::{AccessLog, Stage};
 
 const MISSING: &str = "Invalid stage identifier specified";
 const NO_DEPLOYMENT: &str = "Deployment id does not exist";
@@ -39,7 +39,7 @@ impl Target<'_> {
         }
         stage.history.add(None, Some(&stage.deployment), stage.created, &self.call.caller());
         let key = keys::stage(api, &stage.name);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             self.find_api(documents, api)?;
             if documents.exists(&key) {
                 return Err(Error::conflict("Stage already exists"));
@@ -56,25 +56,21 @@ impl Target<'_> {
                 )?,
             )
         })?;
-        let index = self.control.catalog.commit(edit.create(&key, &stage)).await?;
-        self.control.settle(index).await?;
+        self.publish(edit.create(&key, &stage)).await?;
         Ok(Answer::json(201, members(&stage)))
     }
 
     /// An unknown API is reported before an unknown stage.
     pub(super) fn get_stage(&self, api: &ApiId, name: &StageName) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| self.find_stage(documents, api, name))?;
+        let found = self.read(|documents| self.find_stage(documents, api, name))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
     /// The list is one page. `deploymentId` filters by what the stage serves, not by its canary.
     pub(super) fn get_stages(&self, api: &ApiId) -> Result<Answer, Error> {
         let wanted = self.call.parameter("deploymentId");
-        let stages = self.control.catalog.read(|documents| {
-            self.find_api(documents, api)?;
-            Ok::<_, Error>(documents.list(&keys::stages(api))?)
-        })?;
-        let stages = stages.iter().map(|stage| canary::shown(&stage.value));
+        let stages = self.list_in(api, &keys::stages(api))?;
+        let stages = stages.iter().map(canary::shown);
         let stages = stages.filter(|stage| {
             wanted.as_ref().is_none_or(|wanted| stage.deployment.as_str() == wanted)
         });
@@ -88,7 +84,7 @@ impl Target<'_> {
         name: &StageName,
     ) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateStageInput")?;
-        let (found, mut changed, edit) = self.control.catalog.read(|documents| {
+        let (found, mut changed, edit) = self.read(|documents| {
             let found = self.find_stage(documents, api, name)?;
             let mut changed = canary::shown(&found.value);
             for operation in &operations {
@@ -110,15 +106,14 @@ impl Target<'_> {
                 edit =
                     rely_on_certificate(documents, changed.client_certificate_id.as_deref(), edit)?;
             }
-            Ok::<_, Error>((found, changed, edit))
+            Ok((found, changed, edit))
         })?;
         if changed != found.value {
             changed.updated = self.control.clock.seconds();
             let (before, now) = (&found.value.deployment, &changed.deployment);
             changed.history.add(Some(before), Some(now), changed.updated, &self.call.caller());
             let edit = edit.update(&keys::stage(api, name), &found, &changed);
-            let index = self.control.catalog.commit(edit).await?;
-            self.control.settle(index).await?;
+            self.publish(edit).await?;
         }
         Ok(Answer::json(200, members(&changed)))
     }
@@ -130,22 +125,15 @@ impl Target<'_> {
         api: &ApiId,
         name: &StageName,
     ) -> Result<Answer, Error> {
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = self.find_stage(documents, api, name)?;
             let edit = mappings::refuse_mapped_stage(documents, api, name)?;
             let edit = edit.and(canary::release(documents, api, &found.value, None)?);
             let edit =
                 edit.delete(&keys::stage(api, name), &found).discard(&keys::flushes(api, name));
-            let is_gone = |stage: &ApiStage| stage.api == *api && stage.stage == *name;
-            Ok::<_, Error>(plan_stages::release(
-                documents,
-                &keys::plans_of_stage(api, name),
-                is_gone,
-                edit,
-            )?)
+            plan_stages::release_stage(documents, api, name, edit)
         })?;
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await?;
+        self.publish(edit).await?;
         Ok(Answer::empty(202))
     }
 

@@ -37,7 +37,7 @@ impl Target<'_> {
     /// All tags, unless a page of them is asked for.
     pub(crate) fn get_tags(&self, resource_arn: &str) -> Result<Answer, Error> {
         let thing = self.taggable(resource_arn)?;
-        let tags = self.control.catalog.read(|documents| self.find_tagged(documents, &thing))?.tags;
+        let tags = self.read(|documents| self.find_tagged(documents, &thing))?.tags;
         let is_page = ["limit", "position"].iter().any(|name| self.call.parameter(name).is_some());
         let (tags, position) = match is_page {
             true => Page::read(self.call)?
@@ -59,7 +59,7 @@ impl Target<'_> {
         change: impl FnOnce(&mut Strings),
     ) -> Result<Answer, Error> {
         let thing = self.taggable(resource_arn)?;
-        let found = self.control.catalog.read(|documents| self.find_tagged(documents, &thing))?;
+        let found = self.read(|documents| self.find_tagged(documents, &thing))?;
         let mut tags = found.tags.clone();
         change(&mut tags);
         check(&tags)?;
@@ -68,8 +68,7 @@ impl Target<'_> {
             check_of_stage(&tags)?;
         }
         if let Taggable::Api(api) | Taggable::ApiStage(api, _) = &thing
-            && self.control.catalog.read(|documents| kinds::protocol(documents, api))?
-                == Some(Protocol::Http)
+            && self.read(|documents| kinds::protocol(documents, api))? == Some(Protocol::Http)
         {
             match is_stage {
                 true => check_of_http_stage(&tags)?,
@@ -77,7 +76,7 @@ impl Target<'_> {
             }
         }
         if tags != found.tags {
-            let index = self.control.catalog.commit((found.retag)(tags)).await?;
+            let index = self.commit((found.retag)(tags)).await?;
             if is_stage {
                 self.control.settle(index).await?;
             }

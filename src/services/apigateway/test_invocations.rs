@@ -42,12 +42,12 @@ impl Target<'_> {
         id: &str,
     ) -> Result<Answer, Error> {
         let sample = self.sample()?;
-        let (api, found) = self.control.catalog.read(|documents| {
+        let (api, found) = self.read(|documents| {
             let card = self.find_api(documents, api)?.value;
             let found = documents.get(&keys::authorizer(api, &AuthorizerId::new(id)))?;
             let found =
                 found.ok_or_else(|| Error::not_found("Invalid Authorizer identifier specified"))?;
-            Ok::<_, Error>((deployments::snapshot(documents, card, Vec::new())?, found))
+            Ok((deployments::snapshot(documents, card, Vec::new())?, found))
         })?;
         self.authorize_test(context, Backend::of_authorizer(&found.value))?;
         let tested = context.state::<Invoker>()?.authorizer(&api, &found.value, sample).await;
@@ -61,16 +61,16 @@ impl Target<'_> {
         place: &Place,
     ) -> Result<Answer, Error> {
         // A missing method is reported below, in AWS's order of errors.
-        let method = self.control.catalog.read(|documents| tested_method(documents, place)).ok();
+        let method = self.read(|documents| tested_method(documents, place)).ok();
         self.authorize_test(
             context,
             method.and_then(|it| Backend::of_integration(&it.integration?)),
         )?;
         let sample = self.sample()?;
-        let api = self.control.catalog.read(|documents| {
+        let api = self.read(|documents| {
             let api = self.take(documents, place)?;
             self.check_client_certificate(documents)?;
-            Ok::<_, Error>(api)
+            Ok(api)
         })?;
         let trial = Trial { api, verb: place.verb.clone(), sample };
         let tested = context.state::<Invoker>()?.method(trial).await;

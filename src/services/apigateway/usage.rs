@@ -45,7 +45,7 @@ impl Target<'_> {
         id: &UsagePlanId,
         days: Window,
     ) -> Result<(Vec<Told>, Option<String>), Error> {
-        let plan = self.control.catalog.read(|documents| usage_plans::find(documents, id))?.value;
+        let plan = self.read(|documents| usage_plans::find(documents, id))?.value;
         let (keys, position) = match self.call.parameter("keyId").filter(|key| !key.is_empty()) {
             Some(key) => (vec![ApiKeyId::new(key)], None),
             None => {
@@ -57,9 +57,9 @@ impl Target<'_> {
         let uncounted = self.control.catalog.uncounted_usage(id, &keys).await;
         let mut all = Vec::new();
         for key in keys {
-            let (is_in, record) = self.control.catalog.read(|documents| {
+            let (is_in, record) = self.read(|documents| {
                 let is_in = documents.exists(&keys::usage_plan_key(id, &key));
-                Ok::<_, Error>((is_in, record(documents, &plan, &key, days)?))
+                Ok((is_in, record(documents, &plan, &key, days)?))
             })?;
             let record = settled(record, &key, &uncounted);
             let told: Vec<(u64, i64)> =
@@ -88,7 +88,7 @@ impl Target<'_> {
         }
         let today = date(usage_plans::quota_time(self.control)?);
         let days = Window { first: today, last: today };
-        let (plan, found, record) = self.control.catalog.read(|documents| {
+        let (plan, found, record) = self.read(|documents| {
             let plan = usage_plans::find(documents, &id)?;
             if !documents.exists(&keys::usage_plan_key(&id, &key)) {
                 return Err(Error::not_found(api_keys::MISSING));
@@ -115,8 +115,7 @@ impl Target<'_> {
                 Some(found) => edit.update(&document, found, &changed),
                 None => edit.create(&document, &changed),
             };
-            let index = self.control.catalog.commit(edit).await?;
-            self.control.settle(index).await?;
+            self.publish(edit).await?;
             told.1 = i64::try_from(remaining).unwrap_or(i64::MAX);
         }
         let values = Map::from_iter([(key.to_string(), json!([told]))]);

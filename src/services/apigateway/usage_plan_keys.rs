@@ -21,7 +21,7 @@ impl Target<'_> {
                 "Invalid Usage Plan Key type specified. Must be {API_KEY}"
             )));
         }
-        let (found, edit) = self.control.catalog.read(|documents| {
+        let (found, edit) = self.read(|documents| {
             let plan = usage_plans::find(documents, &id)?;
             let found = api_keys::find(documents, &key)?;
             let mut changed = found.value.clone();
@@ -29,10 +29,9 @@ impl Target<'_> {
             let edit = plan_stages::join(documents, &plan.value, &mut changed, &[], edit)?;
             let edit =
                 plan_stages::joined(&id, &key, edit.update(&keys::api_key(&key), &found, &changed));
-            Ok::<_, Error>((changed, edit))
+            Ok((changed, edit))
         })?;
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await?;
+        self.publish(edit).await?;
         Ok(Answer::json(201, self.members(&found)))
     }
 
@@ -55,7 +54,7 @@ impl Target<'_> {
     /// 404 for a key that exists but isn't in the plan.
     pub(super) fn get_usage_plan_key(&self, plan: &str, key: &str) -> Result<Answer, Error> {
         let (plan, key) = (UsagePlanId::new(plan), ApiKeyId::new(key));
-        let found = self.control.catalog.read(|documents| {
+        let found = self.read(|documents| {
             usage_plans::find(documents, &plan)?;
             if !documents.exists(&keys::usage_plan_key(&plan, &key)) {
                 return Err(Error::not_found(api_keys::MISSING));
@@ -74,18 +73,17 @@ impl Target<'_> {
     ) -> Result<Answer, Error> {
         let (plan, key) = (UsagePlanId::new(plan), ApiKeyId::new(key));
         let joined = keys::usage_plan_key(&plan, &key);
-        let (found, document) = self.control.catalog.read(|documents| {
+        let (found, document) = self.read(|documents| {
             usage_plans::find(documents, &plan)?;
             let found =
                 documents.get(&joined)?.ok_or_else(|| Error::not_found(api_keys::MISSING))?;
-            Ok::<_, Error>((found, api_keys::find(documents, &key)?))
+            Ok((found, api_keys::find(documents, &key)?))
         })?;
         let mut changed = document.value.clone();
         changed.plans.retain(|other| *other != plan);
         let edit =
             Edit::new().delete(&joined, &found).update(&keys::api_key(&key), &document, &changed);
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await?;
+        self.publish(edit).await?;
         Ok(Answer::empty(202))
     }
 

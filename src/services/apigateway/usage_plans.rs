@@ -41,12 +41,10 @@ impl Target<'_> {
         check(&plan)?;
         let key = keys::usage_plan(&plan.id);
         // No key is in the plan yet, and so none is in a rival too.
-        let (edit, _) = self
-            .control
-            .catalog
-            .read(|documents| plan_stages::associate(documents, &[], &plan, Edit::new()))?;
+        let (edit, _) =
+            self.read(|documents| plan_stages::associate(documents, &[], &plan, Edit::new()))?;
         let edit = edit.create(&key, &plan).create(&keys::usage_plan_joined(&plan.id), &None);
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(201, members(&plan, Shown::UnlessEmpty)))
     }
 
@@ -81,14 +79,14 @@ impl Target<'_> {
             return Ok(list(plans, position));
         };
         let key = ApiKeyId::new(key);
-        let plans = self.control.catalog.read(|documents| {
+        let plans = self.read(|documents| {
             let mut ids = api_keys::find(documents, &key)?.value.plans;
             ids.sort();
             let mut plans = Vec::new();
             for id in ids.iter().filter(|id| documents.exists(&keys::usage_plan_key(id, &key))) {
                 plans.extend(documents.get(&keys::usage_plan(id))?.map(|found| found.value));
             }
-            Ok::<_, Error>(plans)
+            Ok(plans)
         })?;
         let (plans, position) = Page::read(self.call)?.take(plans, |plan| plan.id.as_str());
         Ok(list(plans, position))
@@ -96,8 +94,7 @@ impl Target<'_> {
 
     /// Shows `tags` even if there are none, unlike the list.
     pub(super) fn get_usage_plan(&self, plan: &str) -> Result<Answer, Error> {
-        let found =
-            self.control.catalog.read(|documents| find(documents, &UsagePlanId::new(plan)))?;
+        let found = self.read(|documents| find(documents, &UsagePlanId::new(plan)))?;
         Ok(Answer::json(200, members(&found.value, Shown::Always)))
     }
 
@@ -107,7 +104,7 @@ impl Target<'_> {
         let id = UsagePlanId::new(plan);
         let operations = operations(self.body, "updateUsagePlanInput")?;
         let now = quota_time(self.control)?;
-        let (found, changed, edit, rivals) = self.control.catalog.read(|documents| {
+        let (found, changed, edit, rivals) = self.read(|documents| {
             let found = find(documents, &id)?;
             let mut draft = Draft::of(&found.value);
             for operation in &operations {
@@ -116,16 +113,11 @@ impl Target<'_> {
             let changed = draft.complete(found.value.quota.as_ref(), now)?;
             let before = &found.value.api_stages;
             let (edit, rivals) = plan_stages::associate(documents, before, &changed, Edit::new())?;
-            Ok::<_, Error>((found, changed, edit, rivals))
+            Ok((found, changed, edit, rivals))
         })?;
         if changed != found.value {
             self.keep_apart(&id, &rivals).await?;
-            let index = self
-                .control
-                .catalog
-                .commit(edit.update(&keys::usage_plan(&id), &found, &changed))
-                .await?;
-            self.control.settle(index).await?;
+            self.publish(edit.update(&keys::usage_plan(&id), &found, &changed)).await?;
         }
         Ok(Answer::json(200, members(&changed, Shown::Always)))
     }
@@ -134,7 +126,7 @@ impl Target<'_> {
     pub(super) async fn delete_usage_plan(&self, plan: &str) -> Result<Answer, Error> {
         let id = UsagePlanId::new(plan);
         let key = keys::usage_plan(&id);
-        let found = self.control.catalog.read(|documents| {
+        let found = self.read(|documents| {
             let found = find(documents, &id)?;
             if let Some(ApiStage { api, stage, .. }) = found.value.api_stages.first() {
                 return Err(Error::bad_request(format!(
@@ -148,8 +140,7 @@ impl Target<'_> {
             .delete(&key, &found)
             .discard_below(&key)
             .discard_below(&keys::usage_of_plan(&id));
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await?;
+        self.publish(edit).await?;
         Ok(Answer::empty(202))
     }
 }

@@ -3,7 +3,9 @@
 use super::tagging::{self, Shown};
 use super::{Target, bounded};
 use turnpike_catalog::{Documents, Edit, EncodedDocument, Stored, keys};
-use turnpike_control::wire::{Answer, Error, Members, Op, Operation, Page, any_of, operations};
+use turnpike_control::wire::{
+    Answer, Error, Members, Op, Operation, Page, any_of, operations, patched,
+};
 use turnpike_model::id::{IntegrationId, StageName, VpcLinkId};
 use turnpike_model::rest::{ConnectionType, Snapshot, VpcLink};
 use turnpike_model::{arn, http};
@@ -42,7 +44,7 @@ impl Target<'_> {
                 "There may be at most {MAX_LINKS} VPC links"
             )));
         }
-        self.control.catalog.commit(Edit::new().create(&keys::vpc_link(&link.id), &link)).await?;
+        self.commit(Edit::new().create(&keys::vpc_link(&link.id), &link)).await?;
         // At AWS it takes minutes until the link is there; here only this first answer says so.
         let answer = described(&link).set("status", "PENDING");
         Ok(Answer::json(202, tagging::show(answer, &link.tags, Shown::UnlessEmpty)))
@@ -51,15 +53,13 @@ impl Target<'_> {
     /// Pages are in the order of ids.
     pub(super) fn get_vpc_links(&self) -> Result<Answer, Error> {
         let page = Page::read(self.call)?;
-        let found = self.control.catalog.read(|documents| documents.list(&keys::vpc_links()))?;
-        let (found, position) = page.take(found, |link| link.value.id.as_str());
-        let shown = found.iter().map(|link| members(&link.value, Shown::UnlessEmpty).into());
-        Ok(Answer::list(shown.collect(), position))
+        let found = self.list(&keys::vpc_links())?;
+        Ok(page.list(found, |link| link.id.as_str(), |link| members(link, Shown::UnlessEmpty)))
     }
 
     /// The link is always available.
     pub(super) fn get_vpc_link(&self, id: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, &VpcLinkId::new(id)))?;
+        let found = self.read(|documents| find(documents, &VpcLinkId::new(id)))?;
         Ok(Answer::json(200, members(&found.value, Shown::Always)))
     }
 
@@ -67,17 +67,9 @@ impl Target<'_> {
     pub(super) async fn update_vpc_link(&self, id: &str) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateVpcLinkInput")?;
         let id = VpcLinkId::new(id);
-        let found = self.control.catalog.read(|documents| find(documents, &id))?;
-        let mut changed = found.value.clone();
-        for operation in &operations {
-            patch(&mut changed, operation)?;
-        }
-        if changed != found.value {
-            self.control
-                .catalog
-                .commit(Edit::new().update(&keys::vpc_link(&id), &found, &changed))
-                .await?;
-        }
+        let found = self.read(|documents| find(documents, &id))?;
+        let changed = patched(&found.value, &operations, patch)?;
+        self.save(Edit::new(), &keys::vpc_link(&id), &found, &changed).await?;
         Ok(Answer::json(200, members(&changed, Shown::Always)))
     }
 
@@ -85,14 +77,14 @@ impl Target<'_> {
     /// variables name don't count.
     pub(super) async fn delete_vpc_link(&self, id: &str) -> Result<Answer, Error> {
         let id = VpcLinkId::new(id);
-        let (found, deployed, edit) = self.control.catalog.read(|documents| {
+        let (found, deployed, edit) = self.read(|documents| {
             let found = find(documents, &id)?;
             // Nothing that uses the link is deployed meanwhile: deletions of links are rare, and
             // may be repeated.
             let edit = Edit::new()
                 .unchanged(documents, &keys::rest_apis())
                 .unchanged(documents, &keys::apis());
-            Ok::<_, Error>((found, deployed(documents)?, edit))
+            Ok((found, deployed(documents)?, edit))
         })?;
         let mut users = Vec::new();
         for (stage, snapshot) in deployed {
@@ -109,7 +101,7 @@ impl Target<'_> {
                 users.join(", ")
             )).in_use());
         }
-        self.control.catalog.commit(edit.delete(&keys::vpc_link(&id), &found)).await?;
+        self.commit(edit.delete(&keys::vpc_link(&id), &found)).await?;
         Ok(Answer::empty(202))
     }
 }

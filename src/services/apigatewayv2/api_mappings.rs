@@ -6,6 +6,7 @@
 
 use super::{Target, domain_names, find_api};
 use crate::apigateway::{kinds, mappings};
+use crate::gateway_call::values;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::Protocol;
@@ -30,37 +31,36 @@ impl Target<'_> {
         if mapping.stage.is_none() {
             return Err(Error::bad_request("Stage must be specified"));
         }
-        let (mapping, edit) = self.control.catalog.read(|documents| {
+        let (mapping, edit) = self.read(|documents| {
             mapping.domain = domain_names::find(documents, name)?.value.label();
             check(documents, &mapping)?;
             let edit = mappings::create(documents, &mapping, TAKEN)?;
-            Ok::<_, Error>((mapping, edit))
+            Ok((mapping, edit))
         })?;
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await?;
+        self.publish(edit).await?;
         Ok(Answer::json(201, members(&mapping)))
     }
 
     /// Pages are in the order of ids. Mappings that version 1 made are listed as well.
     pub(super) fn get_api_mappings(&self, name: &str) -> Result<Answer, Error> {
-        let mut found = self.control.catalog.read(|documents| {
+        let mut found = self.read(|documents| {
             let domain = domain_names::find(documents, name)?;
-            Ok::<_, Error>(documents.list(&keys::base_path_mappings(&domain.value.label()))?)
+            Ok(values(documents.list(&keys::base_path_mappings(&domain.value.label()))?))
         })?;
-        found.sort_by(|one, other| one.value.id().cmp(other.value.id()));
+        found.sort_by(|one, other| one.id().cmp(other.id()));
         self.page(found, BasePathMapping::id, members)
     }
 
     /// Finds the mapping by its id, where version 1 wants the base path.
     pub(super) fn get_api_mapping(&self, name: &str, id: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, name, id))?;
+        let found = self.read(|documents| find(documents, name, id))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
     /// A new key moves the mapping, and is a conflict if another mapping has it. Every node serves
     /// the change when the call is answered.
     pub(super) async fn update_api_mapping(&self, name: &str, id: &str) -> Result<Answer, Error> {
-        let (changed, edit) = self.control.catalog.read(|documents| {
+        let (changed, edit) = self.read(|documents| {
             let found = find(documents, name, id)?;
             let mut changed = found.value.clone();
             if let Some(api) = self.body.text("apiId")?.filter(|api| !api.is_empty()) {
@@ -68,24 +68,22 @@ impl Target<'_> {
             }
             apply(&mut changed, self.body)?;
             if changed == found.value {
-                return Ok::<_, Error>((changed, None));
+                return Ok((changed, None));
             }
             check(documents, &changed)?;
             let edit = mappings::update(documents, &found, &changed, TAKEN)?;
             Ok((changed, Some(edit)))
         })?;
         if let Some(edit) = edit {
-            let index = self.control.catalog.commit(edit).await?;
-            self.control.settle(index).await?;
+            self.publish(edit).await?;
         }
         Ok(Answer::json(200, members(&changed)))
     }
 
     /// No node serves the key when the call is answered.
     pub(super) async fn delete_api_mapping(&self, name: &str, id: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, name, id))?;
-        let index = self.control.catalog.commit(mappings::delete(&found, Edit::new())).await?;
-        self.control.settle(index).await?;
+        let found = self.read(|documents| find(documents, name, id))?;
+        self.publish(mappings::delete(&found, Edit::new())).await?;
         Ok(Answer::empty(204))
     }
 }

@@ -34,32 +34,31 @@ impl Target<'_> {
         api.tags = tagging::read(self.body)?;
         self.apply_to_api(&mut api)?;
         let edit = Edit::new().create(&keys::api(&api.id), &api).and(self.quick_create(&api)?);
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         self.deploy_by_itself(&api.id).await?;
         Ok(Answer::json(201, self.api_members(&api)))
     }
 
     /// Pages are in the order of ids.
     pub(super) fn get_apis(&self) -> Result<Answer, Error> {
-        let apis = self.control.catalog.read(|documents| documents.list(&keys::apis()))?;
+        let apis = self.list(&keys::apis())?;
         self.page(apis, |api| api.id.as_str(), |api| self.api_members(api))
     }
 
     /// REST APIs are not found here, though they share domain names and usage plans.
     pub(super) fn get_api(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find_api(documents, api))?;
+        let found = self.read(|documents| find_api(documents, api))?;
         Ok(Answer::json(200, self.api_members(&found.value)))
     }
 
     /// Members that the request leaves out stay as they are. Stages that deploy by themselves serve
     /// the change when the call is answered.
     pub(super) async fn update_api(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find_api(documents, api))?;
+        let found = self.read(|documents| find_api(documents, api))?;
         let mut changed = found.value.clone();
         self.apply_to_api(&mut changed)?;
         if changed != found.value || self.is_quick() {
-            let edit =
-                self.control.catalog.read(|documents| self.quick_update(documents, &changed))?;
+            let edit = self.read(|documents| self.quick_update(documents, &changed))?;
             self.change(api, edit.update(&keys::api(api), &found, &changed)).await?;
         }
         Ok(Answer::json(200, self.api_members(&changed)))
@@ -69,19 +68,14 @@ impl Target<'_> {
     /// usage plans lose its stages.
     pub(super) async fn delete_api(&self, api: &ApiId) -> Result<Answer, Error> {
         let key = keys::api(api);
-        let (stages, edit) = self.control.catalog.read(|documents| {
+        let (stages, edit) = self.read(|documents| {
             let found = find_api(documents, api)?;
             let edit = mappings::refuse_mapped_api(documents, api, "Api")?;
             let edit = edit.delete(&key, &found).discard_below(&key);
-            let edit = plan_stages::release(
-                documents,
-                &keys::plans_of_api(api),
-                |stage| stage.api == *api,
-                edit,
-            )?;
-            Ok::<_, Error>((documents.count(&keys::api_stages(api)), edit))
+            let edit = plan_stages::release_api(documents, api, edit)?;
+            Ok((documents.count(&keys::api_stages(api)), edit))
         })?;
-        let index = self.control.catalog.commit(edit).await?;
+        let index = self.commit(edit).await?;
         if stages > 0 {
             self.control.settle(index).await?;
         }

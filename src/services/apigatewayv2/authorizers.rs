@@ -3,9 +3,7 @@
 
 use super::changes::{Changes, check_length, missing, not_one_of};
 use super::references::routes_using;
-use super::{
-    Target, check_number, expressions, find_api, find_in, http_authorizers, http_routes, list_in,
-};
+use super::{Target, check_number, expressions, find_api, find_in, http_authorizers, http_routes};
 use crate::apigateway::authorizers::{check_function, check_validation};
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
@@ -34,7 +32,7 @@ impl Target<'_> {
     pub(super) async fn create_authorizer(&self, api: &ApiId) -> Result<Answer, Error> {
         let mut authorizer = read(&self.owner(api)?, self.body)?;
         http_authorizers::find_keys(self.control, &mut authorizer).await?;
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             find_api(documents, api)?;
             check_number(documents, &keys::api_authorizers(api), "authorizers", MAX_AUTHORIZERS)?;
             refuse_taken(documents, api, &authorizer)
@@ -46,20 +44,14 @@ impl Target<'_> {
 
     /// Pages are in the order of ids.
     pub(super) fn get_authorizers(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self
-            .control
-            .catalog
-            .read(|documents| list_in(documents, api, &keys::api_authorizers(api)))?;
+        let found = self.list_in(api, &keys::api_authorizers(api))?;
         self.page(found, |authorizer| authorizer.id.as_str(), members)
     }
 
     /// Shows the authorizer as it is now; stages use the one that was deployed.
     pub(super) fn get_authorizer(&self, api: &ApiId, id: &AuthorizerId) -> Result<Answer, Error> {
         let key = keys::api_authorizer(api, id);
-        let found = self
-            .control
-            .catalog
-            .read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
+        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
@@ -72,7 +64,7 @@ impl Target<'_> {
     ) -> Result<Answer, Error> {
         let key = keys::api_authorizer(api, id);
         let (found, mut changed, edit) =
-            self.control.catalog.read(|documents| {
+            self.read(|documents| {
                 let found = find_in(documents, api, &key, WHAT, id.as_str())?;
                 let mut changed = found.value.clone();
                 apply(&find_api(documents, api)?.value, &mut changed, self.body)?;
@@ -89,7 +81,7 @@ impl Target<'_> {
                         .try_for_each(|route| http_routes::check_authorizer(route, &changed))?;
                     edit = edit.and(unused);
                 }
-                Ok::<_, Error>((found, changed, edit))
+                Ok((found, changed, edit))
             })?;
         http_authorizers::find_keys(self.control, &mut changed).await?;
         if changed != found.value {
@@ -105,7 +97,7 @@ impl Target<'_> {
         id: &AuthorizerId,
     ) -> Result<Answer, Error> {
         let key = keys::api_authorizer(api, id);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = find_in(documents, api, &key, WHAT, id.as_str())?;
             let (routes, edit) =
                 routes_using(documents, api, |route| Ok(route.authorizer.as_ref() == Some(id)))?;

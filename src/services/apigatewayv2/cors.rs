@@ -18,7 +18,7 @@ const MAX_LIST: usize = 10_240;
 impl Target<'_> {
     /// The only way to remove the configuration; an HTTP API without one is no error.
     pub(super) async fn delete_cors_configuration(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find_api(documents, api))?;
+        let found = self.read(|documents| find_api(documents, api))?;
         if found.value.protocol == Protocol::WebSocket {
             return Err(not_for("corsConfiguration", Protocol::WebSocket));
         }

@@ -4,7 +4,8 @@
 //! A deployment is what the API was at one commit; nothing that is changed afterwards changes it.
 
 use super::changes::Changes;
-use super::{Target, date, find_api, find_in, find_stage, list_in, stages};
+use super::{Target, date, find_api, find_in, find_stage, stages};
+use crate::gateway_call::values;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Members};
@@ -29,11 +30,11 @@ impl Target<'_> {
         };
         Changes(self.body).text("description", &mut deployment.description, MAX_DESCRIPTION)?;
         let name = self.body.text("stageName")?.filter(|name| !name.is_empty()).map(StageName::new);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = find_api(documents, api)?;
             let edit = Edit::new().require(&keys::api(api));
             let edit = create(edit, &deployment, &take(documents, found.value)?);
-            let Some(name) = &name else { return Ok::<_, Error>(edit) };
+            let Some(name) = &name else { return Ok(edit) };
             let stage = find_stage(documents, api, name)?;
             if stage.value.auto_deploy {
                 return Err(stages::deploys_itself(name));
@@ -43,7 +44,7 @@ impl Target<'_> {
             let edit = edit.and(stages::release(documents, api, &stage.value, Some(&changed))?);
             Ok(edit.update(&keys::api_stage(api, name), &stage, &changed))
         })?;
-        let index = self.control.catalog.commit(edit).await?;
+        let index = self.commit(edit).await?;
         if name.is_some() {
             self.control.settle(index).await?;
         }
@@ -52,16 +53,13 @@ impl Target<'_> {
 
     /// Lists those that stages made by themselves as well.
     pub(super) fn get_deployments(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self
-            .control
-            .catalog
-            .read(|documents| list_in(documents, api, &keys::api_deployments(api)))?;
+        let found = self.list_in(api, &keys::api_deployments(api))?;
         self.page(found, |deployment| deployment.id.as_str(), members)
     }
 
     /// A deployment is complete when it can be found: none is ever pending.
     pub(super) fn get_deployment(&self, api: &ApiId, id: &DeploymentId) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, api, id))?;
+        let found = self.read(|documents| find(documents, api, id))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
@@ -71,13 +69,10 @@ impl Target<'_> {
         api: &ApiId,
         id: &DeploymentId,
     ) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, api, id))?;
+        let found = self.read(|documents| find(documents, api, id))?;
         let mut changed = found.value.clone();
         Changes(self.body).text("description", &mut changed.description, MAX_DESCRIPTION)?;
-        if changed != found.value {
-            let edit = Edit::new().update(&keys::api_deployment(api, id), &found, &changed);
-            self.control.catalog.commit(edit).await?;
-        }
+        self.save(Edit::new(), &keys::api_deployment(api, id), &found, &changed).await?;
         Ok(Answer::json(200, members(&changed)))
     }
 
@@ -87,7 +82,7 @@ impl Target<'_> {
         api: &ApiId,
         id: &DeploymentId,
     ) -> Result<Answer, Error> {
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = find(documents, api, id)?;
             let stages = keys::api_stages(api);
             let found_stages = documents.list(&stages)?;
@@ -110,7 +105,7 @@ impl Target<'_> {
                 false => Ok(edit.discard(&keys::api_snapshot(api, id))),
             }
         })?;
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(204))
     }
 }
@@ -175,10 +170,6 @@ pub(crate) fn current(documents: &Documents<'_>, api: Api) -> Result<Snapshot, E
     let authorizers = values(documents.list(&keys::api_authorizers(id))?);
     let models = values(documents.list(&keys::api_models(id))?);
     Ok(Snapshot { api, routes, integrations, authorizers, models })
-}
-
-fn values<T>(found: Vec<Stored<T>>) -> Vec<T> {
-    found.into_iter().map(|found| found.value).collect()
 }
 
 fn members(deployment: &Deployment) -> Members {

@@ -57,21 +57,21 @@ impl Target<'_> {
 
     /// Leaves out private domain names, which only version 1 knows.
     pub(super) fn get_domain_names(&self) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| documents.list(&keys::domain_names()))?;
-        let public = found.into_iter().filter(|domain| domain.value.id.is_none()).collect();
+        let found = self.list(&keys::domain_names())?;
+        let public = found.into_iter().filter(|domain| domain.id.is_none()).collect();
         self.page(public, |domain| domain.name.as_str(), |domain| self.domain_members(domain))
     }
 
     /// Finds domain names that version 1 made as well, private ones excepted.
     pub(super) fn get_domain_name(&self, name: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, name))?;
+        let found = self.read(|documents| find(documents, name))?;
         Ok(Answer::json(200, self.domain_members(&found.value)))
     }
 
     /// Members that the request leaves out stay as they are, those that only version 1 shows
     /// included.
     pub(super) async fn update_domain_name(&self, name: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, name))?;
+        let found = self.read(|documents| find(documents, name))?;
         let mut changed = found.value.clone();
         apply(&mut changed, self.body)?;
         let trusts_anew = self.body.has("mutualTlsAuthentication");
@@ -81,7 +81,7 @@ impl Target<'_> {
 
     /// Removes its mappings as well: nothing refuses for them.
     pub(super) async fn delete_domain_name(&self, name: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, name))?;
+        let found = self.read(|documents| find(documents, name))?;
         domain_names::delete(self.control, &found.value.label()).await?;
         Ok(Answer::empty(204))
     }

@@ -26,7 +26,7 @@ impl Target<'_> {
             Some(stage) => {
                 crate::apigateway::exports::deployed_v2(self.control, api, &StageName::new(stage))?
             }
-            None => self.control.catalog.read(|documents| {
+            None => self.read(|documents| {
                 deployments::current(documents, find_api(documents, api)?.value)
             })?,
         };

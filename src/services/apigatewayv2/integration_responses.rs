@@ -24,7 +24,7 @@ impl Target<'_> {
         integration: &IntegrationId,
     ) -> Result<Answer, Error> {
         let response = read(self.body)?;
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let parent = find_integration(documents, api, integration)?.value;
             check(&find_api(documents, api)?.value, &parent, &response)?;
             let prefix = keys::integration_responses(api, integration);
@@ -35,7 +35,7 @@ impl Target<'_> {
                 MAX_RESPONSES,
             )?;
             let edit = refuse_taken(documents, api, integration, &response)?;
-            Ok::<_, Error>(edit.require(&keys::integration(api, integration)))
+            Ok(edit.require(&keys::integration(api, integration)))
         })?;
         self.change(
             api,
@@ -51,10 +51,10 @@ impl Target<'_> {
         api: &ApiId,
         integration: &IntegrationId,
     ) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| {
-            find_integration(documents, api, integration)?;
-            Ok::<_, Error>(documents.list(&keys::integration_responses(api, integration))?)
-        })?;
+        let found = self
+            .list_below(&keys::integration_responses(api, integration), |documents| {
+                find_integration(documents, api, integration)
+            })?;
         self.page(found, |response| response.id.as_str(), members)
     }
 
@@ -65,7 +65,7 @@ impl Target<'_> {
         integration: &IntegrationId,
         id: &IntegrationResponseId,
     ) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, api, integration, id))?;
+        let found = self.read(|documents| find(documents, api, integration, id))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
@@ -76,7 +76,7 @@ impl Target<'_> {
         integration: &IntegrationId,
         id: &IntegrationResponseId,
     ) -> Result<Answer, Error> {
-        let (found, changed, edit) = self.control.catalog.read(|documents| {
+        let (found, changed, edit) = self.read(|documents| {
             let found = find(documents, api, integration, id)?;
             let mut changed = found.value.clone();
             apply(&mut changed, self.body)?;
@@ -86,7 +86,7 @@ impl Target<'_> {
                 true => Edit::new(),
                 false => refuse_taken(documents, api, integration, &changed)?,
             };
-            Ok::<_, Error>((found, changed, edit))
+            Ok((found, changed, edit))
         })?;
         if changed != found.value {
             let key = keys::integration_response(api, integration, id);
@@ -102,7 +102,7 @@ impl Target<'_> {
         integration: &IntegrationId,
         id: &IntegrationResponseId,
     ) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, api, integration, id))?;
+        let found = self.read(|documents| find(documents, api, integration, id))?;
         self.change(
             api,
             Edit::new().delete(&keys::integration_response(api, integration, id), &found),

@@ -8,7 +8,7 @@ use rustls::pki_types::ServerName;
 use super::changes::{Changes, check_length, missing, not_one_of};
 use super::references::routes_using;
 use super::vpc_links::rely_on_link;
-use super::{Target, check_number, expressions, find_api, find_in, http_integrations, list_in};
+use super::{Target, check_number, expressions, find_api, find_in, http_integrations};
 use crate::apigateway::integrations::{check_call, check_millis};
 use turnpike_catalog::keys;
 use turnpike_control::wire::{Answer, Error, Input, Members};
@@ -38,7 +38,7 @@ impl Target<'_> {
     pub(super) async fn create_integration(&self, api: &ApiId) -> Result<Answer, Error> {
         let owner = self.owner(api)?;
         let integration = read(&owner, self.body, self.control.settings.longest_integration)?;
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             find_api(documents, api)?;
             check_number(documents, &keys::integrations(api), "integrations", MAX_INTEGRATIONS)?;
             rely_on_link(documents, &owner, &integration)
@@ -50,10 +50,7 @@ impl Target<'_> {
 
     /// Pages are in the order of ids.
     pub(super) fn get_integrations(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self
-            .control
-            .catalog
-            .read(|documents| list_in(documents, api, &keys::integrations(api)))?;
+        let found = self.list_in(api, &keys::integrations(api))?;
         let protocol = self.owner(api)?.protocol;
         self.page(found, |integration| integration.id.as_str(), |it| members(protocol, it))
     }
@@ -61,10 +58,7 @@ impl Target<'_> {
     /// Shows the integration without its responses, which have operations of their own.
     pub(super) fn get_integration(&self, api: &ApiId, id: &IntegrationId) -> Result<Answer, Error> {
         let key = keys::integration(api, id);
-        let found = self
-            .control
-            .catalog
-            .read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
+        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
         Ok(Answer::json(200, members(self.owner(api)?.protocol, &found.value)))
     }
 
@@ -75,17 +69,13 @@ impl Target<'_> {
         id: &IntegrationId,
     ) -> Result<Answer, Error> {
         let key = keys::integration(api, id);
-        let found = self
-            .control
-            .catalog
-            .read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
+        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
         let mut changed = found.value.clone();
         let owner = self.owner(api)?;
         apply(owner.protocol, &mut changed, self.body)?;
         check(&owner, &mut changed, self.control.settings.longest_integration)?;
         if changed != found.value {
-            let edit =
-                self.control.catalog.read(|documents| rely_on_link(documents, &owner, &changed))?;
+            let edit = self.read(|documents| rely_on_link(documents, &owner, &changed))?;
             self.change(api, edit.update(&key, &found, &changed)).await?;
         }
         Ok(Answer::json(200, members(owner.protocol, &changed)))
@@ -98,7 +88,7 @@ impl Target<'_> {
         id: &IntegrationId,
     ) -> Result<Answer, Error> {
         let key = keys::integration(api, id);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = find_in(documents, api, &key, WHAT, id.as_str())?;
             if found.value.is_managed {
                 return Err(Error::bad_request("Cannot delete an Integration that is managed by API Gateway"));

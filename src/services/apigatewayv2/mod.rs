@@ -42,11 +42,12 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::apigateway;
+use crate::gateway_call::GatewayCall;
 use turnpike_catalog::{Document, Documents, Edit, Key, Prefix, Stored, keys};
 use turnpike_control::access::Needs;
 use turnpike_control::protocols::Rest;
-use turnpike_control::wire::{Answer, Call, Error, Input, Members, Page};
-use turnpike_control::{Context, Control, Service};
+use turnpike_control::wire::{Answer, Error, Members, Page};
+use turnpike_control::{Context, Service};
 use turnpike_model::http::{Api, Stage};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Flags;
@@ -71,17 +72,9 @@ fn path(context: &Context) -> Needs {
 }
 
 /// A call that has found its operation.
-struct Target<'a> {
-    control: &'a Control,
-    call: &'a Call,
-    body: &'a Input,
-}
+type Target<'a> = GatewayCall<'a, 2>;
 
-impl<'a> Target<'a> {
-    fn new(context: &'a Context) -> Result<Self, Error> {
-        Ok(Self { control: &context.control, call: &context.call, body: &context.input.members })
-    }
-
+impl Target<'_> {
     /// The same call as one of V1, where the two differ in nothing but the status.
     fn as_v1(&self) -> apigateway::Target<'_> {
         apigateway::Target { control: self.control, call: self.call, body: self.body }
@@ -112,12 +105,17 @@ impl<'a> Target<'a> {
 
     /// The API that a call is about: its protocol and its tags say what its parts may be.
     fn owner(&self, api: &ApiId) -> Result<Api, Error> {
-        Ok(self.control.catalog.read(|documents| find_api(documents, api))?.value)
+        Ok(self.read(|documents| find_api(documents, api))?.value)
+    }
+
+    /// The documents of an API under a prefix. Fails if the API does not exist.
+    fn list_in<T: Document>(&self, api: &ApiId, prefix: &Prefix<T>) -> Result<Vec<T>, Error> {
+        self.list_below(prefix, |documents| find_api(documents, api))
     }
 
     /// Commits a change of an API, and has the stages serve it that deploy by themselves.
     async fn change(&self, api: &ApiId, edit: Edit) -> Result<(), Error> {
-        self.control.catalog.commit(edit.require(&keys::api(api))).await?;
+        self.commit(edit.require(&keys::api(api))).await?;
         self.deploy_by_itself(api).await
     }
 
@@ -125,12 +123,12 @@ impl<'a> Target<'a> {
     /// are sorted by.
     fn page<T>(
         &self,
-        found: Vec<Stored<T>>,
+        found: Vec<T>,
         key: impl Fn(&T) -> &str,
         members: impl Fn(&T) -> Members,
     ) -> Result<Answer, Error> {
-        let (found, token) = Page::read_tokens(self.call)?.take(found, |found| key(&found.value));
-        let items: Vec<_> = found.iter().map(|found| members(&found.value).into()).collect();
+        let (found, token) = Page::read_tokens(self.call)?.take(found, key);
+        let items: Vec<_> = found.iter().map(|found| members(found).into()).collect();
         Ok(list(items, token))
     }
 }
@@ -178,16 +176,6 @@ fn find_named<T: Document>(
 ) -> Result<Stored<T>, Error> {
     let found = documents.get(key)?;
     found.ok_or_else(|| Error::not_found(format!("Invalid {what} identifier specified {id}")))
-}
-
-/// All that is directly under a prefix of an API, which must exist.
-fn list_in<T: Document>(
-    documents: &Documents<'_>,
-    api: &ApiId,
-    prefix: &Prefix<T>,
-) -> Result<Vec<Stored<T>>, Error> {
-    find_api(documents, api)?;
-    Ok(documents.list(prefix)?)
 }
 
 /// There is room for one more under a prefix of an API.

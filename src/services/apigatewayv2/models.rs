@@ -2,7 +2,7 @@
 
 use super::changes::{Changes, check_length, missing};
 use super::references::routes_using;
-use super::{Target, check_number, find_api, find_in, list_in};
+use super::{Target, check_number, find_api, find_in};
 use crate::apigateway::{kinds, model_schemas, model_templates};
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
@@ -23,7 +23,7 @@ impl Target<'_> {
     /// Names are taken once in an API: routes refer to models by name.
     pub(super) async fn create_model(&self, api: &ApiId) -> Result<Answer, Error> {
         let model = read(&self.owner(api)?, self.body)?;
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             find_api(documents, api)?;
             check_number(documents, &keys::api_models(api), "models", MAX_MODELS)?;
             refuse_taken(documents, api, &model)
@@ -34,27 +34,21 @@ impl Target<'_> {
 
     /// Pages are in the order of ids.
     pub(super) fn get_models(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self
-            .control
-            .catalog
-            .read(|documents| list_in(documents, api, &keys::api_models(api)))?;
+        let found = self.list_in(api, &keys::api_models(api))?;
         self.page(found, |model| model.id.as_str(), members)
     }
 
     /// Finds the model by its id, where version 1 wants the name.
     pub(super) fn get_model(&self, api: &ApiId, id: &ModelId) -> Result<Answer, Error> {
         let key = keys::api_model(api, id);
-        let found = self
-            .control
-            .catalog
-            .read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
+        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
     /// Refuses a new name while a route refers to the old one.
     pub(super) async fn update_model(&self, api: &ApiId, id: &ModelId) -> Result<Answer, Error> {
         let key = keys::api_model(api, id);
-        let (found, changed, edit) = self.control.catalog.read(|documents| {
+        let (found, changed, edit) = self.read(|documents| {
             let found = find_in(documents, api, &key, WHAT, id.as_str())?;
             let mut changed = found.value.clone();
             apply(&find_api(documents, api)?.value, &mut changed, self.body)?;
@@ -66,7 +60,7 @@ impl Target<'_> {
                     edit.and(refuse_taken(documents, api, &changed)?)
                 }
             };
-            Ok::<_, Error>((found, changed, edit))
+            Ok((found, changed, edit))
         })?;
         if changed != found.value {
             self.change(api, edit.update(&key, &found, &changed)).await?;
@@ -77,11 +71,9 @@ impl Target<'_> {
     /// Refuses while a route or its response refers to the model.
     pub(super) async fn delete_model(&self, api: &ApiId, id: &ModelId) -> Result<Answer, Error> {
         let key = keys::api_model(api, id);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = find_in(documents, api, &key, WHAT, id.as_str())?;
-            Ok::<_, Error>(
-                refuse_used(documents, api, &found.value.name, "delete")?.delete(&key, &found),
-            )
+            Ok(refuse_used(documents, api, &found.value.name, "delete")?.delete(&key, &found))
         })?;
         self.change(api, edit).await?;
         Ok(Answer::empty(204))
@@ -90,10 +82,7 @@ impl Target<'_> {
     /// Unlike version 1 it does not look into other models that the schema refers to.
     pub(super) fn get_model_template(&self, api: &ApiId, id: &ModelId) -> Result<Answer, Error> {
         let key = keys::api_model(api, id);
-        let found = self
-            .control
-            .catalog
-            .read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
+        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
         let schema = serde_json::from_str(&found.value.schema).unwrap_or_default();
         Ok(Answer::json(200, Members::new().set("value", model_templates::of(&schema))))
     }

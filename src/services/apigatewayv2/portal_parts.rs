@@ -65,7 +65,7 @@ impl Target<'_> {
         key: &Key<T>,
         id: &str,
     ) -> Result<Stored<T>, Error> {
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             self.find_product(documents, product)?;
             find_named(documents, key, "page", id)
         })
@@ -79,7 +79,7 @@ impl Target<'_> {
         id: &str,
     ) -> Result<Edit, Error> {
         let page = self.find_page(product, key, id)?;
-        let found = self.control.catalog.read(|documents| self.find_product(documents, product))?;
+        let found = self.read(|documents| self.find_product(documents, product))?;
         let mut changed = found.value.clone();
         if let Some(order) = &mut changed.order {
             order.overview.take_if(|page| page == id);

@@ -32,7 +32,7 @@ impl Target<'_> {
             ..Product::default()
         };
         Changes(self.body).text("description", &mut product.description, MAX_DESCRIPTION)?;
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             room_in(
                 "An account",
                 documents,
@@ -41,19 +41,14 @@ impl Target<'_> {
                 MAX_PRODUCTS,
             )
         })?;
-        self.control
-            .catalog
-            .commit(Edit::new().create(&keys::portal_product(&product.id), &product))
-            .await?;
+        self.commit(Edit::new().create(&keys::portal_product(&product.id), &product)).await?;
         Ok(Answer::json(201, self.product_members(&product)))
     }
 
     /// Pages are in the order of ids. A cluster is one account: no other shares anything with it.
     pub(super) fn list_portal_products(&self) -> Result<Answer, Error> {
         let found = match self.call.parameter("resourceOwner").as_deref() {
-            None | Some("SELF") => {
-                self.control.catalog.read(|documents| documents.list(&keys::portal_products()))?
-            }
+            None | Some("SELF") => self.list(&keys::portal_products())?,
             Some("OTHER_ACCOUNTS" | "OTHER-ACCOUNTS") => Vec::new(),
             Some(_) => return Err(not_one_of("resourceOwner", &["SELF", "OTHER_ACCOUNTS"])),
         };
@@ -73,23 +68,17 @@ impl Target<'_> {
         Changes(self.body).text("description", &mut changed.description, MAX_DESCRIPTION)?;
         let mut edit = Edit::new();
         if let Some(given) = self.body.object("displayOrder")? {
-            changed.order = Some(
-                self.control
-                    .catalog
-                    .read(|documents| self.display_order(documents, id, &given, &mut edit))?,
-            );
+            changed.order =
+                Some(self.read(|documents| self.display_order(documents, id, &given, &mut edit))?);
         }
-        self.control
-            .catalog
-            .commit(edit.update(&keys::portal_product(id), &found, &changed))
-            .await?;
+        self.commit(edit.update(&keys::portal_product(id), &found, &changed)).await?;
         Ok(Answer::json(200, self.product_members(&changed)))
     }
 
     /// Its pages go with it, and portals lose it in the same commit.
     pub(super) async fn delete_portal_product(&self, id: &str) -> Result<Answer, Error> {
         let key = keys::portal_product(id);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = self.find_product(documents, id)?;
             let mut edit = Edit::new().delete(&key, &found).discard_below(&key);
             for portal in documents.list(&keys::portals())? {
@@ -99,9 +88,9 @@ impl Target<'_> {
                     edit = edit.update(&keys::portal(&changed.id), &portal, &changed);
                 }
             }
-            Ok::<_, Error>(edit.unchanged(documents, &keys::portals()))
+            Ok(edit.unchanged(documents, &keys::portals()))
         })?;
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(204))
     }
 
@@ -133,15 +122,12 @@ impl Target<'_> {
     async fn share(&self, id: &str, sharing_policy: Option<String>) -> Result<(), Error> {
         let found = self.product(id)?;
         let changed = Product { sharing_policy, ..found.value.clone() };
-        self.control
-            .catalog
-            .commit(Edit::new().update(&keys::portal_product(id), &found, &changed))
-            .await?;
+        self.commit(Edit::new().update(&keys::portal_product(id), &found, &changed)).await?;
         Ok(())
     }
 
     fn product(&self, id: &str) -> Result<Stored<Product>, Error> {
-        self.control.catalog.read(|documents| self.find_product(documents, id))
+        self.read(|documents| self.find_product(documents, id))
     }
 
     /// Reads a display order; `edit` relies on the pages that it names.

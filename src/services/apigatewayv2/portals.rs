@@ -51,16 +51,16 @@ impl Target<'_> {
             ..Portal::default()
         };
         let edit = self.apply_to_portal(&mut portal)?;
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             room_in("An account", documents, &keys::portals(), "portals", MAX_PORTALS)
         })?;
-        self.control.catalog.commit(edit.create(&keys::portal(&portal.id), &portal)).await?;
+        self.commit(edit.create(&keys::portal(&portal.id), &portal)).await?;
         Ok(Answer::json(201, self.portal_members(&portal)))
     }
 
     /// Pages are in the order of ids.
     pub(super) fn list_portals(&self) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| documents.list(&keys::portals()))?;
+        let found = self.list(&keys::portals())?;
         self.page(found, |portal| portal.id.as_str(), |portal| self.portal_members(portal))
     }
 
@@ -74,7 +74,7 @@ impl Target<'_> {
         let found = self.find_portal(id)?;
         let mut changed = found.value.clone();
         let edit = self.apply_to_portal(&mut changed)?;
-        self.control.catalog.commit(edit.update(&keys::portal(id), &found, &changed)).await?;
+        self.commit(edit.update(&keys::portal(id), &found, &changed)).await?;
         Ok(Answer::json(200, self.portal_members(&changed)))
     }
 
@@ -86,7 +86,7 @@ impl Target<'_> {
                 "A published portal must be disabled before it is deleted",
             ));
         }
-        self.control.catalog.commit(Edit::new().delete(&keys::portal(id), &found)).await?;
+        self.commit(Edit::new().delete(&keys::portal(id), &found)).await?;
         Ok(Answer::empty(204))
     }
 
@@ -127,17 +127,11 @@ impl Target<'_> {
     }
 
     fn find_portal(&self, id: &str) -> Result<Stored<Portal>, Error> {
-        self.control
-            .catalog
-            .read(|documents| find_named(documents, &keys::portal(id), "Portal", id))
+        self.read(|documents| find_named(documents, &keys::portal(id), "Portal", id))
     }
 
     async fn write_portal(&self, found: &Stored<Portal>, changed: &Portal) -> Result<(), Error> {
-        self.control
-            .catalog
-            .commit(Edit::new().update(&keys::portal(&changed.id), found, changed))
-            .await?;
-        Ok(())
+        self.commit(Edit::new().update(&keys::portal(&changed.id), found, changed)).await.map(drop)
     }
 
     /// Does to a portal what the body says; the edit relies on the products that it names.
@@ -151,7 +145,7 @@ impl Target<'_> {
                     "A portal may have at most {MAX_PRODUCTS} products"
                 )));
             }
-            portal.products = self.control.catalog.read(|documents| {
+            portal.products = self.read(|documents| {
                 ids_of(documents, &arns, &self.product_arn(""), keys::portal_product, &mut edit)
             })?;
         }

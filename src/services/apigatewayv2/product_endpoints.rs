@@ -33,7 +33,7 @@ impl Target<'_> {
             modified: self.control.clock.seconds(),
         };
         apply(&mut page, self.body)?;
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             self.find_product(documents, product)?;
             room_in(
                 "A portal product",
@@ -45,18 +45,14 @@ impl Target<'_> {
         })?;
         self.check_deployed(&page)?;
         let edit = Edit::new().require(&keys::portal_product(product));
-        self.control
-            .catalog
-            .commit(edit.create(&keys::endpoint_page(product, &page.id), &page))
-            .await?;
+        self.commit(edit.create(&keys::endpoint_page(product, &page.id), &page)).await?;
         Ok(Answer::json(201, self.endpoint_members(product, &page)))
     }
 
     /// Lists pages without texts, in the order of ids.
     pub(super) fn list_endpoint_pages(&self, product: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| {
-            self.find_product(documents, product)?;
-            Ok::<_, Error>(documents.list(&keys::endpoint_pages(product))?)
+        let found = self.list_below(&keys::endpoint_pages(product), |documents| {
+            self.find_product(documents, product)
         })?;
         self.page(
             found,
@@ -84,7 +80,7 @@ impl Target<'_> {
         let mut changed =
             EndpointPage { modified: self.control.clock.seconds(), ..found.value.clone() };
         apply(&mut changed, self.body)?;
-        self.control.catalog.commit(Edit::new().update(&key, &found, &changed)).await?;
+        self.commit(Edit::new().update(&key, &found, &changed)).await?;
         Ok(Answer::json(200, self.endpoint_members(product, &changed)))
     }
 
@@ -95,7 +91,7 @@ impl Target<'_> {
         id: &str,
     ) -> Result<Answer, Error> {
         let edit = self.without_page(product, &keys::endpoint_page(product, id), id)?;
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(204))
     }
 
@@ -106,7 +102,7 @@ impl Target<'_> {
                 "{verb} {path:.200} is not deployed to stage {stage} of REST API {api}"
             ))
         };
-        let snapshot = self.control.catalog.read(|documents| {
+        let snapshot = self.read(|documents| {
             let stage = documents.get(&keys::stage(api, stage))?.ok_or_else(absent)?.value;
             documents.pick(&keys::snapshot(api, &stage.deployment)).ok_or_else(absent)
         })?;

@@ -14,7 +14,7 @@ impl Target<'_> {
     /// The page is in no display order before UpdatePortalProduct names it.
     pub(super) async fn create_product_page(&self, product: &str) -> Result<Answer, Error> {
         let page = self.given_page(lowercase_alphanumeric(ID_LENGTH))?;
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             self.find_product(documents, product)?;
             room_in(
                 "A portal product",
@@ -25,18 +25,14 @@ impl Target<'_> {
             )
         })?;
         let edit = Edit::new().require(&keys::portal_product(product));
-        self.control
-            .catalog
-            .commit(edit.create(&keys::product_page(product, &page.id), &page))
-            .await?;
+        self.commit(edit.create(&keys::product_page(product, &page.id), &page)).await?;
         Ok(self.answer_page(201, product, &page))
     }
 
     /// Lists titles without texts, in the order of ids.
     pub(super) fn list_product_pages(&self, product: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| {
-            self.find_product(documents, product)?;
-            Ok::<_, Error>(documents.list(&keys::product_pages(product))?)
+        let found = self.list_below(&keys::product_pages(product), |documents| {
+            self.find_product(documents, product)
         })?;
         self.page(
             found,
@@ -63,7 +59,7 @@ impl Target<'_> {
         let key = keys::product_page(product, id);
         let found = self.find_page(product, &key, id)?;
         let changed = self.given_page(id.to_owned())?;
-        self.control.catalog.commit(Edit::new().update(&key, &found, &changed)).await?;
+        self.commit(Edit::new().update(&key, &found, &changed)).await?;
         Ok(self.answer_page(200, product, &changed))
     }
 
@@ -74,7 +70,7 @@ impl Target<'_> {
         id: &str,
     ) -> Result<Answer, Error> {
         let edit = self.without_page(product, &keys::product_page(product, id), id)?;
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::empty(204))
     }
 

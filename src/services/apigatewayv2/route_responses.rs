@@ -34,7 +34,7 @@ impl Target<'_> {
         if self.owner(api)?.protocol == Protocol::Http {
             return Err(not_for(WHAT, Protocol::Http));
         }
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             find_route(documents, api, route)?;
             let prefix = keys::route_responses(api, route);
             if documents.count(&prefix) > 0 {
@@ -56,9 +56,8 @@ impl Target<'_> {
         api: &ApiId,
         route: &RouteId,
     ) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| {
-            find_route(documents, api, route)?;
-            Ok::<_, Error>(documents.list(&keys::route_responses(api, route))?)
+        let found = self.list_below(&keys::route_responses(api, route), |documents| {
+            find_route(documents, api, route)
         })?;
         self.page(found, |response| response.id.as_str(), members)
     }
@@ -70,7 +69,7 @@ impl Target<'_> {
         route: &RouteId,
         id: &RouteResponseId,
     ) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, api, route, id))?;
+        let found = self.read(|documents| find(documents, api, route, id))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
@@ -81,13 +80,13 @@ impl Target<'_> {
         route: &RouteId,
         id: &RouteResponseId,
     ) -> Result<Answer, Error> {
-        let (found, changed, edit) = self.control.catalog.read(|documents| {
+        let (found, changed, edit) = self.read(|documents| {
             let found = find(documents, api, route, id)?;
             let mut changed = found.value.clone();
             apply(&mut changed, self.body)?;
             let edit =
                 rely_on_models(documents, api, changed.response_models.as_ref(), Edit::new())?;
-            Ok::<_, Error>((found, changed, edit))
+            Ok((found, changed, edit))
         })?;
         if changed != found.value {
             self.change(api, edit.update(&keys::route_response(api, route, id), &found, &changed))
@@ -103,7 +102,7 @@ impl Target<'_> {
         route: &RouteId,
         id: &RouteResponseId,
     ) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find(documents, api, route, id))?;
+        let found = self.read(|documents| find(documents, api, route, id))?;
         self.change(api, Edit::new().delete(&keys::route_response(api, route, id), &found)).await?;
         Ok(Answer::empty(204))
     }

@@ -20,7 +20,7 @@ impl Target<'_> {
         name: &StageName,
         route_key: &str,
     ) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find_stage(documents, api, name))?;
+        let found = self.read(|documents| find_stage(documents, api, name))?;
         let mut changed = found.value.clone();
         if changed.route_settings.remove(route_key).is_none() {
             return Err(Error::not_found(format!(

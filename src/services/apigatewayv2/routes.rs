@@ -2,9 +2,7 @@
 
 use super::changes::{Changes, check_length, missing, not_one_of};
 use super::references::{rely_on_models, routes_using};
-use super::{
-    Target, check_number, constraints, expressions, find_api, find_in, http_routes, list_in,
-};
+use super::{Target, check_number, constraints, expressions, find_api, find_in, http_routes};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{Api, AuthorizationType, Protocol, Route};
@@ -27,12 +25,12 @@ impl Target<'_> {
     /// and models must exist.
     pub(super) async fn create_route(&self, api: &ApiId) -> Result<Answer, Error> {
         let mut route = new(self.body.text("routeKey")?.ok_or_else(|| missing("routeKey"))?);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let owner = find_api(documents, api)?.value;
             apply(&owner, &mut route, self.body)?;
             check_number(documents, &keys::routes(api), "routes", MAX_ROUTES)?;
             let edit = refuse_taken(documents, &owner, &route)?;
-            Ok::<_, Error>(edit.and(rely_on_ends(documents, api, &route)?))
+            Ok(edit.and(rely_on_ends(documents, api, &route)?))
         })?;
         self.change(api, edit.and(create(api, &route))).await?;
         Ok(Answer::json(201, members(&route)))
@@ -40,25 +38,21 @@ impl Target<'_> {
 
     /// Pages are in the order of ids.
     pub(super) fn get_routes(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found =
-            self.control.catalog.read(|documents| list_in(documents, api, &keys::routes(api)))?;
+        let found = self.list_in(api, &keys::routes(api))?;
         self.page(found, |route| route.id.as_str(), members)
     }
 
     /// Finds the route by its id; nothing finds one by its key.
     pub(super) fn get_route(&self, api: &ApiId, id: &RouteId) -> Result<Answer, Error> {
         let key = keys::route(api, id);
-        let found = self
-            .control
-            .catalog
-            .read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
+        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
         Ok(Answer::json(200, members(&found.value)))
     }
 
     /// Members that the request leaves out stay as they are. A new key must not be taken.
     pub(super) async fn update_route(&self, api: &ApiId, id: &RouteId) -> Result<Answer, Error> {
         let key = keys::route(api, id);
-        let (found, changed, edit) = self.control.catalog.read(|documents| {
+        let (found, changed, edit) = self.read(|documents| {
             let found = find_in(documents, api, &key, WHAT, id.as_str())?;
             let mut changed = found.value.clone();
             let owner = find_api(documents, api)?.value;
@@ -69,7 +63,7 @@ impl Target<'_> {
                 ));
             }
             let edit = update(documents, &owner, &found, &changed)?;
-            Ok::<_, Error>((found, changed, edit))
+            Ok((found, changed, edit))
         })?;
         if changed != found.value {
             self.change(api, edit).await?;
@@ -80,10 +74,7 @@ impl Target<'_> {
     /// Its route responses go with it.
     pub(super) async fn delete_route(&self, api: &ApiId, id: &RouteId) -> Result<Answer, Error> {
         let key = keys::route(api, id);
-        let found = self
-            .control
-            .catalog
-            .read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
+        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
         let claim = keys::route_by_key(api, &found.value.key);
         self.change(api, Edit::new().delete(&key, &found).discard_below(&key).discard(&claim))
             .await?;
@@ -98,10 +89,7 @@ impl Target<'_> {
         parameter: &str,
     ) -> Result<Answer, Error> {
         let key = keys::route(api, id);
-        let found = self
-            .control
-            .catalog
-            .read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
+        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
         let mut changed = found.value.clone();
         if changed.request_parameters.as_mut().and_then(|known| known.remove(parameter)).is_none() {
             return Err(Error::not_found(format!(

@@ -23,26 +23,25 @@ impl Target<'_> {
     pub(super) async fn create_routing_rule(&self, name: &str) -> Result<Answer, Error> {
         self.require_level("routing rules")?;
         let rule = self.given_rule(name, lowercase_alphanumeric(RoutingRule::ID_LENGTH))?;
-        self.change_rules(|documents| {
+        let edit = self.read(|documents| {
             if documents.exists(&keys::routing_rule(&rule.domain, &rule.id)) {
                 // The next attempt draws another ID.
                 return Err(Error::Overtaken);
             }
             write(documents, &rule, None)
-        })
-        .await?;
+        })?;
+        self.publish(edit).await?;
         Ok(Answer::json(201, self.rule_members(&rule)))
     }
 
     /// Pages are in the order of priorities.
     pub(super) fn list_routing_rules(&self, name: &str) -> Result<Answer, Error> {
         let label = self.as_v1().label(name);
-        let mut found = self.control.catalog.read(|documents| {
-            domain_name_lookup::find(documents, &label)?;
-            Ok::<_, Error>(documents.list(&keys::routing_rules(&label))?)
+        let mut found = self.list_below(&keys::routing_rules(&label), |documents| {
+            domain_name_lookup::find(documents, &label)
         })?;
-        found.sort_by_key(|rule| rule.value.priority);
-        let found = found.iter().map(|rule| (format!("{:07}", rule.value.priority), &rule.value));
+        found.sort_by_key(|rule| rule.priority);
+        let found = found.iter().map(|rule| (format!("{:07}", rule.priority), rule));
         let (page, token) = Page::read_tokens(self.call)?.take(found.collect(), |(place, _)| place);
         let rules: Vec<Value> =
             page.iter().map(|(_, rule)| self.rule_members(rule).into()).collect();
@@ -51,36 +50,25 @@ impl Target<'_> {
 
     /// Unlike the other operations of this version, those of rules know private domain names.
     pub(super) fn get_routing_rule(&self, name: &str, id: &str) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| self.find_rule(documents, name, id))?;
+        let found = self.read(|documents| self.find_rule(documents, name, id))?;
         Ok(Answer::json(200, self.rule_members(&found.value)))
     }
 
     /// Replaces a rule whole; it creates none.
     pub(super) async fn put_routing_rule(&self, name: &str, id: &str) -> Result<Answer, Error> {
         let rule = self.given_rule(name, id.to_owned())?;
-        self.change_rules(|documents| {
+        let edit = self.read(|documents| {
             write(documents, &rule, Some(&self.find_rule(documents, name, id)?.value))
-        })
-        .await?;
+        })?;
+        self.publish(edit).await?;
         Ok(Answer::json(200, self.rule_members(&rule)))
     }
 
     /// Its API and its stage can be deleted afterwards.
     pub(super) async fn delete_routing_rule(&self, name: &str, id: &str) -> Result<Answer, Error> {
-        self.change_rules(|documents| {
-            Ok(mappings::delete_rule(Edit::new(), &self.find_rule(documents, name, id)?))
-        })
-        .await?;
+        let found = self.read(|documents| self.find_rule(documents, name, id))?;
+        self.publish(mappings::delete_rule(Edit::new(), &found)).await?;
         Ok(Answer::empty(204))
-    }
-
-    async fn change_rules(
-        &self,
-        decide: impl FnOnce(&Documents<'_>) -> Result<Edit, Error>,
-    ) -> Result<(), Error> {
-        let edit = self.control.catalog.read(decide)?;
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await
     }
 
     fn find_rule(

@@ -2,7 +2,7 @@
 //! ResetAuthorizersCache.
 
 use super::changes::{Changes, bounded, missing, not_for};
-use super::{Target, check_number, date, find_api, find_stage, list_in, route_settings};
+use super::{Target, check_number, date, find_api, find_stage, route_settings};
 use crate::apigateway::client_certificates::rely_on_certificate;
 use crate::apigateway::stage_variables;
 use crate::apigateway::stages::MAX_LOG_FORMAT;
@@ -12,7 +12,7 @@ use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{DEFAULT, Protocol, Stage};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::{AccessLog, ApiStage, Served};
+use turnpike_model::rest::{AccessLog, Served};
 
 /// Maximum number of stages of an API: AWS's limit.
 const MAX_STAGES: usize = 10;
@@ -38,7 +38,7 @@ impl Target<'_> {
         apply(protocol, &mut stage, self.body)?;
         stage.history.add(None, stage.deployment.as_ref(), now, &self.call.caller());
         let key = keys::api_stage(api, &stage.name);
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             find_api(documents, api)?;
             if documents.exists(&key) {
                 return Err(Error::conflict("Stage already exists"));
@@ -49,7 +49,7 @@ impl Target<'_> {
             rely_on_certificate(documents, stage.client_certificate_id.as_deref(), edit)
         })?;
         let edit = edit.require(&keys::api(api)).create(&key, &stage);
-        let index = self.control.catalog.commit(edit).await?;
+        let index = self.commit(edit).await?;
         match stage.auto_deploy {
             true => self.deploy_by_itself(api).await?,
             false => self.control.settle(index).await?,
@@ -59,10 +59,7 @@ impl Target<'_> {
 
     /// Pages are in the order of names.
     pub(super) fn get_stages(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self
-            .control
-            .catalog
-            .read(|documents| list_in(documents, api, &keys::api_stages(api)))?;
+        let found = self.list_in(api, &keys::api_stages(api))?;
         self.page(found, |stage| stage.name.as_str(), members)
     }
 
@@ -78,7 +75,7 @@ impl Target<'_> {
         api: &ApiId,
         name: &StageName,
     ) -> Result<Answer, Error> {
-        let (found, mut changed, edit) = self.control.catalog.read(|documents| {
+        let (found, mut changed, edit) = self.read(|documents| {
             let found = find_stage(documents, api, name)?;
             let mut changed = shown(&found.value);
             apply(find_api(documents, api)?.value.protocol, &mut changed, self.body)?;
@@ -93,14 +90,14 @@ impl Target<'_> {
                 edit =
                     rely_on_certificate(documents, changed.client_certificate_id.as_deref(), edit)?;
             }
-            Ok::<_, Error>((found, changed, edit))
+            Ok((found, changed, edit))
         })?;
         if changed != found.value {
             changed.updated = self.control.clock.seconds();
             let (before, now) = (found.value.deployment.as_ref(), changed.deployment.as_ref());
             changed.history.add(before, now, changed.updated, &self.call.caller());
             let edit = edit.update(&keys::api_stage(api, name), &found, &changed);
-            let index = self.control.catalog.commit(edit).await?;
+            let index = self.commit(edit).await?;
             match changed.auto_deploy && !found.value.auto_deploy {
                 // It begins with what the API is now.
                 true => self.deploy_by_itself(api).await?,
@@ -117,7 +114,7 @@ impl Target<'_> {
         api: &ApiId,
         name: &StageName,
     ) -> Result<Answer, Error> {
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             let found = find_stage(documents, api, name)?;
             if found.value.is_managed {
                 return Err(Error::bad_request(
@@ -129,16 +126,9 @@ impl Target<'_> {
             let edit = edit
                 .delete(&keys::api_stage(api, name), &found)
                 .discard(&keys::api_flushes(api, name));
-            let is_gone = |stage: &ApiStage| stage.api == *api && stage.stage == *name;
-            Ok::<_, Error>(plan_stages::release(
-                documents,
-                &keys::plans_of_stage(api, name),
-                is_gone,
-                edit,
-            )?)
+            plan_stages::release_stage(documents, api, name, edit)
         })?;
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await?;
+        self.publish(edit).await?;
         Ok(Answer::empty(204))
     }
 
@@ -148,7 +138,7 @@ impl Target<'_> {
         api: &ApiId,
         name: &StageName,
     ) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find_stage(documents, api, name))?;
+        let found = self.read(|documents| find_stage(documents, api, name))?;
         let changed = Stage { access_log: None, ..found.value.clone() };
         self.write_stage(api, &found, changed).await?;
         Ok(Answer::empty(204))
@@ -161,7 +151,7 @@ impl Target<'_> {
         api: &ApiId,
         name: &StageName,
     ) -> Result<Answer, Error> {
-        self.control.catalog.read(|documents| find_stage(documents, api, name))?;
+        self.read(|documents| find_stage(documents, api, name))?;
         if self.owner(api)?.protocol == Protocol::Http {
             self.as_v1().flush_stage_authorizers_cache(api, name).await?;
         }
@@ -180,12 +170,11 @@ impl Target<'_> {
         }
         changed.updated = self.control.clock.seconds();
         let edit = Edit::new().update(&keys::api_stage(api, &changed.name), found, &changed);
-        let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await
+        self.publish(edit).await
     }
 
     fn answer_stage(&self, status: u16, api: &ApiId, name: &StageName) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| find_stage(documents, api, name))?;
+        let found = self.read(|documents| find_stage(documents, api, name))?;
         Ok(Answer::json(status, members(&found.value)))
     }
 }

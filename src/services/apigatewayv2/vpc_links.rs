@@ -30,20 +30,17 @@ impl Target<'_> {
         if link.subnets.is_empty() {
             return Err(missing("subnetIds"));
         }
-        self.control.catalog.read(|documents| {
+        self.read(|documents| {
             room_in("An account", documents, &keys::vpc_links_v2(), "VPC links", MAX_LINKS)
         })?;
-        self.control
-            .catalog
-            .commit(Edit::new().create(&keys::vpc_link_v2(&link.id), &link))
-            .await?;
+        self.commit(Edit::new().create(&keys::vpc_link_v2(&link.id), &link)).await?;
         let answer = members(&link).set("vpcLinkStatus", "PENDING");
         Ok(Answer::json(201, answer.set("vpcLinkStatusMessage", "VPC link is provisioning ENIs")))
     }
 
     /// Pages are in the order of ids. Links of V1 are not listed.
     pub(super) fn get_vpc_links(&self) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| documents.list(&keys::vpc_links_v2()))?;
+        let found = self.list(&keys::vpc_links_v2())?;
         self.page(found, |link| link.id.as_str(), members)
     }
 
@@ -58,14 +55,14 @@ impl Target<'_> {
         let mut changed = found.value.clone();
         Changes(self.body).always("name", &mut changed.name, MAX_NAME)?;
         let edit = Edit::new().update(&keys::vpc_link_v2(&changed.id), &found, &changed);
-        self.control.catalog.commit(edit).await?;
+        self.commit(edit).await?;
         Ok(Answer::json(200, members(&changed)))
     }
 
     /// Refuses while an integration of this version names the link.
     pub(super) async fn delete_vpc_link(&self, id: &str) -> Result<Answer, Error> {
         let found = self.find_link(id)?;
-        let edit = self.control.catalog.read(|documents| {
+        let edit = self.read(|documents| {
             for api in documents.list(&keys::apis())? {
                 let all = documents.piece(&keys::integrations(&api.value.id), None, usize::MAX);
                 for encoded in all.iter().filter(|encoded| encoded.mentions(id)) {
@@ -81,16 +78,13 @@ impl Target<'_> {
             }
             Ok(Edit::new().unchanged(documents, &keys::apis()))
         })?;
-        self.control
-            .catalog
-            .commit(edit.delete(&keys::vpc_link_v2(&found.value.id), &found))
-            .await?;
+        self.commit(edit.delete(&keys::vpc_link_v2(&found.value.id), &found)).await?;
         Ok(Answer::json(202, Members::new()))
     }
 
     fn find_link(&self, id: &str) -> Result<Stored<VpcLink>, Error> {
         let key = keys::vpc_link_v2(&VpcLinkId::new(id));
-        self.control.catalog.read(|documents| find_named(documents, &key, "VpcLink", id))
+        self.read(|documents| find_named(documents, &key, "VpcLink", id))
     }
 
     fn network_ids(&self, name: &str) -> Result<Vec<String>, Error> {

@@ -56,7 +56,7 @@ impl Target<'_> {
         api: &ApiId,
     ) -> Result<Answer, Error> {
         check_imported_tags(context)?;
-        let (before, unchanged) = self.control.catalog.read(|documents| {
+        let (before, unchanged) = self.read(|documents| {
             let found = find_api(documents, api)?;
             if found.value.protocol == Protocol::WebSocket {
                 return Err(Error::bad_request(
@@ -92,10 +92,8 @@ impl Target<'_> {
             reading.map_err(|_| Error::internal())?.map_err(Error::bad_request)?;
         let mut after = self.make_parts(&before.api, &described, &mut report).await;
         let links = after.integrations.iter().filter_map(|found| {
-            let link = self
-                .control
-                .catalog
-                .read(|documents| rely_on_link(documents, &after.api, &found.integration));
+            let link =
+                self.read(|documents| rely_on_link(documents, &after.api, &found.integration));
             link.map_err(|error| report.refuse("Unable to create integration", error)).ok()
         });
         let links: Edit = links.collect();
@@ -106,7 +104,7 @@ impl Target<'_> {
             (200, Members::new().set("name", after.api.name.as_str()).set("changes", changes))
         } else {
             if !changes.is_empty() {
-                self.control.catalog.commit(edit.and(links)).await?;
+                self.commit(edit.and(links)).await?;
                 self.deploy_by_itself(api).await?;
             }
             (201, self.api_members(&after.api))

@@ -1,0 +1,72 @@
+//! A call to either version of API Gateway, and how its operations read and change the catalog.
+
+use turnpike_catalog::{Document, Documents, Edit, Key, Prefix, Stored};
+use turnpike_control::wire::{Call, Error, Input};
+use turnpike_control::{Context, Control};
+
+/// A call that has found its operation. Each `VERSION` of the API adds its operations as methods.
+pub(crate) struct GatewayCall<'a, const VERSION: u8> {
+    pub(crate) control: &'a Control,
+    pub(crate) call: &'a Call,
+    pub(crate) body: &'a Input,
+}
+
+impl<'a, const VERSION: u8> GatewayCall<'a, VERSION> {
+    pub(crate) fn new(context: &'a Context) -> Result<Self, Error> {
+        Ok(Self { control: &context.control, call: &context.call, body: &context.input.members })
+    }
+
+    /// Runs `look` on one consistent view of the catalog.
+    pub(crate) fn read<T>(
+        &self,
+        look: impl FnOnce(&Documents<'_>) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        self.control.catalog.read(look)
+    }
+
+    /// The documents directly under a prefix.
+    pub(crate) fn list<T: Document>(&self, prefix: &Prefix<T>) -> Result<Vec<T>, Error> {
+        self.list_below(prefix, |_| Ok(()))
+    }
+
+    /// The documents directly under a prefix, or the error of `parent` if their owner is missing.
+    pub(crate) fn list_below<T: Document, P>(
+        &self,
+        prefix: &Prefix<T>,
+        parent: impl FnOnce(&Documents<'_>) -> Result<P, Error>,
+    ) -> Result<Vec<T>, Error> {
+        self.read(|documents| {
+            parent(documents)?;
+            Ok(values(documents.list(prefix)?))
+        })
+    }
+
+    /// Commits an edit and returns the index of the commit.
+    pub(crate) async fn commit(&self, edit: Edit) -> Result<u64, Error> {
+        Ok(self.control.catalog.commit(edit).await?)
+    }
+
+    /// Commits an edit and waits until every live node serves it.
+    pub(crate) async fn publish(&self, edit: Edit) -> Result<(), Error> {
+        self.control.settle(self.commit(edit).await?).await
+    }
+
+    /// Commits `edit` together with the update of a document, unless the document is unchanged.
+    pub(crate) async fn save<T: Document + PartialEq>(
+        &self,
+        edit: Edit,
+        key: &Key<T>,
+        found: &Stored<T>,
+        changed: &T,
+    ) -> Result<(), Error> {
+        if *changed != found.value {
+            self.commit(edit.update(key, found, changed)).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Documents without their revisions.
+pub(crate) fn values<T>(found: Vec<Stored<T>>) -> Vec<T> {
+    found.into_iter().map(|found| found.value).collect()
+}
