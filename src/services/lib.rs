@@ -7,6 +7,7 @@ pub mod acm;
 pub mod apigateway;
 pub mod apigatewayv2;
 mod blobs;
+mod choices;
 pub mod cloudtrail;
 pub mod cloudwatch;
 pub mod conversion;

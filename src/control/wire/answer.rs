@@ -1,5 +1,6 @@
 //! Answers: a status and a body. AWS leaves out what is not set, and so does [`Members`].
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fmt;
 use std::pin::Pin;
@@ -105,6 +106,15 @@ impl Members {
             Some(value) => self.set(name, value),
             None => self,
         }
+    }
+
+    /// Sets a map if there is one.
+    pub fn some_map<T: Clone + Into<Value>>(
+        self,
+        name: &str,
+        map: Option<&BTreeMap<String, T>>,
+    ) -> Self {
+        self.some(name, map.map(|map| map.clone().into_iter().collect::<Value>()))
     }
 
     /// A member that is there if it is not empty.

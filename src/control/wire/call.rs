@@ -44,6 +44,11 @@ impl Call {
         Query::parse(&self.query).last(name).map(str::to_owned)
     }
 
+    /// The last value of a query parameter. An empty one counts as absent.
+    pub fn non_empty(&self, name: &str) -> Option<String> {
+        self.parameter(name).filter(|text| !text.is_empty())
+    }
+
     /// All values of a query parameter.
     pub fn parameters(&self, name: &str) -> Vec<String> {
         Query::parse(&self.query).all(name).map(str::to_owned).collect()

@@ -67,6 +67,11 @@ impl Input {
         self.member(name).map(text).transpose()
     }
 
+    /// A text member. An empty one counts as absent.
+    pub fn non_empty(&self, name: &str) -> Result<Option<String>, Error> {
+        Ok(self.text(name)?.filter(|text| !text.is_empty()))
+    }
+
     /// Bytes in base64; they may be far longer than a text.
     pub fn blob(&self, name: &str) -> Result<Option<Vec<u8>>, Error> {
         let read = |value: &Value| match value {

@@ -86,8 +86,7 @@ impl Target<'_> {
     /// one.
     pub(super) async fn reject_domain_name_access_association(&self) -> Result<Answer, Error> {
         let required = |name: &str, missing: &str| {
-            let value = self.call.parameter(name).filter(|value| !value.is_empty());
-            value.ok_or_else(|| Error::bad_request(missing))
+            self.call.non_empty(name).ok_or_else(|| Error::bad_request(missing))
         };
         let arn = required(
             "domainNameAccessAssociationArn",

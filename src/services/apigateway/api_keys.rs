@@ -50,7 +50,7 @@ impl Target<'_> {
             plans: Vec::new(),
             value: SealedValue::default(),
         };
-        let value = match body.text("value")?.filter(|value| !value.is_empty()) {
+        let value = match body.non_empty("value")? {
             Some(value) => checked_value(value, MIN_VALUE)?,
             None => make_value(),
         };
@@ -100,7 +100,7 @@ impl Target<'_> {
     /// and named in `warnings`.
     pub(super) async fn get_api_keys(&self) -> Result<Answer, Error> {
         let named = self.call.parameter("name").unwrap_or_default();
-        let customer = self.call.parameter("customerId").filter(|id| !id.is_empty());
+        let customer = self.call.non_empty("customerId");
         let with_values = self.call.parameter("includeValues").as_deref() == Some("true");
         let wanted = |key: &ApiKey| {
             key.name.as_deref().unwrap_or_default().starts_with(&named)

@@ -3,6 +3,7 @@
 
 use super::references::{self, refuse_used};
 use super::{Target, bounded, expressions};
+use crate::choices::option;
 use crate::jwt_configuration;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{
@@ -14,8 +15,6 @@ use turnpike_model::id::{ApiId, AuthorizerId};
 use turnpike_model::rest::{Authorizer, AuthorizerType, JwtConfiguration};
 
 const MISSING: &str = "Invalid Authorizer identifier specified";
-const BAD_TYPE: &str =
-    "Invalid authorizer type specified. Valid options are TOKEN,REQUEST,COGNITO_USER_POOLS,JWT";
 const TYPES: &[&str] = &["TOKEN", "REQUEST", "COGNITO_USER_POOLS", "JWT"];
 const PATHS: &[&str] = &[
     "/authorizerUri",
@@ -51,11 +50,8 @@ impl Target<'_> {
             None => violations.present(false, "createAuthorizerInput.type"),
         }
         violations.check()?;
-        let text = |name: &str| Ok::<_, Error>(body.text(name)?.filter(|text| !text.is_empty()));
-        let kind = kind
-            .as_deref()
-            .and_then(AuthorizerType::parse)
-            .ok_or_else(|| Error::bad_request(BAD_TYPE))?;
+        let text = |name: &str| body.non_empty(name);
+        let kind = option("authorizer type", &kind.unwrap_or_default(), AuthorizerType::NAMES)?;
         let mut authorizer = Authorizer {
             id: AuthorizerId::random(),
             name: name.unwrap_or_default(),
@@ -362,8 +358,7 @@ fn patch(
     match (operation.op, operation.parts().as_slice()) {
         (Replace, ["name"]) => authorizer.name = operation.text().to_owned(),
         (Replace, ["type"]) => {
-            let kind = AuthorizerType::parse(operation.text())
-                .ok_or_else(|| Error::bad_request(BAD_TYPE))?;
+            let kind = option("authorizer type", operation.text(), AuthorizerType::NAMES)?;
             if authorizer.auth_type == auth_type(authorizer.kind) {
                 authorizer.auth_type = auth_type(kind).to_owned();
             }

@@ -28,7 +28,7 @@ impl Target<'_> {
             id: Some(lowercase_alphanumeric(BasePathMapping::ID_LENGTH)),
             base_path: base_path(&self.body.text("basePath")?.unwrap_or_default())?,
             api: ApiId::new(self.body.required("restApiId", mappings::UNKNOWN_API)?),
-            stage: self.body.text("stage")?.filter(|stage| !stage.is_empty()).map(StageName::new),
+            stage: self.body.non_empty("stage")?.map(StageName::new),
             domain,
         };
         let edit = self.read(|documents| mappings::create(documents, &mapping, TAKEN))?;

@@ -166,9 +166,6 @@ pub(super) fn members(canary: &Canary) -> Members {
     Members::new()
         .set("percentTraffic", canary.percent_traffic)
         .set("deploymentId", canary.deployment.as_str())
-        .some(
-            "stageVariableOverrides",
-            canary.stage_variable_overrides.as_ref().map(|map| serde_json::json!(map)),
-        )
+        .some_map("stageVariableOverrides", canary.stage_variable_overrides.as_ref())
         .set("useStageCache", canary.use_stage_cache)
 }

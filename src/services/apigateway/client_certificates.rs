@@ -27,7 +27,7 @@ impl Target<'_> {
     /// Makes a key pair and a self-signed certificate. The private key is sealed in a document of
     /// its own, and no operation shows it.
     pub(super) async fn generate_client_certificate(&self) -> Result<Answer, Error> {
-        let description = self.body.text("description")?.filter(|text| !text.is_empty());
+        let description = self.body.non_empty("description")?;
         let description = bounded(description, "description", MAX_DESCRIPTION)?;
         let tags = super::tagging::read(self.body)?;
         // Each has a second document below it, its key.

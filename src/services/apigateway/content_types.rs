@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::choices::option;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::ContentHandling;
 
@@ -9,9 +10,7 @@ use turnpike_model::rest::ContentHandling;
 pub(crate) fn content_handling(text: Option<&str>) -> Result<Option<ContentHandling>, Error> {
     match text {
         None | Some("") => Ok(None),
-        Some(text) => ContentHandling::parse(text).map(Some).ok_or_else(|| {
-            Error::bad_request("Invalid contentHandling specified. Valid options are CONVERT_TO_BINARY,CONVERT_TO_TEXT")
-        }),
+        Some(text) => option("contentHandling", text, ContentHandling::NAMES).map(Some),
     }
 }
 

@@ -24,7 +24,7 @@ impl Target<'_> {
     pub(super) async fn create_deployment(&self, api: &ApiId) -> Result<Answer, Error> {
         let body = self.body;
         let now = self.control.clock.seconds();
-        let description = body.text("description")?.filter(|text| !text.is_empty());
+        let description = body.non_empty("description")?;
         let deployment = Deployment {
             id: DeploymentId::random(),
             description: bounded(description, "description", MAX_DESCRIPTION)?,
@@ -95,7 +95,7 @@ impl Target<'_> {
             stage_variables::check(variables)?;
             changed.variables.extend(variables.clone());
         }
-        let description = self.body.text("stageDescription")?.filter(|text| !text.is_empty());
+        let description = self.body.non_empty("stageDescription")?;
         if let Some(description) = description {
             changed.description = bounded(Some(description), "description", MAX_DESCRIPTION)?;
         }

@@ -78,8 +78,8 @@ impl Target<'_> {
     /// With `locationStatus=UNDOCUMENTED` lists what has no part, which is found in the API as it
     /// is now.
     pub(super) fn get_documentation_parts(&self, api: &ApiId) -> Result<Answer, Error> {
-        let status = self.call.parameter("locationStatus").filter(|status| !status.is_empty());
-        let parameter = |name| self.call.parameter(name).filter(|text: &String| !text.is_empty());
+        let status = self.call.non_empty("locationStatus");
+        let parameter = |name| self.call.non_empty(name);
         let filter =
             Filter { kind: parameter("type"), name: parameter("name"), path: parameter("path") };
         let mut violations = Violations::new();

@@ -23,9 +23,9 @@ impl Target<'_> {
         let name =
             body.required("documentationVersion", "Documentation version must be specified")?;
         bounded(Some(name.clone()), "documentation version", MAX_NAME)?;
-        let description = body.text("description")?.filter(|text| !text.is_empty());
+        let description = body.non_empty("description")?;
         let description = bounded(description, "description", MAX_DESCRIPTION)?;
-        let stage = body.text("stageName")?.filter(|name| !name.is_empty()).map(StageName::new);
+        let stage = body.non_empty("stageName")?.map(StageName::new);
         let now = self.control.clock.seconds();
         let key = keys::documentation_version(api, &name);
         let (version, edit) = self.read(|documents| {

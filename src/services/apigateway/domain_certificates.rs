@@ -25,7 +25,7 @@ pub(super) struct Given {
 
 /// Reads the members of CreateDomainName.
 pub(super) fn read(body: &Input) -> Result<Given, Error> {
-    let text = |name: &str| Ok::<_, Error>(body.text(name)?.filter(|text| !text.is_empty()));
+    let text = |name: &str| body.non_empty(name);
     let mut certificate = Certificate {
         name: bounded(text("certificateName")?, "certificateName", MAX_NAME)?,
         arn: check_arn(text("certificateArn")?)?,

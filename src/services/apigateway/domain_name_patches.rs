@@ -4,6 +4,7 @@
 use super::domain_certificates::{check_arn, check_name};
 use super::domain_name_checks::POLICIES;
 use super::rest_apis::policy;
+use crate::choices::option;
 use turnpike_control::wire::{Error, Op, Operation, any_of};
 use turnpike_model::rest::{
     Certificate, DomainName, EndpointAccessMode, EndpointType, IpAddressType, MutualTls,
@@ -46,12 +47,8 @@ pub(super) fn patch(domain: &mut DomainName, operation: &Operation) -> Result<()
         }
         (_, ["endpointConfiguration", member @ ..]) => patch_endpoint(domain, operation, member)?,
         (Replace, ["endpointAccessMode"]) => {
-            let mode = EndpointAccessMode::parse(operation.text());
-            domain.endpoint_access_mode = Some(mode.ok_or_else(|| {
-                Error::bad_request(
-                    "Invalid endpointAccessMode specified. Valid options are BASIC,STRICT",
-                )
-            })?);
+            domain.endpoint_access_mode =
+                Some(option("endpointAccessMode", operation.text(), EndpointAccessMode::NAMES)?);
         }
         (Replace, ["managementPolicy"]) if is_private => domain.management_policy = policy(value)?,
         (Replace, ["policy"]) if is_private => domain.policy = policy(value)?,
@@ -62,20 +59,10 @@ pub(super) fn patch(domain: &mut DomainName, operation: &Operation) -> Result<()
             domain.ownership_verification_certificate_arn = check_arn(value)?;
         }
         (Replace, ["routingMode"]) => {
-            domain.routing_mode = RoutingMode::parse(operation.text()).ok_or_else(|| {
-                Error::bad_request(
-                    "Invalid routingMode specified. Valid options are BASE_PATH_MAPPING_ONLY,ROUTING_RULE_ONLY,ROUTING_RULE_THEN_BASE_PATH_MAPPING",
-                )
-            })?;
+            domain.routing_mode = option("routingMode", operation.text(), RoutingMode::NAMES)?;
         }
         (Replace, ["securityPolicy"]) => {
-            if !POLICIES.contains(&operation.text()) {
-                return Err(Error::bad_request(format!(
-                    "Invalid securityPolicy specified. Valid options are {}",
-                    POLICIES.join(",")
-                )));
-            }
-            operation.text().clone_into(&mut domain.security_policy);
+            domain.security_policy = option("securityPolicy", operation.text(), POLICIES)?;
         }
         _ => return Err(any_of(operation, PATHS)),
     }

@@ -71,7 +71,7 @@ fn mutual_tls(body: &Input) -> Result<Option<MutualTls>, Error> {
     let Some(input) = body.object("mutualTlsAuthentication")? else { return Ok(None) };
     Ok(Some(MutualTls {
         truststore_uri: input.text("truststoreUri")?.unwrap_or_default(),
-        truststore_version: input.text("truststoreVersion")?.filter(|version| !version.is_empty()),
+        truststore_version: input.non_empty("truststoreVersion")?,
         warnings: Vec::new(),
     }))
 }
@@ -88,12 +88,10 @@ impl Target<'_> {
     /// with it.
     fn described_domain_name(&self) -> Result<(DomainName, Option<String>), Error> {
         let body = self.body;
-        let text = |name: &str| Ok::<_, Error>(body.text(name)?.filter(|text| !text.is_empty()));
-        let configuration = body.object("endpointConfiguration")?;
-        let (types, address) = match &configuration {
-            Some(input) => (input.texts("types")?, input.text("ipAddressType")?),
-            None => (None, None),
-        };
+        let text = |name: &str| body.non_empty(name);
+        let configuration = body.object("endpointConfiguration")?.unwrap_or_default();
+        let types = configuration.texts("types")?;
+        let address = configuration.text("ipAddressType")?;
         let (security, access, routing) =
             (text("securityPolicy")?, text("endpointAccessMode")?, text("routingMode")?);
         check_members(
@@ -194,7 +192,7 @@ impl Target<'_> {
 
     /// The label of the domain name that the path and `domainNameId` name.
     pub(crate) fn label(&self, name: &str) -> String {
-        let id = self.call.parameter("domainNameId").filter(|id| !id.is_empty());
+        let id = self.call.non_empty("domainNameId");
         label(&name.to_ascii_lowercase(), id.as_deref())
     }
 

@@ -65,7 +65,7 @@ impl Target<'_> {
         kind: &str,
     ) -> Result<Answer, Error> {
         let body = self.body;
-        let status = body.text("statusCode")?.filter(|status| !status.is_empty());
+        let status = body.non_empty("statusCode")?;
         let kind = parse(kind, |violations| {
             if let Some(status) = &status {
                 violations.status_code(status);

@@ -12,6 +12,7 @@ use time::format_description::well_known::Rfc3339;
 use super::merge::{self, Before, Mode, Plan};
 use super::rest_apis::{self, Tags};
 use super::{Target, integrations};
+use crate::choices::option;
 use crate::openapi::import::{self, BasePath, Description, Options, Report};
 use turnpike_catalog::keys;
 use turnpike_control::Context;
@@ -211,16 +212,12 @@ impl Target<'_> {
     }
 
     fn endpoint_type(&self) -> Result<Option<EndpointType>, Error> {
-        let Some(text) =
-            self.call.parameter("endpointConfigurationTypes").filter(|text| !text.is_empty())
-        else {
+        let Some(text) = self.call.non_empty("endpointConfigurationTypes") else {
             return Ok(None);
         };
         if text.contains(',') {
             return Err(Error::bad_request("Cannot create an api with multiple Endpoint Types."));
         }
-        let parsed = EndpointType::parse(&text);
-        let wrong = "Invalid EndpointTypes specified. Valid options are REGIONAL,EDGE,PRIVATE";
-        parsed.map(Some).ok_or_else(|| Error::bad_request(wrong))
+        option("EndpointTypes", &text, EndpointType::NAMES).map(Some)
     }
 }

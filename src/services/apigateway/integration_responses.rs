@@ -201,7 +201,7 @@ pub(super) fn members(status: &str, response: &IntegrationResponse) -> Members {
     Members::new()
         .set("statusCode", status)
         .some("selectionPattern", response.selection_pattern.clone())
-        .some("responseParameters", response.parameters.as_ref().map(|map| serde_json::json!(map)))
-        .some("responseTemplates", response.templates.as_ref().map(|map| serde_json::json!(map)))
+        .some_map("responseParameters", response.parameters.as_ref())
+        .some_map("responseTemplates", response.templates.as_ref())
         .some("contentHandling", response.content_handling.map(ContentHandling::as_str))
 }

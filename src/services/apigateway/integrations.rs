@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::content_types;
 use super::{Place, Target, expressions, integration_responses};
+use crate::choices::option;
 use turnpike_catalog::Stored;
 use turnpike_control::wire::{
     Answer, Error, Input, Members, Op, Operation, Violations, as_boolean, as_number, operations,
@@ -89,18 +90,18 @@ pub(crate) fn read(body: &Input, namespace: &str) -> Result<Integration, Error> 
     check_members(kind.as_deref(), connection.as_deref())?;
     let kind = kind.as_deref().and_then(IntegrationType::parse).unwrap_or(IntegrationType::Mock);
     let is_http = matches!(kind, IntegrationType::Http | IntegrationType::HttpProxy);
-    let uri = body.text("uri")?.filter(|uri| !uri.is_empty());
-    let tls = body.object("tlsConfig")?;
+    let uri = body.non_empty("uri")?;
+    let tls = body.object("tlsConfig")?.unwrap_or_default();
     Ok(Integration {
         kind,
-        http_method: body.text("httpMethod")?.filter(|verb| !verb.is_empty()),
+        http_method: body.non_empty("httpMethod")?,
         uri: if kind == IntegrationType::Mock { None } else { uri },
         connection_type: match connection.as_deref().and_then(ConnectionType::parse) {
             None if is_http => Some(ConnectionType::Internet),
             connection => connection,
         },
-        connection_id: body.text("connectionId")?.filter(|id| !id.is_empty()),
-        credentials: body.text("credentials")?.filter(|role| !role.is_empty()),
+        connection_id: body.non_empty("connectionId")?,
+        credentials: body.non_empty("credentials")?,
         request_parameters: body.strings("requestParameters")?.unwrap_or_default(),
         request_templates: body.optional_strings("requestTemplates")?,
         passthrough: passthrough(body.text("passthroughBehavior")?.as_deref())?,
@@ -111,20 +112,14 @@ pub(crate) fn read(body: &Input, namespace: &str) -> Result<Integration, Error> 
             None => DEFAULT_TIMEOUT,
             Some(millis) => u32::try_from(millis).unwrap_or(u32::MAX),
         },
-        cache_namespace: match body.text("cacheNamespace")? {
-            Some(namespace) if !namespace.is_empty() => namespace,
-            _ => namespace.to_owned(),
-        },
+        cache_namespace: body.non_empty("cacheNamespace")?.unwrap_or_else(|| namespace.to_owned()),
         cache_key_parameters: body.texts("cacheKeyParameters")?.unwrap_or_default(),
-        insecure_skip_verification: match tls {
-            Some(tls) => tls.boolean("insecureSkipVerification")?,
-            None => None,
-        },
+        insecure_skip_verification: tls.boolean("insecureSkipVerification")?,
         transfer_mode: match body.text("responseTransferMode")? {
             None => None,
             Some(mode) => Some(transfer_mode(&mode)?),
         },
-        target: body.text("integrationTarget")?.filter(|target| !target.is_empty()),
+        target: body.non_empty("integrationTarget")?,
         responses: Default::default(),
     })
 }
@@ -153,20 +148,12 @@ fn check_members(kind: Option<&str>, connection: Option<&str>) -> Result<(), Err
 fn passthrough(text: Option<&str>) -> Result<Passthrough, Error> {
     match text {
         None | Some("") => Ok(Passthrough::WhenNoMatch),
-        Some(text) => Passthrough::parse(text).ok_or_else(|| {
-            Error::bad_request(
-                "Invalid passthroughBehavior specified. Valid options are WHEN_NO_MATCH,WHEN_NO_TEMPLATES,NEVER",
-            )
-        }),
+        Some(text) => option("passthroughBehavior", text, Passthrough::NAMES),
     }
 }
 
 fn transfer_mode(text: &str) -> Result<TransferMode, Error> {
-    TransferMode::parse(text).ok_or_else(|| {
-        Error::bad_request(
-            "Invalid responseTransferMode specified. Valid options are BUFFERED,STREAM",
-        )
-    })
+    option("responseTransferMode", text, TransferMode::NAMES)
 }
 
 /// What must be true of an integration, however it came to be so.
@@ -193,17 +180,9 @@ pub(crate) fn check_call(
     if kind == IntegrationType::Mock {
         return Ok(());
     }
-    match method {
-        None => {
-            return Err(Error::bad_request("Enumeration value for HttpMethod must be non-empty"));
-        }
-        Some(verb) if Verb::parse(verb).is_none() => {
-            return Err(Error::bad_request(
-                "Invalid HttpMethod specified. Valid options are GET,PUT,POST,DELETE,PATCH,OPTIONS,HEAD,ANY",
-            ));
-        }
-        Some(_) => {}
-    }
+    let verb = method
+        .ok_or_else(|| Error::bad_request("Enumeration value for HttpMethod must be non-empty"))?;
+    option::<Verb>("HttpMethod", verb, Verb::NAMES)?;
     let uri = uri.unwrap_or_default();
     check_uri(kind, uri)?;
     // Functions can permit the gateway themselves, and nothing else can: it would be called by the
@@ -308,12 +287,8 @@ fn patch(integration: &mut Integration, operation: &Operation) -> Result<(), Err
         (Replace, ["cacheNamespace"]) => integration.cache_namespace = operation.text().to_owned(),
         (Replace, ["connectionId"]) => integration.connection_id = operation.some_text(),
         (Replace, ["connectionType"]) => {
-            let parsed = ConnectionType::parse(operation.text());
-            integration.connection_type = Some(parsed.ok_or_else(|| {
-                Error::bad_request(
-                    "Invalid connectionType specified. Valid options are INTERNET,VPC_LINK",
-                )
-            })?);
+            integration.connection_type =
+                Some(option("connectionType", operation.text(), ConnectionType::NAMES)?);
         }
         (Replace, ["contentHandling"]) => {
             integration.content_handling =
@@ -395,10 +370,7 @@ pub(super) fn members(integration: &Integration) -> Members {
         .some("connectionId", integration.connection_id.clone())
         .some("credentials", integration.credentials.clone())
         .unless_empty("requestParameters", serde_json::json!(integration.request_parameters))
-        .some(
-            "requestTemplates",
-            integration.request_templates.as_ref().map(|map| serde_json::json!(map)),
-        )
+        .some_map("requestTemplates", integration.request_templates.as_ref())
         .set("passthroughBehavior", integration.passthrough.as_str())
         .some("contentHandling", integration.content_handling.map(ContentHandling::as_str))
         .set("timeoutInMillis", integration.timeout_millis)

@@ -152,8 +152,8 @@ fn patch(response: &mut MethodResponse, operation: &Operation) -> Result<(), Err
 pub(super) fn members(status: &str, response: &MethodResponse) -> Members {
     Members::new()
         .set("statusCode", status)
-        .some("responseParameters", response.parameters.as_ref().map(|map| serde_json::json!(map)))
-        .some("responseModels", response.models.as_ref().map(|map| serde_json::json!(map)))
+        .some_map("responseParameters", response.parameters.as_ref())
+        .some_map("responseModels", response.models.as_ref())
 }
 
 /// Models that are named must exist, and go on existing until the commit.

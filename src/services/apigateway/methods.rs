@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::method_responses::{self, ONLY_MAP_OPERATIONS};
 use super::{Place, Target, expressions, find_resource, integrations, request_validators};
+use crate::choices::option;
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{
     Answer, Error, Members, Op, Operation, as_boolean, operations, patched,
@@ -11,8 +12,6 @@ use turnpike_control::wire::{
 use turnpike_model::id::{ApiId, AuthorizerId, RequestValidatorId};
 use turnpike_model::rest::{AuthorizationType, AuthorizerType, Flags, Method, Verb};
 
-const BAD_VERB: &str =
-    "Invalid HttpMethod specified. Valid options are GET,PUT,POST,DELETE,PATCH,OPTIONS,HEAD,ANY";
 const NO_AUTHORIZER: &str = "Invalid authorizer ID specified. Setting the authorization type to CUSTOM or COGNITO_USER_POOLS requires a valid authorizer.";
 /// Maximum number of authorization scopes of a method.
 const MAX_SCOPES: usize = 100;
@@ -27,18 +26,18 @@ impl Target<'_> {
         let find =
             |documents: &Documents<'_>| find_resource(documents, &place.api, &place.resource);
         self.read(find)?;
-        let verb = Verb::parse(&place.verb).ok_or_else(|| Error::bad_request(BAD_VERB))?;
+        let verb = option("HttpMethod", &place.verb, Verb::NAMES)?;
         let body = self.body;
         let mut method = Method {
             verb,
             authorization_type: authorization_type(
                 &body.text("authorizationType")?.unwrap_or_default(),
             )?,
-            authorizer_id: body.text("authorizerId")?.filter(|id| !id.is_empty()),
+            authorizer_id: body.non_empty("authorizerId")?,
             authorization_scopes: body.texts("authorizationScopes")?.unwrap_or_default(),
             api_key_required: body.boolean("apiKeyRequired")?.unwrap_or_default(),
-            request_validator_id: body.text("requestValidatorId")?.filter(|id| !id.is_empty()),
-            operation_name: body.text("operationName")?.filter(|name| !name.is_empty()),
+            request_validator_id: body.non_empty("requestValidatorId")?,
+            operation_name: body.non_empty("operationName")?,
             request_parameters: body.flags("requestParameters")?.unwrap_or_default(),
             request_models: body.strings("requestModels")?.unwrap_or_default(),
             responses: Default::default(),
@@ -90,11 +89,7 @@ impl Target<'_> {
 
 /// A type of authorization, in letters of either case.
 fn authorization_type(text: &str) -> Result<AuthorizationType, Error> {
-    AuthorizationType::parse(&text.to_ascii_uppercase()).ok_or_else(|| {
-        Error::bad_request(
-            "Invalid authorization type specified. Valid options are NONE,AWS_IAM,CUSTOM,COGNITO_USER_POOLS,JWT",
-        )
-    })
+    option("authorization type", &text.to_ascii_uppercase(), AuthorizationType::NAMES)
 }
 
 /// AWS ignores an authorizer where none is used.

@@ -37,7 +37,7 @@ impl Target<'_> {
                 "Invalid content type specified: {content_type}"
             )));
         }
-        let description = body.text("description")?.filter(|text| !text.is_empty());
+        let description = body.non_empty("description")?;
         let model = Model {
             id: lowercase_alphanumeric(6),
             name,

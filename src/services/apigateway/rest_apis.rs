@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::{Target, bounded, clones, mappings, plan_stages};
+use crate::choices::option;
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::{
     Answer, Error, Input, Members, Op, Operation, Page, Violations, as_boolean, operations, patched,
@@ -37,20 +38,14 @@ impl Target<'_> {
         }
         let source = body.text("apiKeySource")?;
         let mode = body.text("endpointAccessMode")?;
-        let compression = match body.integer("minimumCompressionSize")? {
-            None => None,
-            Some(size) => Some(
-                u32::try_from(size)
-                    .ok()
-                    .filter(|size| *size <= MAX_COMPRESSION)
-                    .ok_or_else(|| Error::bad_request(BAD_COMPRESSION))?,
-            ),
-        };
+        let fitting = |size| u32::try_from(size).ok().filter(|size| *size <= MAX_COMPRESSION);
+        let read = |size| fitting(size).ok_or_else(|| Error::bad_request(BAD_COMPRESSION));
+        let compression = body.integer("minimumCompressionSize")?.map(read).transpose()?;
         let mut api = RestApi {
             id: ApiId::random(),
             name,
             description: bounded(description, "description", MAX_DESCRIPTION)?,
-            version: body.text("version")?.filter(|text| !text.is_empty()),
+            version: body.non_empty("version")?,
             created: self.control.clock.seconds(),
             api_key_source: source
                 .as_deref()
@@ -59,8 +54,8 @@ impl Target<'_> {
             binary_media_types: body.texts("binaryMediaTypes")?.unwrap_or_default(),
             minimum_compression_size: compression,
             endpoint,
-            policy: resource_policy(body.text("policy")?.filter(|text| !text.is_empty()))?,
-            security_policy: body.text("securityPolicy")?.filter(|text| !text.is_empty()),
+            policy: resource_policy(body.non_empty("policy")?)?,
+            security_policy: body.non_empty("securityPolicy")?,
             endpoint_access_mode: mode.as_deref().and_then(EndpointAccessMode::parse),
             disable_execute_api_endpoint: body
                 .boolean("disableExecuteApiEndpoint")?
@@ -69,7 +64,7 @@ impl Target<'_> {
             root: ResourceId::random_root(),
         };
         let root = Resource { id: api.root.clone(), parent: None, path_part: String::new() };
-        let edit = match body.text("cloneFrom")?.filter(|id| !id.is_empty()).map(ApiId::new) {
+        let edit = match body.non_empty("cloneFrom")?.map(ApiId::new) {
             Some(source) => self.read(|documents| {
                 let source = self.find_api(documents, &source)?.value;
                 take_over(&mut api, &source, body)?;
@@ -88,15 +83,10 @@ impl Target<'_> {
 
     /// The endpoint that is asked for; all violations of the model are told first.
     fn endpoint(&self) -> Result<Endpoint, Error> {
-        let configuration = self.body.object("endpointConfiguration")?;
-        let (types, address, ids) = match &configuration {
-            Some(input) => (
-                input.texts("types")?,
-                input.text("ipAddressType")?,
-                input.texts("vpcEndpointIds")?,
-            ),
-            None => (None, None, None),
-        };
+        let input = self.body.object("endpointConfiguration")?.unwrap_or_default();
+        let types = input.texts("types")?;
+        let address = input.text("ipAddressType")?;
+        let ids = input.texts("vpcEndpointIds")?;
         if ids.as_ref().is_some_and(|ids| !ids.is_empty())
             && types.as_ref().is_none_or(|types| types.iter().all(|kind| kind != "PRIVATE"))
         {
@@ -323,19 +313,11 @@ fn patch(api: &mut RestApi, operation: &Operation) -> Result<(), Error> {
         (Replace, ["policy"]) => api.policy = resource_policy(operation.some_text())?,
         (Replace, ["securityPolicy"]) => api.security_policy = operation.some_text(),
         (Replace, ["endpointAccessMode"]) => {
-            let mode = EndpointAccessMode::parse(operation.text());
-            api.endpoint_access_mode = Some(mode.ok_or_else(|| {
-                Error::bad_request(
-                    "Invalid endpointAccessMode specified. Valid options are BASIC,STRICT",
-                )
-            })?);
+            api.endpoint_access_mode =
+                Some(option("endpointAccessMode", operation.text(), EndpointAccessMode::NAMES)?);
         }
         (Replace, ["apiKeySource"]) => {
-            api.api_key_source = ApiKeySource::parse(operation.text()).ok_or_else(|| {
-                Error::bad_request(
-                    "Invalid apiKeySource specified. Valid options are HEADER,AUTHORIZER",
-                )
-            })?;
+            api.api_key_source = option("apiKeySource", operation.text(), ApiKeySource::NAMES)?;
         }
         (Replace, ["disableExecuteApiEndpoint"]) => {
             api.disable_execute_api_endpoint = as_boolean(operation)
@@ -398,11 +380,7 @@ fn patch_endpoint(
     use Op::{Add, Remove, Replace};
     match (operation.op, member) {
         (Replace, ["types", _]) => {
-            endpoint.kind = EndpointType::parse(operation.text()).ok_or_else(|| {
-                Error::bad_request(
-                    "Invalid EndpointTypes specified. Valid options are REGIONAL,EDGE,PRIVATE",
-                )
-            })?;
+            endpoint.kind = option("EndpointTypes", operation.text(), EndpointType::NAMES)?;
             if endpoint.kind == EndpointType::Private {
                 endpoint.ip_address_type = IpAddressType::Dualstack;
             }

@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::client_certificates::rely_on_certificate;
 use super::stage_variables;
 use super::{Target, bounded, canary, mappings, method_settings, plan_stages};
+use crate::choices::option;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Op, Operation, as_boolean, operations};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
@@ -33,7 +34,7 @@ impl Target<'_> {
         let deployment = DeploymentId::new(self.body.required("deploymentId", NO_DEPLOYMENT)?);
         let mut stage = new(self, StageName::new(name), deployment.clone(), "description")?;
         if let Some(settings) = self.body.object("canarySettings")? {
-            let named = settings.text("deploymentId")?.filter(|id| !id.is_empty());
+            let named = settings.non_empty("deploymentId")?;
             stage.canary =
                 Some(canary::read(&settings, named.map_or(deployment, DeploymentId::new))?);
         }
@@ -165,10 +166,10 @@ pub(super) fn new(
     }
     let variables = body.strings("variables")?.unwrap_or_default();
     stage_variables::check(&variables)?;
-    let description = body.text(description)?.filter(|text| !text.is_empty());
-    let size = body.text("cacheClusterSize")?.filter(|size| !size.is_empty());
+    let description = body.non_empty(description)?;
+    let size = body.non_empty("cacheClusterSize")?;
     let enabled = body.boolean("cacheClusterEnabled")?.unwrap_or_default();
-    let text = |name: &str| Ok::<_, Error>(body.text(name)?.filter(|text| !text.is_empty()));
+    let text = |name: &str| body.non_empty(name);
     Ok(Stage {
         name,
         deployment,
@@ -227,13 +228,7 @@ fn default_cache_size() -> String {
 }
 
 fn cache_size(size: Option<String>) -> Result<Option<String>, Error> {
-    match size {
-        Some(size) if !CACHE_SIZES.contains(&size.as_str()) => Err(Error::bad_request(format!(
-            "Invalid cacheClusterSize specified. Valid options are {}",
-            CACHE_SIZES.join(",")
-        ))),
-        size => Ok(size),
-    }
+    size.map(|size| option("cacheClusterSize", &size, CACHE_SIZES)).transpose()
 }
 
 /// What of a stage can be patched, and how.

@@ -124,7 +124,7 @@ impl Target<'_> {
 
     /// The certificate that is shown to the backend must exist.
     fn check_client_certificate(&self, documents: &Documents<'_>) -> Result<(), Error> {
-        let named = self.body.text("clientCertificateId")?.filter(|id| !id.is_empty());
+        let named = self.body.non_empty("clientCertificateId")?;
         match named.map(|id| keys::client_certificate(&ClientCertificateId::new(id))) {
             Some(key) if !documents.exists(&key) => {
                 Err(Error::not_found(client_certificates::MISSING))

@@ -46,7 +46,7 @@ impl Target<'_> {
         days: Window,
     ) -> Result<(Vec<Told>, Option<String>), Error> {
         let plan = self.read(|documents| usage_plans::find(documents, id))?.value;
-        let (keys, position) = match self.call.parameter("keyId").filter(|key| !key.is_empty()) {
+        let (keys, position) = match self.call.non_empty("keyId") {
             Some(key) => (vec![ApiKeyId::new(key)], None),
             None => {
                 let prefix = keys::usage_plan_keys(id);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::bounded;
 use super::plan_stages::unknown;
-use super::usage_plan_quotas::{QuotaParts, bad_period};
+use super::usage_plan_quotas::{QuotaParts, read_period};
 use turnpike_control::wire::{Error, Input, Op, Operation, any_of, as_number};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{ApiStage, Quota, QuotaPeriod, Throttle, UsagePlan, Verb};
@@ -124,9 +124,7 @@ pub(super) fn patch(draft: &mut Draft, operation: &Operation) -> Result<(), Erro
         (Remove, ["productCode"]) => plan.product_code = None,
         (Add | Replace, ["quota", "limit"]) => quota.limit = Some(as_number(operation)?),
         (Add | Replace, ["quota", "offset"]) => quota.offset = Some(as_number(operation)?),
-        (Add | Replace, ["quota", "period"]) => {
-            quota.period = Some(QuotaPeriod::parse(operation.text()).ok_or_else(bad_period)?);
-        }
+        (Add | Replace, ["quota", "period"]) => quota.period = Some(read_period(operation.text())?),
         (Remove, ["quota"]) => *quota = QuotaParts::default(),
         (Add | Replace, ["throttle", limit @ ("rateLimit" | "burstLimit")]) => {
             set(plan.throttle.get_or_insert_default(), limit, operation)?;

@@ -1,5 +1,6 @@
 //! Quotas of usage plans, as they are asked for: in parts, of which some may come later.
 
+use crate::choices::option;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::{Quota, QuotaPeriod};
 
@@ -34,10 +35,7 @@ impl QuotaParts {
                 Error::bad_request(format!("Usage Plan quota {what} must not be negative"))
             })
         };
-        let period = match period {
-            None => None,
-            Some(text) => Some(QuotaPeriod::parse(text).ok_or_else(bad_period)?),
-        };
+        let period = period.map(read_period).transpose()?;
         let parts =
             Self { limit: number(limit, "limit")?, offset: number(offset, "offset")?, period };
         // Something was asked for, if only an empty quota: what is missing is told.
@@ -79,9 +77,7 @@ fn offset_beyond(last: u64, period: QuotaPeriod) -> Error {
     ))
 }
 
-/// AWS's refusal of a period that is none.
-pub(super) fn bad_period() -> Error {
-    Error::bad_request(
-        "Invalid Usage Plan quota period specified. Valid options are DAY,WEEK,MONTH",
-    )
+/// Reads the name of a period.
+pub(super) fn read_period(text: &str) -> Result<QuotaPeriod, Error> {
+    option("Usage Plan quota period", text, QuotaPeriod::NAMES)
 }

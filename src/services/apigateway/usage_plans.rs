@@ -1,7 +1,5 @@
 //! Usage plans: CreateUsagePlan, GetUsagePlans, GetUsagePlan, UpdateUsagePlan, DeleteUsagePlan.
 
-use std::collections::BTreeMap;
-
 use serde_json::Value;
 
 use super::tagging::{Shown, show};
@@ -26,7 +24,7 @@ impl Target<'_> {
         let plan = UsagePlan {
             id: UsagePlanId::random(),
             name: body.required("name", "Usage Plan name must be specified")?,
-            description: body.text("description")?.filter(|text| !text.is_empty()),
+            description: body.non_empty("description")?,
             product_code: None,
             created: now,
             api_stages: body
@@ -72,7 +70,7 @@ impl Target<'_> {
                 position,
             )
         };
-        let Some(key) = self.call.parameter("keyId").filter(|key| !key.is_empty()) else {
+        let Some(key) = self.call.non_empty("keyId") else {
             let (plans, position) = self
                 .page(&keys::usage_plans(), |plan| plan.id.as_str(), |plan| Ok(Some(plan)))
                 .await?;
@@ -156,10 +154,7 @@ pub(super) fn find(
 fn api_stage(input: &Input) -> Result<ApiStage, Error> {
     // The letters `%s` are AWS's.
     let incomplete = "Invalid API Stage {api: %s, stage: %s} specified for usageplan %s";
-    let throttle = match input.object("throttle")? {
-        None => BTreeMap::new(),
-        Some(methods) => throttles(&methods)?,
-    };
+    let throttle = throttles(&input.object("throttle")?.unwrap_or_default())?;
     Ok(ApiStage {
         api: ApiId::new(input.required("apiId", incomplete)?),
         stage: StageName::new(input.required("stage", incomplete)?),

@@ -31,7 +31,7 @@ impl Target<'_> {
         if let Some(bad) = target_arns.iter().find(|target| !is_balancer(target)) {
             return Err(Error::bad_request(format!("Invalid ARN. ARN is not well formed {bad}")));
         }
-        let description = self.body.text("description")?.filter(|text| !text.is_empty());
+        let description = self.body.non_empty("description")?;
         let link = VpcLink {
             id: VpcLinkId::random(),
             name: bounded(Some(name), "name", MAX_NAME)?.unwrap_or_default(),

@@ -63,7 +63,7 @@ impl Target<'_> {
         let (changed, edit) = self.read(|documents| {
             let found = find(documents, name, id)?;
             let mut changed = found.value.clone();
-            if let Some(api) = self.body.text("apiId")?.filter(|api| !api.is_empty()) {
+            if let Some(api) = self.body.non_empty("apiId")? {
                 changed.api = ApiId::new(api);
             }
             apply(&mut changed, self.body)?;
@@ -102,7 +102,7 @@ fn apply(mapping: &mut BasePathMapping, body: &Input) -> Result<(), Error> {
     if let Some(key) = body.text("apiMappingKey")? {
         mapping.base_path = mapping_key(key)?;
     }
-    if let Some(stage) = body.text("stage")?.filter(|stage| !stage.is_empty()) {
+    if let Some(stage) = body.non_empty("stage")? {
         mapping.stage = Some(StageName::new(stage));
     }
     Ok(())

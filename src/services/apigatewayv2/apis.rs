@@ -109,12 +109,7 @@ impl Target<'_> {
         if let Some(flag) = self.body.boolean("disableSchemaValidation")? {
             api.disable_schema_validation = Some(flag);
         }
-        changes.choice(
-            "ipAddressType",
-            &mut api.ip_address_type,
-            IpAddressType::parse,
-            IpAddressType::NAMES,
-        )?;
+        changes.choice("ipAddressType", &mut api.ip_address_type, IpAddressType::NAMES)?;
         check(api)
     }
 

@@ -6,6 +6,9 @@
 
 use std::collections::BTreeMap;
 
+use serde::de::DeserializeOwned;
+
+use crate::choices::named;
 use turnpike_control::wire::{Error, Input};
 use turnpike_model::http::Protocol;
 use turnpike_model::rest::{Flags, Strings};
@@ -45,30 +48,28 @@ impl Changes<'_> {
     }
 
     /// One of AWS's names for something.
-    pub(super) fn choice<T>(
+    pub(super) fn choice<T: DeserializeOwned>(
         &self,
         name: &str,
         field: &mut T,
-        parse: impl Fn(&str) -> Option<T>,
         names: &[&str],
     ) -> Result<(), Error> {
         if let Some(text) = self.0.text(name)? {
-            *field = parse(&text).ok_or_else(|| not_one_of(name, names))?;
+            *field = named(&text, names).ok_or_else(|| not_one_of(name, names))?;
         }
         Ok(())
     }
 
     /// One of AWS's names for something that may be absent: an empty one takes it away.
-    pub(super) fn some_choice<T>(
+    pub(super) fn some_choice<T: DeserializeOwned>(
         &self,
         name: &str,
         field: &mut Option<T>,
-        parse: impl Fn(&str) -> Option<T>,
         names: &[&str],
     ) -> Result<(), Error> {
         match self.0.text(name)? {
             Some(text) if text.is_empty() => *field = None,
-            Some(text) => *field = Some(parse(&text).ok_or_else(|| not_one_of(name, names))?),
+            Some(_) => self.choice(name, field, names)?,
             None => {}
         }
         Ok(())

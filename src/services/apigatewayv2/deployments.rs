@@ -29,7 +29,7 @@ impl Target<'_> {
             auto_deployed: false,
         };
         Changes(self.body).text("description", &mut deployment.description, MAX_DESCRIPTION)?;
-        let name = self.body.text("stageName")?.filter(|name| !name.is_empty()).map(StageName::new);
+        let name = self.body.non_empty("stageName")?.map(StageName::new);
         let edit = self.read(|documents| {
             let found = find_api(documents, api)?;
             let edit = Edit::new().require(&keys::api(api));

@@ -134,7 +134,7 @@ fn apply(domain: &mut DomainName, body: &Input) -> Result<(), Error> {
         }
     }
     if let Some(trust) = body.object("mutualTlsAuthentication")? {
-        let text = |name: &str| Ok::<_, Error>(trust.text(name)?.filter(|text| !text.is_empty()));
+        let text = |name: &str| trust.non_empty(name);
         // An empty address takes the truststore away.
         domain.mutual_tls = match text("truststoreUri")? {
             Some(truststore_uri) => Some(MutualTls {
@@ -155,7 +155,7 @@ fn apply(domain: &mut DomainName, body: &Input) -> Result<(), Error> {
 
 /// Does to a domain name what its configuration says.
 fn configure(domain: &mut DomainName, input: &Input) -> Result<(), Error> {
-    let text = |name: &str| Ok::<_, Error>(input.text(name)?.filter(|text| !text.is_empty()));
+    let text = |name: &str| input.non_empty(name);
     if domain.has(EndpointType::Edge) || text("endpointType")?.as_deref() == Some("EDGE") {
         return Err(Error::bad_request(domain_name_lookup::ONLY_REGIONAL));
     }
@@ -164,15 +164,8 @@ fn configure(domain: &mut DomainName, input: &Input) -> Result<(), Error> {
         return Err(not_one_of("endpointType", &["REGIONAL", "EDGE"]));
     }
     let changes = Changes(input);
-    let policy = &mut domain.security_policy;
-    let known = |text: &str| SECURITY_POLICIES.contains(&text).then(|| text.to_owned());
-    changes.choice("securityPolicy", policy, known, SECURITY_POLICIES)?;
-    changes.choice(
-        "ipAddressType",
-        &mut domain.ip_address_type,
-        IpAddressType::parse,
-        IpAddressType::NAMES,
-    )?;
+    changes.choice("securityPolicy", &mut domain.security_policy, SECURITY_POLICIES)?;
+    changes.choice("ipAddressType", &mut domain.ip_address_type, IpAddressType::NAMES)?;
     if let Some(arn) = text("certificateArn")? {
         domain.regional_certificate.arn = check_arn(Some(arn))?;
         domain.regional_certificate.uploaded = None;

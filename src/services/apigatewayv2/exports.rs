@@ -21,7 +21,7 @@ impl Target<'_> {
         self.choice("exportVersion", &["1.0"])?;
         let is_yaml = self.choice("outputType", &["JSON", "YAML"])? == "YAML";
         let with_extensions = self.choice("includeExtensions", &["true", "false"])? == "true";
-        let stage = self.call.parameter("stageName").filter(|name| !name.is_empty());
+        let stage = self.call.non_empty("stageName");
         let mut snapshot = match &stage {
             Some(stage) => {
                 crate::apigateway::exports::deployed_v2(self.control, api, &StageName::new(stage))?

@@ -9,7 +9,7 @@ use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_mapping::pattern::Pattern;
 use turnpike_model::http::{Api, DEFAULT, Integration, IntegrationResponse, Protocol};
 use turnpike_model::id::{ApiId, IntegrationId, IntegrationResponseId};
-use turnpike_model::rest::{ContentHandling, Strings};
+use turnpike_model::rest::ContentHandling;
 
 const WHAT: &str = "IntegrationResponse";
 /// Maximum number of integration responses of an integration.
@@ -160,7 +160,7 @@ fn refuse_taken(
 
 /// The new integration response that a body describes, not yet checked.
 pub(super) fn read(body: &Input) -> Result<IntegrationResponse, Error> {
-    let key = body.text("integrationResponseKey")?.filter(|key| !key.is_empty());
+    let key = body.non_empty("integrationResponseKey")?;
     let mut response = IntegrationResponse {
         id: IntegrationResponseId::random(),
         key: key.ok_or_else(|| missing("integrationResponseKey"))?,
@@ -178,12 +178,7 @@ fn apply(response: &mut IntegrationResponse, body: &Input) -> Result<(), Error> 
     let changes = Changes(body);
     changes.always("integrationResponseKey", &mut response.key, MAX_KEY)?;
     let handling = &mut response.content_handling;
-    changes.some_choice(
-        "contentHandlingStrategy",
-        handling,
-        ContentHandling::parse,
-        ContentHandling::NAMES,
-    )?;
+    changes.some_choice("contentHandlingStrategy", handling, ContentHandling::NAMES)?;
     if body.has("responseParameters") {
         changes
             .merged("responseParameters", response.response_parameters.get_or_insert_default())?;
@@ -236,13 +231,12 @@ fn pattern(key: &str) -> Option<&str> {
 }
 
 fn members(response: &IntegrationResponse) -> Members {
-    let map = |map: &Strings| serde_json::json!(map);
     Members::new()
         .some("contentHandlingStrategy", response.content_handling.map(ContentHandling::as_str))
         .set("integrationResponseId", response.id.as_str())
         .set("integrationResponseKey", response.key.as_str())
-        .some("responseParameters", response.response_parameters.as_ref().map(map))
-        .some("responseTemplates", response.response_templates.as_ref().map(map))
+        .some_map("responseParameters", response.response_parameters.as_ref())
+        .some_map("responseTemplates", response.response_templates.as_ref())
         .some("templateSelectionExpression", response.template_selection_expression.clone())
 }
 

@@ -162,21 +162,11 @@ fn apply(protocol: Protocol, integration: &mut Integration, body: &Input) -> Res
         Protocol::Http => apply_http(integration, body)?,
         Protocol::WebSocket => changes.refuse(OF_HTTP_APIS)?,
     }
-    changes.choice(
-        "integrationType",
-        &mut integration.kind,
-        IntegrationType::parse,
-        IntegrationType::NAMES,
-    )?;
+    changes.choice("integrationType", &mut integration.kind, IntegrationType::NAMES)?;
     changes.text("description", &mut integration.description, MAX_DESCRIPTION)?;
     changes.text("integrationMethod", &mut integration.method, MAX_NAME)?;
     changes.text("integrationUri", &mut integration.uri, MAX_URI)?;
-    changes.choice(
-        "connectionType",
-        &mut integration.connection_type,
-        ConnectionType::parse,
-        ConnectionType::NAMES,
-    )?;
+    changes.choice("connectionType", &mut integration.connection_type, ConnectionType::NAMES)?;
     changes.text("connectionId", &mut integration.connection_id, MAX_NAME)?;
     changes.text("credentialsArn", &mut integration.credentials, MAX_URI)?;
     if let Some(version) = body.text("payloadFormatVersion")? {
@@ -189,19 +179,9 @@ fn apply(protocol: Protocol, integration: &mut Integration, body: &Input) -> Res
     changes.map("requestTemplates", &mut integration.request_templates)?;
     let selection = &mut integration.template_selection_expression;
     changes.text("templateSelectionExpression", selection, MAX_NAME)?;
-    changes.choice(
-        "passthroughBehavior",
-        &mut integration.passthrough,
-        Passthrough::parse,
-        Passthrough::NAMES,
-    )?;
+    changes.choice("passthroughBehavior", &mut integration.passthrough, Passthrough::NAMES)?;
     let handling = &mut integration.content_handling;
-    changes.some_choice(
-        "contentHandlingStrategy",
-        handling,
-        ContentHandling::parse,
-        ContentHandling::NAMES,
-    )?;
+    changes.some_choice("contentHandlingStrategy", handling, ContentHandling::NAMES)?;
     if let Some(millis) = body.integer("timeoutInMillis")? {
         integration.timeout_millis = u32::try_from(millis).unwrap_or(u32::MAX);
     }
@@ -218,12 +198,7 @@ fn apply(protocol: Protocol, integration: &mut Integration, body: &Input) -> Res
 
 /// The members that only HTTP APIs have. The mappings of a status are replaced together.
 fn apply_http(integration: &mut Integration, body: &Input) -> Result<(), Error> {
-    Changes(body).some_choice(
-        "integrationSubtype",
-        &mut integration.subtype,
-        Subtype::parse,
-        Subtype::NAMES,
-    )?;
+    Changes(body).some_choice("integrationSubtype", &mut integration.subtype, Subtype::NAMES)?;
     let Some(given) = body.object("responseParameters")? else { return Ok(()) };
     let mut all = integration.response_parameters.take().unwrap_or_default();
     for (status, _) in given.entries()? {
@@ -311,7 +286,6 @@ pub(super) fn check_templates(templates: Option<&Strings>) -> Result<(), Error> 
 fn members(protocol: Protocol, integration: &Integration) -> Members {
     let has_templates =
         protocol == Protocol::WebSocket || !http_integrations::is_proxy(integration);
-    let map = |map: &Strings| serde_json::json!(map);
     let tls = integration.server_name_to_verify.as_ref();
     Members::new()
         .some("apiGatewayManaged", integration.is_managed.then_some(true))
@@ -328,8 +302,8 @@ fn members(protocol: Protocol, integration: &Integration) -> Members {
         .some("integrationUri", integration.uri.clone())
         .some("passthroughBehavior", has_templates.then_some(integration.passthrough.as_str()))
         .set("payloadFormatVersion", integration.payload_format_version.as_str())
-        .some("requestParameters", integration.request_parameters.as_ref().map(map))
-        .some("requestTemplates", integration.request_templates.as_ref().map(map))
+        .some_map("requestParameters", integration.request_parameters.as_ref())
+        .some_map("requestTemplates", integration.request_templates.as_ref())
         .unless_empty("responseParameters", serde_json::json!(integration.response_parameters))
         .some("templateSelectionExpression", integration.template_selection_expression.clone())
         .set("timeoutInMillis", integration.timeout_millis)

@@ -154,5 +154,5 @@ fn apply(page: &mut EndpointPage, body: &Input) -> Result<(), Error> {
         let shape: Vec<_> = OVERRIDES.iter().filter(|(name, _)| given.has(name)).cloned().collect();
         page.overrides = texts(&given, &shape)?;
     }
-    Changes(body).choice("tryItState", &mut page.try_it, TryIt::parse, TryIt::NAMES)
+    Changes(body).choice("tryItState", &mut page.try_it, TryIt::NAMES)
 }

@@ -22,7 +22,7 @@ impl Target<'_> {
         api: &ApiId,
         route: &RouteId,
     ) -> Result<Answer, Error> {
-        let key = self.body.text("routeResponseKey")?.filter(|key| !key.is_empty());
+        let key = self.body.non_empty("routeResponseKey")?;
         let mut response = RouteResponse {
             id: RouteResponseId::random(),
             key: key.ok_or_else(|| missing("routeResponseKey"))?,
@@ -151,10 +151,7 @@ fn apply(response: &mut RouteResponse, body: &Input) -> Result<(), Error> {
 fn members(response: &RouteResponse) -> Members {
     Members::new()
         .some("modelSelectionExpression", response.model_selection_expression.clone())
-        .some(
-            "responseModels",
-            response.response_models.as_ref().map(|models| serde_json::json!(models)),
-        )
+        .some_map("responseModels", response.response_models.as_ref())
         .some("responseParameters", response.response_parameters.as_ref().map(constraints))
         .set("routeResponseId", response.id.as_str())
         .set("routeResponseKey", response.key.as_str())

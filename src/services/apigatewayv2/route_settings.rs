@@ -82,7 +82,7 @@ pub(super) fn default(protocol: Protocol) -> RouteSettings {
 /// Reads settings: they are whole, whatever was said of them.
 fn read(protocol: Protocol, input: &Input) -> Result<RouteSettings, Error> {
     let default = default(protocol);
-    let level = match input.text("loggingLevel")?.filter(|level| !level.is_empty()) {
+    let level = match input.non_empty("loggingLevel")? {
         Some(level) => Some(
             LoggingLevel::parse(&level)
                 .ok_or_else(|| not_one_of("loggingLevel", LoggingLevel::NAMES))?,

@@ -152,8 +152,7 @@ pub(super) fn apply(api: &Api, route: &mut Route, body: &Input) -> Result<(), Er
     changes.flag("apiKeyRequired", &mut route.api_key_required)?;
     let is_http = api.protocol == Protocol::Http;
     let types = if is_http { AuthorizationType::NAMES } else { AUTHORIZATION_TYPES };
-    let parse = |text: &str| AuthorizationType::parse(text).filter(|_| types.contains(&text));
-    changes.choice("authorizationType", &mut route.authorization, parse, types)?;
+    changes.choice("authorizationType", &mut route.authorization, types)?;
     if is_http && route.authorization != AuthorizationType::Jwt {
         route.authorization_scopes.clear();
     }
@@ -281,10 +280,7 @@ fn members(route: &Route) -> Members {
         .some("authorizerId", route.authorizer.as_ref().map(AuthorizerId::as_str))
         .some("modelSelectionExpression", route.model_selection_expression.clone())
         .some("operationName", route.operation_name.clone())
-        .some(
-            "requestModels",
-            route.request_models.as_ref().map(|models| serde_json::json!(models)),
-        )
+        .some_map("requestModels", route.request_models.as_ref())
         .some("requestParameters", route.request_parameters.as_ref().map(constraints))
         .set("routeId", route.id.as_str())
         .set("routeKey", route.key.as_str())

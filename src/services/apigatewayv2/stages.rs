@@ -260,7 +260,7 @@ fn apply(protocol: Protocol, stage: &mut Stage, body: &Input) -> Result<(), Erro
         return Err(not_for("accessPolicyId", protocol));
     }
     changes.flag("autoDeploy", &mut stage.auto_deploy)?;
-    if let Some(id) = body.text("deploymentId")?.filter(|id| !id.is_empty()) {
+    if let Some(id) = body.non_empty("deploymentId")? {
         if stage.auto_deploy {
             return Err(deploys_itself(&stage.name));
         }
@@ -281,7 +281,7 @@ fn apply(protocol: Protocol, stage: &mut Stage, body: &Input) -> Result<(), Erro
 
 /// Reads where and how accesses are logged; an object without anything in it is nothing.
 fn access_log(input: &Input) -> Result<Option<AccessLog>, Error> {
-    let text = |name: &str, longest| match input.text(name)?.filter(|text| !text.is_empty()) {
+    let text = |name: &str, longest| match input.non_empty(name)? {
         Some(text) => bounded(name, text, longest).map(Some),
         None => Ok::<_, Error>(None),
     };

@@ -26,18 +26,11 @@ pub(super) fn apply(body: &Input, version: &mut Version) -> Result<(), Error> {
         bounded(&mut violations, memory, "memorySize", 128, 10_240);
         version.memory = u32::try_from(memory).unwrap_or_default();
     }
-    if let Some(size) = body
-        .object("EphemeralStorage")?
-        .map(|storage| storage.integer("Size"))
-        .transpose()?
-        .flatten()
-    {
+    if let Some(size) = body.object("EphemeralStorage")?.unwrap_or_default().integer("Size")? {
         bounded(&mut violations, size, "ephemeralStorage.size", 512, 10_240);
         version.ephemeral_storage = u32::try_from(size).unwrap_or_default();
     }
-    if let Some(mode) =
-        body.object("TracingConfig")?.map(|tracing| tracing.text("Mode")).transpose()?.flatten()
-    {
+    if let Some(mode) = body.object("TracingConfig")?.unwrap_or_default().text("Mode")? {
         violations.one_of(&mode, "tracingConfig.mode", &["Active", "PassThrough"]);
         version.tracing = mode;
     }
@@ -150,7 +143,7 @@ fn refuse_what_is_not_served(body: &Input) -> Result<(), Error> {
         }
     }
     let says = |object: &str, member: &str| {
-        let given = body.object(object)?.map(|given| given.texts(member)).transpose()?.flatten();
+        let given = body.object(object)?.unwrap_or_default().texts(member)?;
         Ok::<_, Error>(given.is_some_and(|items| !items.is_empty()))
     };
     if says("VpcConfig", "SubnetIds")? || says("VpcConfig", "SecurityGroupIds")? {
@@ -158,11 +151,7 @@ fn refuse_what_is_not_served(body: &Input) -> Result<(), Error> {
             "VpcConfig is not served here: functions use the network of their machine.",
         ));
     }
-    let letters = body
-        .object("DeadLetterConfig")?
-        .map(|given| given.text("TargetArn"))
-        .transpose()?
-        .flatten();
+    let letters = body.object("DeadLetterConfig")?.unwrap_or_default().text("TargetArn")?;
     if letters.is_some_and(|target| !target.is_empty()) {
         return Err(errors::invalid(
             "DeadLetterConfig is not served here: events that fail for good are told in the log.",
@@ -181,8 +170,7 @@ fn refuse_what_is_not_served(body: &Input) -> Result<(), Error> {
     if body.text("CodeSigningConfigArn")?.is_some_and(|config| !config.is_empty()) {
         return Err(errors::invalid("CodeSigningConfigArn is not served here."));
     }
-    let snapshots =
-        body.object("SnapStart")?.map(|given| given.text("ApplyOn")).transpose()?.flatten();
+    let snapshots = body.object("SnapStart")?.unwrap_or_default().text("ApplyOn")?;
     if snapshots.is_some_and(|apply| apply != "None") {
         return Err(errors::invalid("SnapStart is not served here."));
     }

@@ -14,7 +14,7 @@ impl Target<'_> {
         let found = self.control.catalog.read(|documents| self.find(documents, &name))?;
         let latest = &found.value.latest;
         check_revision(self.body.text("RevisionId")?, &latest.revision_id)?;
-        if let Some(sha256) = self.body.text("CodeSha256")?.filter(|sha256| !sha256.is_empty()) {
+        if let Some(sha256) = self.body.non_empty("CodeSha256")? {
             let known = code::shown(&latest.code);
             if sha256 != known {
                 return Err(errors::invalid(format!(
