@@ -11,6 +11,7 @@ mod choices;
 pub mod cloudtrail;
 pub mod cloudwatch;
 pub mod conversion;
+mod counts;
 pub mod ecr;
 mod gateway_call;
 pub mod iam;

@@ -24,6 +24,38 @@ impl Violations {
         }
     }
 
+    /// Like [`Violations::one_of`], for a member that may be absent.
+    pub fn optional_of(&mut self, value: Option<&str>, position: &str, allowed: &[&str]) {
+        if let Some(value) = value {
+            self.one_of(value, position, allowed);
+        }
+    }
+
+    /// Like [`Violations::one_of`], for a member that must be present.
+    pub fn required_of(&mut self, value: Option<&str>, position: &str, allowed: &[&str]) {
+        self.present(value.is_some(), position);
+        self.optional_of(value, position, allowed);
+    }
+
+    /// Checks an enumeration that is the only constraint of an input.
+    pub fn require(value: &str, position: &str, allowed: &[&str]) -> Result<(), Error> {
+        let mut violations = Self::new();
+        violations.one_of(value, position, allowed);
+        violations.check()
+    }
+
+    /// The member must have at most `most` characters.
+    pub fn max_length(&mut self, value: &str, position: &str, most: usize) {
+        let constraint = format!("Member must have length less than or equal to {most}");
+        self.holds(value.chars().count() <= most, value, position, &constraint);
+    }
+
+    /// The member must match `pattern`; `matches` says whether it does.
+    pub fn pattern(&mut self, matches: bool, value: &str, position: &str, pattern: &str) {
+        let constraint = format!("Member must satisfy regular expression pattern: {pattern}");
+        self.holds(matches, value, position, &constraint);
+    }
+
     /// A value must be what a constraint says, in AWS's words.
     pub fn holds(
         &mut self,

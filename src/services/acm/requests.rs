@@ -5,7 +5,7 @@ use uuid::Uuid;
 
 use super::{Target, errors, json, tags};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
-use turnpike_control::wire::{Answer, Error, Members};
+use turnpike_control::wire::{Answer, Error, Members, Violations};
 use turnpike_model::certificate::{CertificateRequest, ImportedCertificate, KeyAlgorithm};
 
 /// Maximum number of certificates that the cluster gets from an authority.
@@ -120,14 +120,8 @@ impl Target<'_> {
     fn validation(&self) -> Result<String, Error> {
         let given = self.body.text("ValidationMethod")?;
         let given = given.unwrap_or_else(|| VALIDATIONS[0].to_owned());
-        if VALIDATIONS.contains(&given.as_str()) {
-            return Ok(given);
-        }
-        Err(errors::invalid(format!(
-            "1 validation error detected: Value '{given}' at 'validationMethod' failed to satisfy constraint: Member must \
-             satisfy enum value set: [{}]",
-            VALIDATIONS.join(", ")
-        )))
+        Violations::require(&given, "validationMethod", &VALIDATIONS)?;
+        Ok(given)
     }
 
     /// The certificate with an ARN, which must have been imported.

@@ -20,10 +20,8 @@ impl Target<'_> {
     /// same pair a second time is a conflict.
     pub(super) async fn create_domain_name_access_association(&self) -> Result<Answer, Error> {
         let kind = self.body.text("accessAssociationSourceType")?.unwrap_or_default();
-        let mut violations = Violations::new();
         let position = "createDomainNameAccessAssociationInput.accessAssociationSourceType";
-        violations.one_of(&kind, position, &["VPCE"]);
-        violations.check()?;
+        Violations::require(&kind, position, &["VPCE"])?;
         let domain = self.body.required("domainNameArn", "Domain name ARN must be specified")?;
         let label = self.private_label(&domain)?;
         let source = self

@@ -24,10 +24,7 @@ impl Target<'_> {
     /// knows the keys when the call is answered.
     pub(super) async fn import_api_keys(&self) -> Result<Answer, Error> {
         let mut violations = Violations::new();
-        match self.call.parameter("format") {
-            Some(format) => violations.one_of(&format, "format", &["csv"]),
-            None => violations.present(false, "format"),
-        }
+        violations.required_of(self.call.parameter("format").as_deref(), "format", &["csv"]);
         violations.check()?;
         let file = api_key_file::read(&self.call.body)?;
         let rows: Vec<Sealing> = file.rows.into_iter().map(|row| self.seal(row)).collect();

@@ -4,6 +4,7 @@
 use super::api_key_values::{checked_value, make_value, unreadable};
 use super::tagging::{Shown, show};
 use super::{Target, kinds, plan_stages};
+use crate::counts::check_quota;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{
     Answer, Error, Members, Op, Operation, any_of, as_boolean, operations, patched,
@@ -251,11 +252,7 @@ fn patch(key: &mut ApiKey, operation: &Operation) -> Result<(), Error> {
             if !key.labels.contains(&label) {
                 key.labels.push(label);
             }
-            if key.labels.len() > MAX_LABELS {
-                return Err(Error::limit_exceeded(format!(
-                    "An API Key may have at most {MAX_LABELS} labels"
-                )));
-            }
+            check_quota("An API Key", key.labels.len(), MAX_LABELS, "labels")?;
         }
         (Remove, ["labels"]) => key.labels.retain(|label| label != operation.text()),
         _ => return Err(any_of(operation, PATHS)),

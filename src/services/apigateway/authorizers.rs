@@ -4,6 +4,7 @@
 use super::references::{self, refuse_used};
 use super::{Target, bounded, expressions};
 use crate::choices::option;
+use crate::counts::{check_count, check_room};
 use crate::jwt_configuration;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{
@@ -15,7 +16,6 @@ use turnpike_model::id::{ApiId, AuthorizerId};
 use turnpike_model::rest::{Authorizer, AuthorizerType, JwtConfiguration};
 
 const MISSING: &str = "Invalid Authorizer identifier specified";
-const TYPES: &[&str] = &["TOKEN", "REQUEST", "COGNITO_USER_POOLS", "JWT"];
 const PATHS: &[&str] = &[
     "/authorizerUri",
     "/authorizerCredentials",
@@ -45,10 +45,8 @@ impl Target<'_> {
         let (name, kind) = (body.text("name")?, body.text("type")?);
         let mut violations = Violations::new();
         violations.present(name.is_some(), "createAuthorizerInput.name");
-        match &kind {
-            Some(kind) => violations.one_of(kind, "createAuthorizerInput.type", TYPES),
-            None => violations.present(false, "createAuthorizerInput.type"),
-        }
+        let position = "createAuthorizerInput.type";
+        violations.required_of(kind.as_deref(), position, AuthorizerType::NAMES);
         violations.check()?;
         let text = |name: &str| body.non_empty(name);
         let kind = option("authorizer type", &kind.unwrap_or_default(), AuthorizerType::NAMES)?;
@@ -82,9 +80,7 @@ impl Target<'_> {
                     "Unable to complete operation due to concurrent modification. Please try again later.",
                 ));
             }
-            if documents.count(&authorizers) >= MAX_AUTHORIZERS {
-                return Err(Error::limit_exceeded(format!("An API may have at most {MAX_AUTHORIZERS} authorizers")));
-            }
+            check_room("An API", documents.count(&authorizers), MAX_AUTHORIZERS, "authorizers")?;
             check_name(documents, api, &authorizer)?;
             // No other may take the name between this look and the commit.
             Ok(Edit::new().require(&keys::rest_api(api)).unchanged(documents, &authorizers))
@@ -288,11 +284,7 @@ fn check_pools(authorizer: &Authorizer) -> Result<(), Error> {
             "Authorizers of type COGNITO_USER_POOLS must have at least one provider ARN",
         ));
     }
-    if pools.len() > MAX_PROVIDERS {
-        return Err(Error::bad_request(format!(
-            "An authorizer may have at most {MAX_PROVIDERS} provider ARNs"
-        )));
-    }
+    check_count("An authorizer", pools.len(), MAX_PROVIDERS, "provider ARNs")?;
     let is_pool =
         |text: &String| arn::service(text) == Some("cognito-idp") && text.contains(":userpool/");
     match pools.iter().find(|text| !is_pool(text)) {

@@ -92,11 +92,9 @@ impl Target<'_> {
     /// Whether the caller wants all other parts removed.
     fn replaces_all(&self) -> Result<bool, Error> {
         let mode = self.call.non_empty("mode");
-        let mut violations = Violations::new();
         if let Some(mode) = &mode {
-            violations.one_of(mode, "mode", &["overwrite", "merge"]);
+            Violations::require(mode, "mode", &["overwrite", "merge"])?;
         }
-        violations.check()?;
         Ok(mode.as_deref() == Some("overwrite"))
     }
 }

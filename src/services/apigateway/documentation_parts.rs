@@ -47,12 +47,8 @@ impl Target<'_> {
         let kind = location.as_ref().map(|location| location.text("type")).transpose()?.flatten();
         let mut violations = Violations::new();
         violations.present(location.is_some(), "createDocumentationPartInput.location");
-        match &kind {
-            Some(kind) => {
-                violations.one_of(kind, "createDocumentationPartInput.location.type", TYPES)
-            }
-            None => violations.present(false, "createDocumentationPartInput.location.type"),
-        }
+        let position = "createDocumentationPartInput.location.type";
+        violations.required_of(kind.as_deref(), position, TYPES);
         violations.check()?;
         let location = read_location(&location.unwrap_or_default()).map_err(Error::bad_request)?;
         let properties = self.body.text("properties")?.unwrap_or_default();
@@ -83,12 +79,12 @@ impl Target<'_> {
         let filter =
             Filter { kind: parameter("type"), name: parameter("name"), path: parameter("path") };
         let mut violations = Violations::new();
-        if let Some(status) = &status {
-            violations.one_of(status, "locationStatus", &["UNDOCUMENTED", "DOCUMENTED"]);
-        }
-        if let Some(kind) = &filter.kind {
-            violations.one_of(kind, "type", TYPES);
-        }
+        violations.optional_of(
+            status.as_deref(),
+            "locationStatus",
+            &["UNDOCUMENTED", "DOCUMENTED"],
+        );
+        violations.optional_of(filter.kind.as_deref(), "type", TYPES);
         violations.check()?;
         let page = Page::read(self.call)?;
         if status.as_deref() == Some("UNDOCUMENTED") {

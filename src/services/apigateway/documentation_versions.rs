@@ -4,6 +4,7 @@
 //! A version is all parts of an API as they were at one commit.
 
 use super::{Target, bounded, patch_description};
+use crate::counts::check_room;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Page, operations};
 use turnpike_model::id::{ApiId, StageName};
@@ -35,11 +36,8 @@ impl Target<'_> {
                     "Documentation version already exists: {name}"
                 )));
             }
-            if documents.count(&keys::documentation_versions(api)) >= MAX_VERSIONS {
-                return Err(Error::limit_exceeded(format!(
-                    "An API may have at most {MAX_VERSIONS} documentation versions"
-                )));
-            }
+            let count = documents.count(&keys::documentation_versions(api));
+            check_room("An API", count, MAX_VERSIONS, "documentation versions")?;
             let parts = documents.list(&keys::documentation_parts(api))?;
             let parts = parts.into_iter().map(|found| found.value).collect();
             let version =

@@ -45,9 +45,6 @@ const REGIONAL_ZONES: &[(&str, &str)] = &[
     ("ca-central-1", "Z19DQILCV0OWEC"),
     ("sa-east-1", "ZCMLWB8V5SYIT"),
 ];
-/// Values of `routingMode`, as AWS lists them.
-const ROUTING_MODES: &[&str] =
-    &["BASE_PATH_MAPPING_ONLY", "ROUTING_RULE_ONLY", "ROUTING_RULE_THEN_BASE_PATH_MAPPING"];
 
 /// Refuses values that the service model doesn't have, all at once: each member with its own.
 fn check_members(
@@ -98,7 +95,7 @@ impl Target<'_> {
             &[
                 (&security, "securityPolicy", POLICIES),
                 (&access, "endpointAccessMode", &["BASIC", "STRICT"]),
-                (&routing, "routingMode", ROUTING_MODES),
+                (&routing, "routingMode", RoutingMode::NAMES),
                 (&address, "endpointConfiguration.ipAddressType", &["ipv4", "dualstack"]),
             ],
             types.as_deref(),
@@ -199,9 +196,7 @@ impl Target<'_> {
     /// Whether a list is to have what belongs to other accounts: there are none.
     pub(super) fn owner_is_another(&self) -> Result<bool, Error> {
         let Some(owner) = self.call.parameter("resourceOwner") else { return Ok(false) };
-        let mut violations = Violations::new();
-        violations.one_of(&owner, "resourceOwner", &["SELF", "OTHER_ACCOUNTS"]);
-        violations.check()?;
+        Violations::require(&owner, "resourceOwner", &["SELF", "OTHER_ACCOUNTS"])?;
         Ok(owner == "OTHER_ACCOUNTS")
     }
 

@@ -187,9 +187,7 @@ fn check(response: &GatewayResponse) -> Result<(), Error> {
 fn patch(response: &mut GatewayResponse, operation: &Operation) -> Result<(), Error> {
     let (name, map, missing): (_, &mut Strings, _) = match operation.parts().as_slice() {
         ["statusCode"] if operation.op == Op::Replace => {
-            let mut violations = Violations::new();
-            violations.status_code(operation.text());
-            violations.check()?;
+            super::method_responses::check_status(operation.text())?;
             response.status = operation.some_text();
             return Ok(());
         }

@@ -127,21 +127,8 @@ pub(crate) fn read(body: &Input, namespace: &str) -> Result<Integration, Error> 
 /// Refuses values that the service model doesn't have, all at once.
 fn check_members(kind: Option<&str>, connection: Option<&str>) -> Result<(), Error> {
     let mut violations = Violations::new();
-    match kind {
-        Some(kind) => violations.one_of(
-            kind,
-            "putIntegrationInput.type",
-            &["HTTP", "MOCK", "AWS_PROXY", "HTTP_PROXY", "AWS"],
-        ),
-        None => violations.present(false, "putIntegrationInput.type"),
-    }
-    if let Some(connection) = connection {
-        violations.one_of(
-            connection,
-            "putIntegrationInput.connectionType",
-            &["INTERNET", "VPC_LINK"],
-        );
-    }
+    violations.required_of(kind, "putIntegrationInput.type", IntegrationType::NAMES);
+    violations.optional_of(connection, "putIntegrationInput.connectionType", ConnectionType::NAMES);
     violations.check()
 }
 

@@ -2,6 +2,7 @@
 //! mapping or routing rule is kept with its domain name, and seen from the API that it points at.
 
 use super::{domain_name_lookup, kinds};
+use crate::counts::check_room;
 use turnpike_catalog::{Documents, Edit, Key, Stored, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::http::Protocol;
@@ -22,11 +23,8 @@ pub(crate) fn create(
 ) -> Result<Edit, Error> {
     let edit = rely_on_ends(documents, mapping)?;
     refuse_taken(documents, mapping, taken)?;
-    if documents.count(&keys::base_path_mappings(&mapping.domain)) >= MAX_MAPPINGS {
-        return Err(Error::limit_exceeded(format!(
-            "A domain name may have at most {MAX_MAPPINGS} base path mappings"
-        )));
-    }
+    let count = documents.count(&keys::base_path_mappings(&mapping.domain));
+    check_room("A domain name", count, MAX_MAPPINGS, "base path mappings")?;
     Ok(write(documents, edit, mapping))
 }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::method_responses::{self, ONLY_MAP_OPERATIONS};
 use super::{Place, Target, expressions, find_resource, integrations, request_validators};
 use crate::choices::option;
+use crate::counts::check_count;
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{
     Answer, Error, Members, Op, Operation, as_boolean, operations, patched,
@@ -104,11 +105,8 @@ fn drop_unused_authorizer(method: &mut Method) {
 
 /// What must be true of a method, however it came to be so, and must still be true at the commit.
 fn check(documents: &Documents<'_>, api: &ApiId, method: &Method) -> Result<Edit, Error> {
-    if method.authorization_scopes.len() > MAX_SCOPES {
-        return Err(Error::bad_request(format!(
-            "A method may have at most {MAX_SCOPES} authorization scopes"
-        )));
-    }
+    let count = method.authorization_scopes.len();
+    check_count("A method", count, MAX_SCOPES, "authorization scopes")?;
     let mut edit = rely_on_authorizer(documents, api, method, Edit::new())?;
     if let Some(id) = &method.request_validator_id {
         let key = keys::request_validator(api, &RequestValidatorId::new(id.as_str()));

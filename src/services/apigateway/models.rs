@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::references;
 use super::{Target, bounded, model_schemas, model_templates};
+use crate::counts::check_room;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{
     Answer, Error, Members, Op, Operation, Page, any_of, operations, patched,
@@ -52,11 +53,7 @@ impl Target<'_> {
             if documents.exists(&key) {
                 return Err(Error::conflict("Model name already exists for this REST API"));
             }
-            if documents.count(&keys::models(api)) >= MAX_MODELS {
-                return Err(Error::limit_exceeded(format!(
-                    "An API may have at most {MAX_MODELS} models"
-                )));
-            }
+            check_room("An API", documents.count(&keys::models(api)), MAX_MODELS, "models")?;
             let edit = Edit::new().require(&keys::rest_api(api));
             match &schema {
                 Some(schema) => {

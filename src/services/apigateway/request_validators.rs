@@ -3,6 +3,7 @@
 
 use super::references::refuse_used;
 use super::{Target, bounded};
+use crate::counts::check_room;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{
     Answer, Error, Members, Op, Operation, Page, any_of, as_boolean, operations, patched,
@@ -31,11 +32,8 @@ impl Target<'_> {
             if !documents.exists(&keys::rest_api(api)) {
                 return Err(Error::bad_request("Invalid REST API identifier specified"));
             }
-            if documents.count(&keys::request_validators(api)) >= MAX_VALIDATORS {
-                return Err(Error::limit_exceeded(format!(
-                    "An API may have at most {MAX_VALIDATORS} request validators"
-                )));
-            }
+            let count = documents.count(&keys::request_validators(api));
+            check_room("An API", count, MAX_VALIDATORS, "request validators")?;
             Ok(())
         })?;
         let key = keys::request_validator(api, &validator.id);

@@ -128,11 +128,8 @@ impl Target<'_> {
     fn check_members(&self, types: Option<&[String]>, address: Option<&str>) -> Result<(), Error> {
         let mut violations = Violations::new();
         if let Some(source) = self.body.text("apiKeySource")? {
-            violations.one_of(
-                &source,
-                "createRestApiInput.apiKeySource",
-                &["AUTHORIZER", "HEADER"],
-            );
+            let position = "createRestApiInput.apiKeySource";
+            violations.one_of(&source, position, &["AUTHORIZER", "HEADER"]);
         }
         if let Some(mode) = self.body.text("endpointAccessMode")? {
             violations.one_of(&mode, "createRestApiInput.endpointAccessMode", &["BASIC", "STRICT"]);

@@ -1,5 +1,6 @@
 //! What stage variables may be.
 
+use crate::counts::check_count;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::Strings;
 
@@ -15,11 +16,7 @@ pub fn check(variables: &Strings) -> Result<(), Error> {
         let legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~:/?#&=,".contains(&byte);
         (1..=512).contains(&value.len()) && value.bytes().all(legal)
     };
-    if variables.len() > MAX_VARIABLES {
-        return Err(Error::bad_request(format!(
-            "A stage may have at most {MAX_VARIABLES} variables"
-        )));
-    }
+    check_count("A stage", variables.len(), MAX_VARIABLES, "variables")?;
     for (name, value) in variables {
         if !name_is_legal(name) {
             return Err(Error::bad_request(format!(

@@ -6,6 +6,7 @@ use super::client_certificates::rely_on_certificate;
 use super::stage_variables;
 use super::{Target, bounded, canary, mappings, method_settings, plan_stages};
 use crate::choices::option;
+use crate::counts::check_room;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Op, Operation, as_boolean, operations};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
@@ -217,10 +218,7 @@ fn rely_on_deployments(
 
 /// An API has room for one more stage.
 pub(super) fn check_number(documents: &Documents<'_>, api: &ApiId) -> Result<(), Error> {
-    if documents.count(&keys::stages(api)) >= MAX_STAGES {
-        return Err(Error::limit_exceeded(format!("An API may have at most {MAX_STAGES} stages")));
-    }
-    Ok(())
+    check_room("An API", documents.count(&keys::stages(api)), MAX_STAGES, "stages")
 }
 
 fn default_cache_size() -> String {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::bounded;
 use super::plan_stages::unknown;
 use super::usage_plan_quotas::{QuotaParts, read_period};
+use crate::counts::check_quota;
 use turnpike_control::wire::{Error, Input, Op, Operation, any_of, as_number};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{ApiStage, Quota, QuotaPeriod, Throttle, UsagePlan, Verb};
@@ -69,11 +70,7 @@ pub(super) fn check(plan: &UsagePlan) -> Result<(), Error> {
     bounded(Some(plan.name.clone()), "name", MAX_NAME)?;
     bounded(plan.description.clone(), "description", MAX_DESCRIPTION)?;
     bounded(plan.product_code.clone(), "productCode", MAX_PRODUCT_CODE)?;
-    if plan.api_stages.len() > MAX_STAGES {
-        return Err(Error::limit_exceeded(format!(
-            "A Usage Plan may have at most {MAX_STAGES} API Stages"
-        )));
-    }
+    check_quota("A Usage Plan", plan.api_stages.len(), MAX_STAGES, "API Stages")?;
     for (at, stage) in plan.api_stages.iter().enumerate() {
         if plan.api_stages[..at].iter().any(|other| other.is_same(stage)) {
             return Err(Error::bad_request("Invalid API Stage specified"));

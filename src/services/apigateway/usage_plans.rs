@@ -10,7 +10,7 @@ use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members, Page, Violations, operations};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
-use turnpike_model::rest::{ApiStage, Quota, Throttle, UsagePlan};
+use turnpike_model::rest::{ApiStage, Quota, QuotaPeriod, Throttle, UsagePlan};
 
 /// AWS's message for a plan that there isn't.
 pub(super) const MISSING: &str = "Invalid Usage Plan ID specified";
@@ -51,13 +51,7 @@ impl Target<'_> {
         let Some(quota) = self.body.object("quota")? else { return Ok(QuotaParts::default()) };
         let period = quota.text("period")?;
         if let Some(period) = &period {
-            let mut violations = Violations::new();
-            violations.one_of(
-                period,
-                "createUsagePlanInput.quota.period",
-                &["DAY", "WEEK", "MONTH"],
-            );
-            violations.check()?;
+            Violations::require(period, "createUsagePlanInput.quota.period", QuotaPeriod::NAMES)?;
         }
         QuotaParts::asked_for(quota.integer("limit")?, quota.integer("offset")?, period.as_deref())
     }

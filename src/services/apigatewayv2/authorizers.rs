@@ -5,6 +5,7 @@ use super::changes::{Changes, check_length, missing, not_one_of};
 use super::references::routes_using;
 use super::{Target, check_number, expressions, find_api, find_in, http_authorizers, http_routes};
 use crate::apigateway::authorizers::{check_function, check_validation};
+use crate::counts::check_count;
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{Api, Authorizer, Protocol};
@@ -196,11 +197,8 @@ pub(super) fn check(api: &Api, authorizer: &Authorizer) -> Result<(), Error> {
         check_function(Some(&authorizer.uri), authorizer.credentials.as_deref())?;
     }
     check_validation(authorizer.identity_validation_expression.as_deref())?;
-    if authorizer.identity_source.len() > MAX_SOURCES {
-        return Err(Error::bad_request(format!(
-            "An authorizer may have at most {MAX_SOURCES} identity sources"
-        )));
-    }
+    let count = authorizer.identity_source.len();
+    check_count("An authorizer", count, MAX_SOURCES, "identity sources")?;
     if api.protocol == Protocol::Http {
         return http_authorizers::check(authorizer);
     }

@@ -5,6 +5,7 @@ use crate::apigateway::content_types::check_content_types;
 use crate::apigateway::expressions;
 use crate::apigateway::integrations::check_call;
 use crate::apigateway::kinds::require_feature;
+use crate::counts::check_count;
 use turnpike_control::wire::Error;
 use turnpike_mapping::http_parameters::{Change, Direction, Invalid, parse_value};
 use turnpike_model::arn;
@@ -147,11 +148,7 @@ fn check_subtype(integration: &Integration, subtype: Subtype) -> Result<(), Erro
 }
 
 fn check_mappings(mappings: &Strings, direction: Direction) -> Result<(), Error> {
-    if mappings.len() > MAX_MAPPINGS {
-        return Err(Error::bad_request(format!(
-            "A message may have at most {MAX_MAPPINGS} parameter mappings"
-        )));
-    }
+    check_count("A message", mappings.len(), MAX_MAPPINGS, "parameter mappings")?;
     for (key, value) in mappings {
         check_value(key, value, direction)?;
         if value.contains(char::is_control) {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::changes::{has_entries, refuse_for_http};
 use crate::apigateway::content_types::check_content_types;
 use crate::apigateway::kinds::require_feature;
+use crate::counts::check_count;
 use turnpike_control::wire::Error;
 use turnpike_model::http::{Api, AuthorizationType, Authorizer, RestFeature, Route, RouteKey};
 use turnpike_model::rest::PathPart;
@@ -106,9 +107,7 @@ fn check_scopes(route: &Route) -> Result<(), Error> {
             "Authorization scopes are only valid for the JWT authorization type",
         ));
     }
-    if scopes.len() > MAX_SCOPES {
-        return Err(Error::bad_request(format!("A route may have at most {MAX_SCOPES} scopes")));
-    }
+    check_count("A route", scopes.len(), MAX_SCOPES, "scopes")?;
     // RFC 6749, 3.3: refusals quote them in a header.
     let legal = |byte: u8| byte.is_ascii_graphic() && !b"\"\\".contains(&byte);
     match scopes

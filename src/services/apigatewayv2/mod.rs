@@ -42,6 +42,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::apigateway;
+use crate::counts::check_room;
 use crate::gateway_call::GatewayCall;
 use turnpike_catalog::{Document, Documents, Edit, Key, Prefix, Stored, keys};
 use turnpike_control::access::Needs;
@@ -196,10 +197,7 @@ fn room_in<T: Document>(
     what: &str,
     most: usize,
 ) -> Result<(), Error> {
-    match documents.piece(prefix, None, most).len() < most {
-        true => Ok(()),
-        false => Err(Error::limit_exceeded(format!("{whole} may have at most {most} {what}"))),
-    }
+    check_room(whole, documents.piece(prefix, None, most).len(), most, what)
 }
 
 /// Seconds since 1970 as this plane writes them.

@@ -9,6 +9,7 @@ use super::portal_parts::{
 };
 use super::{Target, date, room_in};
 use crate::apigateway::tagging;
+use crate::counts::check_count;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_identity::policy::{DocumentKind, check_document};
@@ -32,14 +33,9 @@ impl Target<'_> {
             ..Product::default()
         };
         Changes(self.body).text("description", &mut product.description, MAX_DESCRIPTION)?;
+        let all = keys::portal_products();
         self.read(|documents| {
-            room_in(
-                "An account",
-                documents,
-                &keys::portal_products(),
-                "portal products",
-                MAX_PRODUCTS,
-            )
+            room_in("An account", documents, &all, "portal products", MAX_PRODUCTS)
         })?;
         self.commit(Edit::new().create(&keys::portal_product(&product.id), &product)).await?;
         Ok(Answer::json(201, self.product_members(&product)))
@@ -145,11 +141,7 @@ impl Target<'_> {
         let overview = named(given.text("overviewPageArn")?.as_slice())?.pop();
         let pages = named(&given.texts("productPageArns")?.unwrap_or_default())?;
         let contents = given.objects("contents")?;
-        if contents.len() > MAX_PAGES {
-            return Err(Error::bad_request(format!(
-                "A portal product may have at most {MAX_PAGES} sections"
-            )));
-        }
+        check_count("A portal product", contents.len(), MAX_PAGES, "sections")?;
         let prefix = self.page_arn(product, ENDPOINT_PAGES, "");
         let mut sections = Vec::new();
         for section in contents {

@@ -11,6 +11,7 @@ use super::portal_parts::{
 };
 use super::{Target, date, find_named, room_in};
 use crate::apigateway::tagging;
+use crate::counts::check_count;
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::arn;
@@ -140,11 +141,7 @@ impl Target<'_> {
         portal.modified = self.control.clock.seconds();
         let mut edit = Edit::new();
         if let Some(arns) = self.body.texts("includedPortalProductArns")? {
-            if arns.len() > MAX_PRODUCTS {
-                return Err(Error::bad_request(format!(
-                    "A portal may have at most {MAX_PRODUCTS} products"
-                )));
-            }
+            check_count("A portal", arns.len(), MAX_PRODUCTS, "products")?;
             portal.products = self.read(|documents| {
                 ids_of(documents, &arns, &self.product_arn(""), keys::portal_product, &mut edit)
             })?;

@@ -35,13 +35,8 @@ impl Target<'_> {
         apply(&mut page, self.body)?;
         self.read(|documents| {
             self.find_product(documents, product)?;
-            room_in(
-                "A portal product",
-                documents,
-                &keys::endpoint_pages(product),
-                "REST endpoint pages",
-                MAX_PAGES,
-            )
+            let pages = keys::endpoint_pages(product);
+            room_in("A portal product", documents, &pages, "REST endpoint pages", MAX_PAGES)
         })?;
         self.check_deployed(&page)?;
         let edit = Edit::new().require(&keys::portal_product(product));

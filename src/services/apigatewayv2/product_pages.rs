@@ -16,13 +16,8 @@ impl Target<'_> {
         let page = self.given_page(lowercase_alphanumeric(ID_LENGTH))?;
         self.read(|documents| {
             self.find_product(documents, product)?;
-            room_in(
-                "A portal product",
-                documents,
-                &keys::product_pages(product),
-                "product pages",
-                MAX_PAGES,
-            )
+            let pages = keys::product_pages(product);
+            room_in("A portal product", documents, &pages, "product pages", MAX_PAGES)
         })?;
         let edit = Edit::new().require(&keys::portal_product(product));
         self.commit(edit.create(&keys::product_page(product, &page.id), &page)).await?;

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::Target;
 use super::routing_conditions::{self, only};
 use crate::apigateway::{domain_name_lookup, mappings};
+use crate::counts::check_room;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Page};
 use turnpike_model::arn;
@@ -136,10 +137,6 @@ fn write(
             other.value.id, rule.priority
         )));
     }
-    if others.len() >= MAX_RULES {
-        return Err(Error::limit_exceeded(format!(
-            "A domain name may have at most {MAX_RULES} routing rules"
-        )));
-    }
+    check_room("A domain name", others.len(), MAX_RULES, "routing rules")?;
     mappings::write_rule(documents, rule, old)
 }

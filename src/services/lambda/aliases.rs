@@ -20,9 +20,8 @@ impl Target<'_> {
         let mut violations = Violations::new();
         violations.present(!alias.is_empty(), "name");
         violations.present(!version.is_empty(), "functionVersion");
-        let pattern =
-            "Member must satisfy regular expression pattern: (?!^[0-9]+$)([a-zA-Z0-9-_]+)";
-        violations.holds(alias.is_empty() || is_alias(&alias), &alias, "name", pattern);
+        let pattern = "(?!^[0-9]+$)([a-zA-Z0-9-_]+)";
+        violations.pattern(alias.is_empty() || is_alias(&alias), &alias, "name", pattern);
         violations.check()?;
         let mut made = Alias {
             name: alias,
@@ -104,13 +103,7 @@ impl Target<'_> {
     ) -> Result<Edit, Error> {
         if let Some(description) = self.body.text("Description")? {
             let mut violations = Violations::new();
-            let fits = description.chars().count() <= 256;
-            violations.holds(
-                fits,
-                &description,
-                "description",
-                "Member must have length less than or equal to 256",
-            );
+            violations.max_length(&description, "description", 256);
             violations.check()?;
             alias.description = description;
         }

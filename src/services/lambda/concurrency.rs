@@ -12,8 +12,7 @@ impl Target<'_> {
         let mut violations = Violations::new();
         violations.present(reserved.is_some(), "reservedConcurrentExecutions");
         let reserved = reserved.unwrap_or_default();
-        let least = "Member must have value greater than or equal to 0";
-        violations.holds(reserved >= 0, reserved, "reservedConcurrentExecutions", least);
+        violations.in_range(reserved, "reservedConcurrentExecutions", 0..=i64::MAX);
         violations.check()?;
         let reserved = u32::try_from(reserved).unwrap_or(u32::MAX);
         self.reserve(text, Some(reserved)).await?;

@@ -19,15 +19,15 @@ pub(super) fn apply(body: &Input, version: &mut Version) -> Result<(), Error> {
     let mut violations = Violations::new();
     apply_texts(body, version, &mut violations)?;
     if let Some(timeout) = body.integer("Timeout")? {
-        bounded(&mut violations, timeout, "timeout", 1, MAX_TIMEOUT);
+        violations.in_range(timeout, "timeout", 1..=MAX_TIMEOUT);
         version.timeout = u32::try_from(timeout).unwrap_or_default();
     }
     if let Some(memory) = body.integer("MemorySize")? {
-        bounded(&mut violations, memory, "memorySize", 128, 10_240);
+        violations.in_range(memory, "memorySize", 128..=10_240);
         version.memory = u32::try_from(memory).unwrap_or_default();
     }
     if let Some(size) = body.object("EphemeralStorage")?.unwrap_or_default().integer("Size")? {
-        bounded(&mut violations, size, "ephemeralStorage.size", 512, 10_240);
+        violations.in_range(size, "ephemeralStorage.size", 512..=10_240);
         version.ephemeral_storage = u32::try_from(size).unwrap_or_default();
     }
     if let Some(mode) = body.object("TracingConfig")?.unwrap_or_default().text("Mode")? {
@@ -59,39 +59,17 @@ fn apply_texts(
     violations: &mut Violations,
 ) -> Result<(), Error> {
     if let Some(role) = body.text("Role")? {
-        violations.holds(
-            is_role(&role),
-            &role,
-            "role",
-            &format!("Member must satisfy regular expression pattern: {ROLE}"),
-        );
+        violations.pattern(is_role(&role), &role, "role", ROLE);
         version.role = role;
     }
     if let Some(handler) = body.text("Handler")? {
-        let fits = handler.chars().count() <= 128;
-        violations.holds(
-            fits,
-            &handler,
-            "handler",
-            "Member must have length less than or equal to 128",
-        );
+        violations.max_length(&handler, "handler", 128);
         let fits = !handler.is_empty() && !handler.contains(char::is_whitespace);
-        violations.holds(
-            fits,
-            &handler,
-            "handler",
-            r"Member must satisfy regular expression pattern: [^\s]+",
-        );
+        violations.pattern(fits, &handler, "handler", r"[^\s]+");
         version.handler = handler;
     }
     if let Some(description) = body.text("Description")? {
-        let fits = description.chars().count() <= 256;
-        violations.holds(
-            fits,
-            &description,
-            "description",
-            "Member must have length less than or equal to 256",
-        );
+        violations.max_length(&description, "description", 256);
         version.description = description;
     }
     Ok(())
@@ -175,13 +153,6 @@ fn refuse_what_is_not_served(body: &Input) -> Result<(), Error> {
         return Err(errors::invalid("SnapStart is not served here."));
     }
     Ok(())
-}
-
-fn bounded(violations: &mut Violations, value: i64, position: &str, least: i64, most: i64) {
-    let least_said = format!("Member must have value greater than or equal to {least}");
-    violations.holds(value >= least, value, position, &least_said);
-    let most_said = format!("Member must have value less than or equal to {most}");
-    violations.holds(value <= most, value, position, &most_said);
 }
 
 fn is_role(text: &str) -> bool {

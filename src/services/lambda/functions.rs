@@ -128,16 +128,11 @@ impl Target<'_> {
     /// versions too.
     pub(super) fn list_functions(&self) -> Result<Answer, Error> {
         let page = lists::Page::read(self.call)?;
-        let all_versions = match self.call.parameter("FunctionVersion").as_deref() {
-            None => false,
-            Some("ALL") => true,
-            Some(other) => {
-                let mut violations = Violations::new();
-                violations.one_of(other, "functionVersion", &["ALL"]);
-                violations.check()?;
-                false
-            }
-        };
+        let version = self.call.parameter("FunctionVersion");
+        if let Some(version) = &version {
+            Violations::require(version, "functionVersion", &["ALL"])?;
+        }
+        let all_versions = version.is_some();
         let mut found = Vec::new();
         self.control.catalog.read(|documents| {
             for function in documents.list(&keys::functions())? {

@@ -22,10 +22,7 @@ impl Page {
             None => MAX,
             Some(Ok(number)) => {
                 let mut violations = Violations::new();
-                let least = "Member must have value greater than or equal to 1";
-                violations.holds(number >= 1, number, "maxItems", least);
-                let most = "Member must have value less than or equal to 10000";
-                violations.holds(number <= 10_000, number, "maxItems", most);
+                violations.in_range(number, "maxItems", 1..=10_000);
                 violations.check()?;
                 usize::try_from(number).unwrap_or(MAX).min(MAX)
             }

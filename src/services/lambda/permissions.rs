@@ -166,25 +166,23 @@ impl Target<'_> {
 /// Refuses values that the service model doesn't have, all at once.
 fn check_members(statement: &Statement) -> Result<(), Error> {
     let mut violations = Violations::new();
-    let mut matches = |value: &str, holds: bool, position: &str, pattern: &str| {
-        let message = format!("Member must satisfy regular expression pattern: {pattern}");
-        violations.holds(holds, value, position, &message);
-    };
     let Statement { sid, action, .. } = statement;
     let letters = |text: &str, others: &[u8]| {
         text.bytes().all(|byte| byte.is_ascii_alphanumeric() || others.contains(&byte))
     };
-    matches(sid, sid.len() <= 100 && letters(sid, b"-_"), "statementId", "([a-zA-Z0-9-_]+)");
+    let is_id = sid.len() <= 100 && letters(sid, b"-_");
+    violations.pattern(is_id, sid, "statementId", "([a-zA-Z0-9-_]+)");
     let of_lambda = action.strip_prefix("lambda:").is_some_and(|rest| {
         rest == "*" || (!rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_alphabetic()))
     });
     let pattern = "(lambda:[*]|lambda:[a-zA-Z]+|[*])";
-    matches(action, action == "*" || of_lambda, "action", pattern);
+    violations.pattern(action == "*" || of_lambda, action, "action", pattern);
     if let Some(source) = &statement.source_arn {
-        matches(source, arn::well_formed(source), "sourceArn", "arn:(aws[a-zA-Z0-9-]*):…");
+        let pattern = "arn:(aws[a-zA-Z0-9-]*):…";
+        violations.pattern(arn::well_formed(source), source, "sourceArn", pattern);
     }
     if let Some(account) = &statement.source_account {
-        matches(account, is_account(account), "sourceAccount", r"\d{12}");
+        violations.pattern(is_account(account), account, "sourceAccount", r"\d{12}");
     }
     if let Some(kind) = &statement.url_authorization {
         violations.one_of(kind, "functionUrlAuthType", &["NONE", "AWS_IAM"]);

@@ -56,9 +56,7 @@ impl Target<'_> {
     pub(super) async fn put_runtime_management_config(&self, text: &str) -> Result<Answer, Error> {
         let named = self.read(text)?;
         let updates = self.body.text("UpdateRuntimeOn")?.unwrap_or_default();
-        let mut violations = Violations::new();
-        violations.one_of(&updates, "updateRuntimeOn", &["Auto", "Manual", "FunctionUpdate"]);
-        violations.check()?;
+        Violations::require(&updates, "updateRuntimeOn", &["Auto", "Manual", "FunctionUpdate"])?;
         let found = self.control.catalog.read(|documents| self.find(documents, &named.name))?;
         let mut function = found.value.clone();
         function.runtime_updates = Some(updates.clone());

@@ -78,9 +78,7 @@ impl Target<'_> {
 
     fn is_by_time(&self) -> Result<bool, Error> {
         let Some(order) = self.body.text("orderBy")? else { return Ok(false) };
-        let mut violations = Violations::new();
-        violations.one_of(&order, "orderBy", &["LogStreamName", "LastEventTime"]);
-        violations.check()?;
+        Violations::require(&order, "orderBy", &["LogStreamName", "LastEventTime"])?;
         if order == "LastEventTime" && self.body.has("logStreamNamePrefix") {
             return Err(Error::bad_request(
                 "Cannot order by LastEventTime with a logStreamNamePrefix.",

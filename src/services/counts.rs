@@ -1,0 +1,29 @@
+//! Limits on how many things a resource of API Gateway may have.
+
+use std::fmt::Display;
+
+use turnpike_control::wire::Error;
+
+/// Rejects one more of `what` if `whole` has `most` of them already.
+pub(crate) fn check_room<N: PartialOrd + Display>(
+    whole: &str,
+    count: N,
+    most: N,
+    what: &str,
+) -> Result<(), Error> {
+    if count < most { Ok(()) } else { Err(Error::limit_exceeded(message(whole, most, what))) }
+}
+
+/// Rejects a change that leaves `whole` with more than `most` of `what`, as an exceeded limit.
+pub(crate) fn check_quota(whole: &str, count: usize, most: usize, what: &str) -> Result<(), Error> {
+    if count <= most { Ok(()) } else { Err(Error::limit_exceeded(message(whole, most, what))) }
+}
+
+/// Rejects an input that gives `whole` more than `most` of `what`, as a bad request.
+pub(crate) fn check_count(whole: &str, count: usize, most: usize, what: &str) -> Result<(), Error> {
+    if count <= most { Ok(()) } else { Err(Error::bad_request(message(whole, most, what))) }
+}
+
+fn message(whole: &str, most: impl Display, what: &str) -> String {
+    format!("{whole} may have at most {most} {what}")
+}
