@@ -2,6 +2,7 @@
 //! UpdateGatewayResponse, DeleteGatewayResponse.
 
 use super::content_types;
+use super::patches::{NO_CONTENT_TYPE, NO_PARAMETER, ONLY_MAP_OPERATIONS, invalid_path};
 use super::{Target, expressions};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{
@@ -192,12 +193,12 @@ fn patch(response: &mut GatewayResponse, operation: &Operation) -> Result<(), Er
             return Ok(());
         }
         ["responseParameters", name] if !name.is_empty() => {
-            ((*name).to_owned(), &mut response.parameters, "Invalid parameter name specified")
+            ((*name).to_owned(), &mut response.parameters, NO_PARAMETER)
         }
         ["responseTemplates", name] if !name.is_empty() => {
-            ((*name).to_owned(), &mut response.templates, "Content-Type specified was not found")
+            ((*name).to_owned(), &mut response.templates, NO_CONTENT_TYPE)
         }
-        _ => return Err(Error::bad_request(format!("Invalid patch path {}", operation.path))),
+        _ => return Err(invalid_path(operation)),
     };
     match operation.op {
         Op::Replace | Op::Remove if !map.contains_key(&name) => {
@@ -215,7 +216,7 @@ fn patch(response: &mut GatewayResponse, operation: &Operation) -> Result<(), Er
             map.insert(name, value);
         }
         Op::Copy | Op::Move | Op::Test => {
-            return Err(Error::bad_request(super::method_responses::ONLY_MAP_OPERATIONS));
+            return Err(Error::bad_request(ONLY_MAP_OPERATIONS));
         }
     }
     Ok(())

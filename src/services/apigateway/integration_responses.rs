@@ -3,6 +3,7 @@
 
 use super::content_types;
 use super::method_responses::check_status;
+use super::patches::{NO_CONTENT_TYPE, NO_PARAMETER, invalid_path, patch_entry};
 use super::{Place, Target, expressions};
 use turnpike_control::wire::{Answer, Error, Members, Op, Operation, operations_and};
 use turnpike_mapping::pattern::Pattern;
@@ -167,31 +168,15 @@ fn patch(response: &mut IntegrationResponse, operation: &Operation) -> Result<()
                 content_types::content_handling(operation.value.as_deref())?;
         }
         (Replace, ["selectionPattern"]) => response.selection_pattern = operation.value.clone(),
-        (op @ (Add | Replace), ["responseParameters", name]) => {
+        (op @ (Add | Replace | Remove), ["responseParameters", name]) => {
             let map = response.parameters.get_or_insert_default();
-            if op == Replace && !map.contains_key(*name) {
-                return Err(Error::not_found("Invalid parameter name specified"));
-            }
-            map.insert((*name).to_owned(), operation.text().to_owned());
+            patch_entry(map, op, name, operation.text().to_owned(), NO_PARAMETER)?;
         }
-        (Remove, ["responseParameters", name]) => {
-            if response.parameters.get_or_insert_default().remove(*name).is_none() {
-                return Err(Error::not_found("Invalid parameter name specified"));
-            }
-        }
-        (op @ (Add | Replace), ["responseTemplates", content_type]) => {
+        (op @ (Add | Replace | Remove), ["responseTemplates", content_type]) => {
             let map = response.templates.get_or_insert_default();
-            if op == Replace && !map.contains_key(*content_type) {
-                return Err(Error::not_found("Content-Type specified was not found"));
-            }
-            map.insert((*content_type).to_owned(), operation.some_text());
+            patch_entry(map, op, content_type, operation.some_text(), NO_CONTENT_TYPE)?;
         }
-        (Remove, ["responseTemplates", content_type]) => {
-            if response.templates.get_or_insert_default().remove(*content_type).is_none() {
-                return Err(Error::not_found("Content-Type specified was not found"));
-            }
-        }
-        _ => return Err(Error::bad_request(format!("Invalid patch path {}", operation.path))),
+        _ => return Err(invalid_path(operation)),
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::content_types;
+use super::patches::{NO_CONTENT_TYPE, NO_PARAMETER, invalid_path, patch_entry};
 use super::{Place, Target, expressions, integration_responses};
 use crate::choices::option;
 use turnpike_catalog::Stored;
@@ -292,14 +293,14 @@ fn patch(integration: &mut Integration, operation: &Operation) -> Result<(), Err
         (Replace, ["tlsConfig", "insecureSkipVerification"]) => {
             integration.insecure_skip_verification = Some(as_boolean(operation));
         }
-        (_, [map, name]) => patch_entry(integration, operation, map, name)?,
-        _ => return Err(Error::bad_request(format!("Invalid patch path {}", operation.path))),
+        (_, [map, name]) => patch_collection(integration, operation, map, name)?,
+        _ => return Err(invalid_path(operation)),
     }
     Ok(())
 }
 
 /// Patches an entry of one of the integration's maps and lists.
-fn patch_entry(
+fn patch_collection(
     integration: &mut Integration,
     operation: &Operation,
     map: &str,
@@ -315,30 +316,15 @@ fn patch_entry(
         (Remove, "cacheKeyParameters") => {
             integration.cache_key_parameters.retain(|known| known != name)
         }
-        (op @ (Add | Replace), "requestParameters") => {
-            if op == Replace && !integration.request_parameters.contains_key(name) {
-                return Err(Error::not_found("Invalid parameter name specified"));
-            }
-            integration.request_parameters.insert(name.to_owned(), operation.text().to_owned());
+        (op @ (Add | Replace | Remove), "requestParameters") => {
+            let value = operation.text().to_owned();
+            patch_entry(&mut integration.request_parameters, op, name, value, NO_PARAMETER)?;
         }
-        (Remove, "requestParameters") => {
-            if integration.request_parameters.remove(name).is_none() {
-                return Err(Error::not_found("Invalid parameter name specified"));
-            }
-        }
-        (op @ (Add | Replace), "requestTemplates") => {
+        (op @ (Add | Replace | Remove), "requestTemplates") => {
             let templates = integration.request_templates.get_or_insert_default();
-            if op == Replace && !templates.contains_key(name) {
-                return Err(Error::not_found("Content-Type specified was not found"));
-            }
-            templates.insert(name.to_owned(), operation.some_text());
+            patch_entry(templates, op, name, operation.some_text(), NO_CONTENT_TYPE)?;
         }
-        (Remove, "requestTemplates") => {
-            if integration.request_templates.get_or_insert_default().remove(name).is_none() {
-                return Err(Error::not_found("Content-Type specified was not found"));
-            }
-        }
-        _ => return Err(Error::bad_request(format!("Invalid patch path {}", operation.path))),
+        _ => return Err(invalid_path(operation)),
     }
     Ok(())
 }

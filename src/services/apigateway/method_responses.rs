@@ -1,6 +1,7 @@
 //! Method responses: PutMethodResponse, GetMethodResponse, UpdateMethodResponse,
 //! DeleteMethodResponse.
 
+use super::patches::{NO_CONTENT_TYPE, NO_PARAMETER, invalid_path, patch_entry};
 use super::{Place, Target, expressions};
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{
@@ -10,9 +11,6 @@ use turnpike_model::id::ApiId;
 use turnpike_model::rest::{MethodResponse, Strings};
 
 const MISSING: &str = "Invalid Response status code specified";
-/// What AWS says of an operation that entries of maps don't have.
-pub(super) const ONLY_MAP_OPERATIONS: &str =
-    "Invalid patch operation specified. Must be one of: [add, remove, replace]";
 
 impl Target<'_> {
     /// Replaces nothing: a status that is there is a conflict. Its models must exist.
@@ -109,38 +107,20 @@ fn read(body: &Input) -> Result<MethodResponse, Error> {
 
 /// What of a method response can be patched, and how.
 fn patch(response: &mut MethodResponse, operation: &Operation) -> Result<(), Error> {
-    use Op::{Add, Remove, Replace};
     let (parameters, models) = (&mut response.parameters, &mut response.models);
     match (operation.op, operation.parts().as_slice()) {
-        (op @ (Add | Replace), ["responseParameters", name]) => {
+        (op, ["responseParameters", name]) => {
             let map = parameters.get_or_insert_default();
-            if op == Replace && !map.contains_key(*name) {
-                return Err(Error::not_found("Invalid parameter name specified"));
-            }
-            expressions::check_declared(name, "method.response.", &["header."])?;
-            map.insert((*name).to_owned(), as_boolean(operation));
-        }
-        (Remove, ["responseParameters", name]) => {
-            if parameters.get_or_insert_default().remove(*name).is_none() {
-                return Err(Error::not_found("Invalid parameter name specified"));
+            patch_entry(map, op, name, as_boolean(operation), NO_PARAMETER)?;
+            if op != Op::Remove {
+                expressions::check_declared(name, "method.response.", &["header."])?;
             }
         }
-        (op @ (Add | Replace), ["responseModels", media_type]) => {
+        (op, ["responseModels", media_type]) => {
             let map = models.get_or_insert_default();
-            if op == Replace && !map.contains_key(*media_type) {
-                return Err(Error::not_found("Content-Type specified was not found"));
-            }
-            map.insert((*media_type).to_owned(), operation.text().to_owned());
+            patch_entry(map, op, media_type, operation.text().to_owned(), NO_CONTENT_TYPE)?;
         }
-        (Remove, ["responseModels", media_type]) => {
-            if models.get_or_insert_default().remove(*media_type).is_none() {
-                return Err(Error::not_found("Content-Type specified was not found"));
-            }
-        }
-        (_, ["responseParameters" | "responseModels", _]) => {
-            return Err(Error::bad_request(ONLY_MAP_OPERATIONS));
-        }
-        _ => return Err(Error::bad_request(format!("Invalid patch path {}", operation.path))),
+        _ => return Err(invalid_path(operation)),
     }
     // A map that a patch has emptied is no longer shown, one that was sent empty is.
     *parameters = parameters.take().filter(|map| !map.is_empty());

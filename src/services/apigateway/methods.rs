@@ -1,8 +1,9 @@
 //! Methods: PutMethod, GetMethod, UpdateMethod, DeleteMethod.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use super::method_responses::{self, ONLY_MAP_OPERATIONS};
+use super::method_responses;
+use super::patches::{NO_CONTENT_TYPE, NO_PARAMETER, invalid_path, patch_entry};
 use super::{Place, Target, expressions, find_resource, integrations, request_validators};
 use crate::choices::option;
 use crate::counts::check_count;
@@ -184,12 +185,12 @@ fn patch(method: &mut Method, operation: &Operation) -> Result<(), Error> {
             ));
         }
         (op, ["requestParameters", name]) => {
-            let missing = "Invalid parameter name specified";
-            patch_entry(&mut method.request_parameters, op, name, as_boolean(operation), missing)?;
+            let required = as_boolean(operation);
+            patch_entry(&mut method.request_parameters, op, name, required, NO_PARAMETER)?;
         }
         (op, ["requestModels", media_type]) => {
-            let (model, missing) = (operation.text(), "Content-Type specified was not found");
-            patch_entry(&mut method.request_models, op, media_type, model.to_owned(), missing)?;
+            let model = operation.text().to_owned();
+            patch_entry(&mut method.request_models, op, media_type, model, NO_CONTENT_TYPE)?;
         }
         (
             _,
@@ -202,29 +203,9 @@ fn patch(method: &mut Method, operation: &Operation) -> Result<(), Error> {
                 "Invalid patch operation specified. Must be one of: [replace]",
             ));
         }
-        _ => return Err(Error::bad_request(format!("Invalid patch path {}", operation.path))),
+        _ => return Err(invalid_path(operation)),
     }
     Ok(())
-}
-
-/// Patches an entry of a map; `missing` says that there is none to replace or to remove.
-pub(super) fn patch_entry<V>(
-    map: &mut BTreeMap<String, V>,
-    op: Op,
-    name: &str,
-    value: V,
-    missing: &str,
-) -> Result<(), Error> {
-    match op {
-        Op::Replace if !map.contains_key(name) => Err(Error::not_found(missing)),
-        Op::Add | Op::Replace => {
-            map.insert(name.to_owned(), value);
-            Ok(())
-        }
-        Op::Remove if map.remove(name).is_none() => Err(Error::not_found(missing)),
-        Op::Remove => Ok(()),
-        _ => Err(Error::bad_request(ONLY_MAP_OPERATIONS)),
-    }
 }
 
 /// A method as the API shows it, responses and integration included.

@@ -45,6 +45,7 @@ pub(crate) mod model_templates;
 mod models;
 mod new_ids;
 mod operations;
+mod patches;
 pub(crate) mod plan_stages;
 mod references;
 mod request_validators;

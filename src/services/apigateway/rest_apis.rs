@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::patches::invalid_path;
 use super::{Target, bounded, clones, mappings, plan_stages};
 use crate::choices::option;
 use turnpike_catalog::{Edit, keys};
@@ -426,10 +427,6 @@ fn compression_size(operation: &Operation) -> Result<Option<u32>, Error> {
 
 fn only_replace() -> Error {
     Error::bad_request("Invalid patch operation specified. Must be one of: [replace]")
-}
-
-fn invalid_path(operation: &Operation) -> Error {
-    Error::bad_request(format!("Invalid patch path {}", operation.path))
 }
 
 #[cfg(test)]
