@@ -5,11 +5,11 @@ use turnpike_model::rest::Strings;
 /// Maximum number of tags.
 pub const MAX_TAGS: usize = 50;
 /// Maximum length of a tag's key, in characters.
-const MAX_KEY: usize = 128;
+pub const MAX_KEY: usize = 128;
 /// Maximum length of a tag's value, in characters.
-const MAX_VALUE: usize = 256;
+pub const MAX_VALUE: usize = 256;
 /// Keys that begin so are AWS's own.
-const RESERVED: &str = "aws:";
+pub const RESERVED: &str = "aws:";
 
 /// Refuses tags that are too many, or one that can't be.
 pub fn check(tags: &Strings) -> Result<(), String> {

@@ -93,14 +93,12 @@ pub(super) fn rely(control: &Control, domain: &DomainName, edit: Edit) -> Edit {
 /// An ARN of a certificate, of the certificate manager or of IAM.
 pub(crate) fn check_arn(text: Option<String>) -> Result<Option<String>, Error> {
     match text {
-        Some(text) => {
-            if matches!(arn::service(&text), Some("acm" | "iam")) && text.len() <= MAX_NAME {
-                Ok(Some(text))
-            } else {
-                Err(Error::bad_request(format!("Invalid certificate ARN specified: {text}")))
-            }
+        Some(text)
+            if !matches!(arn::service(&text), Some("acm" | "iam")) || text.len() > MAX_NAME =>
+        {
+            Err(Error::bad_request(format!("Invalid certificate ARN specified: {text}")))
         }
-        None => Ok(None),
+        text => Ok(text),
     }
 }
 

@@ -229,12 +229,7 @@ impl Target<'_> {
             let (host, zone) = regional_host(domain, &settings.region);
             members = members.set("regionalDomainName", host).set("regionalHostedZoneId", zone);
         }
-        let trust = domain.mutual_tls.as_ref().map(|trust| {
-            Members::new()
-                .set("truststoreUri", trust.truststore_uri.as_str())
-                .some("truststoreVersion", trust.truststore_version.clone())
-                .unless_empty("truststoreWarnings", trust.warnings.clone())
-        });
+        let trust = domain.mutual_tls.as_ref().map(trust_members);
         members = members
             .set("endpointConfiguration", endpoint)
             .set("domainNameStatus", "AVAILABLE")
@@ -336,6 +331,14 @@ pub(crate) async fn delete(control: &Control, label: &str) -> Result<(), Error> 
 /// The host of a domain name's edge endpoint, and its zone.
 pub(crate) fn edge_host(domain: &DomainName) -> (String, &'static str) {
     (format!("d{}.cloudfront.net", domain.target), EDGE_ZONE)
+}
+
+/// The settings of mutual TLS, which both versions of the API show alike.
+pub(crate) fn trust_members(trust: &MutualTls) -> Members {
+    Members::new()
+        .set("truststoreUri", trust.truststore_uri.as_str())
+        .some("truststoreVersion", trust.truststore_version.clone())
+        .unless_empty("truststoreWarnings", trust.warnings.clone())
 }
 
 /// The host of a domain name's regional endpoint, and its zone.

@@ -72,7 +72,7 @@ fn check_source(text: &str, start: &str, places: &[&str]) -> Result<(), Error> {
     Err(invalid(text))
 }
 
-fn is_name(name: &str) -> bool {
+pub(crate) fn is_name(name: &str) -> bool {
     !name.is_empty()
         && name
             .bytes()

@@ -10,7 +10,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::merge::{self, Before, Mode, Plan};
-use super::rest_apis::{self, Tags};
+use super::rest_apis;
+use super::tagging::Shown;
 use super::{Target, integrations};
 use crate::choices::option;
 use crate::openapi::import::{self, BasePath, Description, Options, Report};
@@ -74,7 +75,7 @@ impl Target<'_> {
         };
         let (description, mut report) = self.read_document(&api.id, BTreeSet::new()).await?;
         let plan = merge::plan(Before::nothing(api), description, Mode::Overwrite, &mut report);
-        self.finish(201, plan, &report, Tags::UnlessEmpty).await
+        self.finish(201, plan, &report, Shown::UnlessEmpty).await
     }
 
     /// Writes only what differs from the API as it is, in one commit. An unknown API is told before
@@ -105,7 +106,7 @@ impl Target<'_> {
             Before::read(documents, found)
         })?;
         let plan = merge::plan(before, description, mode, &mut report);
-        self.finish(200, plan, &report, Tags::Always).await
+        self.finish(200, plan, &report, Shown::Always).await
     }
 
     /// The name of an API whose document has no title
@@ -169,7 +170,7 @@ impl Target<'_> {
         status: u16,
         plan: Plan,
         report: &Report,
-        tags: Tags,
+        tags: Shown,
     ) -> Result<Answer, Error> {
         let warnings = report.accept(self.is_set("failonwarnings")).map_err(Error::bad_request)?;
         if self.is_dry_run() {

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::patches::invalid_path;
+use super::tagging::Shown;
 use super::{Target, bounded, clones, mappings, plan_stages};
 use crate::choices::option;
 use turnpike_catalog::{Edit, keys};
@@ -79,7 +80,7 @@ impl Target<'_> {
             .create(&keys::rest_api(&api.id), &api)
             .create(&keys::resource(&api.id, &api.root), &root);
         self.commit(edit).await?;
-        Ok(Answer::json(201, members(&api, Tags::UnlessEmpty)))
+        Ok(Answer::json(201, members(&api, Shown::UnlessEmpty)))
     }
 
     /// The endpoint that is asked for; all violations of the model are told first.
@@ -150,13 +151,13 @@ impl Target<'_> {
     pub(super) fn get_rest_apis(&self) -> Result<Answer, Error> {
         let apis = self.list(&keys::rest_apis())?;
         let page = Page::read(self.call)?;
-        Ok(page.list(apis, |api| api.id.as_str(), |api| members(api, Tags::UnlessEmpty)))
+        Ok(page.list(apis, |api| api.id.as_str(), |api| members(api, Shown::UnlessEmpty)))
     }
 
     /// Shows `tags` even if there are none.
     pub(super) fn get_rest_api(&self, api: &ApiId) -> Result<Answer, Error> {
         let api = self.read(|documents| self.find_api(documents, api))?;
-        Ok(Answer::json(200, members(&api.value, Tags::Always)))
+        Ok(Answer::json(200, members(&api.value, Shown::Always)))
     }
 
     /// Stages see the change with their next deployment, so that there is no node to wait for.
@@ -165,7 +166,7 @@ impl Target<'_> {
         let found = self.read(|documents| self.find_api(documents, api))?;
         let changed = patched(&found.value, &operations, patch)?;
         self.save(Edit::new(), &keys::rest_api(api), &found, &changed).await?;
-        Ok(Answer::json(200, members(&changed, Tags::Always)))
+        Ok(Answer::json(200, members(&changed, Shown::Always)))
     }
 
     /// Refuses while a base path mapping leads to the API. Everything below it goes in the same
@@ -204,16 +205,9 @@ fn take_over(api: &mut RestApi, source: &RestApi, body: &Input) -> Result<(), Er
     Ok(())
 }
 
-/// Whether an answer has `tags` when there are none: AWS's operations differ
-/// (docs/aws-behaviour/control-plane.md#tags).
-pub(super) enum Tags {
-    Always,
-    UnlessEmpty,
-}
-
 /// An API as the control plane shows it. The policy's quotes are escaped once more than in JSON, as
 /// at AWS.
-pub(super) fn members(api: &RestApi, tags: Tags) -> Members {
+pub(super) fn members(api: &RestApi, tags: Shown) -> Members {
     let endpoint = Members::new()
         .set("types", vec![api.endpoint.kind.as_str()])
         .set("ipAddressType", api.endpoint.ip_address_type.as_str())
@@ -233,11 +227,7 @@ pub(super) fn members(api: &RestApi, tags: Tags) -> Members {
         .some("endpointAccessMode", api.endpoint_access_mode.map(EndpointAccessMode::as_str))
         .set("disableExecuteApiEndpoint", api.disable_execute_api_endpoint)
         .set("rootResourceId", api.root.as_str());
-    let map = serde_json::json!(api.tags);
-    match tags {
-        Tags::Always => members.set("tags", map),
-        Tags::UnlessEmpty => members.unless_empty("tags", map),
-    }
+    super::tagging::show(members, &api.tags, tags)
 }
 
 /// AWS hands a policy back with its quotes escaped once more; Terraform relies on it.

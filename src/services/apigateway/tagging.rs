@@ -1,18 +1,10 @@
 //! What tags may be, and how answers show them.
 
+use turnpike_control::tag_limits::{MAX_KEY, MAX_TAGS, MAX_VALUE, RESERVED};
 use turnpike_control::wire::{Error, Input, Members};
 use turnpike_model::http::{CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature};
 use turnpike_model::rest::{ROLLOUT_TAG, STICKY_TAG, Sticky, Strings};
 use turnpike_rollouts::plan::Plan;
-
-/// Maximum number of tags of a resource.
-pub(super) const MAX_TAGS: usize = 50;
-/// Maximum length of a tag's key, in characters.
-const MAX_KEY: usize = 128;
-/// Maximum length of a tag's value, in characters.
-const MAX_VALUE: usize = 256;
-/// Keys that begin so, in any case, are AWS's own.
-const RESERVED: &str = "aws:";
 
 /// Whether an answer has `tags` when there are none: AWS's operations differ
 /// (docs/aws-behaviour/control-plane.md#tags).

@@ -93,12 +93,7 @@ impl Target<'_> {
             .iter()
             .map(|kind| configuration(domain, *kind, region).into())
             .collect();
-        let trust = domain.mutual_tls.as_ref().map(|trust| {
-            Members::new()
-                .set("truststoreUri", trust.truststore_uri.as_str())
-                .some("truststoreVersion", trust.truststore_version.clone())
-                .unless_empty("truststoreWarnings", trust.warnings.clone())
-        });
+        let trust = domain.mutual_tls.as_ref().map(domain_names::trust_members);
         let mode = ROUTING_MODES.iter().find(|(_, mode)| *mode == domain.routing_mode);
         Members::new()
             .set("apiMappingSelectionExpression", "$request.basepath")

@@ -2,6 +2,7 @@
 //!
 //! Source: docs/aws-behaviour/websocket.md#selection-expressions.
 
+use crate::apigateway::expressions::is_name;
 use turnpike_control::wire::Error;
 
 /// Where a parameter of an integration's request may come from, beside the body: all of it is
@@ -88,12 +89,6 @@ fn check_source(text: &str, body: &str, starts: &[&str]) -> Result<(), Error> {
         return Ok(());
     }
     check_name(text, &[starts, &["context.", "stageVariables."]].concat())
-}
-
-fn is_name(name: &str) -> bool {
-    let legal =
-        |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'$' | b'-');
-    !name.is_empty() && name.bytes().all(legal)
 }
 
 fn invalid(expression: &str) -> Error {

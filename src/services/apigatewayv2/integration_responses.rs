@@ -117,13 +117,8 @@ fn find_integration(
     api: &ApiId,
     integration: &IntegrationId,
 ) -> Result<Stored<Integration>, Error> {
-    find_in(
-        documents,
-        api,
-        &keys::integration(api, integration),
-        "Integration",
-        integration.as_str(),
-    )
+    let key = keys::integration(api, integration);
+    find_in(documents, api, &key, "Integration", integration.as_str())
 }
 
 fn find(
