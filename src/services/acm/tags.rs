@@ -1,11 +1,9 @@
 //! Tags of certificates: AddTagsToCertificate, RemoveTagsFromCertificate, ListTagsForCertificate.
 
-use serde_json::Value;
-
 use super::{Target, errors, json};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::tag_limits::{MAX_TAGS, fault};
-use turnpike_control::wire::{Answer, Error, Input, Members};
+use turnpike_control::wire::{Answer, Error, Input, Members, tag_list};
 use turnpike_model::rest::Strings;
 
 /// The `Tags` of a call; a tag without a value has an empty one.
@@ -52,10 +50,7 @@ impl Target<'_> {
 
     /// The list is there when it is empty, too.
     pub(super) fn list_tags(&self) -> Result<Answer, Error> {
-        let tags = self.named()?.value.tags;
-        let tag = |(key, value)| Members::new().set("Key", key).set("Value", value).into();
-        let tags: Vec<Value> = tags.into_iter().map(tag).collect();
-        Ok(json(Members::new().set("Tags", tags)))
+        Ok(json(Members::new().set("Tags", tag_list(&self.named()?.value.tags))))
     }
 
     async fn retag(&self, change: impl Fn(&mut Strings)) -> Result<Answer, Error> {

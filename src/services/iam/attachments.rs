@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::entities::Holder;
 use super::{Target, errors, limits};
-use turnpike_catalog::Edit;
 use turnpike_control::wire::query::Output;
 use turnpike_control::wire::{Error, Members};
 use turnpike_model::iam::{Group, Role, User};
@@ -58,13 +57,11 @@ impl Target<'_> {
 
     pub(super) async fn detach<E: Holder>(&self) -> Output {
         let arn = self.text("PolicyArn");
-        self.change_alone(|documents| {
-            let found = E::named(self, documents)?;
-            let mut entity = found.value.clone();
+        self.change_entity(|entity: &mut E| {
             let attached = &mut entity.policies_mut().attached;
             let at = attached.iter().position(|known| known == arn);
             attached.remove(at.ok_or_else(|| errors::no_policy(arn))?);
-            Ok(Edit::new().update(&E::key(entity.name()), &found, &entity))
+            Ok(())
         })
         .await
     }

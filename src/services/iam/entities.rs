@@ -1,8 +1,9 @@
 //! What users, groups, roles and managed policies have in common.
 
 use super::{Target, errors};
-use turnpike_catalog::{Document, Documents, Key, Prefix, Stored, keys};
+use turnpike_catalog::{Document, Documents, Edit, Key, Prefix, Stored, keys};
 use turnpike_control::wire::Error;
+use turnpike_control::wire::query::Output;
 use turnpike_identity::principal::Kind;
 use turnpike_model::iam::{Group, ManagedPolicy, OpenIdProvider, Policies, Role, User};
 use turnpike_model::rest::Strings;
@@ -165,6 +166,20 @@ impl Target<'_> {
                 "Must specify userName when calling with non-User credentials",
             )),
         }
+    }
+
+    /// Changes the entity that the call names.
+    pub(super) async fn change_entity<E: Entity>(
+        &self,
+        change: impl FnOnce(&mut E) -> Result<(), Error>,
+    ) -> Output {
+        self.change_alone(|documents| {
+            let found = E::named(self, documents)?;
+            let mut entity = found.value.clone();
+            change(&mut entity)?;
+            Ok(Edit::new().update(&E::key(entity.name()), &found, &entity))
+        })
+        .await
     }
 
     pub(super) fn arn<E: Entity>(&self, entity: &E) -> String {

@@ -2,7 +2,6 @@
 
 use super::entities::Holder;
 use super::{Target, documents, errors, limits, show};
-use turnpike_catalog::Edit;
 use turnpike_control::wire::Members;
 use turnpike_control::wire::query::Output;
 
@@ -10,9 +9,7 @@ impl Target<'_> {
     pub(super) async fn put_policy<E: Holder>(&self) -> Output {
         let (name, text) = (self.text("PolicyName"), self.text("PolicyDocument"));
         documents::check_identity(text)?;
-        self.change_alone(|documents| {
-            let found = E::named(self, documents)?;
-            let mut entity = found.value.clone();
+        self.change_entity(|entity: &mut E| {
             let inline = &mut entity.policies_mut().inline;
             inline.insert(name.to_owned(), text.to_owned());
             let (size, limit) =
@@ -24,7 +21,7 @@ impl Target<'_> {
                     entity.name()
                 )));
             }
-            Ok(Edit::new().update(&E::key(entity.name()), &found, &entity))
+            Ok(())
         })
         .await
     }
@@ -49,12 +46,10 @@ impl Target<'_> {
     }
 
     pub(super) async fn delete_inline_policy<E: Holder>(&self) -> Output {
-        self.change_alone(|documents| {
-            let found = E::named(self, documents)?;
-            let mut entity = found.value.clone();
+        self.change_entity(|entity: &mut E| {
             let name = self.text("PolicyName");
             entity.policies_mut().inline.remove(name).ok_or_else(|| no_policy::<E>(name))?;
-            Ok(Edit::new().update(&E::key(entity.name()), &found, &entity))
+            Ok(())
         })
         .await
     }

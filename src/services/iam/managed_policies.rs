@@ -7,7 +7,7 @@ use super::entities::Entity;
 use super::{Target, documents, errors, limits, show, tags};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::query::{Output, version_number};
-use turnpike_control::wire::{Error, Members};
+use turnpike_control::wire::{Error, Members, tag_list};
 use turnpike_iam::{managed, new_id};
 use turnpike_model::iam::{ManagedPolicy, PolicyVersion};
 
@@ -39,7 +39,7 @@ impl Target<'_> {
     fn show_policy(&self, arn: &str, policy: &ManagedPolicy, counts: (u32, u32)) -> Members {
         self.listed_policy(arn, policy, counts)
             .some("Description", policy.description.as_deref())
-            .unless_empty("Tags", show::tags(&policy.tags))
+            .unless_empty("Tags", tag_list(&policy.tags))
     }
 
     /// The account's own policy with this ARN.

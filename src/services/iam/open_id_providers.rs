@@ -7,7 +7,7 @@ use super::{Target, errors, limits, show, tags};
 use turnpike_aws::client::issuers::check_url;
 use turnpike_catalog::{Documents, Edit, Key, Prefix, Stored, keys};
 use turnpike_control::wire::query::Output;
-use turnpike_control::wire::{Error, Members};
+use turnpike_control::wire::{Error, Members, tag_list};
 use turnpike_model::iam::OpenIdProvider;
 
 /// Length of a thumbprint, in hexadecimal digits.
@@ -42,7 +42,7 @@ impl Target<'_> {
         })
         .await?;
         let made = Members::new().set("OpenIDConnectProviderArn", self.arn(&provider));
-        Ok(Some(made.unless_empty("Tags", show::tags(&provider.tags))))
+        Ok(Some(made.unless_empty("Tags", tag_list(&provider.tags))))
     }
 
     /// Shows the URL without its scheme, as AWS does.
@@ -54,7 +54,7 @@ impl Target<'_> {
                 .set("ClientIDList", provider.client_ids)
                 .set("ThumbprintList", provider.thumbprints)
                 .set("CreateDate", show::time(provider.created))
-                .set("Tags", show::tags(&provider.tags)),
+                .set("Tags", tag_list(&provider.tags)),
         ))
     }
 
@@ -95,12 +95,9 @@ impl Target<'_> {
     }
 
     async fn change_provider(&self, change: impl FnOnce(&mut OpenIdProvider)) -> Output {
-        self.change_alone(|documents| {
-            let found = OpenIdProvider::named(self, documents)?;
-            let mut provider = found.value.clone();
-            change(&mut provider);
-            check(&provider)?;
-            Ok(Edit::new().update(&OpenIdProvider::key(provider.name()), &found, &provider))
+        self.change_entity(|provider| {
+            change(provider);
+            check(provider)
         })
         .await
     }

@@ -56,11 +56,9 @@ impl Target<'_> {
     }
 
     async fn change_role(&self, change: impl Fn(&mut Role)) -> Output {
-        self.change_alone(|documents| {
-            let found = Role::named(self, documents)?;
-            let mut role = found.value.clone();
-            change(&mut role);
-            Ok(Edit::new().update(&keys::role(&role.name), &found, &role))
+        self.change_entity(|role| {
+            change(role);
+            Ok(())
         })
         .await
     }

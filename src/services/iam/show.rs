@@ -8,9 +8,8 @@ use time::macros::format_description;
 
 use super::Target;
 use super::entities::Entity;
-use turnpike_control::wire::Members;
+use turnpike_control::wire::{Members, tag_list};
 use turnpike_model::iam::{AccessKey, Group, ManagedPolicy, PolicyVersion, Role, User};
-use turnpike_model::rest::Strings;
 
 const TIME: &[BorrowedFormatItem<'_>] =
     format_description!("[year]-[month]-[day]T[hour]:[minute]:[second]Z");
@@ -28,11 +27,6 @@ pub(crate) fn time(seconds: i64) -> String {
 /// A policy as answers contain it.
 pub(super) fn document(text: &str) -> String {
     utf8_percent_encode(text, PLAIN).to_string()
-}
-
-/// Tags as a list.
-pub(super) fn tags(tags: &Strings) -> Vec<Value> {
-    tags.iter().map(|(key, value)| json!({"Key": key, "Value": value})).collect()
 }
 
 fn boundary(arn: Option<&String>) -> Option<Value> {
@@ -58,7 +52,7 @@ impl Target<'_> {
     pub(super) fn show_user(&self, user: &User) -> Members {
         self.listed_user(user)
             .some("PermissionsBoundary", boundary(user.boundary.as_ref()))
-            .unless_empty("Tags", tags(&user.tags))
+            .unless_empty("Tags", tag_list(&user.tags))
     }
 
     pub(super) fn show_group(&self, group: &Group) -> Members {
@@ -77,7 +71,7 @@ impl Target<'_> {
     pub(super) fn show_role(&self, role: &Role, trust: &str) -> Members {
         self.listed_role(role, trust)
             .some("PermissionsBoundary", boundary(role.boundary.as_ref()))
-            .unless_empty("Tags", tags(&role.tags))
+            .unless_empty("Tags", tag_list(&role.tags))
             .set("RoleLastUsed", json!({}))
     }
 

@@ -2,7 +2,6 @@
 
 use super::entities::Tagged;
 use super::{Target, errors, limits};
-use turnpike_catalog::Edit;
 use turnpike_control::wire::query::{Form, Output};
 use turnpike_control::wire::{Error, Members};
 use turnpike_model::rest::Strings;
@@ -55,14 +54,12 @@ impl Target<'_> {
     }
 
     async fn retag<E: Tagged>(&self, change: impl Fn(&mut Strings)) -> Output {
-        self.change_alone(|documents| {
-            let found = E::named(self, documents)?;
-            let mut entity = found.value.clone();
+        self.change_entity(|entity: &mut E| {
             change(entity.tags_mut());
             if entity.tags().len() > limits::TAGS {
                 return Err(errors::quota("TagsPerResource", limits::TAGS));
             }
-            Ok(Edit::new().update(&E::key(entity.name()), &found, &entity))
+            Ok(())
         })
         .await
     }

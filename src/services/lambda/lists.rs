@@ -1,19 +1,13 @@
 //! Pages of Lambda's lists: `Marker` and `MaxItems`.
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-
 use super::errors;
-use turnpike_control::wire::{Call, Error, Violations};
+use turnpike_control::wire::{self, Call, Error, Violations};
 
 /// Maximum number of items of a page, whatever the caller asks for.
 const MAX: usize = 50;
 
 /// Which part of a list is asked for.
-pub(super) struct Page {
-    after: Option<String>,
-    limit: usize,
-}
+pub(super) struct Page(wire::Page);
 
 impl Page {
     /// Reads `MaxItems` and `Marker`. A page has at most `MAX` entries, however many are asked for.
@@ -30,13 +24,8 @@ impl Page {
                 return Err(Error::serialization("MaxItems can not be converted to an Integer"));
             }
         };
-        let read =
-            |text: String| BASE64.decode(text).ok().and_then(|bytes| String::from_utf8(bytes).ok());
-        let after = match call.parameter("Marker").filter(|marker| !marker.is_empty()) {
-            None => None,
-            Some(marker) => Some(read(marker).ok_or_else(|| errors::invalid("Invalid Marker"))?),
-        };
-        Ok(Self { after, limit })
+        let page = wire::Page::behind(call.non_empty("Marker").as_deref(), limit);
+        page.map(Self).ok_or_else(|| errors::invalid("Invalid Marker"))
     }
 
     /// Takes the page out of all items, which are in the order of their positions; and the marker
@@ -46,12 +35,8 @@ impl Page {
         items: Vec<T>,
         position: impl Fn(&T) -> String,
     ) -> (Vec<T>, Option<String>) {
-        let mut rest = items
-            .into_iter()
-            .filter(|item| self.after.as_ref().is_none_or(|after| position(item) > *after));
-        let page: Vec<T> = rest.by_ref().take(self.limit).collect();
-        let more = rest.next().is_some();
-        let marker = page.last().filter(|_| more).map(|last| BASE64.encode(position(last)));
-        (page, marker)
+        let items = items.into_iter().map(|item| (position(&item), item)).collect();
+        let (page, marker) = self.0.take(items, |(position, _)| position);
+        (page.into_iter().map(|(_, item)| item).collect(), marker)
     }
 }

@@ -94,6 +94,22 @@ impl Interface {
         words.push("client".to_owned());
         spell(&words)
     }
+
+    /// The operations with the names of their functions, spelled by `spell` and never `reserved`.
+    pub(super) fn functions(
+        &self,
+        reserved: &[&'static str],
+        spell: fn(&[String]) -> String,
+    ) -> Vec<(String, &Operation)> {
+        let mut scope = names::Scope::new(reserved);
+        self.operations.iter().map(|it| (scope.name(&spell(&it.words())), it)).collect()
+    }
+
+    /// The names of the declared types, none of which is `reserved`.
+    pub(super) fn type_names(&self, reserved: &[&'static str]) -> Vec<String> {
+        let mut scope = names::Scope::new(reserved);
+        self.types.declarations.iter().map(|it| scope.name(&names::pascal(&it.words))).collect()
+    }
 }
 
 fn operation(path: &str, method: &Method, types: &Types) -> Operation {
@@ -182,6 +198,14 @@ impl Operation {
         }
         words.push(self.verb.as_str().to_ascii_lowercase());
         words
+    }
+
+    /// The content type of the request's body.
+    pub(super) fn content_type(&self) -> &str {
+        match &self.body {
+            Body::Model(content_type, _) => content_type,
+            Body::None | Body::Optional => "application/json",
+        }
     }
 
     /// The words of its name: its owner's if there is one.

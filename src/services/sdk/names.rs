@@ -71,14 +71,14 @@ fn lowered(word: &str) -> String {
 /// The identifiers of one scope: each is given once.
 #[derive(Clone, Debug)]
 pub(super) struct Scope {
-    keywords: &'static [&'static str],
+    keywords: Vec<&'static str>,
     taken: BTreeSet<String>,
 }
 
 impl Scope {
     /// A scope in which these can't be used.
-    pub(super) fn new(keywords: &'static [&'static str]) -> Self {
-        Self { keywords, taken: BTreeSet::new() }
+    pub(super) fn new(keywords: &[&'static str]) -> Self {
+        Self { keywords: keywords.to_vec(), taken: BTreeSet::new() }
     }
 
     /// The identifier nearest to the one that is wanted: a digit is not first, a keyword is

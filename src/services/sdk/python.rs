@@ -19,51 +19,9 @@ const KEYWORDS: &[&str] = &[
 /// Names that models can't have: Python's own, and those that the module imports.
 const TYPE_NAMES: &[&str] =
     &["False", "None", "True", "Any", "Literal", "NotRequired", "TypeAlias", "TypedDict", "Union"];
-/// Names that functions and their arguments can't have: keywords, and what a function has or needs
-/// anyway.
-const RESERVED: &[&str] = &[
-    "False",
-    "None",
-    "True",
-    "and",
-    "as",
-    "assert",
-    "async",
-    "await",
-    "break",
-    "class",
-    "continue",
-    "def",
-    "del",
-    "elif",
-    "else",
-    "except",
-    "finally",
-    "for",
-    "from",
-    "global",
-    "if",
-    "import",
-    "in",
-    "is",
-    "lambda",
-    "nonlocal",
-    "not",
-    "or",
-    "pass",
-    "raise",
-    "return",
-    "try",
-    "while",
-    "with",
-    "yield",
-    "self",
-    "body",
-    "extra_headers",
-    "extra_query",
-    "segment",
-    "models",
-];
+/// Names that functions and their arguments can't have besides keywords: what a function has or
+/// needs anyway.
+const RESERVED: &[&str] = &["self", "body", "extra_headers", "extra_query", "segment", "models"];
 
 /// Whether nothing can be called so.
 pub(super) fn is_keyword(name: &str) -> bool {
@@ -73,16 +31,8 @@ pub(super) fn is_keyword(name: &str) -> bool {
 /// The files of a client.
 pub(super) fn files(interface: &Interface, package: Option<&str>) -> Vec<File> {
     let package = interface.package(package, names::snake);
-    let mut scope = Scope::new(RESERVED);
-    let named: Vec<(String, &Operation)> = interface
-        .operations
-        .iter()
-        .map(|operation| (scope.name(&names::snake(&operation.words())), operation))
-        .collect();
-    let mut scope = Scope::new(TYPE_NAMES);
-    let declarations = &interface.types.declarations;
-    let models = declarations.iter().map(|declared| scope.name(&names::pascal(&declared.words)));
-    let writer = Writer { types: &interface.types, models: models.collect() };
+    let named = interface.functions(&[KEYWORDS, RESERVED].concat(), names::snake);
+    let writer = Writer { types: &interface.types, models: interface.type_names(TYPE_NAMES) };
     let root = package.replace('_', "-");
     let description =
         names::comment(interface.description.as_deref().unwrap_or(&interface.name)).join(" ");
@@ -196,7 +146,7 @@ impl Writer<'_> {
     }
 
     fn method(&self, name: &str, operation: &Operation, text: &mut String) {
-        let mut scope = Scope::new(RESERVED);
+        let mut scope = Scope::new(&[KEYWORDS, RESERVED].concat());
         let arguments: Vec<(String, _)> = operation
             .parameters
             .iter()
@@ -224,10 +174,6 @@ impl Writer<'_> {
             here.map(|(argument, parameter)| format!("{}: {argument}, ", quote(&parameter.name)))
                 .collect::<String>()
         };
-        let content_type = match &operation.body {
-            Body::Model(content_type, _) => content_type.as_str(),
-            Body::None | Body::Optional => "application/json",
-        };
         let _ = writeln!(
             text,
             "        extra_headers: Mapping[str, Value] = {{}},
@@ -248,7 +194,7 @@ impl Writer<'_> {
             path = path(operation, &arguments),
             query = place(Place::Query),
             headers = place(Place::Header),
-            content_type = quote(content_type),
+            content_type = quote(operation.content_type()),
             body = if matches!(operation.body, Body::None) { "None" } else { "body" },
         );
     }

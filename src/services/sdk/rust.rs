@@ -48,16 +48,8 @@ pub(super) fn is_reserved_crate(name: &str) -> bool {
 /// The files of a client.
 pub(super) fn files(interface: &Interface, package: Option<&str>) -> Vec<File> {
     let package = interface.package(package, names::kebab);
-    let mut functions = Scope::new(KEYWORDS);
-    let named: Vec<(String, &Operation)> = interface
-        .operations
-        .iter()
-        .map(|operation| (functions.name(&names::snake(&operation.words())), operation))
-        .collect();
-    let mut scope = Scope::new(TYPE_NAMES);
-    let declarations = &interface.types.declarations;
-    let models = declarations.iter().map(|declared| scope.name(&names::pascal(&declared.words)));
-    let writer = Writer { types: &interface.types, models: models.collect() };
+    let named = interface.functions(KEYWORDS, names::snake);
+    let writer = Writer { types: &interface.types, models: interface.type_names(TYPE_NAMES) };
     let description =
         names::comment(interface.description.as_deref().unwrap_or(&interface.name)).join(" ");
     let manifest = format!(
@@ -245,7 +237,7 @@ impl Writer<'_> {
         if !members.is_empty() {
             arguments.push(format!("params: &{parameters}"));
         }
-        let (content_type, body) = self.body(operation, &mut arguments);
+        let body = self.body(operation, &mut arguments);
         let answer = match &operation.answer {
             answer @ Type::Named(_) => format!("models::{}", self.spell(answer, None)),
             _ => "Value".to_owned(),
@@ -269,7 +261,7 @@ impl Writer<'_> {
             let list = given(operation, members, place);
             let _ = writeln!(text, "            {member}: {list},");
         }
-        let content_type = quote(content_type);
+        let content_type = quote(operation.content_type());
         let _ = writeln!(
             text,
             "            content_type: {content_type},\n            body: {body},\n        }})\n    }}"
@@ -277,24 +269,16 @@ impl Writer<'_> {
     }
 
     /// The content type and the expression of the body; its argument joins the others.
-    fn body<'a>(
-        &self,
-        operation: &'a Operation,
-        arguments: &mut Vec<String>,
-    ) -> (&'a str, &'static str) {
+    fn body(&self, operation: &Operation, arguments: &mut Vec<String>) -> &'static str {
         match &operation.body {
-            Body::None => ("application/json", "None"),
-            Body::Model(content_type, model @ Type::Named(_)) => {
+            Body::None => "None",
+            Body::Model(_, model @ Type::Named(_)) => {
                 arguments.push(format!("body: &models::{}", self.spell(model, None)));
-                (content_type, "Some(serde_json::to_vec(body)?)")
+                "Some(serde_json::to_vec(body)?)"
             }
-            other => {
+            Body::Model(..) | Body::Optional => {
                 arguments.push("body: Payload".to_owned());
-                let content_type = match other {
-                    Body::Model(content_type, _) => content_type,
-                    Body::None | Body::Optional => "application/json",
-                };
-                (content_type, "body.bytes()?")
+                "body.bytes()?"
             }
         }
     }

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::archive::File;
 use super::interface::{Body, Interface, Operation, Parameter, Part, Place, literal};
-use super::names::{self, Scope, javascript as quote};
+use super::names::{self, javascript as quote};
 use super::readme;
 use super::types::{Declaration, Shape, Type};
 
@@ -42,12 +42,7 @@ const METHOD_NAMES: &[&str] = &["constructor"];
 /// The files of a client.
 pub(super) fn files(interface: &Interface, package: Option<&str>) -> Vec<File> {
     let package = interface.package(package, names::kebab);
-    let mut scope = Scope::new(METHOD_NAMES);
-    let named: Vec<(String, &Operation)> = interface
-        .operations
-        .iter()
-        .map(|operation| (scope.name(&names::camel(&operation.words())), operation))
-        .collect();
+    let named = interface.functions(METHOD_NAMES, names::camel);
     let about = serde_json::json!({
         "name": package,
         "version": "0.1.0",
@@ -76,15 +71,12 @@ pub(super) fn files(interface: &Interface, package: Option<&str>) -> Vec<File> {
 }
 
 fn client(interface: &Interface, named: &[(String, &Operation)]) -> String {
-    let mut scope = Scope::new(TYPE_NAMES);
-    let declarations = &interface.types.declarations;
-    let models = declarations.iter().map(|declared| scope.name(&names::pascal(&declared.words)));
-    let writer = Writer { models: models.collect() };
+    let writer = Writer { models: interface.type_names(TYPE_NAMES) };
     let mut text = String::new();
     let title = names::comment(&interface.name).join(" ");
     let _ = writeln!(text, "/* A client of {title}, generated from a deployment. */\n");
     text.push_str(include_str!("typescript/runtime.ts"));
-    for (declaration, name) in declarations.iter().zip(&writer.models) {
+    for (declaration, name) in interface.types.declarations.iter().zip(&writer.models) {
         text.push('\n');
         writer.declare(declaration, name, &mut text);
     }
@@ -169,10 +161,7 @@ impl Writer {
             let given: Vec<String> = given.collect();
             if given.is_empty() { "{}".to_owned() } else { format!("{{ {} }}", given.join(", ")) }
         };
-        let content_type = match &operation.body {
-            Body::Model(content_type, _) => quote(content_type),
-            Body::None | Body::Optional => quote("application/json"),
-        };
+        let content_type = quote(operation.content_type());
         let body = if matches!(operation.body, Body::None) { "" } else { "\n      body," };
         let _ = writeln!(
             text,
