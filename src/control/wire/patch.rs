@@ -141,15 +141,15 @@ pub fn as_boolean(operation: &Operation) -> bool {
     operation.value.as_deref() == Some("true")
 }
 
+/// The error for a value that the path does not take.
+pub fn invalid_value(operation: &Operation) -> Error {
+    let (value, path) = (operation.text(), &operation.path);
+    Error::bad_request(format!("Invalid value '{value}' specified for path '{path}'"))
+}
+
 /// A number in a patch.
 pub fn as_number<T: std::str::FromStr>(operation: &Operation) -> Result<T, Error> {
-    operation.text().trim().parse().map_err(|_| {
-        Error::bad_request(format!(
-            "Invalid value '{}' specified for path '{}'",
-            operation.text(),
-            operation.path
-        ))
-    })
+    operation.text().trim().parse().map_err(|_| invalid_value(operation))
 }
 
 /// Refusals of resources, models and others whose paths are few: the paths are listed.

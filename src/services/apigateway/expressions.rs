@@ -26,19 +26,19 @@ pub(super) fn check_request(target: &str, source: &str, declared: &Flags) -> Res
 /// The same, whatever is declared.
 pub(crate) fn check_request_form(target: &str, source: &str) -> Result<(), Error> {
     let places = ["header.", "path.", "querystring."];
-    check_target(target, "integration.request.", &places)?;
+    check_declared(target, "integration.request.", &places)?;
     check_source(source, "method.request.", &REQUEST_SOURCES)
 }
 
 /// An expression that may fill a header of an answer.
 pub(crate) fn check_response(target: &str, source: &str) -> Result<(), Error> {
-    check_target(target, "method.response.", &["header."])?;
+    check_declared(target, "method.response.", &["header."])?;
     check_source(source, "integration.response.", &["header.", "multivalueheader."])
 }
 
 /// An expression that may fill a header of a gateway response.
 pub(super) fn check_gateway_response(target: &str, source: &str) -> Result<(), Error> {
-    check_target(target, "gatewayresponse.", &["header."])?;
+    check_declared(target, "gatewayresponse.", &["header."])?;
     check_source(source, "method.request.", &REQUEST_SOURCES)
 }
 
@@ -49,13 +49,9 @@ pub(super) fn check_identity(source: &str) -> Result<(), Error> {
 
 /// The name of a parameter that a method declares.
 pub(super) fn check_declared(name: &str, start: &str, places: &[&str]) -> Result<(), Error> {
-    check_target(name, start, places)
-}
-
-fn check_target(text: &str, start: &str, places: &[&str]) -> Result<(), Error> {
-    let rest = text.strip_prefix(start).unwrap_or_default();
-    let name = places.iter().find_map(|place| rest.strip_prefix(place));
-    if name.is_some_and(is_name) { Ok(()) } else { Err(invalid(text)) }
+    let rest = name.strip_prefix(start).unwrap_or_default();
+    let own = places.iter().find_map(|place| rest.strip_prefix(place));
+    if own.is_some_and(is_name) { Ok(()) } else { Err(invalid(name)) }
 }
 
 fn check_source(text: &str, start: &str, places: &[&str]) -> Result<(), Error> {
@@ -72,6 +68,7 @@ fn check_source(text: &str, start: &str, places: &[&str]) -> Result<(), Error> {
     Err(invalid(text))
 }
 
+/// Whether a text can name a parameter, a header or a variable.
 pub(crate) fn is_name(name: &str) -> bool {
     !name.is_empty()
         && name

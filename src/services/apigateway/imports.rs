@@ -6,8 +6,6 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use super::merge::{self, Before, Mode, Plan};
 use super::rest_apis;
@@ -21,6 +19,7 @@ use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::id::{ApiId, ResourceId};
 use turnpike_model::rest::{ApiKeySource, Endpoint, EndpointType, IpAddressType, RestApi};
 use turnpike_model::work;
+use turnpike_observe::clock::rfc3339;
 
 /// A parameter of ours: the answer says what the import would change, and nothing is changed.
 const DRY_RUN: &str = "turnpike-dry-run";
@@ -112,9 +111,7 @@ impl Target<'_> {
     /// The name of an API whose document has no title
     /// (docs/aws-behaviour/openapi.md#names).
     pub(crate) fn untitled(&self) -> String {
-        let now = OffsetDateTime::from_unix_timestamp(self.control.clock.seconds())
-            .unwrap_or(OffsetDateTime::UNIX_EPOCH);
-        format!("Imported on {}", now.format(&Rfc3339).unwrap_or_default())
+        format!("Imported on {}", rfc3339(self.control.clock.seconds()))
     }
 
     /// Reads the document, for an API that keeps these models. The processor time that it takes is

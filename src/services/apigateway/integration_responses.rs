@@ -5,6 +5,7 @@ use super::content_types;
 use super::method_responses::check_status;
 use super::patches::{NO_CONTENT_TYPE, NO_PARAMETER, invalid_path, patch_entry};
 use super::{Place, Target, expressions};
+use turnpike_catalog::Edit;
 use turnpike_control::wire::{Answer, Error, Members, Op, Operation, operations_and};
 use turnpike_mapping::pattern::Pattern;
 use turnpike_model::rest::{ContentHandling, Integration, IntegrationResponse, Method};
@@ -36,7 +37,7 @@ impl Target<'_> {
         check(&changed, status, &response)?;
         check_pattern(found.value.integration.as_ref(), status, &response)?;
         integration(&mut changed)?.responses.insert(status.to_owned(), response.clone());
-        place.update(self.control, &found, &changed).await?;
+        self.save_method(place, Edit::new(), &found, &changed).await?;
         Ok(Answer::json(201, members(status, &response)))
     }
 
@@ -76,7 +77,7 @@ impl Target<'_> {
         if operations.iter().any(|operation| operation.parts() == ["selectionPattern"]) {
             check_pattern(found.value.integration.as_ref(), status, &response)?;
         }
-        place.update(self.control, &found, &changed).await?;
+        self.save_method(place, Edit::new(), &found, &changed).await?;
         Ok(Answer::json(200, members(status, &response)))
     }
 
@@ -93,7 +94,7 @@ impl Target<'_> {
             .responses
             .remove(status)
             .ok_or_else(|| Error::not_found(MISSING))?;
-        place.update(self.control, &found, &changed).await?;
+        self.save_method(place, Edit::new(), &found, &changed).await?;
         Ok(Answer::empty(204))
     }
 }

@@ -8,7 +8,7 @@ use super::content_types;
 use super::patches::{NO_CONTENT_TYPE, NO_PARAMETER, invalid_path, patch_entry};
 use super::{Place, Target, expressions, integration_responses};
 use crate::choices::option;
-use turnpike_catalog::Stored;
+use turnpike_catalog::{Edit, Stored};
 use turnpike_control::wire::{
     Answer, Error, Input, Members, Op, Operation, Violations, as_boolean, as_number, operations,
 };
@@ -34,7 +34,7 @@ impl Target<'_> {
         check_timeout(&integration, self.control.settings.longest_integration)?;
         let mut changed = found.value.clone();
         changed.integration = Some(integration.clone());
-        place.update(self.control, &found, &changed).await?;
+        self.save_method(place, Edit::new(), &found, &changed).await?;
         Ok(Answer::json(201, members(&integration)))
     }
 
@@ -69,7 +69,7 @@ impl Target<'_> {
         check(integration, &found.value)?;
         check_timeout(integration, self.control.settings.longest_integration)?;
         let answer = Answer::json(200, members(integration));
-        place.update(self.control, &found, &changed).await?;
+        self.save_method(place, Edit::new(), &found, &changed).await?;
         Ok(answer)
     }
 
@@ -79,7 +79,7 @@ impl Target<'_> {
         let found = self.read(|documents| place.find(documents))?;
         let mut changed = found.value.clone();
         changed.integration.take().ok_or_else(|| Error::not_found(MISSING))?;
-        place.update(self.control, &found, &changed).await?;
+        self.save_method(place, Edit::new(), &found, &changed).await?;
         Ok(Answer::empty(204))
     }
 }

@@ -32,7 +32,7 @@ impl Target<'_> {
         }
         let mut changed = found.value.clone();
         changed.responses.insert(status.to_owned(), response.clone());
-        place.update_relying(self.control, &found, &changed, edit).await?;
+        self.save_method(place, edit, &found, &changed).await?;
         Ok(Answer::json(201, members(status, &response)))
     }
 
@@ -67,7 +67,7 @@ impl Target<'_> {
             let edit = rely_on_models(documents, &place.api, &models, Edit::new())?;
             Ok((found, changed, response, edit))
         })?;
-        place.update_relying(self.control, &found, &changed, edit).await?;
+        self.save_method(place, edit, &found, &changed).await?;
         Ok(Answer::json(201, members(status, &response)))
     }
 
@@ -82,7 +82,7 @@ impl Target<'_> {
         let found = self.read(|documents| place.find(documents))?;
         let mut changed = found.value.clone();
         changed.responses.remove(status).ok_or_else(|| Error::not_found(MISSING))?;
-        place.update(self.control, &found, &changed).await?;
+        self.save_method(place, Edit::new(), &found, &changed).await?;
         Ok(Answer::empty(204))
     }
 }

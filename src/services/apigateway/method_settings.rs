@@ -1,7 +1,7 @@
 //! Settings of methods in a stage, as UpdateStage patches them: `/{resource}/{VERB}/{setting}` and
 //! `/*/*/{setting}`.
 
-use turnpike_control::wire::{Error, Members, Operation, as_boolean, as_number};
+use turnpike_control::wire::{Error, Members, Operation, as_boolean, as_number, invalid_value};
 use turnpike_model::rest::{MethodSetting, Stage, UnauthorizedCacheControl};
 
 /// The settings behind resource and verb.
@@ -32,13 +32,7 @@ pub(super) fn replace(stage: &mut Stage, operation: &Operation) -> Result<bool, 
 }
 
 fn set(entry: &mut MethodSetting, setting: &str, operation: &Operation) -> Result<(), Error> {
-    let invalid = || {
-        Error::bad_request(format!(
-            "Invalid value '{}' specified for path '{}'",
-            operation.text(),
-            operation.path
-        ))
-    };
+    let invalid = || invalid_value(operation);
     match setting {
         "/metrics/enabled" => entry.metrics_enabled = as_boolean(operation),
         "/logging/dataTrace" => entry.data_trace_enabled = as_boolean(operation),

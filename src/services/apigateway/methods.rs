@@ -76,7 +76,7 @@ impl Target<'_> {
             let edit = check(documents, &place.api, &changed)?;
             Ok((found, changed, edit))
         })?;
-        place.update_relying(self.control, &found, &changed, edit).await?;
+        self.save_method(place, edit, &found, &changed).await?;
         Ok(Answer::json(200, members(&changed)))
     }
 

@@ -69,10 +69,10 @@ mod vpc_links;
 
 use crate::gateway_call::GatewayCall;
 use turnpike_catalog::{Document, Documents, Edit, Prefix, Stored, keys};
+use turnpike_control::Service;
 use turnpike_control::bodies::Expected;
 use turnpike_control::protocols::Rest;
 use turnpike_control::wire::{Error, Op, Operation, any_of};
-use turnpike_control::{Control, Service};
 use turnpike_identity::sigv4;
 use turnpike_model::id::{ApiId, ResourceId};
 use turnpike_model::rest::{Method, Resource, RestApi, Verb};
@@ -168,6 +168,18 @@ impl Target<'_> {
     fn list_in<T: Document>(&self, api: &ApiId, prefix: &Prefix<T>) -> Result<Vec<T>, Error> {
         self.list_below(prefix, |documents| self.find_api(documents, api))
     }
+
+    /// Writes a method back, as it was found and then changed, together with what `edit` relies on.
+    async fn save_method(
+        &self,
+        place: &Place,
+        edit: Edit,
+        found: &Stored<Method>,
+        changed: &Method,
+    ) -> Result<(), Error> {
+        self.save(edit, &keys::method(&place.api, &place.resource, changed.verb), found, changed)
+            .await
+    }
 }
 
 fn find_resource(
@@ -197,31 +209,6 @@ impl Place {
         find_resource(documents, &self.api, &self.resource)?;
         let Some(verb) = Verb::parse(&self.verb) else { return Ok(None) };
         Ok(documents.get(&keys::method(&self.api, &self.resource, verb))?)
-    }
-
-    /// Writes a method back, as it was found and then changed.
-    async fn update(
-        &self,
-        control: &Control,
-        found: &Stored<Method>,
-        method: &Method,
-    ) -> Result<(), Error> {
-        self.update_relying(control, found, method, Edit::new()).await
-    }
-
-    /// Writes a method back together with what an edit relies on.
-    async fn update_relying(
-        &self,
-        control: &Control,
-        found: &Stored<Method>,
-        method: &Method,
-        edit: Edit,
-    ) -> Result<(), Error> {
-        if found.value != *method {
-            let key = keys::method(&self.api, &self.resource, method.verb);
-            control.catalog.commit(edit.update(&key, found, method)).await?;
-        }
-        Ok(())
     }
 }
 

@@ -47,16 +47,9 @@ impl Target<'_> {
                 return Err(Error::conflict("Stage already exists"));
             }
             check_number(documents, api)?;
-            rely_on_deployments(
-                documents,
-                api,
-                &stage,
-                rely_on_certificate(
-                    documents,
-                    stage.client_certificate_id.as_deref(),
-                    Edit::new(),
-                )?,
-            )
+            let certificate = stage.client_certificate_id.as_deref();
+            let edit = rely_on_certificate(documents, certificate, Edit::new())?;
+            rely_on_deployments(documents, api, &stage, edit)
         })?;
         self.publish(edit.create(&key, &stage)).await?;
         Ok(Answer::json(201, members(&stage)))

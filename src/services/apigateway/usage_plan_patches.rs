@@ -9,7 +9,7 @@ use super::usage_plan_quotas::{QuotaParts, read_period};
 use crate::counts::check_quota;
 use turnpike_control::wire::{Error, Input, Op, Operation, any_of, as_number};
 use turnpike_model::id::{ApiId, StageName};
-use turnpike_model::rest::{ApiStage, Quota, QuotaPeriod, Throttle, UsagePlan, Verb};
+use turnpike_model::rest::{ApiStage, Quota, Throttle, UsagePlan, Verb};
 
 const MAX_NAME: usize = 1024;
 const MAX_DESCRIPTION: usize = 1024;
@@ -248,6 +248,7 @@ mod tests {
     use super::*;
     use turnpike_control::wire::operations;
     use turnpike_model::id::UsagePlanId;
+    use turnpike_model::rest::QuotaPeriod;
     use turnpike_model::rest::Strings;
 
     fn plan() -> UsagePlan {

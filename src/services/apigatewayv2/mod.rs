@@ -38,8 +38,6 @@ mod stages;
 mod vpc_links;
 
 use serde_json::Value;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use crate::apigateway;
 use crate::counts::check_room;
@@ -52,6 +50,7 @@ use turnpike_control::{Context, Service};
 use turnpike_model::http::{Api, Stage};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Flags;
+use turnpike_observe::clock::rfc3339 as date;
 
 pub use auto_deploy::resume as resume_auto_deploy;
 
@@ -198,12 +197,6 @@ fn room_in<T: Document>(
     most: usize,
 ) -> Result<(), Error> {
     check_room(whole, documents.piece(prefix, None, most).len(), most, what)
-}
-
-/// Seconds since 1970 as this plane writes them.
-fn date(seconds: i64) -> String {
-    let time = OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-    time.format(&Rfc3339).unwrap_or_default()
 }
 
 /// Parameters with whether each is required, as this plane writes them.

@@ -268,7 +268,7 @@ impl Writer<'_> {
         );
     }
 
-    /// The content type and the expression of the body; its argument joins the others.
+    /// The expression of the body; its argument joins the others.
     fn body(&self, operation: &Operation, arguments: &mut Vec<String>) -> &'static str {
         match &operation.body {
             Body::None => "None",

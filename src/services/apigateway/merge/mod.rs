@@ -111,22 +111,15 @@ impl Before {
             edit: conditions(documents, &found),
             resources,
             methods,
-            models: by(documents.list(&keys::models(api))?, |model: &Model| model.name.clone()),
-            authorizers: by(documents.list(&keys::authorizers(api))?, |found: &Authorizer| {
-                found.name.clone()
+            models: by(documents.list(&keys::models(api))?, |it| it.name.clone()),
+            authorizers: by(documents.list(&keys::authorizers(api))?, |it| it.name.clone()),
+            request_validators: by(documents.list(&keys::request_validators(api))?, |it| {
+                it.name.clone()
             }),
-            request_validators: by(
-                documents.list(&keys::request_validators(api))?,
-                |found: &RequestValidator| found.name.clone(),
-            ),
-            gateway_responses: by(
-                documents.list(&keys::gateway_responses(api))?,
-                |found: &GatewayResponse| found.kind,
-            ),
-            documentation: by(
-                documents.list(&keys::documentation_parts(api))?,
-                |found: &DocumentationPart| found.location.completed(),
-            ),
+            gateway_responses: by(documents.list(&keys::gateway_responses(api))?, |it| it.kind),
+            documentation: by(documents.list(&keys::documentation_parts(api))?, |it| {
+                it.location.completed()
+            }),
             api: found.value.clone(),
             found: Some(found),
         })

@@ -8,6 +8,7 @@ use super::super::new_ids::untaken;
 use super::super::resources::{MAX_RESOURCES, check_parent, check_part};
 use super::super::{integration_responses, integrations, methods};
 use super::{Before, Change, Mode};
+use crate::apigateway::expressions::check_declared;
 use crate::openapi::import::{Description, Report};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::Error;
@@ -196,32 +197,19 @@ impl Settling<'_> {
             description.models.contains_key(name)
                 || (mode == Mode::Merge && self.before.models.contains_key(name))
         };
+        let unknown =
+            |model| Error::bad_request(format!("Invalid model identifier specified: {model}"));
         for model in method.request_models.values().filter(|name| !is_known(name)) {
-            told(
-                &at_method,
-                Error::bad_request(format!("Invalid model identifier specified: {model}")),
-            );
+            told(&at_method, unknown(model));
         }
         let at_response = format!("method response on '{verb}' for resource at path '{path}'");
         for response in method.responses.values() {
-            for model in response
-                .models
-                .iter()
-                .flatten()
-                .map(|(_, model)| model)
-                .filter(|name| !is_known(name))
-            {
-                told(
-                    &at_response,
-                    Error::bad_request(format!("Invalid model identifier specified: {model}")),
-                );
+            let models = response.models.iter().flat_map(BTreeMap::values);
+            for model in models.filter(|name| !is_known(name)) {
+                told(&at_response, unknown(model));
             }
             for name in response.parameters.iter().flatten().map(|(name, _)| name) {
-                if let Err(error) = super::super::expressions::check_declared(
-                    name,
-                    "method.response.",
-                    &["header."],
-                ) {
+                if let Err(error) = check_declared(name, "method.response.", &["header."]) {
                     told(&at_response, error);
                 }
             }

@@ -6,9 +6,9 @@
 
 use serde_json::{Map, Value};
 
-use super::time_of;
 use turnpike_control::wire::Members;
 use turnpike_model::rest::{DocumentationPart, DocumentationVersion, Location, LocationType};
+use turnpike_observe::clock::rfc3339;
 
 /// What OpenAPI knows of an operation's texts.
 const OPERATION: &[&str] = &["tags", "summary", "description", "externalDocs", "deprecated"];
@@ -76,7 +76,7 @@ impl Documentation {
         });
         let parts = Value::Array(parts.collect());
         let members =
-            Members::new().set("version", version.as_str()).set("createdDate", time_of(*created));
+            Members::new().set("version", version.as_str()).set("createdDate", rfc3339(*created));
         Some(members.set("documentationParts", parts).into())
     }
 

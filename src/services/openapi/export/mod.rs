@@ -17,8 +17,6 @@ mod tests;
 pub mod yaml;
 
 use serde_json::{Map, Value, json};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use super::extensions::{DOCUMENTATION, ENDPOINT_CONFIGURATION};
 pub use documentation::Documentation;
@@ -28,6 +26,7 @@ use turnpike_control::ApiAddress;
 use turnpike_control::wire::Members;
 use turnpike_model::id::StageName;
 use turnpike_model::rest::Snapshot;
+use turnpike_observe::clock::rfc3339;
 
 /// What is exported.
 #[derive(Clone, Copy, Debug)]
@@ -145,7 +144,7 @@ impl Extensions {
 /// The version that a document names: the API's own, else the time at which the API was made.
 pub fn version(snapshot: &Snapshot) -> String {
     let own = snapshot.api.version.clone().filter(|version| !version.is_empty());
-    own.unwrap_or_else(|| time_of(snapshot.api.created))
+    own.unwrap_or_else(|| rfc3339(snapshot.api.created))
 }
 
 /// The document.
@@ -235,10 +234,4 @@ fn info(snapshot: &Snapshot) -> Map<String, Value> {
     }
     info.insert("version".to_owned(), version(snapshot).into());
     info
-}
-
-/// A time as documents have it.
-fn time_of(seconds: i64) -> String {
-    let time = OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-    time.format(&Rfc3339).unwrap_or_default()
 }

@@ -15,13 +15,11 @@ const RESERVED: [&str; 9] = ["false", "n", "no", "null", "off", "on", "true", "y
 /// Prints a document.
 pub fn print(document: &Value) -> String {
     let mut out = "---\n".to_owned();
-    match document {
-        Value::Object(members) if !members.is_empty() => write(&mut out, document, 0),
-        Value::Array(items) if !items.is_empty() => write(&mut out, document, 0),
-        scalar => {
-            out.push_str(&inline(scalar));
-            out.push('\n');
-        }
+    if is_block(document) {
+        write(&mut out, document, 0);
+    } else {
+        out.push_str(&inline(document));
+        out.push('\n');
     }
     out
 }
@@ -54,16 +52,11 @@ fn write(out: &mut String, value: &Value, depth: usize) {
                     indent(out, depth);
                 }
                 out.push('-');
-                match item {
-                    Value::Object(members) if !members.is_empty() => {
-                        out.push(' ');
-                        write(out, item, depth + 1);
-                    }
-                    Value::Array(nested) if !nested.is_empty() => {
-                        out.push(' ');
-                        write(out, item, depth + 1);
-                    }
-                    scalar => below(out, scalar, depth),
+                if is_block(item) {
+                    out.push(' ');
+                    write(out, item, depth + 1);
+                } else {
+                    below(out, item, depth);
                 }
             }
         }
@@ -73,12 +66,7 @@ fn write(out: &mut String, value: &Value, depth: usize) {
 
 /// What follows a colon or a dash: on the same line if it fits there.
 fn below(out: &mut String, value: &Value, depth: usize) {
-    let nested = match value {
-        Value::Object(members) => !members.is_empty(),
-        Value::Array(items) => !items.is_empty(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
-    };
-    if nested {
+    if is_block(value) {
         out.push('\n');
         indent(out, depth);
         write(out, value, depth);
@@ -87,6 +75,12 @@ fn below(out: &mut String, value: &Value, depth: usize) {
         out.push_str(&inline(value));
         out.push('\n');
     }
+}
+
+/// Whether a value takes lines of its own: an object or a list that is not empty.
+fn is_block(value: &Value) -> bool {
+    value.as_object().is_some_and(|it| !it.is_empty())
+        || value.as_array().is_some_and(|it| !it.is_empty())
 }
 
 fn indent(out: &mut String, depth: usize) {

@@ -4,7 +4,7 @@
 use serde_json::{Map, Value, json};
 
 use super::super::extensions::DOCUMENTATION;
-use super::{Dialect, Node, Reader};
+use super::{Node, Reader};
 use turnpike_model::rest::{Location, LocationType, Verb};
 use turnpike_model::work;
 
@@ -44,11 +44,7 @@ impl<'a> Reader<'a> {
 
     /// What is said of authorizers and models.
     fn document_names(&mut self) {
-        let schemes = match self.dialect {
-            Dialect::Swagger => self.root.get("securityDefinitions"),
-            Dialect::OpenApi => self.root.within(&["components", "securitySchemes"]),
-        };
-        for (name, scheme) in schemes.map(|node| node.members()).unwrap_or_default() {
+        for (name, scheme) in self.schemes().map(|node| node.members()).unwrap_or_default() {
             if self.description.authorizers.contains_key(name) {
                 let place = Location {
                     name: Some(name.to_owned()),
