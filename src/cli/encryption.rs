@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use turnpike_model::json::text;
+
 /// What came of a change of the key, in words.
 pub(super) fn rekeyed(answer: &Value) -> String {
     let key = text(&answer["key"]);
@@ -48,10 +50,6 @@ pub(super) fn state(encryption: &Value) -> Option<String> {
         }
         _ => format!("secrets are encrypted with the encryption key {key}{unreadable}"),
     })
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -5,16 +5,16 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Body, RequestBuilder, Response, StatusCode};
 use serde_json::Value;
 
+use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, query};
 use turnpike_http::client::{Proxy, builder};
 use turnpike_identity::sigv4::{self, Credentials};
 use turnpike_observe::clock::Clock;
 
-/// What stands for itself in a URL.
-const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+pub(super) use turnpike_mapping::query::encoded;
+
 /// A call must be answered within this time; a deployment waits for all nodes.
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -32,13 +32,13 @@ pub(super) struct Refused {
     /// What the node says, if it says something.
     message: String,
     /// The error's type in AWS's JSON protocol.
-    kind: Option<String>,
+    kind: String,
 }
 
 impl Refused {
     /// Whether the [operation](Remote::operation) names something that does not exist.
     pub(super) fn is_not_found(&self) -> bool {
-        self.kind.as_deref() == Some("ResourceNotFoundException")
+        self.kind == "ResourceNotFoundException"
     }
 }
 
@@ -99,10 +99,8 @@ impl Remote {
         body: Option<Value>,
     ) -> anyhow::Result<Value> {
         let body = body.map(|body| body.to_string()).unwrap_or_default();
-        let request = self.request(method, target, &sigv4::hex_sha256(body.as_bytes()))?;
-        let request =
-            request.timeout(DEADLINE).header("content-type", "application/json").body(body);
-        read(self.send(method, target, request).await?).await
+        let request = Request::new(method, target).header("content-type", "application/json");
+        read(self.exchange(request.body(body), None).await?).await
     }
 
     /// Calls an operation of IAM and gives its result.
@@ -111,40 +109,15 @@ impl Remote {
         action: &str,
         parameters: &[(&str, &str)],
     ) -> anyhow::Result<Value> {
-        let version = [("Action", action), ("Version", "2010-05-08")];
-        let pairs = version.iter().chain(parameters);
-        let pairs = pairs.map(|(name, value)| format!("{name}={}", encoded(value)));
-        let body = pairs.collect::<Vec<_>>().join("&");
-        let request = self.request("POST", "/", &sigv4::hex_sha256(body.as_bytes()))?;
-        let request = request
-            .timeout(DEADLINE)
-            .header("content-type", "application/x-www-form-urlencoded")
-            .header("accept", "application/json")
-            .body(body);
-        let answer = match self.send("POST", "/", request).await {
-            Ok(response) => read(response).await?,
-            Err(error) => bail!(match error.downcast::<Refused>() {
-                Ok(refused) => Refused { call: action.to_owned(), ..refused }.into(),
-                Err(error) => error,
-            }),
-        };
-        Ok(answer[format!("{action}Response")][format!("{action}Result")].clone())
+        let request = query::request(action, "2010-05-08", &parameters.iter().copied().collect());
+        let response = self.exchange(request.header("accept", "application/json"), Some(action));
+        Ok(query::result(&read(response.await?).await?).cloned().unwrap_or_default())
     }
 
     /// Calls an operation in AWS's JSON protocol, by its name in `X-Amz-Target`.
     pub(super) async fn operation(&self, target: &str, input: &Value) -> anyhow::Result<Value> {
-        let body = input.to_string();
-        let request = self
-            .request_with(
-                "POST",
-                "/",
-                &sigv4::hex_sha256(body.as_bytes()),
-                &[("x-amz-target", target)],
-            )?
-            .timeout(DEADLINE)
-            .header("content-type", "application/x-amz-json-1.1")
-            .body(body);
-        read(self.send("POST", target, request).await?).await
+        let request = Request::aws_json(target, input).header("content-type", JSON_1_1);
+        read(self.exchange(request, Some(&format!("POST {target}"))).await?).await
     }
 
     /// Makes a call whose body is a document of its own.
@@ -154,31 +127,27 @@ impl Remote {
         target: &str,
         document: Vec<u8>,
     ) -> anyhow::Result<Value> {
-        let request = self.request(method, target, &sigv4::hex_sha256(&document))?;
-        let request = request
-            .timeout(DEADLINE)
-            .header("content-type", "application/octet-stream")
-            .body(document);
-        read(self.send(method, target, request).await?).await
+        let request =
+            Request::new(method, target).header("content-type", "application/octet-stream");
+        read(self.exchange(request.body(document), None).await?).await
     }
 
     /// Makes a call whose answer is read piece by piece, for as long as it takes.
     pub(super) async fn download(&self, target: &str) -> anyhow::Result<Response> {
-        let request = self.request("GET", target, &sigv4::hex_sha256(b""))?;
-        self.send("GET", target, request).await
+        let request = Request::new("GET", target);
+        self.send(&name(&request), self.signed(&request, &sigv4::hex_sha256(b""))?).await
     }
 
     /// Makes a call whose answer is a document in this notation.
     pub(super) async fn document(&self, target: &str, accept: &str) -> anyhow::Result<Vec<u8>> {
-        let request = self.request("GET", target, &sigv4::hex_sha256(b""))?;
-        let request = request.timeout(DEADLINE).header("accept", accept);
-        Ok(self.send("GET", target, request).await?.bytes().await?.to_vec())
+        let request = Request::new("GET", target).header("accept", accept);
+        Ok(self.exchange(request, None).await?.bytes().await?.to_vec())
     }
 
     /// Opens a WebSocket connection.
     pub(super) async fn upgrade(&self, target: &str) -> anyhow::Result<reqwest::Upgraded> {
         let request = self
-            .request("GET", target, &sigv4::hex_sha256(b""))?
+            .signed(&Request::new("GET", target), &sigv4::hex_sha256(b""))?
             .header("connection", "upgrade")
             .header("upgrade", "websocket")
             .header("sec-websocket-version", "13")
@@ -212,49 +181,36 @@ impl Remote {
         body: Body,
     ) -> anyhow::Result<Value> {
         let request =
-            self.request("POST", target, hash)?.header("content-type", "application/octet-stream");
-        read(self.send("POST", target, request.body(body)).await?).await
+            Request::new("POST", target).header("content-type", "application/octet-stream");
+        read(self.send(&name(&request), self.signed(&request, hash)?.body(body)).await?).await
     }
 
-    /// A request, signed for a body with this hash.
-    fn request(&self, method: &str, target: &str, hash: &str) -> anyhow::Result<RequestBuilder> {
-        self.request_with(method, target, hash, &[])
+    /// Sends a request with its body, within the deadline. `call` replaces its name in errors.
+    async fn exchange(&self, request: Request, call: Option<&str>) -> anyhow::Result<Response> {
+        let signed = self.signed(&request, &sigv4::hex_sha256(&request.body))?.timeout(DEADLINE);
+        let call = call.map_or_else(|| name(&request), str::to_owned);
+        self.send(&call, signed.body(request.body)).await
     }
 
-    /// The same with further headers, which are signed too.
-    fn request_with(
-        &self,
-        method: &str,
-        target: &str,
-        hash: &str,
-        further: &[(&str, &str)],
-    ) -> anyhow::Result<RequestBuilder> {
-        let (path, query) = target.split_once('?').unwrap_or((target, ""));
-        let token = self.token.as_deref().map(|token| ("x-amz-security-token", token));
-        let mut headers = vec![("host", self.authority.as_str())];
-        headers.extend(token.iter().chain(further));
-        let request = sigv4::Request { method, path, query, headers: &headers, body: b"" };
+    /// The head of a request, signed for a body with this hash.
+    fn signed(&self, request: &Request, hash: &str) -> anyhow::Result<RequestBuilder> {
+        let Request { method, path, query, headers, .. } = request;
+        let mut headers: Vec<_> = headers.iter().map(|(name, value)| (&**name, &**value)).collect();
+        headers.extend(self.token.as_deref().map(|token| ("x-amz-security-token", token)));
+        let url = format!("{}{}", self.endpoint, request.target());
+        let builder = self.client.request(method.parse()?, url);
+        let builder = headers.iter().fold(builder, |all, (name, value)| all.header(*name, *value));
+        // Proxies may rewrite the standard headers, so only `host` and AWS's own are signed.
+        headers.retain(|(name, _)| name.starts_with("x-amz-"));
+        headers.push(("host", &self.authority));
+        let head = sigv4::Request { method, path, query, headers: &headers, body: b"" };
         let now = self.clock.seconds();
-        let signed =
-            sigv4::sign(&request, hash, &self.credentials, &self.region, self.service, now);
-        let mut request =
-            self.client.request(method.parse()?, format!("{}{target}", self.endpoint));
-        for (name, value) in token.iter().chain(further) {
-            request = request.header(*name, *value);
-        }
-        for (name, value) in signed {
-            request = request.header(name, value);
-        }
-        Ok(request)
+        let signed = sigv4::sign(&head, hash, &self.credentials, &self.region, self.service, now);
+        Ok(signed.into_iter().fold(builder, |all, (name, value)| all.header(name, value)))
     }
 
     /// Sends a request; what is answered with an error's status is an error.
-    async fn send(
-        &self,
-        method: &str,
-        target: &str,
-        request: RequestBuilder,
-    ) -> anyhow::Result<Response> {
+    async fn send(&self, call: &str, request: RequestBuilder) -> anyhow::Result<Response> {
         let sent = request.send().await;
         let response = sent
             .with_context(|| format!("no answer from {}; is the node running?", self.endpoint))?;
@@ -263,21 +219,16 @@ impl Remote {
             return Ok(response);
         }
         let text = response.text().await?;
-        let answer: Value = serde_json::from_str(&text).unwrap_or_default();
-        let path = target.split('?').next().unwrap_or(target);
-        let message = answer["message"].as_str().or_else(|| answer["Error"]["Message"].as_str());
-        let message = message.unwrap_or(&text).to_owned();
-        let kind = answer["__type"].as_str().map(str::to_owned);
-        bail!(Refused { call: format!("{method} {path}"), status, message, kind });
+        let error = ServiceError::parse(status.as_u16(), None, text.as_bytes());
+        let message = if error.message.is_empty() { text } else { error.message };
+        bail!(Refused { call: call.to_owned(), status, message, kind: error.code });
     }
 }
 
-async fn read(response: Response) -> anyhow::Result<Value> {
-    let text = response.text().await?;
-    Ok(if text.is_empty() { Value::Null } else { serde_json::from_str(&text).unwrap_or_default() })
+fn name(request: &Request) -> String {
+    format!("{} {}", request.method, request.path)
 }
 
-/// A text as one part of a URL.
-pub(super) fn encoded(text: &str) -> String {
-    utf8_percent_encode(text, ENCODED).to_string()
+async fn read(response: Response) -> anyhow::Result<Value> {
+    Ok(serde_json::from_slice(&response.bytes().await?).unwrap_or_default())
 }

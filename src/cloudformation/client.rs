@@ -4,11 +4,11 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::template::{MAX_TEMPLATE, scalar, text};
+use crate::template::{MAX_TEMPLATE, text};
 use turnpike_catalog::{Edit, Witness};
 use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Call, Error, ErrorKind};
@@ -16,60 +16,30 @@ use turnpike_control::{Control, text_file};
 use turnpike_iam::Caller;
 use turnpike_mapping::query;
 
+pub(crate) use turnpike_aws::protocol::Request;
+
 /// The service that roles of stacks have to trust.
 pub(crate) const SERVICE: &str = "cloudformation.amazonaws.com";
 /// Duration of the session in which one call is made with a stack's role, in seconds.
 const SESSION_SECONDS: i64 = 900;
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 /// A value as one segment of a path. An empty one would name the path's parent, so it is a blank.
 pub(crate) fn segment(value: &str) -> String {
-    utf8_percent_encode(if value.is_empty() { " " } else { value }, RESERVED).to_string()
+    query::encoded(if value.is_empty() { " " } else { value })
 }
 
-/// A call to be made.
-#[derive(Clone)]
-pub(crate) struct Request(pub(crate) Call);
+/// A call of one of the cluster's services that use the AWS JSON protocol.
+pub(crate) fn json_call(service: &str, target: &str, input: &Value) -> Request {
+    let mut request = signed_for(service, Request::aws_json(target, input));
+    // Journal keys hash the headers in this order.
+    request.headers.reverse();
+    request
+}
 
-impl Request {
-    /// A call of API Gateway or Lambda. Values in the path must be [`segment`]s.
-    pub(crate) fn new(method: &str, path: impl Into<String>) -> Self {
-        Self(Call { method: method.to_owned(), path: path.into(), ..Call::default() })
-    }
-
-    /// A call of a service that speaks JSON, with its `X-Amz-Target`.
-    pub(crate) fn target(service: &str, target: &str, input: &Value) -> Self {
-        Self::new("POST", "/").of(service).header("x-amz-target", target).json(input)
-    }
-
-    /// Names the service as a signature would: some are told apart by that.
-    pub(crate) fn of(self, service: &str) -> Self {
-        self.header(
-            "authorization",
-            &format!("AWS4-HMAC-SHA256 Credential=/-/-/{service}/aws4_request"),
-        )
-    }
-
-    pub(crate) fn header(mut self, name: &str, value: &str) -> Self {
-        self.0.headers.push((name.to_owned(), value.to_owned()));
-        self
-    }
-
-    /// Adds a query parameter, if the value is a text, a number or a flag.
-    pub(crate) fn query(mut self, name: &str, value: &Value) -> Self {
-        if let Some(value) = scalar(value) {
-            query::append(&mut self.0.query, name, &value);
-        }
-        self
-    }
-
-    pub(crate) fn json(self, input: &Value) -> Self {
-        self.body(input.to_string())
-    }
-
-    pub(crate) fn body(self, body: impl Into<Bytes>) -> Self {
-        Self(Call { body: body.into(), ..self.0 })
-    }
+/// Names the service as a signature would: some services are distinguished by that.
+pub(crate) fn signed_for(service: &str, request: Request) -> Request {
+    let credential = format!("AWS4-HMAC-SHA256 Credential=/-/-/{service}/aws4_request");
+    request.header("authorization", &credential)
 }
 
 /// Whose permissions calls have.
@@ -131,11 +101,9 @@ impl<'a> Client<'a> {
     }
 
     fn call(&self, request: Request) -> Call {
-        Call {
-            secure: self.actor.is_secure,
-            source_ip: self.actor.source_ip,
-            ..request.header("user-agent", SERVICE).0
-        }
+        let Request { method, path, query, headers, body } = request.header("user-agent", SERVICE);
+        let Actor { is_secure: secure, source_ip, .. } = self.actor;
+        Call { method, path, query, headers, body, secure, source_ip }
     }
 
     /// The caller with the permissions that it has now.
@@ -189,7 +157,7 @@ impl<'a> Client<'a> {
         limit: usize,
     ) -> Result<Bytes, Error> {
         let request =
-            Request::new("GET", format!("/{}/{}", segment(bucket), segment(key))).of("s3");
+            signed_for("s3", Request::new("GET", format!("/{}/{}", segment(bucket), segment(key))));
         match self.send(request.header("range", &format!("bytes=0-{limit}"))).await {
             Ok(answer) if answer.body.len() <= limit => Ok(answer.body),
             Ok(_) => Err(Error::validation(format!(
@@ -217,7 +185,7 @@ impl<'a> Client<'a> {
     /// A value of the Parameter Store. A secure one is given only if it is asked for as such.
     pub(crate) async fn parameter(&self, name: &str, may_be_secure: bool) -> Result<String, Error> {
         let input = json!({"Names": [name], "WithDecryption": may_be_secure});
-        let found = self.read(Request::target("ssm", "AmazonSSM.GetParameters", &input)).await?;
+        let found = self.read(json_call("ssm", "AmazonSSM.GetParameters", &input)).await?;
         match &found["Parameters"][0] {
             Value::Null => Err(Error::validation(format!(
                 "Unable to fetch parameters [{name}] from parameter store for this account."

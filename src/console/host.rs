@@ -8,6 +8,7 @@ use futures_util::stream::LocalBoxStream;
 use serde::{Deserialize, Serialize};
 
 use crate::failure::Result;
+use turnpike_aws::protocol;
 
 /// A node, for one request of a browser. Calls come from that browser's address.
 pub trait Host {
@@ -90,20 +91,11 @@ impl Site {
 }
 
 /// A request to a control plane, without its signature.
-#[derive(Default)]
 pub struct Request {
     /// The service that it is signed for.
     pub service: String,
-    /// The verb.
-    pub method: String,
-    /// The path, percent-encoded.
-    pub path: String,
-    /// The query, percent-encoded.
-    pub query: String,
-    /// Header fields, with lowercase names.
-    pub headers: Vec<(String, String)>,
-    /// The body.
-    pub body: Bytes,
+    /// The encoded call.
+    pub message: protocol::Request,
 }
 
 /// What somebody signs in with.

@@ -1,10 +1,10 @@
 //! Texts: out of JSON, into addresses, and for people.
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-/// What does not stand for itself in a part of a URL.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+pub(crate) use turnpike_mapping::query::encoded;
+pub(crate) use turnpike_model::json::take;
 
 /// Reads answers, in which anything may be missing. A path is a JSON pointer without its first
 /// slash; the empty one is the value itself.
@@ -59,16 +59,6 @@ pub(crate) fn extend(object: &mut Value, more: &Value) {
     for (name, value) in more.entries("") {
         object[name] = value.clone();
     }
-}
-
-/// Takes a member out of an object.
-pub(crate) fn take(object: &mut Value, name: &str) -> Value {
-    object.as_object_mut().and_then(|members| members.shift_remove(name)).unwrap_or_default()
-}
-
-/// A text as a part of a URL.
-pub(crate) fn encoded(text: &str) -> String {
-    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 /// The text of a part of a URL's path.

@@ -4,8 +4,9 @@ use serde_json::Value;
 
 use crate::bodies::Format;
 use crate::wire::query::{self, Form};
-use crate::wire::{Answer, Call, Error, Input, Members, aws_json, without_nulls};
+use crate::wire::{Answer, Call, Error, Input, Members, aws_json};
 use crate::{Operation, Parsed, Protocol, Route};
+use turnpike_model::json::without_nulls;
 
 /// AWS's JSON protocol: the request head names the operation.
 pub struct Json {

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use crate::delivery::{Exporter, Failure, TIMEOUT};
 use crate::xray;
 use turnpike_aws::client::{As, Aws, Input, Place, is_name_byte, retry_after};
+use turnpike_aws::protocol::ServiceError;
 use turnpike_http::client::http1::{Call, Client};
 use turnpike_http::{Body, Known};
 use turnpike_model::logs::DAY;
@@ -48,22 +49,22 @@ impl Service {
     async fn send(&self, place: &Place, mut call: Call) -> Result<Value, Failure> {
         self.aws.sign(&mut call, &place.service, &place.region, As::Node).await?;
         let answer = self.client.send(call).await?;
-        let body: Value =
-            serde_json::from_slice(&answer.body.whole(MAX_ANSWER).await?).unwrap_or_default();
-        let kind = body["__type"]
-            .as_str()
-            .or(answer.headers.last_text(Known::ErrorType))
-            .unwrap_or_default();
-        let why = format!("status {} {kind}", answer.status.as_u16());
+        let body = answer.body.whole(MAX_ANSWER).await?;
+        if answer.status.is_success() {
+            return Ok(serde_json::from_slice(&body).unwrap_or_default());
+        }
+        let (status, kind) = (answer.status.as_u16(), answer.headers.last_text(Known::ErrorType));
+        let kind = ServiceError::parse(status, kind, &body).code;
+        let why = format!("status {status} {kind}");
         let is_busy = answer.status == StatusCode::TOO_MANY_REQUESTS
             || ["Throttl", "OperationAborted"].iter().any(|word| kind.contains(word));
-        match answer.status {
-            status if status.is_success() => Ok(body),
-            status if status.is_server_error() || is_busy => {
-                Err(Failure::Transient(why, retry_after(|name| answer.headers.last_text(name))))
-            }
-            _ => Err(Failure::Permanent(why)),
+        if answer.status.is_server_error() || is_busy {
+            return Err(Failure::Transient(
+                why,
+                retry_after(|name| answer.headers.last_text(name)),
+            ));
         }
+        Err(Failure::Permanent(why))
     }
 }
 

@@ -124,7 +124,8 @@ fn is_name(name: &str) -> bool {
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.$".contains(&byte))
 }
 
-fn is_reserved(header: &str) -> bool {
+/// Whether AWS reserves this header, so that no mapping or routing rule may name it.
+pub fn is_reserved(header: &str) -> bool {
     let header = header.to_ascii_lowercase();
     RESERVED.iter().any(|name| header == *name || (name.ends_with('-') && header.starts_with(name)))
 }

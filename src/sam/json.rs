@@ -4,6 +4,8 @@
 
 use serde_json::{Map, Value, json};
 
+use turnpike_model::json;
+
 /// What the transform does with values. Null stands for what is absent.
 pub(crate) trait Json {
     /// The string, or "" for any other value.
@@ -34,7 +36,7 @@ pub(crate) trait Json {
 
 impl Json for Value {
     fn text(&self) -> &str {
-        self.as_str().unwrap_or_default()
+        json::text(self)
     }
 
     fn is_set(&self) -> bool {
@@ -53,15 +55,11 @@ impl Json for Value {
     }
 
     fn items(&self) -> &[Value] {
-        match self {
-            Value::Null => &[],
-            Value::Array(items) => items,
-            one => std::slice::from_ref(one),
-        }
+        json::items(self)
     }
 
     fn members(&self) -> impl Iterator<Item = (&String, &Value)> {
-        self.as_object().into_iter().flatten()
+        json::members(self)
     }
 
     fn is_function(&self) -> bool {
@@ -84,7 +82,7 @@ impl Json for Value {
     }
 
     fn remove(&mut self, key: &str) -> Value {
-        self.as_object_mut().and_then(|map| map.shift_remove(key)).unwrap_or_default()
+        json::take(self, key)
     }
 
     fn push(&mut self, item: Value) {

@@ -8,8 +8,9 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
 use super::endpoints::Configured;
-use super::sts::{BUSY, Sts, element};
+use super::sts::{BUSY, Sts};
 use crate::client::fetching::answer_once;
+use crate::protocol::xml;
 use turnpike_identity::caller_proof::{AUDIENCE_HEADER, CallerProof};
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_mapping::query;
@@ -123,15 +124,16 @@ impl Callers {
 }
 
 fn read(status: StatusCode, text: &str) -> Result<AwsCaller, Unproved> {
-    let code =
-        element(text, "Code").filter(|code| status.is_client_error() && !BUSY.contains(code));
+    let code = xml::text(text, "Code")
+        .filter(|code| status.is_client_error() && !BUSY.contains(&code.as_str()));
     if let Some(code) = code {
         // Not the message: it may quote the proof.
         return Err(Unproved::Refused(format!("{code:.64}")));
     }
-    let result = element(text, "GetCallerIdentityResult").filter(|_| status == StatusCode::OK);
+    let root = xml::read(text.as_bytes()).filter(|_| status == StatusCode::OK);
+    let result = root.as_ref().and_then(|root| root.find("GetCallerIdentityResult"));
     let member = |name: &str| {
-        let found = result.and_then(|result| element(result, name));
+        let found = result.and_then(|result| result.text_of(name)).map(str::trim);
         found.filter(|text| text.len() <= MAX_MEMBER).map(str::to_owned).ok_or_else(|| {
             Unproved::Unavailable(format!("STS answered with status {status}, and no {name}"))
         })

@@ -45,9 +45,7 @@ impl Aws {
                 String::from_utf8_lossy(&answer.body.whole(MAX_RESPONSE).await?).into_owned();
             match answer.status.is_success() {
                 true => Ok(text),
-                false => Err(refusal(&text)
-                    .unwrap_or_else(|| format!("{} answered {}", place.service, answer.status))
-                    .into()),
+                false => Err(refusal(&place.service, answer.status.as_u16(), &text).into()),
             }
         };
         Box::pin(async move {
@@ -82,7 +80,7 @@ impl Aws {
         let (path, query) = operation.target.split_once('?').unwrap_or((&operation.target, ""));
         let (method, target, body) = match input {
             Input::Form(..) => {
-                headers.append_text(Known::ContentType, "application/x-www-form-urlencoded");
+                headers.append_text(Known::ContentType, crate::protocol::query::CONTENT_TYPE);
                 (Method::POST, path, Body::Whole(Bytes::from(query.to_owned())))
             }
             Input::Json(_, object) => {

@@ -48,9 +48,7 @@ impl Aws {
         }
         match answer(request, |_| false).await? {
             (StatusCode::OK, text) => Ok(text),
-            (status, text) => {
-                Err(refusal(&text).unwrap_or_else(|| format!("S3 answered with status {status}")))
-            }
+            (status, text) => Err(refusal("S3", status.as_u16(), &text)),
         }
     }
 }

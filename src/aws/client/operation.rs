@@ -12,7 +12,7 @@ use super::uri::Style;
 use turnpike_http::client::Origin;
 use turnpike_mapping::query::{self, Query};
 
-const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
+const TARGET: HeaderName = HeaderName::from_static(crate::protocol::TARGET);
 /// Characters to encode in an object key: all but letters, digits, `-._~` and slashes.
 const NOT_IN_A_KEY: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');

@@ -10,8 +10,8 @@ use serde_json::{Map, Value, json};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
-use super::sts::element;
 use super::{Aws, Input, Place};
+use crate::protocol::xml;
 use turnpike_http::client::{Origin, http1};
 use turnpike_mapping::query::Query;
 
@@ -129,16 +129,11 @@ impl Service<'_> {
                 vec![version, (format!("{list}.member.1"), arn.to_owned())],
             ))
         };
-        let member = |xml: &str, name: &str| {
-            element(xml, name)
-                .map(str::to_owned)
-                .ok_or_else(|| format!("AWS's answer has no {name}"))
+        let member = |body: &str, name: &str| {
+            xml::text(body, name).ok_or_else(|| format!("AWS's answer has no {name}"))
         };
-        let mut listener = describe("DescribeListeners", "ListenerArns", arn).await?;
-        // A redirection has a port of its own.
-        if let Some(actions) = element(&listener, "DefaultActions") {
-            listener = listener.replace(actions, "");
-        }
+        // A redirection has a port too, but that is nested more deeply.
+        let listener = describe("DescribeListeners", "ListenerArns", arn).await?;
         let balancer = member(&listener, "LoadBalancerArn")?;
         let balancer = describe("DescribeLoadBalancers", "LoadBalancerArns", &balancer).await?;
         Ok(format!("{}:{}", member(&balancer, "DNSName")?, member(&listener, "Port")?))

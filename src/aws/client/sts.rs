@@ -9,8 +9,8 @@ use time::format_description::well_known::Rfc3339;
 use super::endpoints::{Configured, Endpoints};
 use super::session::Session;
 use crate::client::fetching::{Fetcher, answer};
+use crate::protocol::{ServiceError, query, xml};
 use turnpike_identity::sigv4::{self, Paths, Signer};
-use turnpike_mapping::query;
 use turnpike_observe::clock::Clock;
 
 /// Asks STS for sessions.
@@ -70,12 +70,11 @@ impl Sts {
             .endpoints
             .find("sts", &self.region, Configured::Any)
             .map_err(|error| error.to_string())?;
-        let mut body = format!("Action={action}&Version=2011-06-15");
-        form.iter().for_each(|(name, value)| query::append(&mut body, name, value));
+        let body = query::request(action, "2011-06-15", &form.iter().copied().collect()).body;
         let path = format!("{}/", endpoint.base);
         let scheme = if endpoint.origin.secure { "https" } else { "http" };
         let authority = endpoint.origin.authority.as_str();
-        let content_type = "application/x-www-form-urlencoded";
+        let content_type = query::CONTENT_TYPE;
         let request = self.fetcher.client()?.post(format!("{scheme}://{authority}{path}"));
         let mut request = request.header("content-type", content_type).header("accept", "text/xml");
         if let Some(session) = by {
@@ -96,19 +95,19 @@ impl Sts {
                 headers: &headers,
                 body: b"",
             };
-            for (name, value) in signer.sign(&signed, &sigv4::hex_sha256(body.as_bytes()), now) {
+            for (name, value) in signer.sign(&signed, &sigv4::hex_sha256(&body), now) {
                 request = request.header(name, value);
             }
         }
-        let is_busy = |text: &str| element(text, "Code").is_some_and(|code| BUSY.contains(&code));
+        let is_busy =
+            |text: &str| xml::text(text, "Code").is_some_and(|code| BUSY.contains(&&*code));
         let (status, text) = answer(request.body(body), is_busy)
             .await
             .map_err(|error| format!("STS gave no answer: {error}"))?;
-        match status {
-            StatusCode::OK => session(&text),
-            status => {
-                Err(refusal(&text).unwrap_or_else(|| format!("STS answered with status {status}")))
-            }
+        if status == StatusCode::OK {
+            session(&text)
+        } else {
+            Err(refusal("STS", status.as_u16(), &text))
         }
     }
 }
@@ -116,11 +115,11 @@ impl Sts {
 /// Reads the session in a response.
 fn session(answer: &str) -> Result<Session, String> {
     let need =
-        |name: &str| element(answer, name).ok_or_else(|| format!("STS's answer has no {name}"));
-    let ends = OffsetDateTime::parse(need("Expiration")?, &Rfc3339);
+        |name: &str| xml::text(answer, name).ok_or_else(|| format!("STS's answer has no {name}"));
+    let ends = OffsetDateTime::parse(&need("Expiration")?, &Rfc3339);
     let ends =
         ends.map_err(|_| "STS's answer says no time at which the session ends".to_owned())?;
-    let token = Some(need("SessionToken")?.to_owned());
+    let token = Some(need("SessionToken")?);
     Ok(Session::new(
         need("AccessKeyId")?,
         need("SecretAccessKey")?,
@@ -129,22 +128,17 @@ fn session(answer: &str) -> Result<Session, String> {
     ))
 }
 
-/// Reads the message in an error response.
-pub(super) fn refusal(answer: &str) -> Option<String> {
-    let code = element(answer, "Code")?;
-    let message = element(answer, "Message").unwrap_or_default();
+/// Describes an error response of a service.
+pub(super) fn refusal(service: &str, status: u16, body: &str) -> String {
+    let ServiceError { code, message, .. } = ServiceError::parse(status, None, body.as_bytes());
+    if code.is_empty() {
+        return format!("{service} answered with status {status}");
+    }
     // Logs get the first line only; the rest may quote secrets of the request.
     let line = message.lines().next().unwrap_or_default();
     let message: String =
         line.chars().filter(|character| !character.is_control()).take(500).collect();
-    Some(format!("{code}: {message}"))
-}
-
-/// The text of the first element with this name. The elements that are read here are never nested,
-/// and have no entities.
-pub(super) fn element<'t>(xml: &'t str, name: &str) -> Option<&'t str> {
-    let (_, rest) = xml.split_once(&format!("<{name}>"))?;
-    rest.split_once(&format!("</{name}>")).map(|(text, _)| text.trim())
+    format!("{code}: {message}")
 }
 
 #[cfg(test)]
@@ -170,17 +164,8 @@ mod tests {
         ] {
             assert_eq!(session(broken).err().as_deref(), Some(expected), "{broken}");
         }
-        let refused = "<ErrorResponse><Error><Type>Sender</Type><Code>AccessDenied</Code><Message>no\nway</Message></Error>";
-        assert_eq!(refusal(refused).as_deref(), Some("AccessDenied: no"));
-        assert_eq!(refusal("nonsense"), None);
-    }
-
-    proptest::proptest! {
-        #[test]
-        fn no_answer_makes_the_reader_panic(text: String, name in "[A-Z][a-z]{0,8}") {
-            let _ = (session(&text), refusal(&text));
-            let wrapped = format!("{text}<{name}>{text}</{name}>");
-            proptest::prop_assert!(element(&wrapped, &name).is_some());
-        }
+        let refused = "<ErrorResponse><Error><Type>Sender</Type><Code>AccessDenied</Code><Message>no\nway</Message></Error></ErrorResponse>";
+        assert_eq!(refusal("STS", 403, refused), "AccessDenied: no");
+        assert_eq!(refusal("STS", 403, "nonsense"), "STS answered with status 403");
     }
 }

@@ -14,9 +14,14 @@ const MAX_DEPTH: usize = 16;
 
 /// A request for an action of a service with this version.
 pub fn request(action: &str, version: &str, input: &Value) -> Request {
-    let mut form = flatten(&json!({"Action": action, "Version": version}));
-    members(input).for_each(|(name, value)| write(&mut form, name, value));
-    Request::new("POST", "/").header("content-type", CONTENT_TYPE).body(form)
+    let head = [("Action", action.into()), ("Version", version.into())];
+    let rest = members(input).map(|(name, value)| (&**name, value.clone()));
+    form(&head.into_iter().chain(rest).collect())
+}
+
+/// A request whose body has only these parameters.
+pub fn form(input: &Value) -> Request {
+    Request::new("POST", "/").header("content-type", CONTENT_TYPE).body(flatten(input))
 }
 
 /// Encodes an object as a form: `{"A": [{"B": "c"}]}` is `A.member.1.B=c`. Nulls are omitted.

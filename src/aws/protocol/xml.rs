@@ -120,6 +120,17 @@ impl Element<'_> {
 
 /// Reads a document in UTF-8 and returns its root. `None` if it is malformed or exceeds a limit.
 pub fn read(document: &[u8]) -> Option<Element<'_>> {
+    let mut roots = read_all(document)?.children;
+    roots.pop().filter(|_| roots.is_empty())
+}
+
+/// The trimmed text of the element that [`Element::find`] finds in a document or a fragment.
+pub fn text(document: &str, name: &str) -> Option<String> {
+    Some(read_all(document.as_bytes())?.find(name)?.text.trim().to_owned())
+}
+
+/// Reads a sequence of elements as the children of one without a name.
+fn read_all(document: &[u8]) -> Option<Element<'_>> {
     let document = str::from_utf8(document).ok().filter(|text| text.chars().all(is_allowed))?;
     let mut rest = document.strip_prefix('\u{feff}').unwrap_or(document);
     // The innermost open element, and its ancestors with the names that their end tags must have.
@@ -154,7 +165,7 @@ pub fn read(document: &[u8]) -> Option<Element<'_>> {
         rest = after;
     }
     let is_blank = [rest, &current.text].iter().all(|text| text.trim_ascii().is_empty());
-    current.children.pop().filter(|_| is_blank && open.is_empty() && current.children.is_empty())
+    (is_blank && open.is_empty()).then_some(current)
 }
 
 /// Splits off the name that `text` starts with.

@@ -16,7 +16,7 @@ use crate::stack::{Claim, Instance, Resource, Stack};
 use crate::store::Store;
 use crate::template::{Secrets, text};
 use turnpike_catalog::{Edit, Key, Sealed, Stored, Witness, keys};
-use turnpike_control::wire::{Call, Error};
+use turnpike_control::wire::Error;
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_model::id::ApiId;
 
@@ -148,7 +148,7 @@ impl<'a> Step<'a> {
     /// Makes a call that changes something, unless this step has committed an equal one before, on
     /// whichever node. So there is no answer: what is needed is read afterwards.
     pub(crate) fn change(&self, request: Request) -> LocalBoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move { self.once(hex_sha256(&request.0.body), request, "").await.map(drop) })
+        Box::pin(async move { self.once(hex_sha256(&request.body), request, "").await.map(drop) })
     }
 
     /// The same for the one call to a path that makes something with an ID of the service's choice,
@@ -171,7 +171,7 @@ impl<'a> Step<'a> {
         collection: &'static str,
     ) -> Result<Option<String>, Error> {
         let Context { stacks: Stacks { store, .. }, stack, client, claim } = self.context;
-        let Call { method, path, query, headers, .. } = &request.0;
+        let Request { method, path, query, headers, .. } = &request;
         let key = stack
             .journal()
             .key(&self.token(&format!("{method} {path}?{query} {headers:?} {body}")));

@@ -20,6 +20,7 @@ use turnpike_model::work;
 pub(crate) use evaluate::{Lookup, Scope, Target};
 pub(crate) use parse::{check_size, parse};
 pub(crate) use secrets::{MASK, Secrets};
+pub(crate) use turnpike_model::json::{items, members, scalar, text};
 
 /// What stands for a value that is known only once a resource has been made; AWS's text.
 pub(crate) const UNKNOWN: &str = "{{changeSet:KNOWN_AFTER_APPLY}}";
@@ -42,34 +43,6 @@ pub(crate) fn format_error(what: impl std::fmt::Display) -> Error {
 /// An error in the use of a function.
 pub(crate) fn template_error(what: impl std::fmt::Display) -> Error {
     Error::validation(format!("Template error: {what}"))
-}
-
-/// The members of an object; other values have none.
-pub(crate) fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    value.as_object().into_iter().flatten()
-}
-
-/// The items of a list. A single value is a list of one, and null an empty one.
-pub(crate) fn items(value: &Value) -> &[Value] {
-    match value {
-        Value::Array(items) => items,
-        Value::Null => &[],
-        single => std::slice::from_ref(single),
-    }
-}
-
-/// A text; empty for other values.
-pub(crate) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-/// A text, number or flag as a text.
-pub(crate) fn scalar(value: &Value) -> Option<String> {
-    match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Number(_) | Value::Bool(_) => Some(value.to_string()),
-        _ => None,
-    }
 }
 
 /// Names as AWS's messages list them: `[A, B]`.

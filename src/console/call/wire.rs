@@ -9,6 +9,7 @@ use super::Call;
 use crate::failure::{Failure, Result};
 use crate::host::Request;
 use crate::text::{Json, encoded, fill, query, take};
+use turnpike_aws::protocol::{self, ServiceError};
 
 /// Maximum size of an answer that is read, in bytes.
 const MAX_ANSWER: usize = 64 << 20;
@@ -16,33 +17,27 @@ const MAX_ANSWER: usize = 64 << 20;
 impl Call {
     /// The request; an error if a part of its path is missing.
     pub(crate) fn request(&self) -> Result<Request> {
-        match self.service() {
-            "iam" => Ok(self.as_form("2010-05-08")),
-            "sts" => Ok(self.as_form("2011-06-15")),
-            "acm" => Ok(self.as_json("acm", "CertificateManager")),
-            "cloudtrail" => Ok(self.as_json("cloudtrail", "CloudTrail_20131101")),
-            "cloudwatch" => Ok(self.as_json("monitoring", "GraniteServiceVersion20100801")),
-            "logs" => Ok(self.as_json("logs", "Logs_20140328")),
-            "lambda" => self.with_path("lambda"),
-            "apigatewaymanagementapi" => self.with_path("execute-api"),
-            _ => self.with_path("apigateway"),
-        }
+        let form = |version| {
+            protocol::query::request(self.name(), version, &self.input)
+                .header("accept", "application/json")
+        };
+        let json =
+            |prefix| protocol::Request::aws_json(&format!("{prefix}.{}", self.name()), &self.input);
+        let (service, message) = match self.service() {
+            "iam" => ("iam", form("2010-05-08")),
+            "sts" => ("sts", form("2011-06-15")),
+            "acm" => ("acm", json("CertificateManager")),
+            "cloudtrail" => ("cloudtrail", json("CloudTrail_20131101")),
+            "cloudwatch" => ("monitoring", json("GraniteServiceVersion20100801")),
+            "logs" => ("logs", json("Logs_20140328")),
+            "lambda" => ("lambda", self.with_path()?),
+            "apigatewaymanagementapi" => ("execute-api", self.with_path()?),
+            _ => ("apigateway", self.with_path()?),
+        };
+        Ok(Request { service: service.to_owned(), message })
     }
 
-    fn as_form(&self, version: &str) -> Request {
-        let mut body = format!("Action={}&Version={version}", self.name());
-        for (name, value) in self.input.entries("") {
-            flatten(name, value, &mut body);
-        }
-        posted(self.service(), ("accept", "application/json"), body)
-    }
-
-    fn as_json(&self, service: &str, target: &str) -> Request {
-        let target = format!("{target}.{}", self.name());
-        posted(service, ("x-amz-target", &target), self.input.to_string())
-    }
-
-    fn with_path(&self, service: &str) -> Result<Request> {
+    fn with_path(&self) -> Result<protocol::Request> {
         let (mut rest, method) = (self.input.clone(), self.word(2).to_owned());
         let target = fill(self.word(3), &mut |name| encoded(&take(&mut rest, name).text("")));
         let (path, given) = target.split_once('?').unwrap_or((&target, ""));
@@ -65,8 +60,7 @@ impl Call {
             None => (String::new(), rest.to_string()),
         };
         let query = format!("{given}&{more}").trim_matches('&').to_owned();
-        let (service, path) = (service.to_owned(), path.to_owned());
-        Ok(Request { service, method, path, query, headers, body: body.into() })
+        Ok(protocol::Request { method, path: path.to_owned(), query, headers, body: body.into() })
     }
 
     /// The members of an answer.
@@ -74,40 +68,13 @@ impl Call {
         let response = accepted(response).await?;
         let header = |name| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
         let (log, error) = (header("x-amz-log-result"), header("x-amz-function-error"));
-        let (body, name) = (whole(response).await?, self.name());
-        if name == "Invoke" {
+        let body = whole(response).await?;
+        if self.name() == "Invoke" {
             let payload = String::from_utf8_lossy(&body);
             return Ok(json!({"Payload": payload, "LogResult": log, "FunctionError": error}));
         }
-        let mut answer: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let result = answer.pointer_mut(&format!("/{name}Response/{name}Result")).map(Value::take);
-        Ok(result.unwrap_or(answer))
-    }
-}
-
-fn posted(service: &str, (name, value): (&str, &str), body: String) -> Request {
-    Request {
-        service: service.to_owned(),
-        method: "POST".to_owned(),
-        path: "/".to_owned(),
-        query: String::new(),
-        headers: vec![(name.to_owned(), value.to_owned())],
-        body: body.into(),
-    }
-}
-
-/// Appends a value as the query protocol has it.
-fn flatten(name: &str, value: &Value, form: &mut String) {
-    match value {
-        Value::Array(items) => {
-            for (number, item) in (1..).zip(items) {
-                flatten(&format!("{name}.member.{number}"), item, form);
-            }
-        }
-        Value::Object(members) => {
-            members.iter().for_each(|(key, item)| flatten(&format!("{name}.{key}"), item, form));
-        }
-        _ => *form += &format!("&{name}={}", encoded(&value.text(""))),
+        let answer = serde_json::from_slice(&body).unwrap_or_default();
+        Ok(protocol::query::result(&answer).cloned().unwrap_or(answer))
     }
 }
 
@@ -119,8 +86,7 @@ pub(crate) async fn accepted(response: HttpResponse) -> Result<HttpResponse> {
     }
     let code = response.headers().get("x-amzn-errortype");
     let code = code.and_then(|code| Some(code.to_str().ok()?.to_owned()));
-    let said: Value = serde_json::from_slice(&whole(response).await?).unwrap_or_default();
-    let message = ["message", "Message", "Error/Message"].map(|path| said.str(path)).concat();
+    let message = ServiceError::parse(status.as_u16(), None, &whole(response).await?).message;
     let message = if message.is_empty() { status.to_string() } else { message };
     Err(Failure { status: status.as_u16(), code, message })
 }

@@ -124,8 +124,7 @@ impl Form {
     async fn dry_run(&self, visit: &Visit, call: &Call, sent: &Value) -> Result<Option<Markup>> {
         let Some(show) = self.review else { return Ok(None) };
         let mut request = call.request()?;
-        request.query += if request.query.is_empty() { "" } else { "&" };
-        request.query += "turnpike-dry-run=true";
+        request.message = request.message.query("turnpike-dry-run", &true.into());
         let answer = call.read(visit.host.send(Some(&visit.login), request).await).await?;
         let mut changes: Vec<_> = answer.list("changes").iter().map(Value::to_string).collect();
         changes.sort();

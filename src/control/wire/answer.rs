@@ -9,6 +9,8 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use serde_json::{Map, Value};
 
+use turnpike_aws::protocol::Response;
+
 /// What is answered.
 #[derive(Debug)]
 pub struct Answer {
@@ -81,6 +83,12 @@ impl Answer {
     /// A list; the position of the next page is there only if there is one.
     pub fn list(items: Vec<Value>, position: Option<String>) -> Self {
         Self::json(200, Members::new().set("item", items).some("position", position))
+    }
+}
+
+impl From<Response> for Answer {
+    fn from(Response { status, content_type, headers, body }: Response) -> Self {
+        Self { content_type, headers, body, ..Self::empty(status) }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Every error that a management plane answers with: this is the one place that makes their bodies.
 
-use super::{Answer, Members};
+use super::Answer;
+use turnpike_aws::protocol::ServiceError;
 use turnpike_identity::sigv4::Refusal;
 use turnpike_model::work::{self, Exhausted};
 
@@ -168,12 +169,7 @@ impl Error {
     /// The error's answer.
     pub fn answer(&self) -> Answer {
         let (status, code, message) = self.parts();
-        let mut answer = Answer::json(status, Members::new().set("message", message));
-        answer.headers.push(("x-amzn-errortype", code.to_owned()));
-        if status == 503 {
-            answer.headers.push(("retry-after", "1".to_owned()));
-        }
-        answer
+        ServiceError::new(status, code, message).rest_json().into()
     }
 }
 

@@ -25,4 +25,4 @@ pub use json::Input;
 pub use page::Page;
 pub use patch::{Op, Operation, operations, operations_and};
 pub use patch::{any_of, as_boolean, as_number, invalid_value, patched};
-pub use typed::{tag_list, without_nulls};
+pub use typed::tag_list;

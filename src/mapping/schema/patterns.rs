@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::budget::{Budget, Exhausted};
 use super::{Error, referred};
 use crate::pattern::{self, MAX_WORK, Pattern};
+use turnpike_model::json::members;
 
 /// Memory for the linear engines of a model's patterns, in bytes. Further patterns backtrack.
 const LINEAR_MEMORY: usize = 32 << 20;
@@ -90,10 +91,6 @@ pub fn check_patterns(document: &Value) -> Result<(), Error> {
         }
     }
     Ok(())
-}
-
-fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    value.as_object().into_iter().flatten()
 }
 
 fn unusable(source: &str, reason: impl ToString) -> Error {

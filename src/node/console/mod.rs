@@ -21,6 +21,7 @@ use futures_util::stream::LocalBoxStream;
 
 use super::admin;
 use super::shared::Shared;
+use turnpike_aws::protocol;
 use turnpike_console::{Failure, Host, Login, Person, Proof, ROOT, Request, Site};
 use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::wire::{Answer, Call, Error};
@@ -129,7 +130,8 @@ struct Browser {
 impl Browser {
     /// The call for a request. It stays unsigned if the session's credentials are gone.
     fn call(&self, login: Option<&Login>, request: Request) -> Call {
-        let Request { service, method, path, query, mut headers, body } = request;
+        let Request { service, message } = request;
+        let protocol::Request { method, path, query, mut headers, body } = message;
         headers.push(("host".to_owned(), self.site.authority.clone()));
         // Histories of stages show it beside the access key, which may be a temporary one.
         let name = login.map_or("-", |login| &login.name);

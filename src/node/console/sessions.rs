@@ -7,6 +7,7 @@ use aws_lc_rs::constant_time::verify_slices_are_equal;
 use serde::{Deserialize, Serialize};
 
 use super::Browser;
+use turnpike_aws::protocol;
 use turnpike_catalog::{Document, Edit, Key, keys};
 use turnpike_console::{Failure, Host, Login, Person, Proof, READ_ONLY_POLICY, ROOT, Request};
 use turnpike_control::wire::Error;
@@ -142,8 +143,8 @@ impl Browser {
     ) -> Result<(), Error> {
         let (control, path) = (&self.shared.control, format!("{ROOT}/session"));
         let audited = Audited::own(name, "POST", path.clone());
-        let (service, method) = ("apigateway".to_owned(), "POST".to_owned());
-        let call = self.call(login, Request { service, method, path, ..Request::default() });
+        let message = protocol::Request::new("POST", path);
+        let call = self.call(login, Request { service: "apigateway".to_owned(), message });
         let work = async {
             login.ok_or_else(|| Error::access_denied("Failed authentication".to_owned()))?;
             control.authenticate(&call)?;

@@ -14,31 +14,8 @@ const MAX_HEADERS: usize = 2;
 const MAX_SHORT: usize = 39;
 /// Maximum length of other globs and of a base path, in bytes.
 const MAX_LONG: usize = 127;
-/// Beginnings of the names of headers that no rule may ask for.
-const RESTRICTED_PREFIXES: [&str; 4] = ["access-control-", "apigw-", "x-amz-", "x-amzn-"];
-/// Other headers that no rule may ask for.
-const RESTRICTED: &[&str] = &[
-    "authorization",
-    "connection",
-    "content-encoding",
-    "content-length",
-    "content-location",
-    "forwarded",
-    "keep-alive",
-    "origin",
-    "proxy-authenticate",
-    "proxy-authorization",
-    "te",
-    "trailers",
-    "transfer-encoding",
-    "upgrade",
-    "via",
-    "x-apigw-api-id",
-    "x-forwarded-for",
-    "x-forwarded-host",
-    "x-forwarded-proto",
-    "x-restapi",
-];
+/// Headers that no rule may ask for, in addition to those that no mapping may name.
+const RESTRICTED: [&str; 2] = ["x-apigw-api-id", "x-restapi"];
 
 /// Reads the `conditions` of a call.
 pub(super) fn read(body: &Input) -> Result<Vec<RoutingCondition>, Error> {
@@ -94,8 +71,7 @@ fn header(given: &Input) -> Result<HeaderMatch, Error> {
             "Invalid header specified: a name has at most {MAX_SHORT} characters, and no wildcard"
         )));
     }
-    if RESTRICTED.contains(&name.as_str())
-        || RESTRICTED_PREFIXES.iter().any(|it| name.starts_with(it))
+    if RESTRICTED.contains(&name.as_str()) || turnpike_mapping::http_parameters::is_reserved(&name)
     {
         return Err(Error::bad_request(format!("The header {name} can't be used in a condition")));
     }

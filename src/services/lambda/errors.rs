@@ -1,6 +1,7 @@
 //! Lambda's errors: their names, statuses and bodies, which differ from other services' in the
 //! spelling of two members.
 
+use turnpike_aws::protocol::ServiceError;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_functions::InvokeError;
 
@@ -84,12 +85,8 @@ pub(super) fn answer(error: &Error) -> Answer {
     };
     let name = if CAPITAL.contains(&code) { "Message" } else { "message" };
     let kind = (!SHARED.contains(&code)).then_some(if status < 500 { "User" } else { "Service" });
-    let mut answer = Answer::json(status, Members::new().some("Type", kind).set(name, message));
-    answer.headers.push(("x-amzn-errortype", code.to_owned()));
-    if status == 503 {
-        answer.headers.push(("retry-after", "1".to_owned()));
-    }
-    answer
+    let body = Members::new().some("Type", kind).set(name, message);
+    ServiceError::new(status, code, message).rest_json_with(&body.into()).into()
 }
 
 /// The answer to an invocation that is refused; which limit was reached is said where one was.

@@ -7,7 +7,8 @@ use futures_util::StreamExt;
 use futures_util::stream::unfold;
 use serde_json::Value;
 
-use super::{Target, errors, event_stream};
+use super::{Target, errors};
+use turnpike_aws::protocol::event_stream;
 use turnpike_control::wire::{Answer, BodyStream, Error, Members, Violations};
 use turnpike_functions::{Invocation, InvocationKind, InvokeError, Invoked, Response};
 

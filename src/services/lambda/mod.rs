@@ -10,7 +10,6 @@ mod concurrency;
 mod configuration;
 mod environment;
 mod errors;
-mod event_stream;
 mod functions;
 mod invocations;
 mod lists;

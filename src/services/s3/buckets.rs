@@ -44,9 +44,7 @@ impl Target<'_> {
         }
         if !body.is_empty() {
             let document = xml::parse(body, "CreateBucketConfiguration")?;
-            if xml::text(document.root_element(), "LocationConstraint")
-                .is_some_and(|it| it != region)
-            {
+            if document.text_of("LocationConstraint").is_some_and(|it| it != region) {
                 return Err(told(
                     400,
                     "InvalidLocationConstraint",

@@ -1,8 +1,7 @@
 //! S3's errors.
 
-use serde_json::json;
-
-use super::{MAX_OBJECT, xml};
+use super::MAX_OBJECT;
+use turnpike_aws::protocol::ServiceError;
 use turnpike_control::wire::{Answer, Error};
 
 pub(super) fn told(status: u16, code: &'static str, message: impl Into<String>) -> Error {
@@ -59,5 +58,5 @@ pub(super) fn parts(error: &Error) -> (u16, &'static str, &str) {
 /// The answer to a call that fails.
 pub(super) fn answer(error: &Error) -> Answer {
     let (status, code, message) = parts(error);
-    Answer { status, ..xml::answer("Error", json!({"Code": code, "Message": message})) }
+    ServiceError::new(status, code, message).rest_xml().into()
 }

@@ -119,20 +119,19 @@ impl Target<'_> {
 
     pub(super) async fn delete_objects(&self) -> Result<Answer, Error> {
         let body = &self.payload().await?.bytes;
-        let (bucket, document) = (self.bucket()?.value.name, xml::parse(body, "Delete")?);
-        let root = document.root_element();
-        if !(1..=MAX_DELETED).contains(&xml::all(root, "Object").count()) {
+        let (bucket, root) = (self.bucket()?.value.name, xml::parse(body, "Delete")?);
+        if !(1..=MAX_DELETED).contains(&root.all("Object").count()) {
             return Err(xml::malformed());
         }
         let (mut change, mut deleted, mut refused) = (Change::default(), Vec::new(), Vec::new());
-        for object in xml::all(root, "Object") {
-            let key = xml::text(object, "Key").ok_or_else(xml::malformed)?;
-            let version = xml::text(object, "VersionId").map(str::to_owned);
+        for object in root.all("Object") {
+            let key = object.text_of("Key").ok_or_else(xml::malformed)?;
+            let version = object.text_of("VersionId").map(str::to_owned);
             let address = Address { bucket: bucket.clone(), key: key.to_owned(), version };
             let target = self.at(address.clone());
             match target
                 .authorize("DeleteObject")
-                .and_then(|_| target.removal(xml::text(object, "ETag")))
+                .and_then(|_| target.removal(object.text_of("ETag")))
             {
                 Ok(Change { edit, removed }) => {
                     change = change.and(edit, removed);
@@ -145,7 +144,7 @@ impl Target<'_> {
             }
         }
         self.remove(change).await?;
-        let deleted = (xml::text(root, "Quiet") != Some("true")).then_some(deleted);
+        let deleted = (root.text_of("Quiet") != Some("true")).then_some(deleted);
         Ok(xml::answer("DeleteResult", json!({"Deleted": deleted, "Error": refused})))
     }
 

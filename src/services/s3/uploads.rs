@@ -104,8 +104,8 @@ impl Target<'_> {
     fn named_parts(&self, upload: &Upload, body: &[u8]) -> Result<Vec<Content>, Error> {
         let document = xml::parse(body, "CompleteMultipartUpload")?;
         let (mut parts, mut last) = (Vec::new(), 0);
-        for named in xml::all(document.root_element(), "Part") {
-            let number = part_number(xml::text(named, "PartNumber"))?;
+        for named in document.all("Part") {
+            let number = part_number(named.text_of("PartNumber"))?;
             if number <= std::mem::replace(&mut last, number) {
                 return Err(told(
                     400,
@@ -114,7 +114,7 @@ impl Target<'_> {
                 ));
             }
             let key = keys::upload_part::<Content>(&self.address.bucket, &upload.id, number);
-            let etag = xml::text(named, "ETag").unwrap_or_default().trim_matches('"');
+            let etag = named.text_of("ETag").unwrap_or_default().trim_matches('"');
             match self.control.catalog.read(|it| it.get(&key))? {
                 Some(part) if part.value.etag.trim_matches('"') == etag => parts.push(part.value),
                 _ => {

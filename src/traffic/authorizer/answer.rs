@@ -11,6 +11,7 @@ use serde_json::{Map, Value, json};
 use super::Claims;
 use crate::message::members;
 use turnpike_identity::policy::{self, Policy};
+use turnpike_model::json::scalar;
 
 /// Maximum length of a resource in a policy, in bytes. AWS has the same.
 const MAX_RESOURCE: usize = 512;
@@ -176,15 +177,6 @@ impl Permission {
 impl fmt::Debug for Permission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Permission").field("principal", &self.principal).finish_non_exhaustive()
-    }
-}
-
-/// The text of a scalar. None for null, lists and objects.
-fn scalar(value: &Value) -> Option<String> {
-    match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
-        Value::Null | Value::Array(_) | Value::Object(_) => None,
     }
 }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::calls::{Part, Wait, tag_parts, update};
 use super::properties::{merged, pick, refusal, refuse, tag};
 use crate::Stacks;
-use crate::client::Request;
+use crate::client::{Request, json_call};
 use crate::handler::{Declared, Handler, Step};
 use crate::template::text;
 use turnpike_control::wire::Error;
@@ -75,7 +75,7 @@ impl Handler for Certificate {
 }
 
 fn call(action: &str, input: &Value) -> Request {
-    Request::target("acm", &format!("CertificateManager.{action}"), input)
+    json_call("acm", &format!("CertificateManager.{action}"), input)
 }
 
 fn about(step: &Step<'_>, action: &str, input: Value) -> Request {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::calls::{Part, tag_parts, update};
 use super::properties::{exists_already, item_with, merged, name, pick, refuse, shown, tag};
 use crate::Stacks;
-use crate::client::{Request, if_found};
+use crate::client::{Request, if_found, json_call};
 use crate::handler::{Declared, Handler, ResourceType, Step, row};
 use turnpike_control::wire::Error;
 
@@ -72,7 +72,7 @@ impl Handler for Alarm {
 }
 
 fn call(action: &str, input: &Value) -> Request {
-    Request::target("monitoring", &format!("GraniteServiceVersion20100801.{action}"), input)
+    json_call("monitoring", &format!("GraniteServiceVersion20100801.{action}"), input)
 }
 
 fn by_arn(step: &Step<'_>, action: &str, input: Value) -> Request {

@@ -6,6 +6,8 @@ use crate::handler::{Declared, Step};
 use crate::template::{members, scalar};
 use turnpike_control::wire::Error;
 
+pub(super) use turnpike_model::json::written;
+
 /// Those of these members, separated by blanks, that are set.
 pub(super) fn pick(all: &Value, names: &str) -> Value {
     names.split_whitespace().filter_map(|name| Some((name, all.get(name)?.clone()))).collect()
@@ -27,11 +29,6 @@ pub(super) fn or_defaults(properties: &Value, defaults: &Value) -> Value {
     members(defaults)
         .map(|(name, default)| (name, properties.get(name).unwrap_or(default).clone()))
         .collect()
-}
-
-/// A scalar as a text, and anything else as JSON: templates have documents in both forms.
-pub(super) fn written(value: &Value) -> String {
-    scalar(value).unwrap_or_else(|| value.to_string())
 }
 
 /// What was [`written`], in the form that the `declared` value has.

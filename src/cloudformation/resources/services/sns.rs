@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::calls::{Operation, Part, Service, form, tag_parts, update};
+use super::calls::{Operation, Part, Service, tag_parts, update};
 use super::properties::{
     changed_attributes, exists_already, fifo_name, from_attributes, merged, pick, refuse, shown,
     tag,
@@ -10,6 +10,7 @@ use super::properties::{
 use crate::Stacks;
 use crate::handler::{Declared, Handler, Step};
 use crate::template::{items, members, text};
+use turnpike_aws::protocol::query;
 use turnpike_control::wire::Error;
 
 const SNS: Service = Service { name: "sns", actions: "sns", setting: "AWS_ENDPOINT_URL_SNS" };
@@ -101,7 +102,7 @@ fn call(step: &Step<'_>, action: &str, mut input: Value) -> Operation {
         _ if action.ends_with("Resource") => input["ResourceArn"] = step.id().into(),
         _ => input["TopicArn"] = step.id().into(),
     }
-    let request = form(&merged(json!({"Action": action, "Version": "2010-03-31"}), &input));
+    let request = query::request(action, "2010-03-31", &input);
     Operation::outside(
         &SNS,
         request,

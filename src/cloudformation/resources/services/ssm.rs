@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::calls::{Part, tag_parts, update};
 use super::properties::{item_with, merged, pick, refusal, refuse, set_attributes, shown, tag};
 use crate::Stacks;
-use crate::client::Request;
+use crate::client::{Request, json_call};
 use crate::handler::{Declared, Handler, Step};
 use crate::resources::tags;
 use crate::template::{UNKNOWN, scalar, text};
@@ -69,7 +69,7 @@ impl Handler for Parameter {
 const MEMBERS: &str = "AllowedPattern Description Tier Type Value";
 
 fn call(action: &str, input: &Value) -> Request {
-    Request::target("ssm", &format!("AmazonSSM.{action}"), input)
+    json_call("ssm", &format!("AmazonSSM.{action}"), input)
 }
 
 fn tagging(step: &Step<'_>, action: &str, input: Value) -> Request {

@@ -11,7 +11,6 @@ use turnpike_mapping::query::{self, Query};
 
 pub use answer::Output;
 pub use answer::Protocol;
-pub use answer::escape;
 pub use constraints::{check, version_number};
 
 /// Maximum number of members of a list in a form.

@@ -4,6 +4,8 @@ use std::fmt::{self, Write};
 
 use serde_json::Value;
 
+use turnpike_model::json::text;
+
 /// A text that is shown as it is, in an element or in an attribute's double quotes.
 pub(super) struct Text<'a>(pub(super) &'a str);
 
@@ -21,11 +23,6 @@ impl fmt::Display for Text<'_> {
         }
         Ok(())
     }
-}
-
-/// The text of a value; nothing of one that is no text.
-pub(super) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
 
 /// A text in paragraphs, with empty lines between them.

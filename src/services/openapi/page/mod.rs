@@ -9,10 +9,11 @@ mod schema;
 
 use std::fmt::Write;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
-use html::{Text, anchor, paragraphs, text};
+use html::{Text, anchor, paragraphs};
 use turnpike_control::stage_path;
+use turnpike_model::json::{members, text};
 
 const STYLE: &str = include_str!("style.css");
 
@@ -60,13 +61,8 @@ pub fn render(document: &Value, path: &str) -> String {
     out
 }
 
-/// The members of an object; none of anything else.
-fn members(value: &Value) -> impl Iterator<Item = (&str, &Value)> {
-    value.as_object().into_iter().flat_map(Map::iter).map(|(name, value)| (name.as_str(), value))
-}
-
 /// What of a path item is an operation.
-fn operations(item: &Value) -> impl Iterator<Item = (&str, &Value)> {
+fn operations(item: &Value) -> impl Iterator<Item = (&String, &Value)> {
     members(item).filter(|(_, value)| value.is_object())
 }
 

@@ -4,9 +4,10 @@ use std::fmt::Write;
 
 use serde_json::Value;
 
-use super::html::{Text, anchor, paragraphs, text};
-use super::{members, note, schema};
+use super::html::{Text, anchor, paragraphs};
+use super::{note, schema};
 use crate::openapi::extensions::ANY_METHOD;
+use turnpike_model::json::{members, text};
 
 /// The verb of an operation's key, as a badge.
 pub(super) fn verb(key: &str) -> String {

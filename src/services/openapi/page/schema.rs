@@ -5,7 +5,7 @@ use std::fmt::Write;
 use serde_json::Value;
 
 use super::html::{Text, anchor, paragraphs};
-use super::members;
+use turnpike_model::json::members;
 
 /// A schema is followed so far inward.
 const DEPTH: usize = 12;

@@ -13,6 +13,7 @@ use serde_json::{Map, Value};
 use crate::execute::state::{Author, Context, Mapped};
 use crate::message::{Details, Refusal};
 use turnpike_http::{Body, FieldValue, Headers, Known, Name};
+use turnpike_model::json::scalar;
 use turnpike_model::rest::GatewayResponseType;
 
 /// Separates the head of a streamed response from its body.
@@ -81,7 +82,7 @@ impl ProxyAnswer {
         head: fn(Map<String, Value>) -> Result<Self, Malformed>,
     ) -> Result<Self, Malformed> {
         let body = take(&mut members, "body")
-            .map_or(Ok(String::new()), |body| text(&body).ok_or(Malformed))?;
+            .map_or(Ok(String::new()), |body| scalar(&body).ok_or(Malformed))?;
         let is_base64 = match take(&mut members, "isBase64Encoded") {
             None => false,
             Some(Value::Bool(is)) => is,
@@ -105,7 +106,9 @@ impl ProxyAnswer {
             Value::Null => {}
             Value::Array(cookies) => {
                 for cookie in &cookies {
-                    answer.headers.push(("Set-Cookie".to_owned(), text(cookie).ok_or(Malformed)?));
+                    answer
+                        .headers
+                        .push(("Set-Cookie".to_owned(), scalar(cookie).ok_or(Malformed)?));
                 }
             }
             Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Object(_) => {
@@ -195,15 +198,6 @@ fn object(value: Value) -> Result<Map<String, Value>, Malformed> {
     if let Value::Object(map) = value { Ok(map) } else { Err(Malformed) }
 }
 
-/// A string, or a number or boolean as one.
-fn text(value: &Value) -> Option<String> {
-    match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
-        Value::Null | Value::Array(_) | Value::Object(_) => None,
-    }
-}
-
 /// Merges `multiValueHeaders` and `headers`. A field that is in both appears once, and a name that
 /// is in both has the spelling of the first.
 fn merged(
@@ -216,7 +210,7 @@ fn merged(
             Value::Null => {}
             Value::Array(values) => {
                 for value in values {
-                    fields.push((name.clone(), text(value).ok_or(Malformed)?));
+                    fields.push((name.clone(), scalar(value).ok_or(Malformed)?));
                 }
             }
             Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Object(_) => {
@@ -225,7 +219,7 @@ fn merged(
         }
     }
     for (name, value) in single.iter().filter(|(_, value)| !value.is_null()) {
-        let value = text(value).ok_or(Malformed)?;
+        let value = scalar(value).ok_or(Malformed)?;
         let mut known = fields.iter().filter(|(known, _)| known.eq_ignore_ascii_case(name));
         let name = known.clone().next().map_or(name, |(known, _)| known).clone();
         if !known.any(|(_, given)| *given == value) {

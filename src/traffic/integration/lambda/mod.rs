@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use turnpike_aws::client::{As, Aws, AwsUri, Callee, Endpoint, Error as AwsError, STREAMING_PATH};
+use turnpike_aws::protocol::event_stream;
 use turnpike_functions::Functions;
 use turnpike_http::client::http1;
 use turnpike_http::{Body, Headers, Known};
@@ -30,9 +31,6 @@ pub use roles::Roles;
 pub const MAX_PAYLOAD: u64 = 6_291_556;
 /// The header by which Lambda says that a function failed.
 pub const FUNCTION_ERROR: &str = "x-amz-function-error";
-
-/// The content type of streamed responses.
-const EVENT_STREAM: &str = "application/vnd.amazon.eventstream";
 
 /// Lambda's name in ARNs.
 const SERVICE: &str = "lambda";
@@ -229,7 +227,7 @@ impl Lambda {
         call.timeout = timeout.saturating_sub(started.elapsed());
         sending(&call);
         let mut answer = client.send(call).await?;
-        if answer.headers.last_text(Known::ContentType) == Some(EVENT_STREAM) {
+        if answer.headers.last_text(Known::ContentType) == Some(event_stream::CONTENT_TYPE) {
             answer.body = eventstream::unframed(answer.body);
         }
         Ok(answer)

@@ -37,7 +37,7 @@ pub(crate) fn is_undone(step: &Step<'_>) -> bool {
 
 /// For a call that would undo later ones of its step: the journal has it even if it changes nothing.
 pub(crate) async fn call_once(step: &Step<'_>, request: Request) -> Result<(), Error> {
-    let name = format!("{} {}", request.0.method, request.0.path);
+    let name = format!("{} {}", request.method, request.path);
     step.remember(&name, async || step.change(request).await.map(|()| json!(true))).await.map(drop)
 }
 

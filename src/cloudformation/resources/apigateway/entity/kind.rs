@@ -228,7 +228,7 @@ impl Kind {
             Update::Replace(paths) => patch.replace(paths),
             Update::Patch(write) => write(&mut patch),
             Update::Merge(merge) => return merge.send(step, request, old, new).await,
-            Update::Put => return step.change(Request::new("PUT", request.0.path).json(new)).await,
+            Update::Put => return step.change(Request::new("PUT", request.path).json(new)).await,
         }
         patch.send(step, request).await
     }

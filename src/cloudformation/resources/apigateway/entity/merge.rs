@@ -39,7 +39,7 @@ impl Merge {
             }
             body.insert(name.to_owned(), value);
         }
-        let entries = format!("{}/{}", request.0.path, self.deleted.to_ascii_lowercase());
+        let entries = format!("{}/{}", request.path, self.deleted.to_ascii_lowercase());
         if !body.is_empty() {
             step.change(request.json(&body.into())).await?;
         }

@@ -5,6 +5,8 @@ use serde_json::Value;
 use crate::handler::Shape;
 use crate::template::members;
 
+pub(crate) use turnpike_model::json::{take, written};
+
 fn with_first(name: &str, change: fn(&mut str)) -> String {
     let mut name = name.to_owned();
     name.get_mut(..1).into_iter().for_each(change);
@@ -38,16 +40,6 @@ pub(super) fn respelled(shape: &Shape, value: &Value, spell: fn(&str) -> String)
             .collect(),
         _ => value.clone(),
     }
-}
-
-/// A document as a text: templates have it as that, or as an object.
-pub(super) fn written(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
-}
-
-/// Removes a member; null if there is none.
-pub(crate) fn take(object: &mut Value, name: &str) -> Value {
-    object.as_object_mut().and_then(|all| all.shift_remove(name)).unwrap_or_default()
 }
 
 /// Those members of an object that `like` has too.

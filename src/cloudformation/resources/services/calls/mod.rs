@@ -3,11 +3,9 @@
 mod operation;
 mod outside;
 mod parts;
-mod protocols;
 mod wait;
 
 pub(super) use operation::Operation;
-pub(super) use outside::Service;
+pub(super) use outside::{Service, json_call};
 pub(super) use parts::{Part, converge, dismantle, tag_parts, update};
-pub(super) use protocols::{form, json_call, write_xml};
 pub(super) use wait::Wait;

@@ -8,7 +8,7 @@ use super::wait::Wait;
 use crate::client::{Request, if_found};
 use crate::handler::Step;
 use crate::resources::services::properties::exists_already;
-use turnpike_control::wire::{Call, Error};
+use turnpike_control::wire::Error;
 use turnpike_identity::sigv4::hex_sha256;
 
 /// How often something new may not be found: for about a minute.
@@ -44,7 +44,7 @@ impl Operation {
 
     /// What equal calls have in common.
     pub(super) fn identity(&self) -> String {
-        let Call { method, path, query, headers, body, .. } = &self.request.0;
+        let Request { method, path, query, headers, body, .. } = &self.request;
         format!("{method} {path}?{query} {headers:?} {}", hex_sha256(body))
     }
 
@@ -55,7 +55,7 @@ impl Operation {
         };
         Box::pin(async move {
             step.context.client.authorize(&action, &resource)?;
-            service.send(step.context.stacks, &self.request.0).await
+            service.send(step.context.stacks, &self.request).await
         })
     }
 

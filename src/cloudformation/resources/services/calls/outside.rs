@@ -5,16 +5,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::HeaderName;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::protocols::read_answer;
 use crate::Stacks;
 use crate::handler::Declared;
 use crate::resources::services::properties::refusal;
 use turnpike_aws::client::{As, Endpoint, Retries, retry_after};
-use turnpike_control::wire::{Call, Error};
+use turnpike_aws::protocol::{JSON_1_0, Request, ServiceError, xml};
+use turnpike_control::wire::Error;
 use turnpike_http::client::http1;
 use turnpike_http::{Body, Headers};
+use turnpike_model::json::without_nulls;
 
 /// The longest wait for an answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -22,6 +23,11 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_ANSWER: u64 = 1024 * 1024;
 /// The status of an error that is retried. With 503 the engine would take it for the cluster's.
 const BUSY: u16 = 502;
+
+/// A call with version 1.0 of the JSON protocol. Members that are null are left out.
+pub(crate) fn json_call(target: &str, input: Value) -> Request {
+    Request::aws_json(target, &without_nulls(input)).header("content-type", JSON_1_0)
+}
 
 /// A service of AWS's, or of an emulator.
 pub(crate) struct Service {
@@ -47,7 +53,7 @@ impl Service {
     }
 
     /// Makes a call with the node's credentials.
-    pub(super) async fn send(&self, stacks: &Stacks, call: &Call) -> Result<Value, Error> {
+    pub(super) async fn send(&self, stacks: &Stacks, call: &Request) -> Result<Value, Error> {
         let mut retries = Retries::BACKGROUND;
         loop {
             let mut delay = None;
@@ -71,7 +77,7 @@ impl Service {
     async fn exchange(
         &self,
         stacks: &Stacks,
-        call: &Call,
+        call: &Request,
         delay: &mut Option<Duration>,
     ) -> Result<(u16, Bytes), Error> {
         let endpoint = self.endpoint(stacks).map_err(Error::validation)?;
@@ -79,12 +85,11 @@ impl Service {
         for (name, value) in &call.headers {
             headers.append_text(HeaderName::try_from(name).map_err(|_| Error::internal())?, value);
         }
-        let mark = if call.query.is_empty() { "" } else { "?" };
         let mut call = http1::Call {
             origin: Arc::clone(&endpoint.origin),
             tls: None,
             method: call.method.parse().map_err(|_| Error::internal())?,
-            target: format!("{}{}{mark}{}", endpoint.base, call.path, call.query),
+            target: format!("{}{}", endpoint.base, call.target()),
             headers,
             body: Body::Whole(call.body.clone()),
             timeout: TIMEOUT,
@@ -115,29 +120,23 @@ impl Service {
 
     /// The answer, or its error by one of the names that handlers tell apart.
     fn outcome(&self, status: u16, body: &[u8]) -> Result<Value, Error> {
-        let answer = read_answer(body);
         if status < 300 {
+            let answer = match body.trim_ascii() {
+                [] => Some(json!({})),
+                [b'<', ..] => xml::read(body).map(|root| root.value()),
+                _ => serde_json::from_slice(body).ok(),
+            };
             return answer.ok_or_else(|| {
                 Error::conflict(format!("The answer of {} can't be read.", self.name))
             });
         }
-        let answer = answer.unwrap_or_default();
-        let error = answer.get("Error").unwrap_or(&answer);
-        let either = |one, other| {
-            error
-                .get::<&str>(one)
-                .or(error.get::<&str>(other))
-                .and_then(Value::as_str)
-                .unwrap_or_default()
-        };
-        let name = either("Code", "__type").rsplit('#').next().unwrap_or_default();
+        let ServiceError { code: name, message, .. } = ServiceError::parse(status, None, body);
         let message = format!(
-            "{} (Service: {}, Status Code: {status}, Error Code: {name})",
-            either("Message", "message"),
+            "{message} (Service: {}, Status Code: {status}, Error Code: {name})",
             self.name
         );
         let has = |parts: &str| parts.split(' ').any(|part| name.contains(part));
-        let (status, code) = match name {
+        let (status, code) = match &*name {
             "NotUpdatableException" => (400, "NotUpdatable"),
             "NotFound" | "ResourceNotFoundException" => (404, "NotFound"),
             _ if has("NoSuch NonExistent DoesNotExist") => (404, "NotFound"),

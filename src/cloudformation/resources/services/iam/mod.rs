@@ -15,24 +15,21 @@ pub(super) mod user_to_group_addition;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
-use super::calls::{Part, form};
+use super::calls::Part;
 use super::properties::parsed;
 use crate::client::Request;
 use crate::handler::Step;
-use crate::template::{members, text};
+use crate::template::text;
+use turnpike_aws::protocol::query;
 use turnpike_control::wire::Error;
 
 fn call(action: &str, input: &Value) -> Request {
-    form(input).query("Action", &action.into()).header("accept", "application/json")
+    query::form(input).query("Action", &action.into()).header("accept", "application/json")
 }
 
 /// The result of a call that only reads.
 async fn get(step: &Step<'_>, request: Request) -> Result<Value, Error> {
-    let answer = step.read(request).await?;
-    let result = members(&answer)
-        .flat_map(|(_, response)| members(response))
-        .find(|(name, _)| name.ends_with("Result"));
-    Ok(result.map(|(_, result)| result.clone()).unwrap_or_default())
+    Ok(query::result(&step.read(request).await?).cloned().unwrap_or_default())
 }
 
 /// A policy of an answer, in the form that the `declared` one has.

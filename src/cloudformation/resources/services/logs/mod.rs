@@ -5,8 +5,8 @@ pub(super) mod log_stream;
 
 use serde_json::Value;
 
-use crate::client::Request;
+use crate::client::{Request, json_call};
 
 fn call(action: &str, input: &Value) -> Request {
-    Request::target("logs", &format!("Logs_20140328.{action}"), input)
+    json_call("logs", &format!("Logs_20140328.{action}"), input)
 }

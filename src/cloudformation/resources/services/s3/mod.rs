@@ -7,10 +7,11 @@ mod settings;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
 
-use super::calls::{Operation, Service, write_xml};
+use super::calls::{Operation, Service};
 use crate::Stacks;
-use crate::client::{Request, segment};
+use crate::client::{Request, segment, signed_for};
 use crate::handler::{Declared, Step};
+use turnpike_aws::protocol::xml::{Lists, S3_NAMESPACE, write};
 use turnpike_control::wire::Error;
 
 const S3: Service = Service { name: "s3", actions: "s3", setting: "AWS_ENDPOINT_URL_S3" };
@@ -48,20 +49,17 @@ impl Address {
     /// `query` names a setting, and `action` is what the caller must be allowed.
     fn call(&self, method: &str, query: &str, action: &str, body: &str) -> Operation {
         let mut request = Request::new(method, &self.path).body(body.to_owned());
-        query.clone_into(&mut request.0.query);
+        query.clone_into(&mut request.query);
         if !body.is_empty() {
             request = request.header("content-md5", &BASE64_STANDARD.encode(md5::compute(body).0));
         }
         match self.is_in_cluster {
-            true => request.of("s3").into(),
+            true => signed_for("s3", request).into(),
             false => Operation::outside(&S3, request, action, self.arn.clone()),
         }
     }
 }
 
 fn xml(root: &str, content: &Value) -> String {
-    format!(
-        r#"<{root} xmlns="http://s3.amazonaws.com/doc/2006-03-01/">{}</{root}>"#,
-        write_xml(content)
-    )
+    write(root, Some(S3_NAMESPACE), content, Lists::Flattened)
 }
