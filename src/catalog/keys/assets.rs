@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 
 use super::functions::function_code_users;
-use super::{Key, Prefix, Sealed, part};
+use super::{Key, Prefix, Sealed, keys, part};
 use turnpike_model::function::FunctionName;
 
 /// Names of objects and parameters may be longer than keys.
@@ -13,39 +13,26 @@ fn hashed(name: &str) -> String {
     BASE64.encode(digest(&SHA256, name.as_bytes()))
 }
 
-/// All buckets, by name.
-pub fn buckets<T>() -> Prefix<T> {
-    Prefix::new("buckets/".to_owned())
-}
-
-/// A bucket.
-pub fn bucket<T>(name: &str) -> Key<T> {
-    Key::new(format!("buckets/{}", part(name)))
-}
-
-/// The objects of a bucket, in no order.
-pub fn bucket_objects<T>(bucket: &str) -> Prefix<T> {
-    Prefix::new(format!("buckets/{}/objects/", part(bucket)))
+keys! {
+    /// All buckets, by name.
+    buckets<T>() -> Prefix<T> = "buckets/";
+    /// A bucket.
+    bucket<T>(name: &str) -> Key<T> = "buckets/{name}";
+    /// The objects of a bucket, in no order.
+    bucket_objects<T>(bucket: &str) -> Prefix<T> = "buckets/{bucket}/objects/";
+    /// The multipart uploads into a bucket, with their parts below them.
+    bucket_uploads<T>(bucket: &str) -> Prefix<T> = "buckets/{bucket}/uploads/";
+    /// A multipart upload.
+    bucket_upload<T>(bucket: &str, upload: &str) -> Key<T> = "buckets/{bucket}/uploads/{upload}";
+    /// The parts of an upload, in the order of their numbers.
+    upload_parts<T>(bucket: &str, upload: &str) -> Prefix<T> = "buckets/{bucket}/uploads/{upload}/";
+    /// All parameters, in no order.
+    parameters<T>() -> Prefix<T> = "parameters/";
 }
 
 /// An object.
 pub fn bucket_object<T>(bucket: &str, key: &str) -> Key<T> {
     Key::new(format!("buckets/{}/objects/{}", part(bucket), hashed(key)))
-}
-
-/// The multipart uploads into a bucket, with their parts below them.
-pub fn bucket_uploads<T>(bucket: &str) -> Prefix<T> {
-    Prefix::new(format!("buckets/{}/uploads/", part(bucket)))
-}
-
-/// A multipart upload.
-pub fn bucket_upload<T>(bucket: &str, upload: &str) -> Key<T> {
-    Key::new(format!("buckets/{}/uploads/{}", part(bucket), part(upload)))
-}
-
-/// The parts of an upload, in the order of their numbers.
-pub fn upload_parts<T>(bucket: &str, upload: &str) -> Prefix<T> {
-    Prefix::new(format!("buckets/{}/uploads/{}/", part(bucket), part(upload)))
 }
 
 /// A part of an upload.
@@ -57,11 +44,6 @@ pub fn upload_part<T>(bucket: &str, upload: &str, number: u16) -> Key<T> {
 /// users of packages, so that nodes of releases without buckets keep the blob too.
 pub fn blob_claim(blob: &str, claim: &str) -> Key<FunctionName> {
     Key::new(format!("{}{}", function_code_users(blob).as_str(), part(claim)))
-}
-
-/// All parameters, in no order.
-pub fn parameters<T>() -> Prefix<T> {
-    Prefix::new("parameters/".to_owned())
 }
 
 /// A parameter, by its name with or without the first slash.

@@ -1,18 +1,32 @@
 //! Keys of domain names, their base path mappings, routing rules and access associations.
 
-use super::{Key, Prefix, named, part};
+use super::{Key, Prefix, keys, named, part};
 use crate::Sealed;
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::{AccessAssociation, BasePathMapping, DomainName, RoutingRule};
 
-/// All domain names.
-pub fn domain_names() -> Prefix<DomainName> {
-    Prefix::new("domainnames/".to_owned())
-}
-
-/// A domain name, by its label.
-pub fn domain_name(label: &str) -> Key<DomainName> {
-    Key::new(format!("domainnames/{}", part(label)))
+keys! {
+    /// All domain names.
+    domain_names() -> Prefix<DomainName> = "domainnames/";
+    /// A domain name, by its label.
+    domain_name(label: &str) -> Key<DomainName> = "domainnames/{label}";
+    /// The private key of a domain name's uploaded certificate.
+    domain_name_key(label: &str) -> Key<Sealed> = "domainnames/{label}/key";
+    /// The base path mappings of a domain name.
+    base_path_mappings(label: &str) -> Prefix<BasePathMapping> = "domainnames/{label}/mappings/";
+    /// The base path mappings that point to an API.
+    mappings_of(api: &ApiId) -> Prefix<BasePathMapping> = "restapis/{api}/mappings/";
+    /// The routing rules of a domain name.
+    routing_rules(label: &str) -> Prefix<RoutingRule> = "domainnames/{label}/routingrules/";
+    /// A routing rule.
+    routing_rule(label: &str, id: &str) -> Key<RoutingRule>
+        = "domainnames/{label}/routingrules/{id}";
+    /// The routing rules that point to an API.
+    routing_rules_of(api: &ApiId) -> Prefix<RoutingRule> = "restapis/{api}/routingrules/";
+    /// All access associations.
+    access_associations() -> Prefix<AccessAssociation> = "domainaccess/";
+    /// An access association.
+    access_association(arn: &str) -> Key<AccessAssociation> = "domainaccess/{arn}";
 }
 
 /// Parses the key of a domain name or of one of its mappings or rules: the domain's label; `None`
@@ -24,24 +38,9 @@ pub fn parse_domain_name(key: &str) -> Option<&str> {
         .then_some(label)
 }
 
-/// The private key of a domain name's uploaded certificate.
-pub fn domain_name_key(label: &str) -> Key<Sealed> {
-    Key::new(format!("domainnames/{}/key", part(label)))
-}
-
-/// The base path mappings of a domain name.
-pub fn base_path_mappings(label: &str) -> Prefix<BasePathMapping> {
-    Prefix::new(format!("domainnames/{}/mappings/", part(label)))
-}
-
 /// A base path mapping.
 pub fn base_path_mapping(label: &str, base_path: &str) -> Key<BasePathMapping> {
     Key::new(format!("domainnames/{}/mappings/{}", part(label), part(named(base_path))))
-}
-
-/// The base path mappings that point to an API.
-pub fn mappings_of(api: &ApiId) -> Prefix<BasePathMapping> {
-    Prefix::new(format!("restapis/{}/mappings/", part(api)))
 }
 
 /// A base path mapping, indexed by the API that it points to.
@@ -50,35 +49,10 @@ pub fn mapping_of(mapping: &BasePathMapping) -> Key<BasePathMapping> {
     Key::new(format!("restapis/{}/mappings/{domain}:{base_path}", part(&mapping.api)))
 }
 
-/// The routing rules of a domain name.
-pub fn routing_rules(label: &str) -> Prefix<RoutingRule> {
-    Prefix::new(format!("domainnames/{}/routingrules/", part(label)))
-}
-
-/// A routing rule.
-pub fn routing_rule(label: &str, id: &str) -> Key<RoutingRule> {
-    Key::new(format!("domainnames/{}/routingrules/{}", part(label), part(id)))
-}
-
-/// The routing rules that point to an API.
-pub fn routing_rules_of(api: &ApiId) -> Prefix<RoutingRule> {
-    Prefix::new(format!("restapis/{}/routingrules/", part(api)))
-}
-
 /// A routing rule, indexed by the API that it points to.
 pub fn routing_rule_of(rule: &RoutingRule) -> Key<RoutingRule> {
     let (api, domain, id) = (part(&rule.api), part(&rule.domain), part(&rule.id));
     Key::new(format!("restapis/{api}/routingrules/{domain}:{id}"))
-}
-
-/// All access associations.
-pub fn access_associations() -> Prefix<AccessAssociation> {
-    Prefix::new("domainaccess/".to_owned())
-}
-
-/// An access association.
-pub fn access_association(arn: &str) -> Key<AccessAssociation> {
-    Key::new(format!("domainaccess/{}", part(arn)))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Keys of functions, with their versions, environment variables, aliases and policies, and of the
 //! references to their packages.
 
-use super::{Key, Prefix, part};
+use super::{Key, Prefix, keys, part};
 use crate::Sealed;
 use turnpike_model::function::{Alias, Function, FunctionName, Policy, Version};
 
@@ -13,9 +13,24 @@ pub fn functions() -> Prefix<Function> {
     Prefix::new(FUNCTIONS.to_owned())
 }
 
-/// A function.
-pub fn function(name: &FunctionName) -> Key<Function> {
-    Key::new(format!("{FUNCTIONS}{}", part(name)))
+keys! {
+    /// A function.
+    function(name: &FunctionName) -> Key<Function> = "functions/{name}";
+    /// The published versions of a function, in the order of their numbers.
+    function_versions(name: &FunctionName) -> Prefix<Version> = "functions/{name}/versions/";
+    /// The environment variables of a version, by its label.
+    function_environment(name: &FunctionName, label: &str) -> Key<Sealed>
+        = "functions/{name}/environment/{label}";
+    /// The aliases of a function.
+    function_aliases(name: &FunctionName) -> Prefix<Alias> = "functions/{name}/aliases/";
+    /// An alias of a function.
+    function_alias(name: &FunctionName, alias: &str) -> Key<Alias>
+        = "functions/{name}/aliases/{alias}";
+    /// The versions that use a package, by the package's blob.
+    function_code_users(code: &str) -> Prefix<FunctionName> = "functioncode/{code}/";
+    /// Records that a version uses a package.
+    function_code_user(code: &str, name: &FunctionName, label: &str) -> Key<FunctionName>
+        = "functioncode/{code}/{name}:{label}";
 }
 
 /// Parses the name of the function that a key belongs to; `None` for every other key.
@@ -23,29 +38,9 @@ pub fn parse_function(key: &str) -> Option<FunctionName> {
     key.strip_prefix(FUNCTIONS)?.split('/').next().map(FunctionName::new)
 }
 
-/// The published versions of a function, in the order of their numbers.
-pub fn function_versions(name: &FunctionName) -> Prefix<Version> {
-    Prefix::new(format!("{FUNCTIONS}{}/versions/", part(name)))
-}
-
 /// A published version of a function.
 pub fn function_version(name: &FunctionName, number: u64) -> Key<Version> {
     Key::new(format!("{FUNCTIONS}{}/versions/{number:010}", part(name)))
-}
-
-/// The environment variables of a version, by its label.
-pub fn function_environment(name: &FunctionName, label: &str) -> Key<Sealed> {
-    Key::new(format!("{FUNCTIONS}{}/environment/{}", part(name), part(label)))
-}
-
-/// The aliases of a function.
-pub fn function_aliases(name: &FunctionName) -> Prefix<Alias> {
-    Prefix::new(format!("{FUNCTIONS}{}/aliases/", part(name)))
-}
-
-/// An alias of a function.
-pub fn function_alias(name: &FunctionName, alias: &str) -> Key<Alias> {
-    Key::new(format!("{FUNCTIONS}{}/aliases/{}", part(name), part(alias)))
 }
 
 /// The resource policy of a function, or of one of its versions or aliases.
@@ -55,16 +50,6 @@ pub fn function_policy(name: &FunctionName, qualifier: Option<&str>) -> Key<Poli
         part(name),
         part(qualifier.unwrap_or("(function)"))
     ))
-}
-
-/// The versions that use a package, by the package's blob.
-pub fn function_code_users(code: &str) -> Prefix<FunctionName> {
-    Prefix::new(format!("functioncode/{}/", part(code)))
-}
-
-/// Records that a version uses a package.
-pub fn function_code_user(code: &str, name: &FunctionName, label: &str) -> Key<FunctionName> {
-    Key::new(format!("functioncode/{}/{}:{}", part(code), part(name), part(label)))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Keys of APIs of V2, with their routes, integrations and so on.
 
-use super::{Key, Prefix, named, part};
+use super::{Key, Prefix, keys, named, part};
 use turnpike_model::http::{
     Api, Authorizer, Deployment, Integration, IntegrationResponse, Model, Route, RouteResponse,
     Snapshot, Stage, VpcLink,
@@ -11,145 +11,70 @@ use turnpike_model::id::{
 };
 use turnpike_model::rest::{BasePathMapping, Flushes};
 
-/// All APIs of V2.
-pub fn apis() -> Prefix<Api> {
-    Prefix::new("apis/".to_owned())
-}
-
-/// An API of V2.
-pub fn api(api: &ApiId) -> Key<Api> {
-    Key::new(format!("apis/{}", part(api)))
-}
-
-/// All VPC links of V2.
-pub fn vpc_links_v2() -> Prefix<VpcLink> {
-    Prefix::new("vpclinksv2/".to_owned())
-}
-
-/// A VPC link of V2.
-pub fn vpc_link_v2(id: &VpcLinkId) -> Key<VpcLink> {
-    Key::new(format!("vpclinksv2/{}", part(id)))
+keys! {
+    /// All APIs of V2.
+    apis() -> Prefix<Api> = "apis/";
+    /// An API of V2.
+    api(api: &ApiId) -> Key<Api> = "apis/{api}";
+    /// All VPC links of V2.
+    vpc_links_v2() -> Prefix<VpcLink> = "vpclinksv2/";
+    /// A VPC link of V2.
+    vpc_link_v2(id: &VpcLinkId) -> Key<VpcLink> = "vpclinksv2/{id}";
+    /// The routes of an API.
+    routes(api: &ApiId) -> Prefix<Route> = "apis/{api}/routes/";
+    /// A route.
+    route(api: &ApiId, route: &RouteId) -> Key<Route> = "apis/{api}/routes/{route}";
+    /// The unique index of an API's routes by their route key.
+    route_by_key(api: &ApiId, route_key: &str) -> Key<RouteId> = "apis/{api}/routekeys/{route_key}";
+    /// The route responses of a route.
+    route_responses(api: &ApiId, route: &RouteId) -> Prefix<RouteResponse>
+        = "apis/{api}/routes/{route}/responses/";
+    /// A route response.
+    route_response(api: &ApiId, route: &RouteId, response: &RouteResponseId) -> Key<RouteResponse>
+        = "apis/{api}/routes/{route}/responses/{response}";
+    /// The integrations of an API.
+    integrations(api: &ApiId) -> Prefix<Integration> = "apis/{api}/integrations/";
+    /// An integration.
+    integration(api: &ApiId, integration: &IntegrationId) -> Key<Integration>
+        = "apis/{api}/integrations/{integration}";
+    /// The integration responses of an integration.
+    integration_responses(api: &ApiId, integration: &IntegrationId) -> Prefix<IntegrationResponse>
+        = "apis/{api}/integrations/{integration}/responses/";
+    /// An integration response.
+    integration_response(
+        api: &ApiId, integration: &IntegrationId, response: &IntegrationResponseId
+    ) -> Key<IntegrationResponse>
+        = "apis/{api}/integrations/{integration}/responses/{response}";
+    /// The authorizers of an API.
+    api_authorizers(api: &ApiId) -> Prefix<Authorizer> = "apis/{api}/authorizers/";
+    /// An authorizer of an API.
+    api_authorizer(api: &ApiId, authorizer: &AuthorizerId) -> Key<Authorizer>
+        = "apis/{api}/authorizers/{authorizer}";
+    /// The models of an API.
+    api_models(api: &ApiId) -> Prefix<Model> = "apis/{api}/models/";
+    /// A model of an API.
+    api_model(api: &ApiId, model: &ModelId) -> Key<Model> = "apis/{api}/models/{model}";
+    /// The deployments of an API.
+    api_deployments(api: &ApiId) -> Prefix<Deployment> = "apis/{api}/deployments/";
+    /// The metadata of an API's deployment.
+    api_deployment(api: &ApiId, deployment: &DeploymentId) -> Key<Deployment>
+        = "apis/{api}/deployments/{deployment}";
+    /// The snapshot of the API that a deployment serves.
+    api_snapshot(api: &ApiId, deployment: &DeploymentId) -> Key<Snapshot>
+        = "apis/{api}/snapshots/{deployment}";
+    /// The stages of an API.
+    api_stages(api: &ApiId) -> Prefix<Stage> = "apis/{api}/stages/";
+    /// A stage of an API.
+    api_stage(api: &ApiId, stage: &StageName) -> Key<Stage> = "apis/{api}/stages/{stage}";
+    /// The numbers of flushes of the caches of an API's stage.
+    api_flushes(api: &ApiId, stage: &StageName) -> Key<Flushes> = "apis/{api}/flushes/{stage}";
+    /// The base path mappings that point to an API.
+    mappings_of_api(api: &ApiId) -> Prefix<BasePathMapping> = "apis/{api}/mappings/";
 }
 
 /// Parses the key of an API of V2; `None` for every other key.
 pub fn parse_api(key: &str) -> Option<ApiId> {
     key.strip_prefix("apis/").filter(|api| !api.contains('/')).map(ApiId::new)
-}
-
-/// The routes of an API.
-pub fn routes(api: &ApiId) -> Prefix<Route> {
-    Prefix::new(format!("apis/{}/routes/", part(api)))
-}
-
-/// A route.
-pub fn route(api: &ApiId, route: &RouteId) -> Key<Route> {
-    Key::new(format!("apis/{}/routes/{}", part(api), part(route)))
-}
-
-/// The unique index of an API's routes by their route key.
-pub fn route_by_key(api: &ApiId, route_key: &str) -> Key<RouteId> {
-    Key::new(format!("apis/{}/routekeys/{}", part(api), part(route_key)))
-}
-
-/// The route responses of a route.
-pub fn route_responses(api: &ApiId, route: &RouteId) -> Prefix<RouteResponse> {
-    Prefix::new(format!("apis/{}/routes/{}/responses/", part(api), part(route)))
-}
-
-/// A route response.
-pub fn route_response(
-    api: &ApiId,
-    route: &RouteId,
-    response: &RouteResponseId,
-) -> Key<RouteResponse> {
-    Key::new(format!("apis/{}/routes/{}/responses/{}", part(api), part(route), part(response)))
-}
-
-/// The integrations of an API.
-pub fn integrations(api: &ApiId) -> Prefix<Integration> {
-    Prefix::new(format!("apis/{}/integrations/", part(api)))
-}
-
-/// An integration.
-pub fn integration(api: &ApiId, integration: &IntegrationId) -> Key<Integration> {
-    Key::new(format!("apis/{}/integrations/{}", part(api), part(integration)))
-}
-
-/// The integration responses of an integration.
-pub fn integration_responses(
-    api: &ApiId,
-    integration: &IntegrationId,
-) -> Prefix<IntegrationResponse> {
-    Prefix::new(format!("apis/{}/integrations/{}/responses/", part(api), part(integration)))
-}
-
-/// An integration response.
-pub fn integration_response(
-    api: &ApiId,
-    integration: &IntegrationId,
-    response: &IntegrationResponseId,
-) -> Key<IntegrationResponse> {
-    Key::new(format!(
-        "apis/{}/integrations/{}/responses/{}",
-        part(api),
-        part(integration),
-        part(response)
-    ))
-}
-
-/// The authorizers of an API.
-pub fn api_authorizers(api: &ApiId) -> Prefix<Authorizer> {
-    Prefix::new(format!("apis/{}/authorizers/", part(api)))
-}
-
-/// An authorizer of an API.
-pub fn api_authorizer(api: &ApiId, authorizer: &AuthorizerId) -> Key<Authorizer> {
-    Key::new(format!("apis/{}/authorizers/{}", part(api), part(authorizer)))
-}
-
-/// The models of an API.
-pub fn api_models(api: &ApiId) -> Prefix<Model> {
-    Prefix::new(format!("apis/{}/models/", part(api)))
-}
-
-/// A model of an API.
-pub fn api_model(api: &ApiId, model: &ModelId) -> Key<Model> {
-    Key::new(format!("apis/{}/models/{}", part(api), part(model)))
-}
-
-/// The deployments of an API.
-pub fn api_deployments(api: &ApiId) -> Prefix<Deployment> {
-    Prefix::new(format!("apis/{}/deployments/", part(api)))
-}
-
-/// The metadata of an API's deployment.
-pub fn api_deployment(api: &ApiId, deployment: &DeploymentId) -> Key<Deployment> {
-    Key::new(format!("apis/{}/deployments/{}", part(api), part(deployment)))
-}
-
-/// The snapshot of the API that a deployment serves.
-pub fn api_snapshot(api: &ApiId, deployment: &DeploymentId) -> Key<Snapshot> {
-    Key::new(format!("apis/{}/snapshots/{}", part(api), part(deployment)))
-}
-
-/// The stages of an API.
-pub fn api_stages(api: &ApiId) -> Prefix<Stage> {
-    Prefix::new(format!("apis/{}/stages/", part(api)))
-}
-
-/// A stage of an API.
-pub fn api_stage(api: &ApiId, stage: &StageName) -> Key<Stage> {
-    Key::new(format!("apis/{}/stages/{}", part(api), part(stage)))
-}
-
-/// The numbers of flushes of the caches of an API's stage.
-pub fn api_flushes(api: &ApiId, stage: &StageName) -> Key<Flushes> {
-    Key::new(format!("apis/{}/flushes/{}", part(api), part(stage)))
-}
-
-/// The base path mappings that point to an API.
-pub fn mappings_of_api(api: &ApiId) -> Prefix<BasePathMapping> {
-    Prefix::new(format!("apis/{}/mappings/", part(api)))
 }
 
 /// A base path mapping, indexed by the API of V2 that it points to.

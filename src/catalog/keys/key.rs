@@ -3,6 +3,21 @@
 use std::fmt;
 use std::marker::PhantomData;
 
+/// Declares functions that build a key or a prefix from a pattern. Each argument is escaped, so it
+/// stays one component.
+macro_rules! keys {
+    ($(
+        $(#[$doc:meta])+
+        $name:ident $(<$generic:ident>)? ($($argument:ident: $kind:ty),*) -> $key:ty = $pattern:literal;
+    )+) => {$(
+        $(#[$doc])+
+        pub fn $name $(<$generic>)? ($($argument: $kind),*) -> $key {
+            <$key>::new(format!($pattern $(, $argument = $crate::keys::part($argument))*))
+        }
+    )+};
+}
+pub(super) use keys;
+
 /// The key of one document of type `T`.
 pub struct Key<T> {
     text: String,

@@ -151,41 +151,24 @@ pub use telemetry::*;
 pub use usage::*;
 
 use super::Sealed;
-use key::{named, part};
+use key::{keys, named, part};
 use turnpike_model::id::{ClientCertificateId, VpcLinkId};
 use turnpike_model::rest::{Account, ClientCertificate, VpcLink};
 
-/// The root credentials.
-pub fn root_credentials() -> Key<Sealed> {
-    Key::new("identity/root".to_owned())
-}
-
-/// The account's settings.
-pub fn account() -> Key<Account> {
-    Key::new("account".to_owned())
-}
-
-/// All client certificates.
-pub fn client_certificates() -> Prefix<ClientCertificate> {
-    Prefix::new("clientcertificates/".to_owned())
-}
-
-/// A client certificate.
-pub fn client_certificate(id: &ClientCertificateId) -> Key<ClientCertificate> {
-    Key::new(format!("clientcertificates/{}", part(id)))
-}
-
-/// A client certificate's private key.
-pub fn client_certificate_key(id: &ClientCertificateId) -> Key<Sealed> {
-    Key::new(format!("clientcertificates/{}/key", part(id)))
-}
-
-/// All VPC links.
-pub fn vpc_links() -> Prefix<VpcLink> {
-    Prefix::new("vpclinks/".to_owned())
-}
-
-/// A VPC link.
-pub fn vpc_link(id: &VpcLinkId) -> Key<VpcLink> {
-    Key::new(format!("vpclinks/{}", part(id)))
+keys! {
+    /// The root credentials.
+    root_credentials() -> Key<Sealed> = "identity/root";
+    /// The account's settings.
+    account() -> Key<Account> = "account";
+    /// All client certificates.
+    client_certificates() -> Prefix<ClientCertificate> = "clientcertificates/";
+    /// A client certificate.
+    client_certificate(id: &ClientCertificateId) -> Key<ClientCertificate>
+        = "clientcertificates/{id}";
+    /// A client certificate's private key.
+    client_certificate_key(id: &ClientCertificateId) -> Key<Sealed> = "clientcertificates/{id}/key";
+    /// All VPC links.
+    vpc_links() -> Prefix<VpcLink> = "vpclinks/";
+    /// A VPC link.
+    vpc_link(id: &VpcLinkId) -> Key<VpcLink> = "vpclinks/{id}";
 }

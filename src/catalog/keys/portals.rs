@@ -1,44 +1,25 @@
 //! Keys of portals, their products and pages.
 
-use super::{Key, Prefix, part};
+use super::{Key, Prefix, keys};
 use turnpike_model::portal::{EndpointPage, Portal, Product, ProductPage};
 
-/// All portals.
-pub fn portals() -> Prefix<Portal> {
-    Prefix::new("portals/".to_owned())
-}
-
-/// A portal.
-pub fn portal(id: &str) -> Key<Portal> {
-    Key::new(format!("portals/{}", part(id)))
-}
-
-/// All portal products.
-pub fn portal_products() -> Prefix<Product> {
-    Prefix::new("portalproducts/".to_owned())
-}
-
-/// A portal product.
-pub fn portal_product(id: &str) -> Key<Product> {
-    Key::new(format!("portalproducts/{}", part(id)))
-}
-
-/// The product pages of a product.
-pub fn product_pages(product: &str) -> Prefix<ProductPage> {
-    Prefix::new(format!("portalproducts/{}/pages/", part(product)))
-}
-
-/// A product page.
-pub fn product_page(product: &str, id: &str) -> Key<ProductPage> {
-    Key::new(format!("portalproducts/{}/pages/{}", part(product), part(id)))
-}
-
-/// The REST endpoint pages of a product.
-pub fn endpoint_pages(product: &str) -> Prefix<EndpointPage> {
-    Prefix::new(format!("portalproducts/{}/endpoints/", part(product)))
-}
-
-/// A REST endpoint page.
-pub fn endpoint_page(product: &str, id: &str) -> Key<EndpointPage> {
-    Key::new(format!("portalproducts/{}/endpoints/{}", part(product), part(id)))
+keys! {
+    /// All portals.
+    portals() -> Prefix<Portal> = "portals/";
+    /// A portal.
+    portal(id: &str) -> Key<Portal> = "portals/{id}";
+    /// All portal products.
+    portal_products() -> Prefix<Product> = "portalproducts/";
+    /// A portal product.
+    portal_product(id: &str) -> Key<Product> = "portalproducts/{id}";
+    /// The product pages of a product.
+    product_pages(product: &str) -> Prefix<ProductPage> = "portalproducts/{product}/pages/";
+    /// A product page.
+    product_page(product: &str, id: &str) -> Key<ProductPage>
+        = "portalproducts/{product}/pages/{id}";
+    /// The REST endpoint pages of a product.
+    endpoint_pages(product: &str) -> Prefix<EndpointPage> = "portalproducts/{product}/endpoints/";
+    /// A REST endpoint page.
+    endpoint_page(product: &str, id: &str) -> Key<EndpointPage>
+        = "portalproducts/{product}/endpoints/{id}";
 }

@@ -2,7 +2,7 @@
 
 use aws_lc_rs::digest::{SHA256, digest};
 
-use super::{Key, Prefix, part};
+use super::{Key, Prefix, keys, part};
 use turnpike_model::id::{
     ApiId, AuthorizerId, DeploymentId, DocumentationPartId, RequestValidatorId, ResourceId,
     StageName,
@@ -13,29 +13,65 @@ use turnpike_model::rest::{
     Snapshot, Stage, Verb,
 };
 
-/// All REST APIs.
-pub fn rest_apis() -> Prefix<RestApi> {
-    Prefix::new("restapis/".to_owned())
-}
-
-/// A REST API.
-pub fn rest_api(api: &ApiId) -> Key<RestApi> {
-    Key::new(format!("restapis/{}", part(api)))
-}
-
-/// The resources of an API.
-pub fn resources(api: &ApiId) -> Prefix<Resource> {
-    Prefix::new(format!("restapis/{}/resources/", part(api)))
-}
-
-/// A resource.
-pub fn resource(api: &ApiId, resource: &ResourceId) -> Key<Resource> {
-    Key::new(format!("restapis/{}/resources/{}", part(api), part(resource)))
-}
-
-/// The unique index of a resource's children by path part.
-pub fn children(api: &ApiId, parent: &ResourceId) -> Prefix<ResourceId> {
-    Prefix::new(format!("restapis/{}/resources/{}/children/", part(api), part(parent)))
+keys! {
+    /// All REST APIs.
+    rest_apis() -> Prefix<RestApi> = "restapis/";
+    /// A REST API.
+    rest_api(api: &ApiId) -> Key<RestApi> = "restapis/{api}";
+    /// The resources of an API.
+    resources(api: &ApiId) -> Prefix<Resource> = "restapis/{api}/resources/";
+    /// A resource.
+    resource(api: &ApiId, resource: &ResourceId) -> Key<Resource>
+        = "restapis/{api}/resources/{resource}";
+    /// The unique index of a resource's children by path part.
+    children(api: &ApiId, parent: &ResourceId) -> Prefix<ResourceId>
+        = "restapis/{api}/resources/{parent}/children/";
+    /// The methods of a resource.
+    methods(api: &ApiId, resource: &ResourceId) -> Prefix<Method>
+        = "restapis/{api}/resources/{resource}/methods/";
+    /// The models of an API.
+    models(api: &ApiId) -> Prefix<Model> = "restapis/{api}/models/";
+    /// A model.
+    model(api: &ApiId, name: &str) -> Key<Model> = "restapis/{api}/models/{name}";
+    /// The authorizers of an API.
+    authorizers(api: &ApiId) -> Prefix<Authorizer> = "restapis/{api}/authorizers/";
+    /// An authorizer.
+    authorizer(api: &ApiId, authorizer: &AuthorizerId) -> Key<Authorizer>
+        = "restapis/{api}/authorizers/{authorizer}";
+    /// The request validators of an API.
+    request_validators(api: &ApiId) -> Prefix<RequestValidator>
+        = "restapis/{api}/requestvalidators/";
+    /// A request validator.
+    request_validator(api: &ApiId, validator: &RequestValidatorId) -> Key<RequestValidator>
+        = "restapis/{api}/requestvalidators/{validator}";
+    /// The gateway responses that an API customizes.
+    gateway_responses(api: &ApiId) -> Prefix<GatewayResponse> = "restapis/{api}/gatewayresponses/";
+    /// The documentation parts of an API.
+    documentation_parts(api: &ApiId) -> Prefix<DocumentationPart>
+        = "restapis/{api}/documentation/parts/";
+    /// A documentation part.
+    documentation_part(api: &ApiId, id: &DocumentationPartId) -> Key<DocumentationPart>
+        = "restapis/{api}/documentation/parts/{id}";
+    /// The documentation versions of an API.
+    documentation_versions(api: &ApiId) -> Prefix<DocumentationVersion>
+        = "restapis/{api}/documentation/versions/";
+    /// A documentation version.
+    documentation_version(api: &ApiId, version: &str) -> Key<DocumentationVersion>
+        = "restapis/{api}/documentation/versions/{version}";
+    /// The deployments of an API.
+    deployments(api: &ApiId) -> Prefix<Deployment> = "restapis/{api}/deployments/";
+    /// A deployment's metadata.
+    deployment(api: &ApiId, deployment: &DeploymentId) -> Key<Deployment>
+        = "restapis/{api}/deployments/{deployment}";
+    /// The snapshot of the API that a deployment serves.
+    snapshot(api: &ApiId, deployment: &DeploymentId) -> Key<Snapshot>
+        = "restapis/{api}/snapshots/{deployment}";
+    /// The stages of an API.
+    stages(api: &ApiId) -> Prefix<Stage> = "restapis/{api}/stages/";
+    /// A stage.
+    stage(api: &ApiId, stage: &StageName) -> Key<Stage> = "restapis/{api}/stages/{stage}";
+    /// The number of flushes of a stage's caches.
+    flushes(api: &ApiId, stage: &StageName) -> Key<Flushes> = "restapis/{api}/flushes/{stage}";
 }
 
 /// The index entry of a path part under a parent. All variable parts share one entry, because there
@@ -45,64 +81,14 @@ pub fn child(api: &ApiId, parent: &ResourceId, path_part: &str) -> Key<ResourceI
     Key::new(format!("restapis/{}/resources/{}/children/{}", part(api), part(parent), part(entry)))
 }
 
-/// The methods of a resource.
-pub fn methods(api: &ApiId, resource: &ResourceId) -> Prefix<Method> {
-    Prefix::new(format!("restapis/{}/resources/{}/methods/", part(api), part(resource)))
-}
-
 /// A method.
 pub fn method(api: &ApiId, resource: &ResourceId, verb: Verb) -> Key<Method> {
     Key::new(format!("restapis/{}/resources/{}/methods/{verb}", part(api), part(resource)))
 }
 
-/// The models of an API.
-pub fn models(api: &ApiId) -> Prefix<Model> {
-    Prefix::new(format!("restapis/{}/models/", part(api)))
-}
-
-/// A model.
-pub fn model(api: &ApiId, name: &str) -> Key<Model> {
-    Key::new(format!("restapis/{}/models/{}", part(api), part(name)))
-}
-
-/// The authorizers of an API.
-pub fn authorizers(api: &ApiId) -> Prefix<Authorizer> {
-    Prefix::new(format!("restapis/{}/authorizers/", part(api)))
-}
-
-/// An authorizer.
-pub fn authorizer(api: &ApiId, authorizer: &AuthorizerId) -> Key<Authorizer> {
-    Key::new(format!("restapis/{}/authorizers/{}", part(api), part(authorizer)))
-}
-
-/// The request validators of an API.
-pub fn request_validators(api: &ApiId) -> Prefix<RequestValidator> {
-    Prefix::new(format!("restapis/{}/requestvalidators/", part(api)))
-}
-
-/// A request validator.
-pub fn request_validator(api: &ApiId, validator: &RequestValidatorId) -> Key<RequestValidator> {
-    Key::new(format!("restapis/{}/requestvalidators/{}", part(api), part(validator)))
-}
-
-/// The gateway responses that an API customizes.
-pub fn gateway_responses(api: &ApiId) -> Prefix<GatewayResponse> {
-    Prefix::new(format!("restapis/{}/gatewayresponses/", part(api)))
-}
-
 /// A gateway response that an API customizes.
 pub fn gateway_response(api: &ApiId, kind: GatewayResponseType) -> Key<GatewayResponse> {
     Key::new(format!("restapis/{}/gatewayresponses/{kind}", part(api)))
-}
-
-/// The documentation parts of an API.
-pub fn documentation_parts(api: &ApiId) -> Prefix<DocumentationPart> {
-    Prefix::new(format!("restapis/{}/documentation/parts/", part(api)))
-}
-
-/// A documentation part.
-pub fn documentation_part(api: &ApiId, id: &DocumentationPartId) -> Key<DocumentationPart> {
-    Key::new(format!("restapis/{}/documentation/parts/{}", part(api), part(id)))
 }
 
 /// The unique index of documentation parts by location. It uses a hash, because locations may be
@@ -111,41 +97,6 @@ pub fn documentation_location(api: &ApiId, location: &Location) -> Key<Documenta
     let spelled = serde_json::to_vec(&location.completed()).expect("texts become JSON");
     let hash = hex::encode(digest(&SHA256, &spelled));
     Key::new(format!("restapis/{}/documentation/locations/{hash}", part(api)))
-}
-
-/// The documentation versions of an API.
-pub fn documentation_versions(api: &ApiId) -> Prefix<DocumentationVersion> {
-    Prefix::new(format!("restapis/{}/documentation/versions/", part(api)))
-}
-
-/// A documentation version.
-pub fn documentation_version(api: &ApiId, version: &str) -> Key<DocumentationVersion> {
-    Key::new(format!("restapis/{}/documentation/versions/{}", part(api), part(version)))
-}
-
-/// The deployments of an API.
-pub fn deployments(api: &ApiId) -> Prefix<Deployment> {
-    Prefix::new(format!("restapis/{}/deployments/", part(api)))
-}
-
-/// A deployment's metadata.
-pub fn deployment(api: &ApiId, deployment: &DeploymentId) -> Key<Deployment> {
-    Key::new(format!("restapis/{}/deployments/{}", part(api), part(deployment)))
-}
-
-/// The snapshot of the API that a deployment serves.
-pub fn snapshot(api: &ApiId, deployment: &DeploymentId) -> Key<Snapshot> {
-    Key::new(format!("restapis/{}/snapshots/{}", part(api), part(deployment)))
-}
-
-/// The stages of an API.
-pub fn stages(api: &ApiId) -> Prefix<Stage> {
-    Prefix::new(format!("restapis/{}/stages/", part(api)))
-}
-
-/// A stage.
-pub fn stage(api: &ApiId, stage: &StageName) -> Key<Stage> {
-    Key::new(format!("restapis/{}/stages/{}", part(api), part(stage)))
 }
 
 /// Parses the key of a stage; `None` for every other key.
@@ -166,11 +117,6 @@ pub fn parse_flushes(key: &str) -> Option<(ApiId, StageName)> {
         .or_else(|| key.strip_prefix("apis/"))?
         .split_once("/flushes/")?;
     (!api.contains('/') && !stage.contains('/')).then(|| (ApiId::new(api), StageName::new(stage)))
-}
-
-/// The number of flushes of a stage's caches.
-pub fn flushes(api: &ApiId, stage: &StageName) -> Key<Flushes> {
-    Key::new(format!("restapis/{}/flushes/{}", part(api), part(stage)))
 }
 
 #[cfg(test)]

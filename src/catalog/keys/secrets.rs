@@ -1,7 +1,7 @@
 //! Keys of what secrets are encrypted with, and which documents have secrets.
 
 use super::monitoring::{audit_signer, is_audit_event};
-use super::{Key, Prefix, Sealed, deleted_roles, parse_api_key, part, root_credentials, sign_outs};
+use super::{Key, Prefix, Sealed, deleted_roles, keys, parse_api_key, root_credentials, sign_outs};
 use crate::DataKeyId;
 
 /// Prefix of the keys of data keys.
@@ -21,19 +21,16 @@ pub(crate) const WITH_SECRETS: [&str; 10] = [
     "stacks/",
 ];
 
-/// The ID of the data key that new secrets are encrypted with.
-pub fn current_data_key() -> Key<DataKeyId> {
-    Key::new("encryption/current".to_owned())
+keys! {
+    /// The ID of the data key that new secrets are encrypted with.
+    current_data_key() -> Key<DataKeyId> = "encryption/current";
+    /// A data key, encrypted with the operator's.
+    data_key(id: &str) -> Key<Sealed> = "encryption/keys/{id}";
 }
 
 /// All data keys.
 pub fn data_keys() -> Prefix<Sealed> {
     Prefix::new(DATA_KEYS.to_owned())
-}
-
-/// A data key, encrypted with the operator's.
-pub fn data_key(id: &str) -> Key<Sealed> {
-    Key::new(format!("{DATA_KEYS}{}", part(id)))
 }
 
 /// The key of a document that is a secret as a whole; `None` for every other one.

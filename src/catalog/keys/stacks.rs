@@ -1,31 +1,19 @@
 //! Keys of CloudFormation's stacks. Their types are in the crate `turnpike-cloudformation`, which
 //! builds on this one.
 
-use super::{Prefix, Sealed, part};
+use super::{Prefix, Sealed, keys, part};
 
-/// All stacks, deleted ones too, by their UUIDs.
-pub fn stacks<T>() -> Prefix<T> {
-    Prefix::new("stacks/".to_owned())
-}
-
-/// The UUIDs of the stacks that exist, by name.
-pub fn stack_names<T>() -> Prefix<T> {
-    Prefix::new("stacknames/".to_owned())
-}
-
-/// The claims on the stacks that have an operation under way, by UUID.
-pub fn stack_work<T>() -> Prefix<T> {
-    Prefix::new("stackwork/".to_owned())
-}
-
-/// All exported values, by name.
-pub fn stack_exports<T>() -> Prefix<T> {
-    Prefix::new("stackexports/".to_owned())
-}
-
-/// The stacks that import a value, by UUID.
-pub fn stack_imports<T>(export: &str) -> Prefix<T> {
-    Prefix::new(format!("stackexports/{}/imports/", part(export)))
+keys! {
+    /// All stacks, deleted ones too, by their UUIDs.
+    stacks<T>() -> Prefix<T> = "stacks/";
+    /// The UUIDs of the stacks that exist, by name.
+    stack_names<T>() -> Prefix<T> = "stacknames/";
+    /// The claims on the stacks that have an operation under way, by UUID.
+    stack_work<T>() -> Prefix<T> = "stackwork/";
+    /// All exported values, by name.
+    stack_exports<T>() -> Prefix<T> = "stackexports/";
+    /// The stacks that import a value, by UUID.
+    stack_imports<T>(export: &str) -> Prefix<T> = "stackexports/{export}/imports/";
 }
 
 /// The documents of one kind that belong to a stack, such as its `events`.

@@ -2,71 +2,43 @@
 
 use time::Date;
 
-use super::{Key, Prefix, part};
+use super::{Key, Prefix, keys, part};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::usage::OpenDay;
 use turnpike_model::rest::{ApiKey, Usage, UsagePlan, UsagePlanKey};
 
-/// The usage plans that include stages of an API, one entry for each stage and plan.
-pub fn plans_of_api(api: &ApiId) -> Prefix<UsagePlanId> {
-    Prefix::new(format!("restapis/{}/usageplans/", part(api)))
-}
-
-/// The usage plans that include a stage. These keys are beside the stage's and not below it, where
-/// they would be listed as stages.
-pub fn plans_of_stage(api: &ApiId, stage: &StageName) -> Prefix<UsagePlanId> {
-    Prefix::new(format!("restapis/{}/usageplans/{}:", part(api), part(stage)))
-}
-
-/// The entry of a usage plan for a stage that it includes.
-pub fn plan_of_stage(api: &ApiId, stage: &StageName, plan: &UsagePlanId) -> Key<UsagePlanId> {
-    Key::new(format!("restapis/{}/usageplans/{}:{}", part(api), part(stage), part(plan)))
-}
-
-/// All API keys.
-pub fn api_keys() -> Prefix<ApiKey> {
-    Prefix::new("apikeys/".to_owned())
-}
-
-/// An API key.
-pub fn api_key(key: &ApiKeyId) -> Key<ApiKey> {
-    Key::new(format!("apikeys/{}", part(key)))
-}
-
-/// The unique index of API keys by their value's fingerprint.
-pub fn api_key_by_value(fingerprint: &str) -> Key<ApiKeyId> {
-    Key::new(format!("apikeyvalues/{}", part(fingerprint)))
-}
-
-/// All usage plans.
-pub fn usage_plans() -> Prefix<UsagePlan> {
-    Prefix::new("usageplans/".to_owned())
-}
-
-/// A usage plan.
-pub fn usage_plan(plan: &UsagePlanId) -> Key<UsagePlan> {
-    Key::new(format!("usageplans/{}", part(plan)))
-}
-
-/// The API key that was added to a usage plan last. An edit that the next added key would
-/// invalidate depends on this document, rather than on all of the plan's keys.
-pub fn usage_plan_joined(plan: &UsagePlanId) -> Key<Option<ApiKeyId>> {
-    Key::new(format!("usageplans/{}/joined", part(plan)))
-}
-
-/// The API keys of a usage plan.
-pub fn usage_plan_keys(plan: &UsagePlanId) -> Prefix<UsagePlanKey> {
-    Prefix::new(format!("usageplans/{}/keys/", part(plan)))
-}
-
-/// The membership of an API key in a usage plan.
-pub fn usage_plan_key(plan: &UsagePlanId, key: &ApiKeyId) -> Key<UsagePlanKey> {
-    Key::new(format!("usageplans/{}/keys/{}", part(plan), part(key)))
-}
-
-/// The common parent of a plan's usage documents; no document itself.
-pub fn usage_of_plan(plan: &UsagePlanId) -> Key<Usage> {
-    Key::new(format!("usage/{}", part(plan)))
+keys! {
+    /// The usage plans that include stages of an API, one entry for each stage and plan.
+    plans_of_api(api: &ApiId) -> Prefix<UsagePlanId> = "restapis/{api}/usageplans/";
+    /// The usage plans that include a stage. These keys are beside the stage's and not below it, where
+    /// they would be listed as stages.
+    plans_of_stage(api: &ApiId, stage: &StageName) -> Prefix<UsagePlanId>
+        = "restapis/{api}/usageplans/{stage}:";
+    /// The entry of a usage plan for a stage that it includes.
+    plan_of_stage(api: &ApiId, stage: &StageName, plan: &UsagePlanId) -> Key<UsagePlanId>
+        = "restapis/{api}/usageplans/{stage}:{plan}";
+    /// All API keys.
+    api_keys() -> Prefix<ApiKey> = "apikeys/";
+    /// An API key.
+    api_key(key: &ApiKeyId) -> Key<ApiKey> = "apikeys/{key}";
+    /// The unique index of API keys by their value's fingerprint.
+    api_key_by_value(fingerprint: &str) -> Key<ApiKeyId> = "apikeyvalues/{fingerprint}";
+    /// All usage plans.
+    usage_plans() -> Prefix<UsagePlan> = "usageplans/";
+    /// A usage plan.
+    usage_plan(plan: &UsagePlanId) -> Key<UsagePlan> = "usageplans/{plan}";
+    /// The API key that was added to a usage plan last. An edit that the next added key would
+    /// invalidate depends on this document, rather than on all of the plan's keys.
+    usage_plan_joined(plan: &UsagePlanId) -> Key<Option<ApiKeyId>> = "usageplans/{plan}/joined";
+    /// The API keys of a usage plan.
+    usage_plan_keys(plan: &UsagePlanId) -> Prefix<UsagePlanKey> = "usageplans/{plan}/keys/";
+    /// The membership of an API key in a usage plan.
+    usage_plan_key(plan: &UsagePlanId, key: &ApiKeyId) -> Key<UsagePlanKey>
+        = "usageplans/{plan}/keys/{key}";
+    /// The common parent of a plan's usage documents; no document itself.
+    usage_of_plan(plan: &UsagePlanId) -> Key<Usage> = "usage/{plan}";
+    /// The current quota day, which all leases depend on.
+    open_day() -> Key<OpenDay> = "openday";
 }
 
 /// Parses the key of an API key; `None` for every other key.
@@ -103,8 +75,3 @@ pub fn usage(plan: &UsagePlanId, key: &ApiKeyId, day: Date) -> Key<Usage> {
 
 /// Beginnings of the keys of all documents that nodes write when keys with a quota are used.
 pub const WRITTEN_BY_QUOTAS: [&str; 2] = ["usage/", "openday"];
-
-/// The current quota day, which all leases depend on.
-pub fn open_day() -> Key<OpenDay> {
-    Key::new("openday".to_owned())
-}
