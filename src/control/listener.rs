@@ -14,6 +14,7 @@ use futures_util::future::LocalBoxFuture;
 use super::bodies::{self, BODY_DEADLINE, Expected, Format};
 use super::wire::{Answer, Call, Error};
 use super::{Audited, Callers, Control, audit, request_id};
+use turnpike_iam::Caller;
 use turnpike_identity::sigv4::{BodyHash, Refusal};
 
 /// Maximum size of the body of a call without a signature, in bytes: a token and a session's
@@ -33,36 +34,23 @@ pub struct Https;
 /// Serves a request to a service of the control plane.
 pub fn handle<'r>(
     request: &'r HttpRequest,
-    payload: Payload,
+    mut payload: Payload,
     control: &'r Control,
 ) -> LocalBoxFuture<'r, HttpResponse> {
     Box::pin(async move {
         let head = head(request);
-        let audited = Audited::of(control, &head);
-        respond(match control.receive(&head, audited, control.body(&head, payload)).await {
-            Ok(call) => control.serve(call).await,
-            Err(rejection) => rejection,
+        let (id, audited) = (request_id(), Audited::of(control, &head));
+        let body = control.body(&head, &mut payload);
+        respond(match control.audited_on_error((&head, id), audited, body).await {
+            Ok(body) => control.serve(Call { body, ..head }).await,
+            Err(error) => control.reject(&head, &error).of_request(id),
         })
     })
 }
 
 impl Control {
-    /// Completes a call with its body, or records and encodes the error.
-    async fn receive(
-        &self,
-        head: &Call,
-        audited: Option<Audited>,
-        body: impl Future<Output = Result<Bytes, Error>>,
-    ) -> Result<Call, Answer> {
-        let request = request_id();
-        match self.audited_on_error((head, request), audited, body).await {
-            Ok(body) => Ok(Call { body, ..head.clone() }),
-            Err(error) => Err(self.reject(head, &error).of_request(request)),
-        }
-    }
-
     /// Reads the body of a call, unless its head shows that the call will be rejected.
-    async fn body(&self, head: &Call, payload: Payload) -> Result<Bytes, Error> {
+    async fn body(&self, head: &Call, payload: &mut Payload) -> Result<Bytes, Error> {
         let service = self.service_of(head)?;
         let own = service.route(head).ok().and_then(|route| route.operation.body);
         let expected = service.protocol.body(head, own.unwrap_or(service.body));
@@ -74,22 +62,38 @@ impl Control {
             let unsigned = Expected::new(Format::Form, MAX_UNSIGNED_BODY);
             return self.bodies.read(payload, head, unsigned).await.map_err(|_| error);
         }
+        self.read_body(head, payload, expected, &|caller| self.authorize_head(head, caller)).await
+    }
+
+    /// Reads the body of a call that was [admitted](Self::admit). A large one is discarded instead
+    /// if `authorize` rejects the caller that the signature names.
+    pub async fn read_body(
+        &self,
+        head: &Call,
+        payload: &mut Payload,
+        expected: Expected,
+        authorize: &dyn Fn(Caller) -> Result<(), Error>,
+    ) -> Result<Bytes, Error> {
         let length = bodies::declared_length(head, expected.limit as u64)?;
         let is_small = head.header("content-encoding").is_none()
             && length.is_some_and(|length| length <= MAX_UNAUTHORIZED_BODY);
-        if !is_small && self.needs_identities(head) && self.check_claimed(head).is_err() {
-            return Err(self.deny(head, payload, expected).await?);
+        let check = || authorize(self.claimed_caller(head)?);
+        if is_small || !self.needs_identities(head) || check().is_ok() {
+            return self.bodies.read(payload, head, expected).await;
         }
-        self.bodies.read(payload, head, expected).await
-    }
-
-    fn check_claimed(&self, head: &Call) -> Result<(), Error> {
-        self.authorize_head(head, self.claimed_caller(head)?)
+        self.discard(head, payload, expected).await?;
+        check()?;
+        Err(Error::unavailable("The caller's permissions have just changed. Try again.".to_owned()))
     }
 
     /// Discards the body of a call that is denied. The denial names the caller, so it is returned
     /// only after the signature is verified with the body's hash.
-    async fn deny(&self, head: &Call, payload: Payload, body: Expected) -> Result<Error, Error> {
+    async fn discard(
+        &self,
+        head: &Call,
+        payload: &mut Payload,
+        body: Expected,
+    ) -> Result<(), Error> {
         let mut hash = BodyHash::default();
         let discarding = stream(payload, head, body.limit as u64, |piece| {
             hash.update(piece);
@@ -99,8 +103,7 @@ impl Control {
         self.verify(head, &hash.finish())?;
         self.catch_up(head).await?;
         audit::signed_by(&self.claimed_caller(head)?);
-        self.check_claimed(head)?;
-        Ok(Error::unavailable("The caller's permissions have just changed. Try again.".to_owned()))
+        Ok(())
     }
 }
 
@@ -122,17 +125,16 @@ pub fn head(request: &HttpRequest) -> Call {
 /// Passes a body on piece by piece. It may be as long as `limit`; each piece must come within the
 /// time that a whole body has otherwise.
 pub async fn stream(
-    mut payload: Payload,
+    payload: &mut Payload,
     head: &Call,
     limit: u64,
     mut take: impl FnMut(&[u8]) -> Result<(), Error>,
 ) -> Result<(), Error> {
     bodies::declared_length(head, limit)?;
     let mut length = 0;
-    let next = async |payload: &mut Payload| {
-        tokio::time::timeout(BODY_DEADLINE, payload.next()).await.map_err(|_| Error::too_slow())
-    };
-    while let Some(piece) = next(&mut payload).await? {
+    while let Some(piece) =
+        tokio::time::timeout(BODY_DEADLINE, payload.next()).await.map_err(|_| Error::too_slow())?
+    {
         let piece = piece.map_err(|_| bodies::unreadable())?;
         length += piece.len() as u64;
         if length > limit {

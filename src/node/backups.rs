@@ -80,7 +80,7 @@ pub(super) async fn may_receive(shared: &Shared) -> Result<Answer, Error> {
 pub(super) async fn receive(
     shared: &Shared,
     head: &Call,
-    payload: Payload,
+    mut payload: Payload,
     signed: Option<String>,
 ) -> Result<Answer, Error> {
     let _turn = shared.restoring.try_lock().map_err(|_| {
@@ -99,7 +99,7 @@ pub(super) async fn receive(
         hash.update(piece);
         file.write_all(piece).map_err(not_stored)
     };
-    listener::stream(payload, head, MAX_BACKUP, take).await?;
+    listener::stream(&mut payload, head, MAX_BACKUP, take).await?;
     if signed.is_some_and(|signed| signed != hex::encode(hash.finish().as_ref())) {
         return Err(Error::bad_request(
             "The backup that arrived is not the one that was signed; nothing was restored.",

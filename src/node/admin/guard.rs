@@ -13,7 +13,7 @@ use crate::node::feeds::Messages;
 use crate::node::shared::Shared;
 use turnpike_control::bodies::Expected;
 use turnpike_control::wire::{Answer, Call, Error};
-use turnpike_control::{Audited, listener, request_id};
+use turnpike_control::{Audited, Control, listener, request_id};
 use turnpike_iam::Caller;
 use turnpike_model::id::{ApiId, StageName};
 
@@ -39,6 +39,10 @@ impl Permission {
             Self::Status(action) | Self::Read(action) | Self::Audited(action) => Some(action),
             Self::Delegated => None,
         }
+    }
+
+    fn check(self, control: &Control, caller: &Caller, call: &Call) -> Result<(), Error> {
+        self.action().map_or(Ok(()), |it| control.authorize_own(caller, it, &resource(call)))
     }
 }
 
@@ -110,8 +114,9 @@ pub(super) async fn serve(
     let mut call = given.unwrap_or_else(|| listener::head(&request));
     let mut received = control.admit(&call);
     if received.is_ok() && !has_body && !is_upload {
-        let body = control.bodies.read(&mut payload, &call, Expected::JSON);
-        received = body.await.map(|body| call.body = body);
+        let authorize = |caller| permission.check(control, &caller, &call);
+        let body = control.read_body(&call, &mut payload, Expected::JSON, &authorize).await;
+        received = body.map(|body| call.body = body);
     }
     let call = Rc::new(call);
     let work = async {
@@ -156,9 +161,7 @@ async fn check(
         true => control.authenticate_ahead(call)?,
         false => (control.authenticate(call)?, None),
     };
-    if let Some(action) = permission.action() {
-        control.authorize_own(&caller, action, &resource(call))?;
-    }
+    permission.check(control, &caller, call)?;
     Ok((caller, hash))
 }
 

@@ -130,6 +130,7 @@ def test_a_service_that_turnpike_lacks_is_reported_as_not_supported(node, servic
         ("ssm", "POST", "/", {"X-Amz-Target": "AmazonSSM.PutParameter"}),
         ("cloudformation", "POST", "/", {}),
         ("iam", "POST", "/", {}),
+        ("apigateway", "POST", "/_turnpike/templates/eval", {}),
     ],
 )
 def test_a_large_body_is_not_parsed_for_a_caller_whom_its_head_denies(
