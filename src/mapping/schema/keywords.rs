@@ -14,8 +14,10 @@ use crate::document::Shape;
 pub(super) fn check(keyword: &Keyword, value: &Value<'_>, report: &mut Report) {
     match (keyword, &value.shape) {
         (Keyword::Enum(values, rule), _) => {
-            if !rule.allows(&value.json()) {
-                let value = value.json();
+            let value = value.json();
+            // Most values are found as they are. The rule also knows that 1.0 equals 1.
+            let is_listed = values.as_array().is_some_and(|all| all.contains(&value));
+            if !is_listed && !rule.allows(&value) {
                 report.wrong(format_args!(
                     "instance value ({value}) not found in enum (possible values: {values})"
                 ));
