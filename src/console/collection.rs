@@ -8,7 +8,7 @@ use crate::form::Form;
 use crate::form::field::Field;
 use crate::page::Page;
 use crate::text::Json;
-use crate::view::{self, Column};
+use crate::view::Column;
 
 /// A kind of resource.
 pub(crate) struct Collection<'a> {
@@ -41,7 +41,7 @@ impl Collection<'_> {
         let rows = page.visit.all(&self.operation("Get", "s GET", self.split().0)).await?;
         let link = format!("./{{{}}}", self.id);
         let columns = [&[Column::Link(self.name.0, self.name.1, &link)], self.columns].concat();
-        page.plain(view::list(page.visit, &columns, rows, self.advice));
+        page.list(&columns, rows, self.advice);
         page.primary(self.creation(fields));
         Ok(None)
     }

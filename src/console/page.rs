@@ -1,11 +1,12 @@
 //! What a page consists of. `layout` puts it into the frame that all pages share.
 
 use maud::{Markup, html};
+use serde_json::Value;
 
 use crate::call::Call;
 use crate::failure::{Failure, Result};
 use crate::form::Form;
-use crate::view;
+use crate::view::{self, Column};
 use crate::visit::Visit;
 
 /// Labels with their addresses.
@@ -122,6 +123,23 @@ impl<'v> Page<'v> {
     /// Adds a box whose content may have failed: who may not see it still sees the rest.
     pub(crate) fn part(&mut self, title: &str, forms: Vec<Form>, content: Result<Markup>) {
         self.card(title, forms, content.unwrap_or_else(|failure| view::problem(&failure)));
+    }
+
+    /// Adds a box with a heading and a [table](view::table).
+    pub(crate) fn table(
+        &mut self,
+        title: &str,
+        forms: Vec<Form>,
+        columns: &[Column<'_>],
+        rows: &[Value],
+        advice: &str,
+    ) {
+        self.card(title, forms, view::table(self.visit, columns, rows, advice));
+    }
+
+    /// Adds the page's main [list](view::list).
+    pub(crate) fn list(&mut self, columns: &[Column<'_>], rows: Vec<Value>, advice: &str) {
+        self.plain(view::list(self.visit, columns, rows, advice));
     }
 
     /// Adds a box that shows what a form edits.

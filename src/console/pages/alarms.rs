@@ -21,7 +21,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
         Time("Since", "StateUpdatedTimestamp"),
     ];
     let advice = "No alarms yet. Open a metric under “Metrics”, and choose “Create alarm” there.";
-    page.plain(view::list(visit, &columns, all, advice));
+    page.list(&columns, all, advice);
     let name = vec![Line.of("AlarmName", "Name").required()];
     page.primary(form(visit, "create", "Create alarm", name).then("./{AlarmName}"));
     Ok(page)
@@ -57,16 +57,12 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         alarm["Statistic"] = (alarm.text("Statistic") + alarm.str("ExtendedStatistic")).into();
         let [metric, statistic] = ["MetricName", "Statistic"].map(|name| alarm.str(name));
         let (of, series) = ([alarm["Dimensions"].clone()], [(statistic, metric, statistic)]);
-        page.part(
-            "Metric",
-            Vec::new(),
-            metrics::charts(visit, alarm.str("Namespace"), &of, &[(metric, &series)]).await,
-        );
+        let charts =
+            metrics::charts(visit, alarm.str("Namespace"), &of, &[(metric, &series)]).await;
+        page.part("Metric", Vec::new(), charts);
         let kept = KEPT.iter().filter_map(|name| Some((*name, alarm.get(name)?.clone())));
-        page.settings(
-            "Condition",
-            form(visit, "edit", "Edit alarm", Vec::new()).with(kept.collect()).editing(&alarm),
-        );
+        let edit = form(visit, "edit", "Edit alarm", Vec::new());
+        page.settings("Condition", edit.with(kept.collect()).editing(&alarm));
     } else {
         page.card("Definition", Vec::new(), view::block(&format!("{alarm:#}")));
     }
@@ -74,12 +70,9 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let history = visit.call("cloudwatch DescribeAlarmHistory {AlarmName}", asked).await;
     let columns =
         [Time("Time", "Timestamp"), Shown("What happened", "HistorySummary", view::sentence)];
-    page.part(
-        "History",
-        Vec::new(),
-        history
-            .map(|it| view::table(visit, &columns, it.list("AlarmHistoryItems"), "Nothing yet.")),
-    );
+    let table =
+        |it: Value| view::table(visit, &columns, it.list("AlarmHistoryItems"), "Nothing yet.");
+    page.part("History", Vec::new(), history.map(table));
     Ok(page)
 }
 
@@ -110,13 +103,12 @@ fn form(visit: &Visit, id: &str, title: &str, first: Vec<Field>) -> Form {
         Lines.of("OKActions", "Actions when good again"),
         Flag.of("ActionsEnabled", "Actions enabled").preset(true),
     ];
-    Form::new(id, title, "cloudwatch PutMetricAlarm").fields(first).fields(fields).plan(
-        |mut call| {
-            call.input["Dimensions"] = metrics::dimensions(&call.input["Dimensions"]);
-            if call.input.str("Statistic").starts_with('p') {
-                call.input["ExtendedStatistic"] = take(&mut call.input, "Statistic");
-            }
-            Ok(vec![call])
-        },
-    )
+    let form = Form::new(id, title, "cloudwatch PutMetricAlarm");
+    form.fields(first).fields(fields).plan(|mut call| {
+        call.input["Dimensions"] = metrics::dimensions(&call.input["Dimensions"]);
+        if call.input.str("Statistic").starts_with('p') {
+            call.input["ExtendedStatistic"] = take(&mut call.input, "Statistic");
+        }
+        Ok(vec![call])
+    })
 }

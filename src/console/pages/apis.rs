@@ -16,7 +16,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
         Time("Created", "createdDate"),
     ];
     let advice = "No APIs yet. Choose “Create API” to build one or to import an OpenAPI document.";
-    page.plain(view::list(visit, &columns, api::all(visit).await?, advice));
+    page.list(&columns, api::all(visit).await?, advice);
     page.buttons.push(button(visit));
     Ok(page)
 }

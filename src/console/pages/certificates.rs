@@ -23,7 +23,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
     ];
     let advice =
         "No certificates yet. Import one, or request one if the cluster has an ACME authority.";
-    page.plain(view::list(visit, &columns, all(visit).await?, advice));
+    page.list(&columns, all(visit).await?, advice);
     let request = Form::new("request", "Request certificate", "acm RequestCertificate")
         .about("The names must lead to this cluster. It renews the certificate by itself.")
         .fields(vec![

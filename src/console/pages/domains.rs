@@ -21,7 +21,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
     ];
     let advice = "No domain names yet. Get a certificate under “Certificates”, add the name here, \
                   and map it to a stage.";
-    page.plain(view::list(visit, &columns, all, advice));
+    page.list(&columns, all, advice);
     page.primary(
         Form::new("create", "Add domain name", "apigateway CreateDomainName POST /domainnames")
             .with(json!({"endpointConfiguration": {"types": ["REGIONAL"]}}))
@@ -47,11 +47,9 @@ fn fields(member: &'static str, certificates: &[Value]) -> Vec<Field> {
         let id = it.str("CertificateArn").rsplit('/').next().unwrap_or_default();
         (it.text("CertificateArn"), format!("{} ({id:.8})", it.str("DomainName")))
     };
+    let options = certificates.iter().map(option).collect();
     vec![
-        Choice
-            .of(member, "Certificate")
-            .among("=None")
-            .options(certificates.iter().map(option).collect()),
+        Choice.of(member, "Certificate").among("=None").options(options),
         Line.of("securityPolicy", "Security policy").preset("TLS_1_2"),
         Line.of("mutualTlsAuthentication/truststoreUri", "Trust store for mutual TLS"),
     ]
@@ -75,11 +73,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let add = Form::new("map", "Add mapping", &v2("CreateApiMapping POST ~/apimappings"))
         .fields(api::stage_fields(visit).await)
         .fields(vec![Line.of("apiMappingKey", "Path").hint("Such as v1. Without one, all paths.")]);
-    let remove = Form::new(
-        "unmap",
-        "Remove mapping",
-        &v2("DeleteApiMapping DELETE ~/apimappings/{apiMappingId}"),
-    );
+    let delete = v2("DeleteApiMapping DELETE ~/apimappings/{apiMappingId}");
+    let remove = Form::new("unmap", "Remove mapping", &delete);
     page.offer(remove.with(json!({"apiMappingId": visit.on()})).confirm(name));
     let columns = [
         Id("Path", "apiMappingKey"),
@@ -88,27 +83,19 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Act("Remove", "apiMappingId", "unmap"),
     ];
     let mappings = visit.all(&v2("GetApiMappings GET ~/apimappings")).await;
-    page.part(
-        "API mappings",
-        vec![add],
-        mappings.map(|all| {
-            view::table(visit, &columns, &all, "Add a mapping to lead callers to a stage.")
-        }),
-    );
+    let advice = "Add a mapping to lead callers to a stage.";
+    let table = mappings.map(|all| view::table(visit, &columns, &all, advice));
+    page.part("API mappings", vec![add], table);
     if domain.str("routingMode").contains("RULE") {
-        let rules = visit
-            .all_with(&v2("ListRoutingRules GET ~/routingrules"), json!({"maxResults": 100}))
-            .await;
+        let list = v2("ListRoutingRules GET ~/routingrules");
+        let rules = visit.all_with(&list, json!({"maxResults": 100})).await;
         let columns = [
             Text("Priority", "priority"),
             Shown("Conditions", "conditions", view::sentence),
             Shown("Leads to", "actions/0/invokeApi", view::pairs),
         ];
-        page.part(
-            "Routing rules",
-            Vec::new(),
-            rules.map(|all| view::table(visit, &columns, &all, "None.")),
-        );
+        let table = rules.map(|all| view::table(visit, &columns, &all, "None."));
+        page.part("Routing rules", Vec::new(), table);
     }
     tags::add(&mut page, "/domainnames/{domainName}", &domain);
     Ok(page)

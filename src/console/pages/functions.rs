@@ -36,7 +36,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
     ];
     let advice = "No functions yet. Create one, edit its code here, and let a method call it. \
                   They run on nodes that are started with --functions on.";
-    page.plain(view::list(visit, &columns, visit.all(backend::FUNCTIONS).await?, advice));
+    page.list(&columns, visit.all(backend::FUNCTIONS).await?, advice);
     page.primary(function_code::creation(visit));
     Ok(page)
 }
@@ -71,11 +71,9 @@ fn test() -> Form {
     let form = Form::new("test", "Invoke", &operation(line)).with(json!({"LogType": "Tail"}));
     form.fields(vec![Code.of("Payload", "Event").required().preset("{}")]).show(|_, answer| {
         let log = BASE64.decode(answer.str("LogResult")).unwrap_or_default();
+        let result = if answer["FunctionError"].is_null() { "OK" } else { "failed" };
         view::facts(&[
-            (
-                "Result",
-                view::badge(if answer["FunctionError"].is_null() { "OK" } else { "failed" }),
-            ),
+            ("Result", view::badge(result)),
             ("Response", view::block(answer.str("Payload"))),
             ("Log", view::block(&String::from_utf8_lossy(&log))),
         ])
@@ -100,11 +98,8 @@ async fn configuration(page: &mut Page<'_>, function: &Value) {
         Line.of("Principal", "Principal").required().preset("apigateway.amazonaws.com"),
         Line.of("SourceArn", "Source ARN").preset(visit.host.site().arn("execute-api", "*")),
     ]);
-    let remove = Form::new(
-        "remove",
-        "Remove permission",
-        &operation("RemovePermission DELETE ~/policy/{StatementId}"),
-    );
+    let delete = operation("RemovePermission DELETE ~/policy/{StatementId}");
+    let remove = Form::new("remove", "Remove permission", &delete);
     page.offer(remove.with(json!({"StatementId": visit.on()})).confirm(visit.name("FunctionName")));
     let columns = [
         Id("Statement", "Sid"),
@@ -129,11 +124,8 @@ async fn versions(page: &mut Page<'_>) -> Result<()> {
         Text("Description", "Description"),
         Time("Changed", "LastModified"),
     ];
-    page.card(
-        "Versions",
-        vec![publish.fields(vec![Line.of("Description", "Description")])],
-        view::table(visit, &columns, &all, ""),
-    );
+    let publish = publish.fields(vec![Line.of("Description", "Description")]);
+    page.table("Versions", vec![publish], &columns, &all, "");
     let numbers = all.iter().rev().map(|it| (it.text("Version"), it.text("Version")));
     let version = Choice.of("FunctionVersion", "Version").options(numbers.collect());
     let aliases = visit.all(&operation("ListAliases GET ~/aliases")).await?;
@@ -141,15 +133,10 @@ async fn versions(page: &mut Page<'_>) -> Result<()> {
         let form = |id, title, line| {
             Form::new(id, title, &operation(line)).with(json!({"Name": visit.on()}))
         };
-        page.offer(
-            form("move", "Edit alias", "UpdateAlias PUT ~/aliases/{Name}")
-                .fields(vec![version.clone()])
-                .editing(alias),
-        );
-        page.offer(
-            form("remove", "Delete alias", "DeleteAlias DELETE ~/aliases/{Name}")
-                .confirm(visit.on()),
-        );
+        let edit = form("move", "Edit alias", "UpdateAlias PUT ~/aliases/{Name}");
+        page.offer(edit.fields(vec![version.clone()]).editing(alias));
+        let delete = form("remove", "Delete alias", "DeleteAlias DELETE ~/aliases/{Name}");
+        page.offer(delete.confirm(visit.on()));
     }
     let create = Form::new("alias", "Create alias", &operation("CreateAlias POST ~/aliases"));
     let create = create.fields(vec![Line.of("Name", "Name").required(), version]);
@@ -159,10 +146,7 @@ async fn versions(page: &mut Page<'_>) -> Result<()> {
         Act("Edit", "Name", "move"),
         Act("Delete", "Name", "remove"),
     ];
-    page.card(
-        "Aliases",
-        vec![create],
-        view::table(visit, &columns, &aliases, "Create an alias to give a version a name."),
-    );
+    let advice = "Create an alias to give a version a name.";
+    page.table("Aliases", vec![create], &columns, &aliases, advice);
     Ok(())
 }

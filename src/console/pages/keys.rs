@@ -47,11 +47,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Form::new("value", "Show value", GET).with(json!({"apiKey": id, "includeValue": true}));
     let value = value.about("Callers send it in the header x-api-key.");
     page.inline("Value", value.show(|_, key| view::copyable(key.str("value"))));
-    let all = if visit.query("do") == "join" {
-        visit.options(PLANS, "id", "name").await
-    } else {
-        Vec::new()
-    };
+    let is_open = visit.query("do") == "join";
+    let all = if is_open { visit.options(PLANS, "id", "name").await } else { Vec::new() };
     let join = Form::new("join", "Add to usage plan", JOIN)
         .with(json!({"keyId": id, "keyType": "API_KEY"}))
         .fields(vec![Choice.of("usagePlanId", "Usage plan").required().options(all)]);
@@ -63,11 +60,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     ];
     let plans = visit.all_with(PLANS, json!({"keyId": id})).await;
     let advice = "The key opens no stage until it is in a usage plan.";
-    page.part(
-        "Usage plans",
-        vec![join],
-        plans.map(|all| view::table(visit, &columns, &all, advice)),
-    );
+    let table = plans.map(|all| view::table(visit, &columns, &all, advice));
+    page.part("Usage plans", vec![join], table);
     tags::add(&mut page, "/apikeys/{id}", &key);
     Ok(page)
 }

@@ -36,11 +36,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         let form = Form::new(id, &format!("{title} node"), &operation)
             .about(about)
             .with(json!({"id": visit.on()}));
-        page.offer(if matches!(id, "drain" | "remove") {
-            form.confirm(&format!("node {}", visit.on()))
-        } else {
-            form
-        });
+        let is_dangerous = matches!(id, "drain" | "remove");
+        page.offer(if is_dangerous { form.confirm(&format!("node {}", visit.on())) } else { form });
         columns.push(Act(title, id, id));
     }
     page.parts.push(health(&status));

@@ -29,11 +29,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         let both = |it: &Value| [json!({"ApiName": it["name"]}), json!({"ApiId": it["api"]})];
         let sources = few.unwrap_or_else(|| busiest.iter().flat_map(both).collect());
         let graphs = [metrics::REQUESTS, metrics::ERRORS, LATENCY];
-        page.part(
-            title,
-            Vec::new(),
-            metrics::charts(visit, "AWS/ApiGateway", &sources, &graphs).await,
-        );
+        let charts = metrics::charts(visit, "AWS/ApiGateway", &sources, &graphs).await;
+        page.part(title, Vec::new(), charts);
         let columns = [
             Link("API", "name", "/stages/{api}/{stage}"),
             Text("Stage", "stage"),
@@ -44,13 +41,9 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
             Figure("p99 (ms)", "p99Millis"),
         ];
         let advice = "No requests in the last five seconds. Call a stage, and it appears here.";
-        page.card("Busiest stages", Vec::new(), view::table(visit, &columns, busiest, advice));
+        page.table("Busiest stages", Vec::new(), &columns, busiest, advice);
     }
-    let ringing = if can_list {
-        alarms::ringing(visit).await
-    } else {
-        html! {}
-    };
+    let ringing = if can_list { alarms::ringing(visit).await } else { Markup::default() };
     let health = status.as_ref().map(nodes::health).unwrap_or_default();
     page.parts.insert(0, html! { div.parts { (health) (ringing) } });
     let members = status.map(|it| view::table(visit, &nodes::COLUMNS, it.list("members"), ""));
@@ -78,9 +71,8 @@ async fn few_apis(visit: &Visit) -> Option<Vec<Value>> {
     let others = visit.call("apigatewayv2 GetApis GET /v2/apis", json!({"maxResults": MAX_SHOWN}));
     let others = others.await.ok().filter(|page| page["nextToken"].is_null())?;
     let rest = rest.list("item").iter().map(|api| json!({"ApiName": api["name"]}));
-    Some(
-        rest.chain(others.list("items").iter().map(|api| json!({"ApiId": api["apiId"]}))).collect(),
-    )
+    let others = others.list("items").iter().map(|api| json!({"ApiId": api["apiId"]}));
+    Some(rest.chain(others).collect())
 }
 
 fn first_steps(visit: &Visit) -> Markup {

@@ -52,11 +52,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         json!({"usagePlanId": id, "patchOperations": [patch]})
     };
     let name = |it: &Value| format!("{}:{}", it.str("apiId"), it.str("stage"));
-    page.offer(
-        Form::new("remove", "Remove stage", UPDATE)
-            .with(patch("remove", visit.on()))
-            .confirm(visit.on()),
-    );
+    let remove = Form::new("remove", "Remove stage", UPDATE).with(patch("remove", visit.on()));
+    page.offer(remove.confirm(visit.on()));
     let add = Form::new("add", "Add stage", UPDATE).fields(api::stage_fields(visit).await);
     let add = add.plan(move |call| Ok(vec![Call::new(UPDATE, patch("add", &name(&call.input)))]));
     let mut stages = plan.list("apiStages").to_vec();
@@ -67,11 +64,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Shown("Throttles of methods", "throttle", view::pairs),
         Act("Remove", "name", "remove"),
     ];
-    page.card(
-        "Stages",
-        vec![add],
-        view::table(visit, &columns, &stages, "Add the stages that this plan's keys may call."),
-    );
+    let advice = "Add the stages that this plan's keys may call.";
+    page.table("Stages", vec![add], &columns, &stages, advice);
     tags::add(&mut page, "/usageplans/{id}", &plan);
     Ok(page)
 }
@@ -90,10 +84,8 @@ pub(super) async fn usage(visit: &Visit) -> Result<Page<'_>> {
         "limit": view::ROWS,
     });
     let found = visit.call("turnpike GetUsage GET /_turnpike/usage/{usagePlanId}", asked).await?;
-    let (title, series) = (
-        "Requests a day, of the keys below".to_owned(),
-        vec![("Requests".to_owned(), vec![None; DAYS as usize])],
-    );
+    let title = "Requests a day, of the keys below".to_owned();
+    let series = vec![("Requests".to_owned(), vec![None; DAYS as usize])];
     let mut chart = Chart { title, start, period: DAY, counts: true, series };
     let mut rows = Vec::new();
     for key in found.list("keys") {
@@ -132,19 +124,13 @@ async fn key_forms(page: &mut Page<'_>) {
         Form::new(id, title, &operation).with(json!({"keyId": visit.on()}))
     };
     let left = Number.of("remaining", "Requests left in this period").required();
-    page.offer(
-        of_key("quota", "Set quota", "apigateway UpdateUsage PATCH ~/usage").fields(vec![left]),
-    );
-    page.offer(
-        of_key("remove", "Remove from plan", "apigateway DeleteUsagePlanKey DELETE ~")
-            .confirm(visit.on()),
-    );
+    let quota = of_key("quota", "Set quota", "apigateway UpdateUsage PATCH ~/usage");
+    page.offer(quota.fields(vec![left]));
+    let remove = of_key("remove", "Remove from plan", "apigateway DeleteUsagePlanKey DELETE ~");
+    page.offer(remove.confirm(visit.on()));
     let some = visit.call(keys::LIST, json!({"limit": view::ROWS})).await.unwrap_or_default();
     let some = some.list("item").iter().map(|key| (key.text("id"), key.text("name")));
     let key = Line.of("keyId", "Key ID").required().options(some.collect());
-    page.primary(
-        Form::new("add", "Add API key", keys::JOIN)
-            .with(json!({"keyType": "API_KEY"}))
-            .fields(vec![key]),
-    );
+    let add = Form::new("add", "Add API key", keys::JOIN).with(json!({"keyType": "API_KEY"}));
+    page.primary(add.fields(vec![key]));
 }

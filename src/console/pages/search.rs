@@ -83,11 +83,8 @@ impl Search<'_> {
         let open = apis.iter().find(|api| api["id"] == visit.query("api")).unwrap_or(&Value::Null);
         for [version, kind, name, id] in PARTS.into_iter().filter(|part| open["apis"] == part[0]) {
             let path = format!("/{version}/{}/{}s", open.str("id"), kind.to_lowercase());
-            let start = if version == "apis" {
-                "apigatewayv2 List GET /v2"
-            } else {
-                "apigateway List GET "
-            };
+            let is_v2 = version == "apis";
+            let start = if is_v2 { "apigatewayv2 List GET /v2" } else { "apigateway List GET " };
             let items = visit.all(&format!("{start}{path}")).await.unwrap_or_default();
             self.add(kind, &items, name, &format!("{path}/{{{id}}}"));
         }
@@ -104,12 +101,8 @@ impl Search<'_> {
         let visit = self.visit;
         let groups =
             visit.call("logs DescribeLogGroups", json!({"logGroupNamePattern": given})).await;
-        self.add(
-            "Log group",
-            groups.unwrap_or_default().list("logGroups"),
-            "logGroupName",
-            "/logs/{logGroupName}",
-        );
+        let groups = groups.unwrap_or_default();
+        self.add("Log group", groups.list("logGroups"), "logGroupName", "/logs/{logGroupName}");
         if let Ok(key) = visit.call(keys::GET, json!({"apiKey": given})).await {
             self.add("API key", &[key], "name", "/keys/{id}");
         }

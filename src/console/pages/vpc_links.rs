@@ -32,8 +32,7 @@ pub(super) async fn of_http(visit: &Visit) -> Result<Page<'_>> {
 async fn show<'v>(visit: &'v Visit, links: &Collection<'_>, target: Field) -> Result<Page<'v>> {
     let mut page = Page::new(visit, "VPC links");
     page.tabs("/vpc-links", &[("For HTTP APIs", ""), ("For REST APIs", "/rest")]);
-    links
-        .fill(&mut page, vec![Line.of("name", "Name").required(), target.required().fixed()])
-        .await?;
+    let fields = vec![Line.of("name", "Name").required(), target.required().fixed()];
+    links.fill(&mut page, fields).await?;
     Ok(page)
 }

@@ -16,14 +16,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let leave = |it: &Value| {
         Call::new("iam RemoveUserFromGroup {GroupName}", json!({"UserName": it["UserName"]}))
     };
-    let mut page =
-        permissions::page(visit, "Group", &group["Group"], users.iter().map(leave).collect())
-            .await?;
+    let first = users.iter().map(leave).collect();
+    let mut page = permissions::page(visit, "Group", &group["Group"], first).await?;
     let columns = [Link("Name", "UserName", "/access/users/{UserName}")];
-    page.card(
-        "Users",
-        Vec::new(),
-        view::list(visit, &columns, users, "Choose “Add to group” on a user's page."),
-    );
+    let advice = "Choose “Add to group” on a user's page.";
+    page.card("Users", Vec::new(), view::list(visit, &columns, users, advice));
     Ok(page)
 }

@@ -13,21 +13,19 @@ use super::prelude::*;
 
 const PASSWORD_RULE: &str =
     "At least 8 characters, with three of: capitals, small letters, digits, symbols.";
+const TABS: [(&str, &str); 6] = [
+    ("Users", ""),
+    ("Groups", "/groups"),
+    ("Roles", "/roles"),
+    ("Policies", "/policies"),
+    ("Identity providers", "/providers"),
+    ("Simulator", "/simulator"),
+];
 
 /// An empty page with the tabs of IAM.
 fn page<'v>(visit: &'v Visit, title: &str) -> Page<'v> {
     let mut page = Page::new(visit, title);
-    page.tabs(
-        "/access",
-        &[
-            ("Users", ""),
-            ("Groups", "/groups"),
-            ("Roles", "/roles"),
-            ("Policies", "/policies"),
-            ("Identity providers", "/providers"),
-            ("Simulator", "/simulator"),
-        ],
-    );
+    page.tabs("/access", &TABS);
     page
 }
 
@@ -40,10 +38,8 @@ fn document(name: &'static str, statement: &Value) -> Field {
 /// The field for a policy that gives permissions.
 fn permissions_document() -> Field {
     let apis = "arn:aws:apigateway:*::/restapis*";
-    document(
-        "PolicyDocument",
-        &json!({"Effect": "Allow", "Action": "apigateway:GET", "Resource": apis}),
-    )
+    let statement = json!({"Effect": "Allow", "Action": "apigateway:GET", "Resource": apis});
+    document("PolicyDocument", &statement)
 }
 
 /// What a form edits of a policy that IAM has answered with, percent-encoded.

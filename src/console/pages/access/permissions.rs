@@ -14,7 +14,7 @@ pub(super) async fn list<'v>(
     let (mut page, noun) = (super::page(visit, &format!("{kind}s")), kind.to_lowercase());
     let (member, link) = (format!("{kind}Name"), format!("/access/{noun}s/{{{kind}Name}}"));
     let columns = [Link("Name", &member, &link), Id("ARN", "Arn"), Time("Created", "CreateDate")];
-    page.plain(view::list(visit, &columns, visit.all(&format!("iam List{kind}s")).await?, advice));
+    page.list(&columns, visit.all(&format!("iam List{kind}s")).await?, advice);
     let arn = format!("arn:{}:iam::aws:policy", visit.host.site().partition);
     let first = format!(
         "=None yet|{arn}/{READ_ONLY_POLICY}=Read only|{arn}/AdministratorAccess=Everything"
@@ -65,11 +65,8 @@ async fn policies(page: &mut Page<'_>, kind: &str) -> Result<Vec<Call>> {
     let attach =
         Form::new("attach", "Attach policy", &operation("Attach~Policy")).fields(vec![policy]);
     let (detach, remove) = (operation("Detach~Policy"), operation("Delete~Policy"));
-    page.offer(
-        Form::new("detach", "Detach policy", &detach)
-            .with(json!({"PolicyArn": visit.on()}))
-            .confirm(&name),
-    );
+    let form = Form::new("detach", "Detach policy", &detach);
+    page.offer(form.with(json!({"PolicyArn": visit.on()})).confirm(&name));
     let columns = [
         Link("Policy", "PolicyName", "/access/policies/{PolicyArn}"),
         Act("Detach", "PolicyArn", "detach"),
@@ -77,14 +74,10 @@ async fn policies(page: &mut Page<'_>, kind: &str) -> Result<Vec<Call>> {
     let put = operation("Put~Policy");
     let add = Form::new("inline", "Add inline policy", &put)
         .fields(vec![Line.of("PolicyName", "Name").required(), permissions_document()]);
-    page.card(
-        "Managed policies",
-        vec![attach, add],
-        view::table(visit, &columns, &attached, "Attach a policy to allow something."),
-    );
-    let mut removals = Vec::from_iter(
-        attached.iter().map(|it| Call::new(&detach, json!({"PolicyArn": it["PolicyArn"]}))),
-    );
+    let advice = "Attach a policy to allow something.";
+    page.table("Managed policies", vec![attach, add], &columns, &attached, advice);
+    let removal = |it: &Value| Call::new(&detach, json!({"PolicyArn": it["PolicyArn"]}));
+    let mut removals: Vec<_> = attached.iter().map(removal).collect();
 
     for policy in visit.all(&operation("List~Policies")).await? {
         let (named, policy) = (json!({"PolicyName": policy}), policy.str(""));
@@ -97,11 +90,8 @@ async fn policies(page: &mut Page<'_>, kind: &str) -> Result<Vec<Call>> {
             edit.fields(vec![permissions_document()]).editing(&current),
             delete.confirm(policy),
         ];
-        page.card(
-            &format!("Inline policy {policy}"),
-            forms,
-            view::block(current.str("PolicyDocument")),
-        );
+        let document = view::block(current.str("PolicyDocument"));
+        page.card(&format!("Inline policy {policy}"), forms, document);
         removals.push(Call::new(&remove, named));
     }
     Ok(removals)

@@ -16,13 +16,10 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page<'_>> {
         Text("Kind", "kind"),
         Figure("Attached to", "AttachmentCount"),
     ];
-    page.plain(view::list(visit, &columns, all, ""));
+    page.list(&columns, all, "");
     let fields = vec![Line.of("PolicyName", "Name").required(), permissions_document()];
-    page.primary(
-        Form::new("create", "Create policy", "iam CreatePolicy")
-            .fields(fields)
-            .then("./{Policy/Arn}"),
-    );
+    let create = Form::new("create", "Create policy", "iam CreatePolicy");
+    page.primary(create.fields(fields).then("./{Policy/Arn}"));
     Ok(page)
 }
 
@@ -36,9 +33,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let mut page = Page::new(visit, policy.str("PolicyName")).below("Policies", "..");
     page.plain(view::facts(&[("ARN", view::copyable(policy.str("Arn")))]));
     let asked = json!({"VersionId": policy["DefaultVersionId"]});
-    let current = edited(
-        visit.call("iam GetPolicyVersion {PolicyArn}", asked).await?.at("PolicyVersion/Document"),
-    );
+    let version = visit.call("iam GetPolicyVersion {PolicyArn}", asked).await?;
+    let current = edited(version.at("PolicyVersion/Document"));
     let document = view::block(current.str("PolicyDocument"));
     if !is_own(&policy) {
         page.card("Permissions", Vec::new(), document);
@@ -64,11 +60,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Time("Created", "CreateDate"),
         Act("Use", "VersionId", "restore"),
     ];
-    page.card(
-        "Other versions",
-        Vec::new(),
-        view::table(visit, &columns, &others, "Each edit leaves one here."),
-    );
+    page.table("Other versions", Vec::new(), &columns, &others, "Each edit leaves one here.");
     // One that is attached can't be deleted, and must not lose its versions in the attempt.
     let is_free =
         policy.number("AttachmentCount") + policy.number("PermissionsBoundaryUsageCount") == 0.0;

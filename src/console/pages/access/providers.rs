@@ -8,7 +8,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let all = visit.all("iam ListOpenIDConnectProviders").await?;
     let advice = "No providers yet. Add one, and create a role that trusts it, to admit people \
                   and pipelines without access keys.";
-    page.plain(view::list(visit, &[Id("ARN", "Arn"), Act("Delete", "Arn", "delete")], all, advice));
+    page.list(&[Id("ARN", "Arn"), Act("Delete", "Arn", "delete")], all, advice);
     let fields = vec![
         Line.of("Url", "Issuer URL").required(),
         Lines.of("ClientIDList", "Client IDs").required(),

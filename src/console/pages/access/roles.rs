@@ -22,9 +22,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let mut page = permissions::page(visit, "Role", &role["Role"], Vec::new()).await?;
     let edit = Form::new("trust", "Edit trust policy", "iam UpdateAssumeRolePolicy {RoleName}");
     let current = edited(role.at("Role/AssumeRolePolicyDocument"));
-    page.settings(
-        "Trust relationships",
-        edit.fields(vec![trust("PolicyDocument")]).editing(&current),
-    );
+    let edit = edit.fields(vec![trust("PolicyDocument")]).editing(&current);
+    page.settings("Trust relationships", edit);
     Ok(page)
 }

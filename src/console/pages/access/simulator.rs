@@ -38,9 +38,9 @@ fn plan(mut call: Call) -> Result<Vec<Call>> {
         *keys = keys.entries("").into_iter().map(entry).collect();
     }
     if call.input["PolicySourceArn"].is_null() {
-        call.input
-            .get("PolicyInputList")
-            .ok_or_else(|| Failure::invalid("Choose somebody, or enter a policy."))?;
+        if call.input.get("PolicyInputList").is_none() {
+            return Err(Failure::invalid("Choose somebody, or enter a policy."));
+        }
         call.operation = "iam SimulateCustomPolicy".to_owned();
     }
     Ok(vec![call])

@@ -28,10 +28,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let mut page = permissions::page(visit, "User", &user["User"], first).await?;
     password(&mut page, has_password);
     access_keys(&mut page, &keys);
-    let group = Choice
-        .of("GroupName", "Group")
-        .required()
-        .options(visit.options("iam ListGroups", "GroupName", "GroupName").await);
+    let options = visit.options("iam ListGroups", "GroupName", "GroupName").await;
+    let group = Choice.of("GroupName", "Group").required().options(options);
     let join =
         Form::new("join", "Add to group", "iam AddUserToGroup {UserName}").fields(vec![group]);
     page.offer(
@@ -41,7 +39,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Link("Group", "GroupName", "/access/groups/{GroupName}"),
         Act("Remove", "GroupName", "leave"),
     ];
-    page.card("Groups", vec![join], view::table(visit, &columns, &groups, "In no group."));
+    page.table("Groups", vec![join], &columns, &groups, "In no group.");
     Ok(page)
 }
 
@@ -89,9 +87,6 @@ fn access_keys(page: &mut Page<'_>, keys: &[Value]) {
         Act("Edit", "AccessKeyId", "status"),
         Act("Delete", "AccessKeyId", "no-key"),
     ];
-    page.card(
-        "Access keys",
-        vec![create],
-        view::table(visit, &columns, keys, "Create one for the AWS CLI, SDKs or Terraform."),
-    );
+    let advice = "Create one for the AWS CLI, SDKs or Terraform.";
+    page.table("Access keys", vec![create], &columns, keys, advice);
 }

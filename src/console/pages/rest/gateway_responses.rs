@@ -14,7 +14,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
             Text("Default", "defaultResponse"),
         ];
         let mut page = api.page("Gateway responses");
-        page.plain(view::list(visit, &columns, all, ""));
+        page.list(&columns, all, "");
         return Ok(page);
     }
     let operation =

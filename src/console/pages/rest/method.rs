@@ -17,10 +17,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let delete = Form::delete("method", &page.title, &of_method("DeleteMethod DELETE ~"));
     let delete = page.offer(delete.then("/restapis/{api}/resources/{resourceId}"));
     page.buttons.insert(0, delete);
-    page.tabs(
-        BASE,
-        &[("Method execution", ""), ("Mapping templates", "/templates"), ("Test", "/test")],
-    );
+    let tabs = [("Method execution", ""), ("Mapping templates", "/templates"), ("Test", "/test")];
+    page.tabs(BASE, &tabs);
     if visit.name("part") != "templates" {
         page.parts.push(flow(visit, &method));
     }
@@ -41,14 +39,9 @@ fn flow(visit: &Visit, method: &Value) -> Markup {
     let mut types = new_method::TYPES.split('|').filter_map(|it| it.split_once('='));
     let kind =
         types.find(|(kind, _)| integration["type"] == *kind).map_or("No integration", |it| it.1);
-    let keys = |map: &Value, none: &str| match map
-        .entries("")
-        .iter()
-        .map(|it| it.0.as_str())
-        .collect::<Vec<_>>()
-    {
-        all if all.is_empty() => none.to_owned(),
-        all => all.join(", "),
+    let keys = |map: &Value, none: &str| {
+        let all: Vec<_> = map.entries("").iter().map(|it| it.0.as_str()).collect();
+        if all.is_empty() { none.to_owned() } else { all.join(", ") }
     };
     let none =
         if integration.str("type").ends_with("_PROXY") { "Passed through" } else { "None yet" };
@@ -99,10 +92,8 @@ fn debugger(page: &mut Page<'_>, integration: &Value) {
     let chosen = all.iter().find(|it| it.0 == page.visit.query("template"));
     let (_, place, kind, template) = chosen.unwrap_or(&all[0]);
     let choices: Vec<_> = all.iter().map(|it| (it.0.as_str(), it.0.as_str())).collect();
-    page.parts.push(view::filters(
-        page.visit,
-        &[("template", "Of the request, or of a response", &choices)],
-    ));
+    let filters = [("template", "Of the request, or of a response", &choices[..])];
+    page.parts.push(view::filters(page.visit, &filters));
     let (line, map, status) = match *place {
         "request" => ("UpdateIntegration PATCH ~/integration", "request", None),
         status => (

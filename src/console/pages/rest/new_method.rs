@@ -27,10 +27,8 @@ pub(super) fn form(resource: &Value, functions: Functions) -> Form {
             }
             let rest = integrate(&method, call.input, &functions)?;
             // An attempt whose integration was refused has left the method.
-            if known
-                .get(method.str("httpMethod"))
-                .is_some_and(|it| it["methodIntegration"].is_null())
-            {
+            let left = known.get(method.str("httpMethod"));
+            if left.is_some_and(|it| it["methodIntegration"].is_null()) {
                 return Ok(rest);
             }
             Ok([vec![Call::new(&call.operation, method)], rest].concat())
@@ -110,13 +108,9 @@ fn integration(input: Value) -> Call {
 }
 
 fn responses(declared: Value, mapped: Value) -> Vec<Call> {
-    vec![
-        Call::new(&of_method("PutMethodResponse PUT ~/responses/{statusCode}"), declared),
-        Call::new(
-            &of_method("PutIntegrationResponse PUT ~/integration/responses/{statusCode}"),
-            mapped,
-        ),
-    ]
+    let declare = of_method("PutMethodResponse PUT ~/responses/{statusCode}");
+    let map = of_method("PutIntegrationResponse PUT ~/integration/responses/{statusCode}");
+    vec![Call::new(&declare, declared), Call::new(&map, mapped)]
 }
 
 /// Creates the method that answers the preflight requests for a resource.

@@ -41,11 +41,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
             Form::delete("resource", path, &delete).about("Everything below it is deleted too."),
         );
     }
-    page.card(
-        "Resource",
-        forms,
-        view::facts(&[("Path", short(path)), ("Resource ID", short(resource.str("id")))]),
-    );
+    let facts = view::facts(&[("Path", short(path)), ("Resource ID", short(resource.str("id")))]);
+    page.card("Resource", forms, facts);
     let methods: Vec<_> =
         resource.entries("resourceMethods").into_iter().map(|it| it.1.clone()).collect();
     let columns = [
@@ -56,12 +53,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     ];
     let advice =
         "No methods at this path yet. Create one, such as GET, then test it and deploy the API.";
-    let create = new_method::form(&resource, Functions::of(visit).await);
-    let mut forms = vec![create];
+    let mut forms = vec![new_method::form(&resource, Functions::of(visit).await)];
     if page.buttons.is_empty() {
         page.primary(forms.remove(0));
     }
-    page.card("Methods", forms, view::table(visit, &columns, &methods, advice));
+    page.table("Methods", forms, &columns, &methods, advice);
     Ok(page)
 }
 

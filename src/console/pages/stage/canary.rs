@@ -56,7 +56,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Figure("Share (%)", "percentTraffic"),
         Shown("Why", "reason", view::sentence),
     ];
-    page.card("Decisions", Vec::new(), view::table(visit, &columns, &decisions, ""));
+    page.table("Decisions", Vec::new(), &columns, &decisions, "");
     Ok(page.live())
 }
 
@@ -134,12 +134,9 @@ fn orders(visit: &Visit, rollout: &Value) -> Vec<Form> {
         Form::new(id, title, &format!("turnpike Order POST {PATH}/{id} | {command}"))
     };
     let share = Number.of("percentTraffic", "Share (%)").required();
+    let is_paused = rollout["state"] == "paused";
     vec![
-        if rollout["state"] == "paused" {
-            order("resume", "Resume", "")
-        } else {
-            order("pause", "Pause", "")
-        },
+        if is_paused { order("resume", "Resume", "") } else { order("pause", "Pause", "") },
         order("set", "Set share", " {percentTraffic}").fields(vec![share]),
         order("rollback", "Roll back", "").about("The base gets all requests again."),
         order("promote", "Promote", "")

@@ -34,15 +34,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
             (view::more(visit, found.str("nextToken")))
         }
     });
-    page.plain(
-        html! { (view::filters(visit, &filters)) (found.unwrap_or_else(|it| view::problem(&it))) },
-    );
+    let found = found.unwrap_or_else(|it| view::problem(&it));
+    page.plain(html! { (view::filters(visit, &filters)) (found) });
     let form = |id, title, verb, rest: &str| {
-        Form::new(
-            id,
-            title,
-            &operation(verb, &rest.replace('|', "| turnpike connections {api} {stageName}")),
-        )
+        let rest = rest.replace('|', "| turnpike connections {api} {stageName}");
+        Form::new(id, title, &operation(verb, &rest))
     };
     let message = || vec![Code.of("data", "Message").required()];
     let one = json!({"id": visit.on()});

@@ -32,12 +32,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Text("Description", "description"),
         Act("Roll back", "earlier", "rollback"),
     ];
-    page.plain(view::table(
-        visit,
-        &columns,
-        &rows,
-        "Nothing is served yet. Deploy the API to this stage.",
-    ));
+    let advice = "Nothing is served yet. Deploy the API to this stage.";
+    page.plain(view::table(visit, &columns, &rows, advice));
     page.offer(
         Form::new("rollback", "Roll back", ROLL_BACK)
             .about("The stage serves this deployment again, at once. A canary ends.")
@@ -59,23 +55,17 @@ async fn differences(api: &Api<'_>, previous: &str, active: &str) -> Result<Mark
         let all = deployments.iter().map(|(id, label)| (id.as_str(), label.as_str()));
         [("", first)].into_iter().chain(all).collect::<Vec<_>>()
     };
-    let filters = view::filters(
-        visit,
-        &[
-            ("before", "From", &choices("The one before")),
-            ("after", "To", &choices("The active one")),
-        ],
-    );
+    let (before, after) = (choices("The one before"), choices("The active one"));
+    let filters = view::filters(visit, &[("before", "From", &before), ("after", "To", &after)]);
     let columns = [
         Id("Of", "of"),
         Id("Setting", "member"),
         Shown("Before", "before", value),
         Shown("After", "after", value),
     ];
-    let found = visit.call(DIFFERENCES, asked).await;
-    let table =
-        found.map(|it| view::table(visit, &columns, it.list("differences"), "They are the same."));
-    table.map(|table| html! { (filters) (table) })
+    let found = visit.call(DIFFERENCES, asked).await?;
+    let table = view::table(visit, &columns, found.list("differences"), "They are the same.");
+    Ok(html! { (filters) (table) })
 }
 
 fn value(value: &Value) -> Markup {

@@ -16,7 +16,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Time("Changed", "lastUpdatedDate"),
     ];
     let advice = "Nobody can call this API yet. Choose “Deploy API” to publish it at a stage.";
-    page.plain(view::list(visit, &columns, all, advice));
+    page.list(&columns, all, advice);
     let served = match api.is_rest() {
         true => Choice.of("deploymentId", "Deployment").required().options(api.deployments().await),
         false => Flag.of("autoDeploy", "Deploy every change automatically").preset(true),

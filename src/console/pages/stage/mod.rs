@@ -20,17 +20,14 @@ async fn open(visit: &Visit) -> Result<(Api<'_>, Value, Page<'_>)> {
     let api = Api::of(visit).await?;
     let stage = visit.get(&api.operation("GetStage GET ~/stages/{stageName}")).await?;
     let mut page = api.page(stage.str("stageName")).below("Stages", "/{apis}/{api}/stages");
+    let is_socket = api.protocol == Protocol::WebSocket;
     let tabs = [
         ("Settings", ""),
         (if api.is_rest() { "Methods" } else { "Routes" }, "/methods"),
         ("Deployment history", "/history"),
         ("Canary", "/canary"),
         ("Monitor", "/monitor"),
-        if api.protocol == Protocol::WebSocket {
-            ("Connections", "/connections")
-        } else {
-            ("Export", "/export")
-        },
+        if is_socket { ("Connections", "/connections") } else { ("Export", "/export") },
     ];
     page.tabs(BASE, &tabs);
     Ok((api, stage, page))

@@ -13,11 +13,8 @@ const FORMAT: &str = "$context.requestId $context.identity.sourceIp $context.htt
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let (api, stage, mut page) = super::open(visit).await?;
     let name = stage.str("stageName");
-    page.action(Form::delete(
-        "stage",
-        name,
-        &api.operation("DeleteStage DELETE ~/stages/{stageName}"),
-    ));
+    let delete = api.operation("DeleteStage DELETE ~/stages/{stageName}");
+    page.action(Form::delete("stage", name, &delete));
     page.primary(api.deploy().await);
     page.plain(view::facts(&[
         ("Invoke URL", view::copyable(&api.url(name))),
@@ -42,16 +39,14 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.card("Stage variables", vec![variables], html! { div { (view::pairs(&stage[member])) } });
     page.settings("Throttling, logs and metrics", methods::form(&api, &stage, None));
     if api.is_rest() {
-        let cache = edit(
-            "cache",
-            vec![
-                Flag.of("cacheClusterEnabled", "Provision a cache")
-                    .hint("Methods use it where “Cache responses” is on."),
-                Choice
-                    .of("cacheClusterSize", "Capacity (GB)")
-                    .among("0.5|1.6|6.1|13.5|28.4|58.2|118|237"),
-            ],
-        );
+        let fields = vec![
+            Flag.of("cacheClusterEnabled", "Provision a cache")
+                .hint("Methods use it where “Cache responses” is on."),
+            Choice
+                .of("cacheClusterSize", "Capacity (GB)")
+                .among("0.5|1.6|6.1|13.5|28.4|58.2|118|237"),
+        ];
+        let cache = edit("cache", fields);
         let flush = api.operation("FlushStageCache DELETE ~/stages/{stageName}/cache/data");
         let (facts, flush) = (cache.facts(), Form::new("flush", "Flush cache", &flush));
         page.card("Cache", vec![cache, flush.confirm(name)], facts);

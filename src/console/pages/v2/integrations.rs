@@ -40,10 +40,8 @@ pub(super) async fn add(page: &mut Page<'_>, api: &Api<'_>, id: &str) -> Result<
     let named = json!({"integrationId": id});
     let integration = page.visit.call(&operation("GetIntegration GET"), named.clone()).await?;
     let edit = Form::new("integration", "Edit integration", &operation("UpdateIntegration PATCH"));
-    page.settings(
-        "Integration request",
-        edit.with(named).fields(fields(api.protocol)).editing(&integration),
-    );
+    let edit = edit.with(named).fields(fields(api.protocol)).editing(&integration);
+    page.settings("Integration request", edit);
     link_responses(page, api, &integration);
     Ok(())
 }

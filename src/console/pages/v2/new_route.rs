@@ -39,11 +39,8 @@ fn create(kind: &str, path: &str, input: Value) -> Call {
 
 /// The call that has a route answer the client.
 pub(super) fn response() -> Call {
-    create(
-        "RouteResponse",
-        "routes/{routeId}/routeresponses",
-        json!({"routeResponseKey": "$default"}),
-    )
+    let input = json!({"routeResponseKey": "$default"});
+    create("RouteResponse", "routes/{routeId}/routeresponses", input)
 }
 
 fn calls(protocol: Protocol, mut input: Value, functions: &Functions) -> Result<Vec<Call>> {
@@ -68,11 +65,8 @@ fn calls(protocol: Protocol, mut input: Value, functions: &Functions) -> Result<
                 "templateSelectionExpression": r"\$default",
                 "responseTemplates": {"$default": take(&mut input, "answer").str("")},
             });
-            let answer = create(
-                "IntegrationResponse",
-                "integrations/{integrationId}/integrationresponses",
-                answer,
-            );
+            let path = "integrations/{integrationId}/integrationresponses";
+            let answer = create("IntegrationResponse", path, answer);
             further.push(answer.after("integrationId", "{integrationId}"));
         }
     }

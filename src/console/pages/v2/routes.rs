@@ -20,12 +20,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
             Text("Authorization", "authorizationType"),
             Id("Target", "target"),
         ];
-        page.plain(view::list(
-            visit,
-            &columns,
-            all,
-            "No routes yet. Create one, then deploy the API.",
-        ));
+        page.list(&columns, all, "No routes yet. Create one, then deploy the API.");
         return Ok(page);
     }
     let route = visit.get(&api.operation("GetRoute GET ~/routes/{routeId}")).await?;
@@ -109,11 +104,8 @@ async fn response(page: &mut Page<'_>, api: &Api<'_>) -> Result<()> {
             (form.with(json!({"routeResponseId": response["routeResponseId"]})), "is")
         }
         None => {
-            let form = Form::new(
-                "two-way",
-                "Enable two-way communication",
-                &operation("UpdateRoute PATCH", ""),
-            );
+            let update = operation("UpdateRoute PATCH", "");
+            let form = Form::new("two-way", "Enable two-way communication", &update);
             let form = form.with(json!({"routeResponseSelectionExpression": "$default"}));
             (form.plan(|call| Ok(vec![call, new_route::response()])), "is not")
         }
