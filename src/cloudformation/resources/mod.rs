@@ -1,4 +1,4 @@
-//! The resource types: a folder a service, a file a type.
+//! The resource types: a folder for each service, and a file for each type that needs code.
 
 mod apigateway;
 mod apigatewayv2;

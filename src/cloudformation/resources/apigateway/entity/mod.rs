@@ -54,6 +54,18 @@ pub(crate) trait Entity: 'static {
     }
 }
 
+/// The row of a type that is only a [`Kind`], without steps of its own.
+macro_rules! usual {
+    ($kind:expr) => {{
+        struct Usual;
+        impl Entity for Usual {
+            const KIND: &Kind = &$kind;
+        }
+        row::<Usual>()
+    }};
+}
+pub(crate) use usual;
+
 impl<E: Entity> Handler for E {
     const NAME: &str = E::KIND.name;
     const PROPERTIES: &str = E::KIND.properties;
