@@ -32,8 +32,10 @@ pub(crate) trait Handler: 'static {
     async fn create(step: &Step<'_>) -> Result<(), Error>;
 
     /// Changes it in place. After a failed update, any part of `old` may never have been applied.
-    /// A new ID means that it has been replaced.
-    async fn update(step: &Step<'_>, old: &Value) -> Result<(), Error>;
+    /// A new ID means that it has been replaced. The default is for types with nothing to change.
+    async fn update(_: &Step<'_>, _old: &Value) -> Result<(), Error> {
+        Ok(())
+    }
 
     /// Deletes it, also if it is half made. The error that it is not there counts as success.
     async fn delete(step: &Step<'_>) -> Result<(), Error>;

@@ -46,10 +46,8 @@ impl Entity for RestApi {
         if changes.contains("Version") {
             set_version(step, "before").await?;
         }
-        if ["Body", "BodyS3Location", "Mode", "Parameters"]
-            .iter()
-            .any(|name| changes.contains(name))
-        {
+        let of_import = ["Body", "BodyS3Location", "Mode", "Parameters"];
+        if of_import.iter().any(|name| changes.contains(name)) {
             import(step, mode(step)).await?;
         } else if changes.iter().any(uncovers) {
             // What a property no longer says, the document may.
@@ -122,11 +120,8 @@ fn patch(patch: &mut Patch<'_>) {
     patch.replace("endpointConfiguration/types/0=EDGE");
     if let Some((_, new)) = patch.change("endpointConfiguration") {
         let usual = json!(if new["types"][0] == "PRIVATE" { "dualstack" } else { "ipv4" });
-        patch.push(
-            "replace",
-            "endpointConfiguration/ipAddressType",
-            new.get("ipAddressType").unwrap_or(&usual),
-        );
+        let kind = new.get("ipAddressType").unwrap_or(&usual);
+        patch.push("replace", "endpointConfiguration/ipAddressType", kind);
     }
     patch.values("endpointConfiguration/vpcEndpointIds");
     let Some((old, new)) = patch.change("binaryMediaTypes") else { return };

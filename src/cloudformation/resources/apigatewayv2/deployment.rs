@@ -43,10 +43,8 @@ impl Entity for Deployment {
                 Request::new("GET", path_of(step, "/v2/apis/{ApiId}/deployments/{Before}"));
             // No call takes a stage's only deployment away: that one goes with the API.
             let Some(earlier) = if_found(step.read(earlier).await)? else { return Ok(()) };
-            step.change(
-                stage(step, "PATCH").json(&json!({"deploymentId": earlier["deploymentId"]})),
-            )
-            .await?;
+            let input = json!({"deploymentId": earlier["deploymentId"]});
+            step.change(stage(step, "PATCH").json(&input)).await?;
         }
         Self::KIND.delete(step).await
     }

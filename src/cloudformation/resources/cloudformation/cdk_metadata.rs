@@ -1,7 +1,5 @@
 //! `AWS::CDK::Metadata`: the CDK's note of its version, which makes nothing at AWS either.
 
-use serde_json::Value;
-
 use crate::handler::{Handler, Step};
 use crate::stack::last_part;
 use turnpike_control::wire::Error;
@@ -14,10 +12,6 @@ impl Handler for Metadata {
 
     async fn create(step: &Step<'_>) -> Result<(), Error> {
         step.made(last_part(&step.context.stack.arn));
-        Ok(())
-    }
-
-    async fn update(_: &Step<'_>, _: &Value) -> Result<(), Error> {
         Ok(())
     }
 

@@ -60,10 +60,6 @@ impl Handler for WaitCondition {
         Ok(())
     }
 
-    async fn update(_: &Step<'_>, _: &Value) -> Result<(), Error> {
-        Ok(())
-    }
-
     async fn delete(_: &Step<'_>) -> Result<(), Error> {
         Ok(())
     }

@@ -1,7 +1,5 @@
 //! `AWS::CloudFormation::WaitConditionHandle`: the URL that signals are put to.
 
-use serde_json::Value;
-
 use crate::handler::{Handler, Step};
 use crate::signals::Mailbox;
 use turnpike_control::wire::Error;
@@ -17,10 +15,6 @@ impl Handler for WaitConditionHandle {
             Mailbox::new(step.context.stacks, step.context.stack.id(), &step.token("mailbox"));
         step.context.commit(mailbox.open()?).await?;
         step.made(mailbox.url);
-        Ok(())
-    }
-
-    async fn update(_: &Step<'_>, _: &Value) -> Result<(), Error> {
         Ok(())
     }
 

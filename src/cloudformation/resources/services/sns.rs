@@ -71,13 +71,8 @@ impl Handler for Topic {
 
     async fn update(step: &Step<'_>, old: &Value) -> Result<(), Error> {
         for (name, value) in members(&changed_attributes(old, &step.properties, DEFAULTS)) {
-            call(
-                step,
-                "SetTopicAttributes",
-                json!({"AttributeName": name, "AttributeValue": value}),
-            )
-            .change(step)
-            .await?;
+            let input = json!({"AttributeName": name, "AttributeValue": value});
+            call(step, "SetTopicAttributes", input).change(step).await?;
         }
         update(step, old, parts).await?;
         subscribe(step, old).await
@@ -120,9 +115,8 @@ async fn find(
 ) -> Result<Option<Value>, Error> {
     let mut page = Value::Null;
     for _ in 0..MAX_PAGES {
-        page = call(step, action, pick(&page, "NextToken")).read(step).await?
-            [format!("{action}Result")]
-        .clone();
+        let response = call(step, action, pick(&page, "NextToken")).read(step).await?;
+        page = response[format!("{action}Result")].clone();
         let found = items(&page[list]).iter().find(|item| is_wanted(item));
         if found.is_some() || page["NextToken"].is_null() {
             return Ok(found.cloned());

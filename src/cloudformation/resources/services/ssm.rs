@@ -32,10 +32,8 @@ impl Handler for Parameter {
             .unwrap_or_else(|| format!("CFN-{}", step.generated_name(128)));
         let input = json!({"Name": name, "Tags": tag_list(&tags::of(&step.properties))});
         step.change(call("PutParameter", &merged(input, &pick(&step.properties, MEMBERS)))).await?;
-        step.set(
-            "Arn",
-            step.context.stacks.arn("ssm", &format!("parameter/{}", name.trim_start_matches('/'))),
-        );
+        let resource = format!("parameter/{}", name.trim_start_matches('/'));
+        step.set("Arn", step.context.stacks.arn("ssm", &resource));
         set_attributes(step, &step.properties, "Type Value");
         step.made(name);
         Ok(())
@@ -53,10 +51,8 @@ impl Handler for Parameter {
     async fn read(step: &Step<'_>) -> Result<Option<Value>, Error> {
         let filter = json!({"ParameterFilters": [{"Key": "Name", "Values": [step.id()]}]});
         let found = step.read(call("DescribeParameters", &filter)).await?;
-        let mut actual = shown(
-            &item_with(&found["Parameters"], "Name", &step.id())?,
-            "AllowedPattern Description Type",
-        );
+        let parameter = item_with(&found["Parameters"], "Name", &step.id())?;
+        let mut actual = shown(&parameter, "AllowedPattern Description Type");
         let found = step.read(call("GetParameters", &json!({"Names": [step.id()]}))).await?;
         actual["Value"] = found["Parameters"][0]["Value"].clone();
         let found = step.read(tagging(step, "ListTagsForResource", json!({}))).await?;

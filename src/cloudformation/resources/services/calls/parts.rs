@@ -53,11 +53,8 @@ pub(crate) fn converge<'a>(step: &'a Step<'_>, old: Vec<Part>, new: Vec<Part>) -
         for part in new.into_iter().filter(|part| !present.contains(&part.set.identity())) {
             part.set.change(step).await?;
         }
-        for unset in old
-            .into_iter()
-            .filter_map(|part| part.unset)
-            .filter(|unset| !kept.contains(&unset.identity()))
-        {
+        let removals = old.into_iter().filter_map(|part| part.unset);
+        for unset in removals.filter(|unset| !kept.contains(&unset.identity())) {
             remove(step, unset).await?;
         }
         Ok(())

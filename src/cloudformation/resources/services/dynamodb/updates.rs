@@ -33,10 +33,8 @@ fn stream(wanted: &Value) -> Value {
 }
 
 fn encryption(wanted: &Value) -> Value {
-    merged(
-        json!({"Enabled": wanted["SSEEnabled"] == true}),
-        &pick(wanted, "KMSMasterKeyId SSEType"),
-    )
+    let input = json!({"Enabled": wanted["SSEEnabled"] == true});
+    merged(input, &pick(wanted, "KMSMasterKeyId SSEType"))
 }
 
 /// The properties that the description of a table tells.
@@ -69,12 +67,8 @@ pub(super) fn between(table: &Value, old: &Value, new: &Value) -> Result<Vec<Val
         billing["GlobalSecondaryIndexUpdates"] = resized.into();
     }
     let mut all = Vec::from_iter(Some(billing).filter(|input| *input != json!({})));
-    all.extend(
-        ["DeletionProtectionEnabled", "TableClass"]
-            .into_iter()
-            .filter(is_due)
-            .map(|name| pick(new, name)),
-    );
+    let due = ["DeletionProtectionEnabled", "TableClass"].into_iter().filter(is_due);
+    all.extend(due.map(|name| pick(new, name)));
     if old[STREAM] != new[STREAM] && stream(&now[STREAM]) != stream(&new[STREAM]) {
         all.extend(now[STREAM].is_object().then(|| json!({STREAM: stream(&Value::Null)})));
         all.extend(new.get(STREAM).map(|wanted| json!({STREAM: stream(wanted)})));
@@ -149,12 +143,9 @@ fn refuse_other_keys(table: &Value, new: &Value) -> Result<(), Error> {
         namesake(&table[list], index).map(|it| layout(&it) == layout(index))
     };
     let is_retyped = |attribute: &Value| {
-        item_with(
-            &table["AttributeDefinitions"],
-            "AttributeName",
-            text(&attribute["AttributeName"]),
-        )
-        .is_ok_and(|it| it != *attribute)
+        let name = text(&attribute["AttributeName"]);
+        item_with(&table["AttributeDefinitions"], "AttributeName", name)
+            .is_ok_and(|it| it != *attribute)
     };
     let local = items(&new[LOCAL_INDEXES]);
     let what = if items(&new[INDEXES]).iter().any(|index| is_same(INDEXES, index) == Some(false)) {

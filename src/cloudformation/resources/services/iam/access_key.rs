@@ -16,21 +16,11 @@ impl Handler for AccessKey {
     const ATTRIBUTES: &str = "Id SecretAccessKey";
 
     async fn create(step: &Step<'_>) -> Result<(), Error> {
-        step.made(
-            step.create(call("CreateAccessKey", &pick(&step.properties, "UserName")), "accesskeys")
-                .await?,
-        );
+        let request = call("CreateAccessKey", &pick(&step.properties, "UserName"));
+        step.made(step.create(request, "accesskeys").await?);
         // The secret of a key can't be had once it is inactive.
-        let secret = async || {
-            Ok(step
-                .context
-                .stacks
-                .control
-                .iam
-                .credentials(&step.id(), None)?
-                .secret_access_key
-                .into())
-        };
+        let iam = &step.context.stacks.control.iam;
+        let secret = async || Ok(iam.credentials(&step.id(), None)?.secret_access_key.into());
         step.set("SecretAccessKey", step.remember("secret", secret).await?);
         step.hide("SecretAccessKey");
         step.set("Id", step.id());
@@ -47,10 +37,8 @@ impl Handler for AccessKey {
 
     async fn read(step: &Step<'_>) -> Result<Option<Value>, Error> {
         let found = get(step, call("ListAccessKeys", &pick(&step.properties, "UserName"))).await?;
-        Ok(Some(shown(
-            &item_with(&found["AccessKeyMetadata"], "AccessKeyId", &step.id())?,
-            "Status",
-        )))
+        let key = item_with(&found["AccessKeyMetadata"], "AccessKeyId", &step.id())?;
+        Ok(Some(shown(&key, "Status")))
     }
 }
 

@@ -42,11 +42,8 @@ impl Holder {
     /// Creates the step's resource, with what all kinds have beside `input`.
     pub(super) async fn create(step: &Step<'_>, name: String, input: Value) -> Result<(), Error> {
         let holder = Self { name, ..Self::of(step) };
-        step.change(holder.call(
-            "Create*",
-            merged(input, &pick(&step.properties, "Path PermissionsBoundary Tags")),
-        ))
-        .await?;
+        let input = merged(input, &pick(&step.properties, "Path PermissionsBoundary Tags"));
+        step.change(holder.call("Create*", input)).await?;
         step.made(holder.name);
         Self::set_arn(step);
         Ok(())
@@ -54,14 +51,8 @@ impl Holder {
 
     pub(super) fn set_arn(step: &Step<'_>) {
         let Self { kind, name } = Self::of(step);
-        step.set(
-            "Arn",
-            step.context.stacks.control.iam.arn(
-                &kind.to_lowercase(),
-                path(&step.properties),
-                &name,
-            ),
-        );
+        let iam = &step.context.stacks.control.iam;
+        step.set("Arn", iam.arn(&kind.to_lowercase(), path(&step.properties), &name));
     }
 
     /// A call about it. A star in the action stands for its kind.
@@ -78,10 +69,8 @@ impl Holder {
     /// `policy` has a `PolicyName` and a `PolicyDocument`.
     pub(super) fn inline(&self, policy: &Value) -> Part {
         let named = pick(policy, "PolicyName");
-        let whole = merged(
-            json!({"PolicyDocument": in_current_version(&policy["PolicyDocument"])}),
-            &named,
-        );
+        let document = in_current_version(&policy["PolicyDocument"]);
+        let whole = merged(json!({"PolicyDocument": document}), &named);
         Part::new(self.call("Put*Policy", whole), self.call("Delete*Policy", named))
     }
 
@@ -101,13 +90,8 @@ impl Holder {
     pub(super) fn policies(step: &Step<'_>, properties: &Value) -> Vec<Part> {
         let holder = Self::of(step);
         let inline = items(&properties["Policies"]).iter().map(|policy| holder.inline(policy));
-        inline
-            .chain(
-                items(&properties["ManagedPolicyArns"])
-                    .iter()
-                    .map(|arn| holder.attachment(text(arn))),
-            )
-            .collect()
+        let arns = items(&properties["ManagedPolicyArns"]).iter();
+        inline.chain(arns.map(|arn| holder.attachment(text(arn)))).collect()
     }
 
     /// `Tags`, `PermissionsBoundary` and `Path`.

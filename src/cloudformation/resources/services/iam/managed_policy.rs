@@ -42,11 +42,8 @@ impl Handler for ManagedPolicy {
             step.change(about(step, "CreatePolicyVersion", input)).await?;
         }
         update(step, old, parts).await?;
-        set_attributes(
-            step,
-            &get(step, about(step, "GetPolicy", json!({}))).await?["Policy"],
-            Self::ATTRIBUTES,
-        );
+        let found = get(step, about(step, "GetPolicy", json!({}))).await?;
+        set_attributes(step, &found["Policy"], Self::ATTRIBUTES);
         Ok(())
     }
 

@@ -22,11 +22,8 @@ impl Handler for OidcProvider {
         let mut input = pick(&step.properties, "Tags ThumbprintList Url");
         input["ClientIDList"] = step.properties["ClientIdList"].clone();
         step.change(call("CreateOpenIDConnectProvider", &input)).await?;
-        step.made(step.context.stacks.control.iam.arn(
-            OpenIdProvider::KIND,
-            "/",
-            OpenIdProvider::name_of(step.text("Url")),
-        ));
+        let name = OpenIdProvider::name_of(step.text("Url"));
+        step.made(step.context.stacks.control.iam.arn(OpenIdProvider::KIND, "/", name));
         step.set("Arn", step.id());
         Ok(())
     }

@@ -94,10 +94,8 @@ async fn refuse_taken(step: &Step<'_>, old: &Value) -> Result<(), Error> {
     for holder in Holder::named_in(new).iter().filter(|holder| !has(old, holder, new)) {
         let found = document_at_first(step, holder, new).await?;
         if !found.is_null() && (old.is_null() || found != new["PolicyDocument"]) {
-            return Err(exists_already(
-                step,
-                &format!("{}|{}", step.text("PolicyName"), holder.name),
-            ));
+            let name = format!("{}|{}", step.text("PolicyName"), holder.name);
+            return Err(exists_already(step, &name));
         }
     }
     Ok(())

@@ -27,10 +27,8 @@ impl Handler for ServiceLinkedRole {
     }
 
     async fn update(step: &Step<'_>, _: &Value) -> Result<(), Error> {
-        step.change(
-            Holder::of(step).call("UpdateRole", json!({"Description": step.text("Description")})),
-        )
-        .await
+        let input = json!({"Description": step.text("Description")});
+        step.change(Holder::of(step).call("UpdateRole", input)).await
     }
 
     async fn delete(step: &Step<'_>) -> Result<(), Error> {

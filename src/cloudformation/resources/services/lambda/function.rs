@@ -44,10 +44,8 @@ impl Handler for Function {
             && runtime != UNKNOWN
             && inline_code::package(runtime, "").is_none()
         {
-            Err(refusal(
-                declared,
-                "ZipFile can only be used when Runtime is set to either of nodejs or python",
-            ))
+            let why = "ZipFile can only be used when Runtime is set to either of nodejs or python";
+            Err(refusal(declared, why))
         } else {
             Ok(())
         }
@@ -57,11 +55,8 @@ impl Handler for Function {
         let (name, properties) = (name(step, "FunctionName", 64), &step.properties);
         let input =
             json!({"FunctionName": name, "Code": code(properties), "Tags": tags::of(properties)});
-        step.change(
-            Request::new("POST", "/2015-03-31/functions")
-                .json(&merged(configuration(properties), &input)),
-        )
-        .await?;
+        let input = merged(configuration(properties), &input);
+        step.change(Request::new("POST", "/2015-03-31/functions").json(&input)).await?;
         step.set("Arn", step.context.stacks.arn("lambda", &format!("function:{name}")));
         step.set("SnapStartResponse.ApplyOn", "None");
         step.set("SnapStartResponse.OptimizationStatus", "Off");
@@ -134,10 +129,8 @@ fn later_parts(step: &Step<'_>, properties: &Value) -> Vec<Part> {
         Part::new(Request::new("PUT", &path).json(&input), Request::new("DELETE", path))
     });
     let runtime = properties.get("RuntimeManagementConfig").map(|config| {
-        let put = Request::new(
-            "PUT",
-            format!("/2021-07-20/functions/{function}/runtime-management-config"),
-        );
+        let path = format!("/2021-07-20/functions/{function}/runtime-management-config");
+        let put = Request::new("PUT", path);
         Part::new(put.clone().json(config), put.json(&json!({"UpdateRuntimeOn": "Auto"})))
     });
     concurrency.into_iter().chain(runtime).collect()

@@ -31,10 +31,6 @@ impl Handler for Permission {
         Ok(())
     }
 
-    async fn update(_: &Step<'_>, _: &Value) -> Result<(), Error> {
-        Ok(())
-    }
-
     async fn delete(step: &Step<'_>) -> Result<(), Error> {
         change(step, call("DELETE", step.text("FunctionName"), &format!("/policy/{}", step.id())))
             .await

@@ -45,10 +45,6 @@ impl Handler for Version {
         Ok(())
     }
 
-    async fn update(_: &Step<'_>, _: &Value) -> Result<(), Error> {
-        Ok(())
-    }
-
     async fn delete(step: &Step<'_>) -> Result<(), Error> {
         let resources = step.context.stacks.store.resources(&step.context.stack)?;
         let mut all = resources.into_values().filter_map(|it| it.current).chain([step.instance()]);

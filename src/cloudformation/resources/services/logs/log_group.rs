@@ -66,13 +66,9 @@ fn parts(step: &Step<'_>, properties: &Value) -> Vec<Part> {
         )
     });
     parts.extend(properties.get("RetentionInDays").map(|days| {
-        Part::new(
-            call(
-                "PutRetentionPolicy",
-                &json!({"logGroupName": step.id(), "retentionInDays": days}),
-            ),
-            call("DeleteRetentionPolicy", &json!({"logGroupName": step.id()})),
-        )
+        let input = json!({"logGroupName": step.id(), "retentionInDays": days});
+        let delete = call("DeleteRetentionPolicy", &json!({"logGroupName": step.id()}));
+        Part::new(call("PutRetentionPolicy", &input), delete)
     }));
     parts
 }

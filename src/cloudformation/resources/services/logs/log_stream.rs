@@ -20,10 +20,6 @@ impl Handler for LogStream {
         Ok(())
     }
 
-    async fn update(_: &Step<'_>, _: &Value) -> Result<(), Error> {
-        Ok(())
-    }
-
     async fn delete(step: &Step<'_>) -> Result<(), Error> {
         step.change(call("DeleteLogStream", &named(step, &step.id()))).await
     }

@@ -58,10 +58,8 @@ impl Handler for Bucket {
             (Address::new(step, &name), &step.context.stacks.control.settings.region);
         let place = (region != "us-east-1")
             .then(|| xml("CreateBucketConfiguration", &json!({"LocationConstraint": region})));
-        bucket
-            .call("PUT", "", "CreateBucket", &place.unwrap_or_default())
-            .create(step, &name, probe(&bucket))
-            .await?;
+        let creation = bucket.call("PUT", "", "CreateBucket", &place.unwrap_or_default());
+        creation.create(step, &name, probe(&bucket)).await?;
         step.set("Arn", bucket.arn);
         step.set("DomainName", format!("{name}.s3.amazonaws.com"));
         step.set("DualStackDomainName", format!("{name}.s3.dualstack.{region}.amazonaws.com"));
@@ -76,11 +74,8 @@ impl Handler for Bucket {
     }
 
     async fn delete(step: &Step<'_>) -> Result<(), Error> {
-        Address::new(step, &step.id())
-            .call("DELETE", "", "DeleteBucket", "")
-            .change(step)
-            .await
-            .map(drop)
+        let bucket = Address::new(step, &step.id());
+        bucket.call("DELETE", "", "DeleteBucket", "").change(step).await.map(drop)
     }
 }
 

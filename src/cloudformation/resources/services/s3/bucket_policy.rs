@@ -35,12 +35,8 @@ impl Handler for BucketPolicy {
 }
 
 fn call(step: &Step<'_>, verb: &str, body: &str) -> Operation {
-    Address::new(step, step.text("Bucket")).call(
-        &verb.to_uppercase(),
-        "policy",
-        &format!("{verb}BucketPolicy"),
-        body,
-    )
+    let bucket = Address::new(step, step.text("Bucket"));
+    bucket.call(&verb.to_uppercase(), "policy", &format!("{verb}BucketPolicy"), body)
 }
 
 fn put(step: &Step<'_>) -> Operation {
