@@ -6,11 +6,11 @@ use anyhow::{Context, ensure};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::block_on;
 use super::endpoint::Admin;
 use super::output::{self, Output, Progress, table};
 use super::remote::encoded;
 use turnpike_audit::{Expected, files_in};
+use turnpike_model::json::items;
 
 /// Show who has changed what, and who was refused; the newest first.
 #[derive(Args)]
@@ -57,10 +57,10 @@ struct Verify {
     output: Output,
 }
 
-pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     match &arguments.command {
-        Some(Command::Verify(arguments)) => block_on(verify(arguments)),
-        None => block_on(list(arguments)),
+        Some(Command::Verify(arguments)) => verify(arguments).await,
+        None => list(arguments).await,
     }
 }
 
@@ -79,21 +79,16 @@ async fn list(arguments: &Arguments) -> anyhow::Result<()> {
         (json!({"LookupAttributes": attributes.collect::<Value>()}), Vec::new());
     loop {
         let page = remote.operation("CloudTrail_20131101.LookupEvents", &input).await?;
-        events.extend(page["Events"].as_array().into_iter().flatten().cloned());
+        events.extend(items(&page["Events"]).iter().cloned());
         input["NextToken"] = page["NextToken"].clone();
         if events.len() >= arguments.limit || input["NextToken"].is_null() {
             break;
         }
     }
     events.truncate(arguments.limit);
-    match arguments.output {
-        Output::Json => output::json(&events.iter().map(record).collect::<Value>())?,
-        Output::Table => output::say(table(
-            &["TIME", "WHO", "FROM", "OPERATION", "RESULT", "CHANGED"],
-            &events.iter().map(row).collect::<Vec<_>>(),
-        )),
-    }
-    Ok(())
+    let head = ["TIME", "WHO", "FROM", "OPERATION", "RESULT", "CHANGED"];
+    let rows: Vec<_> = events.iter().map(row).collect();
+    arguments.output.print(&events.iter().map(record).collect::<Value>(), table(&head, &rows))
 }
 
 fn record(event: &Value) -> Value {
@@ -102,11 +97,7 @@ fn record(event: &Value) -> Value {
 
 fn row(event: &Value) -> Vec<String> {
     let record = record(event);
-    let changed = event["Resources"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(|it| it["ResourceName"].as_str());
+    let changed = items(&event["Resources"]).iter().filter_map(|it| it["ResourceName"].as_str());
     let cells = [
         &record["eventTime"],
         &event["Username"],
@@ -125,10 +116,8 @@ async fn verify(Verify { directory, bucket, admin, output }: &Verify) -> anyhow:
     let folder =
         directory.canonicalize()?.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let bucket = bucket.as_ref().unwrap_or(&folder);
-    let expected = admin
-        .remote()?
-        .call("GET", &format!("/_turnpike/digests/{}", encoded(bucket)), None)
-        .await?;
+    let target = format!("/_turnpike/digests/{}", encoded(bucket));
+    let expected = admin.remote()?.call("GET", &target, None).await?;
     let expected: Expected = serde_json::from_value(expected)?;
     ensure!(
         !expected.is_empty(),
@@ -138,15 +127,10 @@ async fn verify(Verify { directory, bucket, admin, output }: &Verify) -> anyhow:
     let report = turnpike_audit::verify(directory, files, expected, move |report| {
         progress.show(format!("{} of {all} files", report.digests + report.logs))
     });
-    if *output == Output::Json {
-        output::json(&report)?;
-    } else {
-        let problems = report.problems.iter().map(|(file, problem)| format!("{file} {problem}"));
-        output::say(output::lines(problems.chain([format!(
-            "{} digests and {} logs are as they were written",
-            report.digests, report.logs
-        )])));
-    }
+    let problems = report.problems.iter().map(|(file, problem)| format!("{file} {problem}"));
+    let intact =
+        format!("{} digests and {} logs are as they were written", report.digests, report.logs);
+    output.print(&report, output::lines(problems.chain([intact])))?;
     ensure!(report.problems.is_empty(), "{} files can't be trusted", report.problems.len());
     Ok(())
 }

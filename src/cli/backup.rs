@@ -20,6 +20,7 @@ use turnpike_cluster::backup::{self, Summary};
 
 use super::output::{self, Progress};
 use super::remote::{Remote, STATUS};
+use turnpike_model::json::items;
 
 const BACKUP: &str = "/_turnpike/cluster/backup";
 const RESTORE: &str = "/_turnpike/cluster/restore";
@@ -74,7 +75,8 @@ pub(super) fn verify(file: &Path) -> anyhow::Result<Value> {
 /// Restores a backup that was verified here, and is verified again by the node.
 pub(super) async fn restore(remote: &Remote, file: &Path) -> anyhow::Result<Value> {
     let unusable = || format!("{} can't be restored", file.display());
-    let mut input = Hashed::new(File::open(file).with_context(unusable)?);
+    let input = File::open(file).with_context(unusable)?;
+    let mut input = Hashed { input, hash: digest::Context::new(&SHA256) };
     let summary = backup::verify(&mut input).with_context(unusable)?;
     let hash = hex::encode(input.hash.finish().as_ref());
     // Asked before all of it is sent.
@@ -106,11 +108,8 @@ async fn watch(remote: &Remote, summary: &Summary, sent: &AtomicU64) -> std::con
         tokio::time::sleep(LOOK).await;
         let sent = sent.load(Ordering::Relaxed);
         if sent < summary.bytes {
-            progress.show(format!(
-                "sent {} of {}",
-                output::size(sent),
-                output::size(summary.bytes)
-            ));
+            let all = output::size(summary.bytes);
+            progress.show(format!("sent {} of {all}", output::size(sent)));
         } else if let Ok(status) = remote.call("GET", STATUS, None).await {
             let (restored, all) = (&status["node"]["documents"], summary.header.documents);
             progress.show(format!("restored {restored} of {all} documents"));
@@ -123,8 +122,7 @@ fn pieces(file: File, sent: Arc<AtomicU64>) -> impl Stream<Item = io::Result<Byt
         let sent = Arc::clone(&sent);
         async move {
             let mut piece = vec![0; PIECE];
-            let read = file.read(&mut piece);
-            match read {
+            match file.read(&mut piece) {
                 Ok(0) => None,
                 Ok(count) => {
                     piece.truncate(count);
@@ -194,7 +192,7 @@ pub(super) fn restored(answer: &Value) -> String {
             "\nthe packages of its functions are not in the backup, as an earlier release made it: upload their code again",
         );
     }
-    let missing = answer["missing_encryption_keys"].as_array().into_iter().flatten();
+    let missing = items(&answer["missing_encryption_keys"]).iter();
     let missing: Vec<&str> = missing.filter_map(Value::as_str).collect();
     if !missing.is_empty() {
         told.push_str(&format!(
@@ -209,9 +207,7 @@ pub(super) fn restored(answer: &Value) -> String {
              need new keys",
         );
     }
-    let behind = ["lagging", "absent"]
-        .iter()
-        .flat_map(|name| answer[*name].as_array().into_iter().flatten());
+    let behind = ["lagging", "absent"].iter().flat_map(|name| items(&answer[*name]).iter());
     let behind: Vec<String> = behind.map(Value::to_string).collect();
     if !behind.is_empty() {
         told.push_str(&format!(
@@ -226,12 +222,6 @@ pub(super) fn restored(answer: &Value) -> String {
 struct Hashed<R> {
     input: R,
     hash: digest::Context,
-}
-
-impl<R> Hashed<R> {
-    fn new(input: R) -> Self {
-        Self { input, hash: digest::Context::new(&SHA256) }
-    }
 }
 
 impl<R: Read> Read for Hashed<R> {
@@ -251,11 +241,8 @@ struct Begun {
 impl Begun {
     fn create(target: &Path) -> io::Result<Self> {
         let name = target.file_name().ok_or_else(|| io::Error::other("it names no file"))?;
-        let path = target.with_file_name(format!(
-            ".{}.{}.part",
-            name.to_string_lossy(),
-            std::process::id()
-        ));
+        let name = format!(".{}.{}.part", name.to_string_lossy(), std::process::id());
+        let path = target.with_file_name(name);
         // For its owner alone: it holds what the cluster keeps to itself.
         let _ = fs::remove_file(&path);
         let file = OpenOptions::new().create_new(true).write(true).mode(0o600).open(&path)?;

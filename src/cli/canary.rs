@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::apis::find_any;
 use super::endpoint::Admin;
@@ -13,6 +13,7 @@ use super::feed::Feed;
 use super::output::{self, Output};
 use super::remote::{Remote, encoded};
 use super::{block_on, canary_view};
+use turnpike_model::json::without_nulls;
 
 /// Pause between two polls of a node that offers no feed.
 const POLL: Duration = Duration::from_secs(2);
@@ -176,11 +177,7 @@ async fn watch(remote: &Remote, stage: &Stage, once: bool, output: Output) -> an
 }
 
 fn show(standing: &Value, output: Output) -> anyhow::Result<()> {
-    match output {
-        Output::Json => output::json(standing)?,
-        Output::Table => output::say(canary_view::text(standing)),
-    }
-    Ok(())
+    output.print(standing, canary_view::text(standing))
 }
 
 async fn place(remote: &Remote, Stage { api, stage }: &Stage) -> anyhow::Result<String> {
@@ -191,39 +188,28 @@ async fn place(remote: &Remote, Stage { api, stage }: &Stage) -> anyhow::Result<
 impl Start {
     /// The document that begins the rollout. Nodes have the defaults, and check the values.
     fn document(&self) -> Value {
-        let mut document = Map::new();
-        document.insert("deploymentId".to_owned(), json!(self.deployment));
-        let settings = [
-            ("steps", &self.steps),
-            ("hold", &self.hold),
-            ("interval", &self.interval),
-            ("maxErrorRate", &self.max_error_rate),
-            ("maxClientErrorRate", &self.max_client_error_rate),
-            ("maxIntegrationErrorRate", &self.max_integration_error_rate),
-            ("maxP50", &self.max_p50),
-            ("maxP90", &self.max_p90),
-            ("maxP95", &self.max_p95),
-            ("maxP99", &self.max_p99),
-            ("webhook", &self.webhook),
-        ];
-        let given = settings.into_iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
-        document.extend(given.map(|(name, value)| (name.to_owned(), json!(value))));
-        if let Some(count) = self.min_requests {
-            document.insert("minRequests".to_owned(), json!(count));
-        }
-        if let Some(chosen) = self.on_failure {
-            let chosen = if matches!(chosen, OnFailure::Pause) { "pause" } else { "rollback" };
-            document.insert("onFailure".to_owned(), json!(chosen));
-        }
-        if !self.watch.is_empty() {
-            document.insert("watch".to_owned(), json!(self.watch));
-        }
-        if !self.variable.is_empty() {
-            let variables = self.variable.iter().cloned();
-            let variables: Map<_, _> =
-                variables.map(|(name, value)| (name, value.into())).collect();
-            document.insert("stageVariableOverrides".to_owned(), variables.into());
-        }
-        document.into()
+        let variables: Value = self.variable.iter().cloned().collect();
+        let on_failure = self.on_failure.map(|it| match it {
+            OnFailure::Rollback => "rollback",
+            OnFailure::Pause => "pause",
+        });
+        without_nulls(json!({
+            "deploymentId": self.deployment,
+            "steps": self.steps,
+            "hold": self.hold,
+            "interval": self.interval,
+            "maxErrorRate": self.max_error_rate,
+            "maxClientErrorRate": self.max_client_error_rate,
+            "maxIntegrationErrorRate": self.max_integration_error_rate,
+            "maxP50": self.max_p50,
+            "maxP90": self.max_p90,
+            "maxP95": self.max_p95,
+            "maxP99": self.max_p99,
+            "webhook": self.webhook,
+            "minRequests": self.min_requests,
+            "onFailure": on_failure,
+            "watch": (!self.watch.is_empty()).then_some(&self.watch),
+            "stageVariableOverrides": (!self.variable.is_empty()).then_some(variables),
+        }))
     }
 }

@@ -7,10 +7,11 @@ use serde_json::{Value, json};
 use turnpike_cluster::{MAX_VALIDITY, Repaired};
 
 use super::endpoint::Admin;
-use super::output::{self, Output};
+use super::output::Output;
 use super::remote::{Remote, STATUS};
-use super::{backup, block_on, cluster_status, drain, encryption, members};
+use super::{backup, cluster_status, drain, encryption, members};
 use turnpike_identity::sigv4;
+use turnpike_model::json::text;
 
 /// Show and change the members of a cluster; back up and restore its documents.
 #[derive(Args)]
@@ -126,100 +127,74 @@ enum Command {
     },
 }
 
-pub(super) fn run(arguments: Arguments) -> anyhow::Result<()> {
-    block_on(carry_out(arguments))
-}
-
-async fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
-    if let Command::Repair { data } = &arguments.command {
-        return repair(data, arguments.output);
-    }
-    let remote = || arguments.admin.remote();
-    let answer = match &arguments.command {
-        Command::Status { .. } => remote()?.call("GET", STATUS, None).await?,
+pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let (remote, output) = (|| arguments.admin.remote(), arguments.output);
+    let (response, describe): (Value, fn(&Value) -> String) = match &arguments.command {
+        Command::Status { check } => {
+            let status = remote()?.call("GET", STATUS, None).await?;
+            output.print(&status, cluster_status::table(&status))?;
+            return if *check { cluster_status::check(&status) } else { Ok(()) };
+        }
         Command::Token { valid_minutes } => {
             let asked = json!({"validSeconds": valid_minutes * 60});
-            remote()?.call("POST", "/_turnpike/cluster/token", Some(asked)).await?
+            let made = remote()?.call("POST", "/_turnpike/cluster/token", Some(asked)).await?;
+            return output.print(&made, text(&made["token"]));
         }
-        Command::Rekey => remote()?.call("POST", "/_turnpike/cluster/rekey", None).await?,
-        Command::Promote { node } => change(&remote()?, node, "promote").await?,
-        Command::Remove { node } => change(&remote()?, node, "remove").await?,
-        Command::Leave { when_stopped, undo } => leave(&remote()?, *when_stopped, *undo).await?,
+        Command::Rekey => {
+            (remote()?.call("POST", "/_turnpike/cluster/rekey", None).await?, encryption::rekeyed)
+        }
+        Command::Promote { node } => {
+            return change(&arguments, node, "promote", "has a vote").await;
+        }
+        Command::Remove { node } => {
+            return change(&arguments, node, "remove", "is no longer a member").await;
+        }
+        Command::Leave { when_stopped, undo } => {
+            (leave(&remote()?, *when_stopped, *undo).await?, left)
+        }
         Command::Drain { node, over_seconds, undo } => {
             let remote = remote()?;
             let node = members::find(&remote, node).await?;
             match undo {
-                true => drain::undo(&remote, node).await?,
-                false => drain::make(&remote, node, *over_seconds).await?,
+                true => (drain::undo(&remote, node).await?, drain::told),
+                false => (drain::make(&remote, node, *over_seconds).await?, drain::told),
             }
         }
-        Command::Backup { file, force } => backup::make(&remote()?, file, *force).await?,
-        Command::Verify { file } => backup::verify(file)?,
-        Command::Restore { file } => backup::restore(&remote()?, file).await?,
-        Command::Repair { .. } => Value::Null,
+        Command::Backup { file, force } => {
+            (backup::make(&remote()?, file, *force).await?, backup::table)
+        }
+        Command::Verify { file } => (backup::verify(file)?, backup::table),
+        Command::Restore { file } => (backup::restore(&remote()?, file).await?, backup::restored),
+        Command::Repair { data } => return repair(data, output),
     };
-    match (arguments.output, &arguments.command) {
-        (Output::Json, _) => output::json(&answer)?,
-        (Output::Table, Command::Status { .. }) => output::say(cluster_status::table(&answer)),
-        (Output::Table, Command::Token { .. }) => {
-            output::say(answer["token"].as_str().unwrap_or_default())
-        }
-        (Output::Table, Command::Promote { .. }) => {
-            output::say(format!("node {} has a vote", answer["node"]))
-        }
-        (Output::Table, Command::Remove { .. }) => {
-            output::say(format!("node {} is no longer a member", answer["node"]))
-        }
-        (Output::Table, Command::Rekey) => output::say(encryption::rekeyed(&answer)),
-        (Output::Table, Command::Leave { .. }) => output::say(left(&answer)),
-        (Output::Table, Command::Drain { .. }) => output::say(drain::told(&answer)),
-        (Output::Table, Command::Backup { .. } | Command::Verify { .. }) => {
-            output::say(backup::table(&answer))
-        }
-        (Output::Table, Command::Restore { .. }) => output::say(backup::restored(&answer)),
-        (Output::Table, Command::Repair { .. }) => {}
-    }
-    match arguments.command {
-        Command::Status { check: true } => cluster_status::check(&answer),
-        _ => Ok(()),
-    }
+    output.print(&response, describe(&response))
 }
 
 /// Needs no other node: the one that is repaired is down, and the others need not be up.
 fn repair(data: &Path, output: Output) -> anyhow::Result<()> {
     let Repaired { aside, node, has_secret } = turnpike_cluster::repair(data)?;
-    match output {
-        Output::Json => output::json(&json!({"aside": aside, "node": node}))?,
-        Output::Table => {
-            let (was, remove) = match node {
-                Some(node) => (format!("node {node}"), format!("turnpike cluster remove {node}")),
-                None => (
-                    "a node whose number can't be read".to_owned(),
-                    "turnpike cluster remove N".to_owned(),
-                ),
-            };
-            let secret = if has_secret { "; the cluster's secret stays here" } else { "" };
-            output::say(format!("moved the damaged store of {was} to {}{secret}", aside.display()));
-            output::say(format!(
-                "next, start it again: turnpike serve --data {} --join ADDRESS …",
-                data.display()
-            ));
-            output::say(
-                "it joins under a new number, and takes its former place once it has everything",
-            );
-            output::say(format!(
-                "if its address is another one now, let the others forget the old one: {remove}"
-            ));
-        }
-    }
-    Ok(())
+    let was =
+        node.map_or("a node whose number can't be read".to_owned(), |it| format!("node {it}"));
+    let number = node.map_or("N".to_owned(), |it| it.to_string());
+    let secret = if has_secret { "; the cluster's secret stays here" } else { "" };
+    let text = format!(
+        "moved the damaged store of {was} to {}{secret}\n\
+         next, start it again: turnpike serve --data {} --join ADDRESS …\n\
+         it joins under a new number, and takes its former place once it has everything\n\
+         if its address is another one now, let the others forget the old one: \
+         turnpike cluster remove {number}",
+        aside.display(),
+        data.display()
+    );
+    output.print(&json!({"aside": aside, "node": node}), text)
 }
 
 /// Changes the membership of a node.
-async fn change(remote: &Remote, node: &str, action: &str) -> anyhow::Result<Value> {
-    let node = members::find(remote, node).await?;
+async fn change(arguments: &Arguments, node: &str, action: &str, done: &str) -> anyhow::Result<()> {
+    let remote = arguments.admin.remote()?;
+    let node = members::find(&remote, node).await?;
     remote.call("POST", &format!("/_turnpike/cluster/members/{node}/{action}"), None).await?;
-    Ok(json!({ "node": node }))
+    arguments.output.print(&json!({ "node": node }), format!("node {node} {done}"))
 }
 
 /// Has the node that is asked leave; it answers when it has, however long its drains take.

@@ -9,6 +9,7 @@ use super::secrets::{Place, Secrets};
 use super::settings_file::{self, SettingsFile};
 use super::unflagged::Unflagged;
 use super::{serve, settings};
+use turnpike_model::json::written;
 
 /// What is shown of a secret.
 const MASK: &str = "********";
@@ -60,17 +61,10 @@ pub(super) fn run(
     }
     let mut settings = flagged(matches, file);
     settings.extend(unflagged(&serve.secrets(file), file)?);
-    match output {
-        Output::Json => {
-            let settings: Vec<Value> = settings.iter().map(Setting::members).collect();
-            output::json(&json!({ "settings": settings }))?;
-        }
-        Output::Table => {
-            let rows: Vec<Vec<String>> = settings.iter().map(Setting::row).collect();
-            output::say(output::table(&["SETTING", "VALUE", "SOURCE"], &rows));
-        }
-    }
-    Ok(())
+    let members: Vec<Value> = settings.iter().map(Setting::members).collect();
+    let rows: Vec<Vec<String>> = settings.iter().map(Setting::row).collect();
+    let table = output::table(&["SETTING", "VALUE", "SOURCE"], &rows);
+    output.print(&json!({ "settings": members }), table)
 }
 
 /// The settings that are flags.
@@ -123,11 +117,10 @@ impl Setting {
     }
 
     fn row(&self) -> Vec<String> {
-        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let value = match &self.value {
             Value::Null => "-".to_owned(),
-            Value::Array(values) => values.iter().map(text).collect::<Vec<_>>().join(","),
-            value => text(value),
+            Value::Array(values) => values.iter().map(written).collect::<Vec<_>>().join(","),
+            value => written(value),
         };
         let source = match &self.place {
             Some(place) => format!("{} {place}", self.source),

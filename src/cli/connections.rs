@@ -1,12 +1,11 @@
 //! `turnpike connections`: the WebSocket connections of a stage, wherever they are.
 
-use std::io::Read;
+use std::io;
 
 use clap::{Args, Subcommand};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 
-use super::block_on;
 use super::endpoint::Gateway;
 use super::output::{self, Output};
 use super::remote::{Refused, Remote, encoded};
@@ -92,76 +91,52 @@ struct Audience {
     all: bool,
 }
 
-pub(super) fn run(arguments: Arguments) -> anyhow::Result<()> {
-    block_on(carry_out(arguments))
-}
-
-async fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
-    let words = words(&arguments);
-    talk(arguments).await.map_err(|error| {
-        match error.downcast_ref::<Refused>().map(|refused| refused.status) {
-            Some(StatusCode::GONE) => error.context(words.gone),
-            Some(StatusCode::FORBIDDEN) => error.context(words.forbidden),
-            _ => error,
-        }
-    })
-}
-
-/// What refusals mean that say little by themselves.
-struct Words {
-    gone: String,
-    forbidden: String,
-}
-
-fn words(Arguments { api, stage, command, .. }: &Arguments) -> Words {
+pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let Err(error) = talk(&arguments).await else { return Ok(()) };
+    let Arguments { api, stage, command, .. } = &arguments;
     let id = match command {
         Some(Sub::Show { id } | Sub::Close { id }) => id,
         Some(Sub::Send { audience, .. }) => audience.to.as_deref().unwrap_or_default(),
         None => "",
     };
-    Words {
-        gone: format!(
-            "there is no connection {id} to stage {stage} of API {api}, or none any more"
-        ),
-        forbidden: format!(
+    // These refusals say little by themselves.
+    let meaning = match error.downcast_ref::<Refused>().map(|refused| refused.status) {
+        Some(StatusCode::GONE) => {
+            format!("there is no connection {id} to stage {stage} of API {api}, or none any more")
+        }
+        Some(StatusCode::FORBIDDEN) => format!(
             "is {api} a WebSocket API, is its stage {stage} deployed, and are the credentials right?"
         ),
-    }
+        _ => return Err(error),
+    };
+    Err(error.context(meaning))
 }
 
-async fn talk(arguments: Arguments) -> anyhow::Result<()> {
+async fn talk(arguments: &Arguments) -> anyhow::Result<()> {
     let remote = arguments.gateway.remote()?;
     let stage =
         format!("/_aws/execute-api/{}/{}", encoded(&arguments.api), encoded(&arguments.stage));
-    let connection = |id: &str| format!("{stage}/@connections/{}", encoded(id));
-    let (answer, said) = match &arguments.command {
+    let output = arguments.output;
+    match &arguments.command {
         None => {
             let answer = list(&remote, &stage, &arguments.filter).await?;
-            let said = table(&answer);
-            (answer, said)
+            output.print(&answer, table(&answer))
         }
         Some(Sub::Show { id }) => {
             let target = format!("{stage}/@connections?connectionId={}", encoded(id));
             let answer = remote.call("GET", &target, None).await?["connections"][0].take();
-            let said = details(&answer);
-            (answer, said)
+            output.print(&answer, details(&answer))
         }
         Some(Sub::Send { message, audience }) => {
             let target = audience.target(&stage);
             let answer = remote.send_document("POST", &target, read(message)?.into_bytes()).await?;
-            let said = sent(&answer);
-            (answer, said)
+            output.print(&answer, sent(&answer))
         }
         Some(Sub::Close { id }) => {
-            remote.call("DELETE", &connection(id), None).await?;
-            (json!({}), format!("closed {id}"))
+            remote.call("DELETE", &format!("{stage}/@connections/{}", encoded(id)), None).await?;
+            output.print(&json!({}), format!("closed {id}"))
         }
-    };
-    match arguments.output {
-        Output::Json => output::json(&answer)?,
-        Output::Table => output::say(said),
     }
-    Ok(())
 }
 
 impl Audience {
@@ -176,12 +151,7 @@ impl Audience {
 }
 
 fn read(message: &str) -> anyhow::Result<String> {
-    let mut text = message.to_owned();
-    if message == "-" {
-        text.clear();
-        std::io::stdin().read_to_string(&mut text)?;
-    }
-    Ok(text)
+    Ok(if message == "-" { io::read_to_string(io::stdin())? } else { message.to_owned() })
 }
 
 /// All connections that are wanted, page after page.

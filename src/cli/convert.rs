@@ -8,11 +8,11 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::apis::{ApiType, find_typed};
-use super::block_on;
 use super::endpoint::Admin;
 use super::import::dry;
 use super::output::{self, Output};
 use super::remote::{Remote, encoded};
+use turnpike_model::json::text;
 
 /// Make an HTTP API from a REST API, or a REST API from an HTTP API.
 ///
@@ -41,11 +41,7 @@ pub(super) struct Arguments {
     output: Output,
 }
 
-pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    block_on(carry_out(arguments))
-}
-
-async fn carry_out(arguments: &Arguments) -> anyhow::Result<()> {
+pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let remote = arguments.admin.remote()?;
     let (from, source) = find_typed(&remote, &arguments.api).await?;
     let (kind, word) = match from {
@@ -68,7 +64,9 @@ async fn carry_out(arguments: &Arguments) -> anyhow::Result<()> {
         output::json(&answer)?;
         return made.map(drop);
     }
-    let row = |finding: &Value| ["effect", "place", "what"].map(|it| text(&finding[it])).to_vec();
+    let row = |finding: &Value| {
+        ["effect", "place", "what"].map(|it| text(&finding[it]).to_owned()).to_vec()
+    };
     let rows: Vec<_> = findings.as_array().into_iter().flatten().map(row).collect();
     output::say(output::table(&["EFFECT", "PLACE", "WHAT"], &rows));
     output::say(match made? {
@@ -119,8 +117,4 @@ async fn make(
         tagged.with_context(|| format!("the API was made as {id}, but without its tags"))?;
     }
     Ok(Some(id.to_owned()))
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }

@@ -7,10 +7,10 @@ use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
 use super::apis::find_any;
-use super::block_on;
 use super::endpoint::Admin;
 use super::output::{self, Output};
 use super::remote::encoded;
+use turnpike_model::json::written;
 
 const TIME: &[BorrowedFormatItem<'static>] =
     format_description!("[year]-[month]-[day] [hour]:[minute] UTC");
@@ -52,42 +52,28 @@ pub(super) struct Rollback {
     admin: Admin,
 }
 
-pub(super) fn show(arguments: History) -> anyhow::Result<()> {
-    block_on(async {
-        let remote = arguments.admin.remote()?;
-        let api = encoded(&find_any(&remote, &arguments.api).await?);
-        let target = match arguments.diff.as_slice() {
-            [from, to] => {
-                format!("/_turnpike/deployments/{api}?from={}&to={}", encoded(from), encoded(to))
-            }
-            _ => format!("/_turnpike/deployments/{api}/{}", encoded(&arguments.stage)),
-        };
-        let answer = remote.call("GET", &target, None).await?;
-        match arguments.output {
-            Output::Json => output::json(&answer)?,
-            Output::Table if arguments.diff.is_empty() => output::say(history(&answer)),
-            Output::Table => output::say(differences(&answer)),
+pub(super) async fn show(arguments: History) -> anyhow::Result<()> {
+    let remote = arguments.admin.remote()?;
+    let api = encoded(&find_any(&remote, &arguments.api).await?);
+    let target = match arguments.diff.as_slice() {
+        [from, to] => {
+            format!("/_turnpike/deployments/{api}?from={}&to={}", encoded(from), encoded(to))
         }
-        Ok(())
-    })
+        _ => format!("/_turnpike/deployments/{api}/{}", encoded(&arguments.stage)),
+    };
+    let answer = remote.call("GET", &target, None).await?;
+    let describe = if arguments.diff.is_empty() { history } else { differences };
+    arguments.output.print(&answer, describe(&answer))
 }
 
-pub(super) fn roll_back(arguments: Rollback) -> anyhow::Result<()> {
-    block_on(async {
-        let remote = arguments.admin.remote()?;
-        let api = encoded(&find_any(&remote, &arguments.api).await?);
-        let target = format!("/_turnpike/deployments/{api}/{}/rollback", encoded(&arguments.stage));
-        let asked = arguments.to.map_or_else(|| json!({}), |id| json!({ "deploymentId": id }));
-        let answer = remote.call("POST", &target, Some(asked)).await?;
-        match arguments.output {
-            Output::Json => output::json(&answer)?,
-            Output::Table => {
-                let id = answer["deploymentId"].as_str().unwrap_or_default();
-                output::say(format!("{} serves deployment {id}", arguments.stage));
-            }
-        }
-        Ok(())
-    })
+pub(super) async fn roll_back(arguments: Rollback) -> anyhow::Result<()> {
+    let remote = arguments.admin.remote()?;
+    let api = encoded(&find_any(&remote, &arguments.api).await?);
+    let target = format!("/_turnpike/deployments/{api}/{}/rollback", encoded(&arguments.stage));
+    let asked = arguments.to.map_or_else(|| json!({}), |id| json!({ "deploymentId": id }));
+    let answer = remote.call("POST", &target, Some(asked)).await?;
+    let id = answer["deploymentId"].as_str().unwrap_or_default();
+    arguments.output.print(&answer, format!("{} serves deployment {id}", arguments.stage))
 }
 
 fn history(answer: &Value) -> String {
@@ -126,11 +112,7 @@ fn differences(answer: &Value) -> String {
 
 /// A value in one line, shortened.
 fn value(value: Option<&Value>) -> String {
-    let text = match value {
-        None => return "nothing".to_owned(),
-        Some(Value::String(text)) => text.clone(),
-        Some(value) => value.to_string(),
-    };
+    let text = value.map_or("nothing".to_owned(), written);
     match text.char_indices().nth(MAX_SHOWN) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,

@@ -4,8 +4,8 @@ use clap::Args;
 
 use super::apis::find_typed;
 use super::endpoint::Admin;
+use super::output;
 use super::remote::encoded;
-use super::{block_on, output};
 
 /// A link is good for a week at most, as all presigned URLs.
 const MAX_MINUTES: i64 = 7 * 24 * 60;
@@ -27,16 +27,13 @@ pub(super) struct Arguments {
     admin: Admin,
 }
 
-pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    block_on(async {
-        let remote = arguments.admin.remote()?;
-        let (kind, api) = find_typed(&remote, &arguments.api).await?;
-        // So that a wrong name is told here, and not in the browser.
-        let stage = encoded(&arguments.stage);
-        remote.call("GET", &format!("{}/stages/{stage}", kind.path(&api)), None).await?;
-        output::say(
-            remote.presigned(&format!("/docs/{api}/{stage}"), arguments.valid_minutes * 60),
-        );
-        Ok(())
-    })
+pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let remote = arguments.admin.remote()?;
+    let (kind, api) = find_typed(&remote, &arguments.api).await?;
+    // So that a wrong name is told here, and not in the browser.
+    let stage = encoded(&arguments.stage);
+    remote.call("GET", &format!("{}/stages/{stage}", kind.path(&api)), None).await?;
+    let link = remote.presigned(&format!("/docs/{api}/{stage}"), arguments.valid_minutes * 60);
+    output::say(link);
+    Ok(())
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use turnpike_model::json::text;
+use turnpike_model::json::{items, text};
 
 /// What came of a change of the key, in words.
 pub(super) fn rekeyed(answer: &Value) -> String {
@@ -11,8 +11,7 @@ pub(super) fn rekeyed(answer: &Value) -> String {
         Some(true) => format!("the cluster's secrets need the encryption key {key} from now on"),
         _ => format!("nothing had to be changed: the newest encryption key is {key}"),
     };
-    let absent: Vec<String> =
-        answer["absent"].as_array().into_iter().flatten().map(Value::to_string).collect();
+    let absent: Vec<String> = items(&answer["absent"]).iter().map(Value::to_string).collect();
     if absent.is_empty() {
         return told;
     }
@@ -35,7 +34,7 @@ pub(super) fn state(encryption: &Value) -> Option<String> {
             format!("secrets need the encryption key {key}, which this node does not have")
         }
         Some("waiting") => {
-            let lacking = encryption["lacking"].as_array().into_iter().flatten();
+            let lacking = items(&encryption["lacking"]).iter();
             let lacking: Vec<String> =
                 lacking.map(|one| format!("node {}: {}", one["node"], text(&one["why"]))).collect();
             let why = if lacking.is_empty() { "the leader".to_owned() } else { lacking.join("; ") };

@@ -6,8 +6,9 @@ use serde_json::{Value, json};
 
 use super::apis::find_typed;
 use super::endpoint::Admin;
+use super::output;
 use super::remote::{Remote, encoded};
-use super::{block_on, output};
+use turnpike_model::json::written;
 
 /// Show why a request was answered as it was: what each phase decided, and how long it took.
 ///
@@ -42,20 +43,18 @@ enum Output {
     Json,
 }
 
-pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    block_on(async {
-        let remote = arguments.admin.remote()?;
-        if let Some(place) = &arguments.allow {
-            return allow(&remote, place, arguments.valid_minutes).await;
-        }
-        let request = encoded(arguments.request.as_deref().unwrap_or_default());
-        let told = remote.call("GET", &format!("/_turnpike/requests/{request}"), None).await?;
-        match arguments.output {
-            Output::Json => output::json(&told)?,
-            Output::Text => output::say(&text(&told)),
-        }
-        Ok(())
-    })
+pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let remote = arguments.admin.remote()?;
+    if let Some(place) = &arguments.allow {
+        return allow(&remote, place, arguments.valid_minutes).await;
+    }
+    let request = encoded(arguments.request.as_deref().unwrap_or_default());
+    let told = remote.call("GET", &format!("/_turnpike/requests/{request}"), None).await?;
+    match arguments.output {
+        Output::Json => output::json(&told)?,
+        Output::Text => output::say(&text(&told)),
+    }
+    Ok(())
 }
 
 async fn allow(remote: &Remote, place: &str, minutes: i64) -> anyhow::Result<()> {
@@ -75,29 +74,29 @@ async fn allow(remote: &Remote, place: &str, minutes: i64) -> anyhow::Result<()>
 /// The trace, for people.
 fn text(told: &Value) -> String {
     let trace = &told["story"];
-    let part = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let mut lines = vec![format!(
         "{} {} on {}/{} ({}), node {}: {} in {} µs",
-        part(&trace["verb"]),
-        part(&trace["path"]),
-        part(&trace["api"]),
-        part(&trace["stage"]),
-        part(&trace["side"]),
+        written(&trace["verb"]),
+        written(&trace["path"]),
+        written(&trace["api"]),
+        written(&trace["stage"]),
+        written(&trace["side"]),
         told["node"],
         trace["status"],
         trace["tookMicros"],
     )];
     if let Some(refusal) = trace["refusal"].as_object() {
-        let (kind, reason) = (part(&refusal["responseType"]), part(&refusal["reason"]));
+        let (kind, reason) = (written(&refusal["responseType"]), written(&refusal["reason"]));
         lines.push(format!("refused, {kind}: {reason}"));
     }
     lines.push(String::new());
     for step in trace["phases"].as_array().into_iter().flatten() {
         let took = format!("{} µs", step["tookMicros"]);
-        lines.push(format!("{:<22} {took:>10}  {}", part(&step["phase"]), part(&step["decision"])));
+        let (phase, decision) = (written(&step["phase"]), written(&step["decision"]));
+        lines.push(format!("{phase:<22} {took:>10}  {decision}"));
     }
     lines.push(String::new());
-    for entry in trace["log"].as_array().into_iter().flatten().map(part) {
+    for entry in trace["log"].as_array().into_iter().flatten().map(written) {
         // Bodies have line breaks. The indentation keeps their lines from passing as log entries.
         let indented = |(at, line)| format!("{}{line}", if at == 0 { "" } else { "  " });
         lines.extend(entry.lines().enumerate().map(indented));

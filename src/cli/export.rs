@@ -7,8 +7,8 @@ use clap::{Args, ValueEnum};
 
 use super::apis::{ApiType, find_typed};
 use super::endpoint::Admin;
+use super::output;
 use super::remote::encoded;
-use super::{block_on, output};
 use turnpike_services::openapi::export::Extensions;
 
 /// Write what a stage serves as an OpenAPI document.
@@ -48,11 +48,7 @@ enum Format {
     Swagger,
 }
 
-pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    block_on(carry_out(arguments))
-}
-
-async fn carry_out(arguments: &Arguments) -> anyhow::Result<()> {
+pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let remote = arguments.admin.remote()?;
     let (kind, api) = find_typed(&remote, &arguments.api).await?;
     let export = match kind {

@@ -7,8 +7,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::endpoint::Admin;
+use super::output;
 use super::remote::encoded;
-use super::{block_on, output};
 
 /// Show what functions print.
 #[derive(Args)]
@@ -28,18 +28,15 @@ enum Command {
     },
 }
 
-pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    block_on(async {
-        let remote = arguments.admin.remote()?;
-        let Command::Log { function } = &arguments.command;
-        let told = remote
-            .call("GET", &format!("/_turnpike/functions/{}/log", encoded(function)), None)
-            .await?;
-        for line in told["lines"].as_array().into_iter().flatten() {
-            output::say(shown(line)?);
-        }
-        Ok(())
-    })
+pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let remote = arguments.admin.remote()?;
+    let Command::Log { function } = &arguments.command;
+    let target = format!("/_turnpike/functions/{}/log", encoded(function));
+    let told = remote.call("GET", &target, None).await?;
+    for line in told["lines"].as_array().into_iter().flatten() {
+        output::say(shown(line)?);
+    }
+    Ok(())
 }
 
 fn shown(line: &Value) -> anyhow::Result<String> {

@@ -9,12 +9,12 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
 use super::apis::ApiType;
-use super::block_on;
 use super::endpoint::Admin;
 use super::output::{self, Output};
 use super::remote::Remote;
 use turnpike_control::text_file;
 use turnpike_control::wire::MAX_BODY;
+use turnpike_model::json::{items, text};
 use turnpike_services::openapi;
 
 /// Create an API from an OpenAPI document, or update the one that has the document's title.
@@ -97,10 +97,6 @@ fn word(choice: impl ValueEnum) -> String {
     choice.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }
 
-pub(super) fn run(arguments: Arguments) -> anyhow::Result<()> {
-    block_on(carry_out(arguments))
-}
-
 /// The call that imports a document.
 struct Import {
     /// The id of the API that it changes; none if it makes one.
@@ -110,7 +106,7 @@ struct Import {
     body: Vec<u8>,
 }
 
-async fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
+pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let document = read(&arguments)?;
     let remote = arguments.admin.remote()?;
     let title = openapi::title(&document);
@@ -296,13 +292,12 @@ fn ask() -> anyhow::Result<bool> {
 /// What would change, for people: a line each, with a sign before it.
 fn difference(planned: &Value, known: Option<&str>) -> String {
     let name = planned["name"].as_str().unwrap_or_default();
-    let changes: Vec<&Value> = planned["changes"].as_array().into_iter().flatten().collect();
+    let changes = items(&planned["changes"]);
     let head = match known {
         Some(id) if changes.is_empty() => format!("{name} ({id}) is as the document says"),
         Some(id) => format!("{name} ({id}) changes:"),
         None => format!("{name} is new:"),
     };
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut lines = vec![head];
     for change in changes {
         let sign = match change["change"].as_str() {
@@ -312,11 +307,8 @@ fn difference(planned: &Value, known: Option<&str>) -> String {
         };
         lines.push(format!("  {sign} {} {}", text(&change["kind"]), text(&change["name"])));
     }
-    for warning in planned["warnings"].as_array().into_iter().flatten() {
-        lines.push(format!("  ! {}", text(warning)));
-    }
-    for ignored in planned["importInfo"].as_array().into_iter().flatten() {
-        lines.push(format!("  i {}", text(ignored)));
+    for (sign, list) in [('!', "warnings"), ('i', "importInfo")] {
+        lines.extend(items(&planned[list]).iter().map(|it| format!("  {sign} {}", text(it))));
     }
     output::lines(lines)
 }

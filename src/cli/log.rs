@@ -37,12 +37,8 @@ pub(super) fn start(default: &str) {
             return unlogged(panic);
         }
         let place = panic.location().map(ToString::to_string).unwrap_or_default();
-        let what = panic
-            .payload_as_str()
-            .unwrap_or("of an unknown kind")
-            .lines()
-            .collect::<Vec<_>>()
-            .join(" ");
+        let what = panic.payload_as_str().unwrap_or("of an unknown kind");
+        let what = what.lines().collect::<Vec<_>>().join(" ");
         let thread = std::thread::current().name().unwrap_or_default().to_owned();
         match std::backtrace::Backtrace::capture() {
             trace if trace.status() == std::backtrace::BacktraceStatus::Captured => {

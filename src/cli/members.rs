@@ -7,6 +7,7 @@ use anyhow::bail;
 use serde_json::Value;
 
 use super::remote::{Remote, STATUS};
+use turnpike_model::json::items;
 
 /// The number of the member that is meant. Only names are looked up.
 pub(super) async fn find(remote: &Remote, name: &str) -> anyhow::Result<u64> {
@@ -19,10 +20,8 @@ pub(super) async fn find(remote: &Remote, name: &str) -> anyhow::Result<u64> {
 /// Finds a member by its address, with or without its port, or by the beginning of its name up to a
 /// dot. The whole name counts first.
 fn choose(name: &str, members: &Value) -> anyhow::Result<u64> {
-    let members: Vec<(u64, &str)> = members
-        .as_array()
-        .into_iter()
-        .flatten()
+    let members: Vec<(u64, &str)> = items(members)
+        .iter()
         .filter_map(|member| Some((member["id"].as_u64()?, member["address"].as_str()?)))
         .collect();
     let called = |is: fn(&str, &str) -> bool| -> Vec<u64> {

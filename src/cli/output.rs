@@ -28,6 +28,17 @@ pub(super) enum Output {
     Json,
 }
 
+impl Output {
+    /// Prints a result as JSON, or as its text for people.
+    pub(super) fn print(self, json: &impl Serialize, text: impl AsRef<str>) -> anyhow::Result<()> {
+        match self {
+            Self::Json => self::json(json)?,
+            Self::Table => say(text),
+        }
+        Ok(())
+    }
+}
+
 /// Prints one or more lines. If the reader has gone (`| head`), the command continues silently.
 pub(super) fn say(text: impl AsRef<str>) {
     write(&(printable(text.as_ref(), LAYOUT) + "\n"));
@@ -98,8 +109,7 @@ pub(super) fn mention(line: impl AsRef<str>) {
 
 /// Prints an error with its causes.
 pub(super) fn complain(error: &anyhow::Error) {
-    let causes: Vec<String> = error.chain().map(ToString::to_string).collect();
-    mention(format!("turnpike: {}", causes.join(": ")));
+    mention(format!("turnpike: {error:#}"));
 }
 
 /// What is under way, in one line that changes: on a terminal alone, and gone when it is done.

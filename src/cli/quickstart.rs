@@ -90,9 +90,11 @@ fn refuse_second(data: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Starts the pet store, on its port of the last time if there was one; returns its port.
+/// Starts the pet store, on its port of the last time if that is free; returns its port.
 fn start_backend(last_port: Option<u16>) -> anyhow::Result<u16> {
-    let backend = backend(last_port)?;
+    // The sample API names the last port.
+    let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+    let backend = last_port.map_or_else(|| bind(0), |port| bind(port).or_else(|_| bind(0)))?;
     let port = backend.local_addr()?.port();
     petstore::start(backend)?;
     Ok(port)
@@ -165,12 +167,6 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     Ok(node.run().await?)
 }
 
-/// The backend's socket; the port of the run before if it is free, since the sample API names it.
-fn backend(port: Option<u16>) -> std::io::Result<TcpListener> {
-    let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
-    port.map_or_else(|| bind(0), |port| bind(port).or_else(|_| bind(0)))
-}
-
 /// Finds the sample API, or builds it as a user would: by the control plane. Answers with its id,
 /// and whether it was there.
 async fn sample(remote: &Remote, backend_port: u16) -> anyhow::Result<(String, bool)> {
@@ -191,9 +187,8 @@ async fn sample(remote: &Remote, backend_port: u16) -> anyhow::Result<(String, b
     let (id, root) = (text(&api["id"]), text(&api["rootResourceId"]));
     let resources = format!("/restapis/{id}/resources");
     let create = async |parent: &str, part: &str| {
-        let made = remote
-            .call("POST", &format!("{resources}/{parent}"), Some(json!({"pathPart": part})))
-            .await?;
+        let body = json!({"pathPart": part});
+        let made = remote.call("POST", &format!("{resources}/{parent}"), Some(body)).await?;
         anyhow::Ok(text(&made["id"]))
     };
     let pets = create(&root, "pets").await?;
@@ -266,13 +261,12 @@ Try it, in another shell:
 /// What the last quickstart left in a directory.
 pub(super) fn read(data: &Path) -> anyhow::Result<Option<Left>> {
     let path = path(data);
+    let reading = || format!("can't read {}", path.display());
     match std::fs::read(&path) {
-        Ok(bytes) => Ok(Some(
-            serde_json::from_slice(&bytes)
-                .with_context(|| format!("can't read {}", path.display()))?,
-        )),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error).with_context(|| format!("can't read {}", path.display())),
+        bytes => {
+            Ok(Some(serde_json::from_slice(&bytes.with_context(reading)?).with_context(reading)?))
+        }
     }
 }
 

@@ -207,11 +207,8 @@ impl Kind {
 /// The flags, as a command line has them, that say what an entry says.
 pub(super) fn words(key: &str, flag: &Arg, values: &[String]) -> Vec<String> {
     if matches!(flag.get_action(), ArgAction::SetTrue) {
-        return values
-            .iter()
-            .filter(|value| *value == "true")
-            .map(|_| format!("--{key}"))
-            .collect();
+        let set = values.iter().filter(|value| *value == "true");
+        return set.map(|_| format!("--{key}")).collect();
     }
     values.iter().map(|value| format!("--{key}={value}")).collect()
 }

@@ -60,17 +60,12 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let source = read(&arguments.template)?;
     let input = test_input(arguments)?;
     let variables = input.variables().context("--parameters")?;
-    let rendered = match arguments.trace {
-        true => template_test::render(
-            &source,
-            &variables,
-            Some(&mut |step| {
-                show(&step);
-                ControlFlow::Continue(())
-            }),
-        ),
-        false => template_test::render(&source, &variables, None),
+    let mut trace = |step: Step| {
+        show(&step);
+        ControlFlow::Continue(())
     };
+    let on_step = if arguments.trace { Some(&mut trace as _) } else { None };
+    let rendered = template_test::render(&source, &variables, on_step);
     output::document(&rendered.map_err(|error| anyhow!(pointed_at(&source, &error)))?);
     Ok(())
 }

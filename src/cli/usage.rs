@@ -8,8 +8,9 @@ use time::macros::format_description;
 use time::{Date, OffsetDateTime};
 
 use super::endpoint::Admin;
+use super::output;
 use super::remote::{Remote, encoded};
-use super::{block_on, output};
+use turnpike_model::json::{items, text};
 use turnpike_observe::clock::Clock;
 
 const DATE: &[BorrowedFormatItem<'static>] = format_description!("[year]-[month]-[day]");
@@ -74,88 +75,51 @@ fn day(text: &str) -> Result<Date, String> {
     Date::parse(text, DATE).map_err(|_| "a day is written as 2026-11-25".to_owned())
 }
 
-pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
+pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let Sub::Report(report) = &arguments.command;
-    block_on(report.run())
-}
-
-impl Report {
-    async fn run(&self) -> anyhow::Result<()> {
-        let remote = self.admin.remote()?;
-        let today = OffsetDateTime::from_unix_timestamp(Clock::system().seconds())?.date();
-        let to = self.to.unwrap_or(today);
-        let from = self.from.unwrap_or(to.replace_day(1)?);
-        if to < from {
-            bail!("--from {from} is after --to {to}");
-        }
-        let mut rows = Vec::new();
-        for plan in self.plans(&remote).await? {
-            let id = plan["id"].as_str().unwrap_or_default();
-            for key in keys(&remote, id, from, to).await? {
-                rows.extend(rows_of(&plan, &key, from));
-            }
-        }
-        print(&rows, self.output)
+    let remote = report.admin.remote()?;
+    let today = OffsetDateTime::from_unix_timestamp(Clock::system().seconds())?.date();
+    let to = report.to.unwrap_or(today);
+    let from = report.from.unwrap_or(to.replace_day(1)?);
+    if to < from {
+        bail!("--from {from} is after --to {to}");
     }
-
-    async fn plans(&self, remote: &Remote) -> anyhow::Result<Vec<Value>> {
-        if let Some(plan) = &self.plan {
-            return Ok(vec![
-                remote.call("GET", &format!("/usageplans/{}", encoded(plan)), None).await?,
-            ]);
-        }
-        let mut plans = Vec::new();
-        let mut position = None;
-        loop {
-            let answer =
-                remote.call("GET", &paged("/usageplans?", position.as_deref()), None).await?;
-            plans.extend(answer["item"].as_array().cloned().unwrap_or_default());
-            position = answer["position"].as_str().map(str::to_owned);
-            if position.is_none() {
-                return Ok(plans);
-            }
+    let plans = match &report.plan {
+        Some(id) => vec![remote.call("GET", &format!("/usageplans/{}", encoded(id)), None).await?],
+        None => all(&remote, "/usageplans?", "item").await?,
+    };
+    let days = format!("startDate={}&endDate={}", from.format(DATE)?, to.format(DATE)?);
+    let mut rows = Vec::new();
+    for plan in plans {
+        // The keys that used something of the plan, with their days.
+        let target = format!("/_turnpike/usage/{}?{days}&", encoded(text(&plan["id"])));
+        for key in all(&remote, &target, "keys").await? {
+            rows.extend(rows_of(&plan, &key, from));
         }
     }
+    print(&rows, report.output)
 }
 
-fn paged(target: &str, position: Option<&str>) -> String {
-    let position =
-        position.map(|position| format!("&position={}", encoded(position))).unwrap_or_default();
-    format!("{target}limit={PAGE}{position}")
-}
-
-/// All keys that used something of a plan, with their days.
-async fn keys(remote: &Remote, plan: &str, from: Date, to: Date) -> anyhow::Result<Vec<Value>> {
-    let (from, to) = (from.format(DATE)?, to.format(DATE)?);
-    let target = format!("/_turnpike/usage/{}?startDate={from}&endDate={to}&", encoded(plan));
-    let mut keys = Vec::new();
-    let mut position = None;
+/// The items in the member `list` of all pages. `target` ends with `?` or `&`.
+async fn all(remote: &Remote, target: &str, list: &str) -> anyhow::Result<Vec<Value>> {
+    let (mut found, mut position) = (Vec::new(), String::new());
     loop {
-        let answer = remote.call("GET", &paged(&target, position.as_deref()), None).await?;
-        keys.extend(answer["keys"].as_array().cloned().unwrap_or_default());
-        position = answer["position"].as_str().map(str::to_owned);
-        if position.is_none() {
-            return Ok(keys);
-        }
+        let page = remote.call("GET", &format!("{target}limit={PAGE}{position}"), None).await?;
+        found.extend_from_slice(items(&page[list]));
+        let Some(next) = page["position"].as_str() else { return Ok(found) };
+        position = format!("&position={}", encoded(next));
     }
 }
 
 /// A key's rows: one for each day on which it used something.
 fn rows_of(plan: &Value, key: &Value, from: Date) -> Vec<[String; 10]> {
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let labels: Vec<String> = key["labels"].as_array().into_iter().flatten().map(text).collect();
-    let days = key["days"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .zip(std::iter::successors(Some(from), |day| day.next_day()));
+    let text = |value: &Value| text(value).to_owned();
+    let labels: Vec<String> = items(&key["labels"]).iter().map(text).collect();
+    let dates = std::iter::successors(Some(from), |day| day.next_day());
+    let days = items(&key["days"]).iter().zip(dates);
     let used = days.filter(|(pair, _)| pair[0].as_u64().is_some_and(|used| used > 0));
     used.map(|(pair, day)| {
-        let remaining = pair[1]
-            .as_i64()
-            .filter(|left| *left >= 0)
-            .map(|left| left.to_string())
-            .unwrap_or_default();
+        let remaining = pair[1].as_i64().filter(|left| *left >= 0);
         [
             text(&plan["id"]),
             text(&plan["name"]),
@@ -166,7 +130,7 @@ fn rows_of(plan: &Value, key: &Value, from: Date) -> Vec<[String; 10]> {
             labels.join(" "),
             day.to_string(),
             pair[0].to_string(),
-            remaining,
+            remaining.map(|left| left.to_string()).unwrap_or_default(),
         ]
     })
     .collect()

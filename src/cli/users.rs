@@ -4,7 +4,6 @@ use anyhow::bail;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::block_on;
 use super::endpoint::Admin;
 use super::output::{self, Output};
 use super::remote::Remote;
@@ -74,22 +73,15 @@ fn lifetime(text: &str) -> Result<String, String> {
     }
 }
 
-pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    block_on(arguments.run())
-}
-
 impl Arguments {
-    async fn run(&self) -> anyhow::Result<()> {
+    pub(super) async fn run(&self) -> anyhow::Result<()> {
         let remote = self.admin.remote()?.of_service("iam");
         match &self.command {
             Command::Create { name, policy, expires } => {
                 remote.iam("CreateUser", &[("UserName", name)]).await?;
                 for policy in policy {
-                    let arn = if policy.starts_with("arn:") {
-                        policy.clone()
-                    } else {
-                        format!("{OF_AWS}{policy}")
-                    };
+                    let start = if policy.starts_with("arn:") { "" } else { OF_AWS };
+                    let arn = format!("{start}{policy}");
                     let parameters = [("UserName", name.as_str()), ("PolicyArn", &arn)];
                     remote.iam("AttachUserPolicy", &parameters).await?;
                 }
@@ -130,34 +122,18 @@ impl Arguments {
 
     /// Shows a new key as a shell takes it.
     fn show_secret(&self, key: &Value) -> anyhow::Result<()> {
-        match self.output {
-            Output::Json => output::json(&shown(key))?,
-            Output::Table => {
-                output::say(format!("export AWS_ACCESS_KEY_ID='{}'", text(key, "AccessKeyId")));
-                let secret = text(key, "SecretAccessKey");
-                output::say(format!("export AWS_SECRET_ACCESS_KEY='{secret}'"));
-            }
-        }
-        Ok(())
+        let (id, secret) = (text(key, "AccessKeyId"), text(key, "SecretAccessKey"));
+        let exports =
+            format!("export AWS_ACCESS_KEY_ID='{id}'\nexport AWS_SECRET_ACCESS_KEY='{secret}'");
+        self.output.print(&shown(key), exports)
     }
 
     fn show_keys(&self, keys: &[Value]) -> anyhow::Result<()> {
-        match self.output {
-            Output::Json => {
-                let keys: Vec<Value> = keys.iter().map(shown).collect();
-                output::json(&keys)?;
-            }
-            Output::Table => {
-                let row = |key: &Value| {
-                    let cells = ["UserName", "AccessKeyId", "Status", "CreateDate", "Expiration"];
-                    cells.map(|name| text(key, name)).to_vec()
-                };
-                let rows: Vec<_> = keys.iter().map(row).collect();
-                let titles = ["USER", "ACCESS KEY", "STATUS", "CREATED", "EXPIRES"];
-                output::say(output::table(&titles, &rows));
-            }
-        }
-        Ok(())
+        let cells = ["UserName", "AccessKeyId", "Status", "CreateDate", "Expiration"];
+        let rows: Vec<_> =
+            keys.iter().map(|key| cells.map(|name| text(key, name)).to_vec()).collect();
+        let table = output::table(&["USER", "ACCESS KEY", "STATUS", "CREATED", "EXPIRES"], &rows);
+        self.output.print(&keys.iter().map(shown).collect::<Value>(), table)
     }
 }
 
@@ -217,21 +193,16 @@ async fn all(
 /// Deletes a user with everything that IAM wants to be gone first.
 async fn delete(remote: &Remote, user: &str) -> anyhow::Result<()> {
     let of_user = [("UserName", user)];
-    for (list, items, member, action, parameter) in [
-        ("ListAccessKeys", "AccessKeyMetadata", "AccessKeyId", "DeleteAccessKey", "AccessKeyId"),
-        ("ListGroupsForUser", "Groups", "GroupName", "RemoveUserFromGroup", "GroupName"),
-        (
-            "ListAttachedUserPolicies",
-            "AttachedPolicies",
-            "PolicyArn",
-            "DetachUserPolicy",
-            "PolicyArn",
-        ),
-        ("ListUserPolicies", "PolicyNames", "", "DeleteUserPolicy", "PolicyName"),
+    // `member` names an item in its list, and in the call that removes it.
+    for (list, items, action, member) in [
+        ("ListAccessKeys", "AccessKeyMetadata", "DeleteAccessKey", "AccessKeyId"),
+        ("ListGroupsForUser", "Groups", "RemoveUserFromGroup", "GroupName"),
+        ("ListAttachedUserPolicies", "AttachedPolicies", "DetachUserPolicy", "PolicyArn"),
+        ("ListUserPolicies", "PolicyNames", "DeleteUserPolicy", "PolicyName"),
     ] {
         for item in all(remote, list, items, &of_user).await? {
             let name = item.as_str().map_or_else(|| text(&item, member), str::to_owned);
-            remote.iam(action, &[("UserName", user), (parameter, &name)]).await?;
+            remote.iam(action, &[("UserName", user), (member, &name)]).await?;
         }
     }
     // Most users have none. If one stays for another reason, the next call says so.

@@ -15,9 +15,8 @@ pub(super) async fn check(config: &Config) -> Option<Finding> {
         ),
         Err(error) => {
             let error = anyhow::Error::from(error);
-            let causes: Vec<String> = error.chain().map(ToString::to_string).collect();
             let advice = "without it the node does not start: give it the key of the other nodes";
-            Finding::error(CHECK, causes.join(": "), advice)
+            Finding::error(CHECK, format!("{error:#}"), advice)
         }
     })
 }

@@ -88,15 +88,9 @@ impl Finding {
 
 pub(super) fn run(arguments: Arguments, file: Option<&SettingsFile>) -> anyhow::Result<ExitCode> {
     let findings = find(*arguments.serve, file)?;
-    match arguments.output {
-        Output::Json => {
-            output::json(&json!({ "findings": findings }))?;
-        }
-        Output::Table => {
-            let rows: Vec<Vec<String>> = findings.iter().map(Finding::row).collect();
-            output::say(output::table(&["CHECK", "STATE", "WHAT", "WHAT TO DO"], &rows));
-        }
-    }
+    let rows: Vec<Vec<String>> = findings.iter().map(Finding::row).collect();
+    let table = output::table(&["CHECK", "STATE", "WHAT", "WHAT TO DO"], &rows);
+    arguments.output.print(&json!({ "findings": findings }), table)?;
     let is_wrong = findings.iter().any(|finding| finding.state == State::Error);
     Ok(if is_wrong { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
@@ -107,9 +101,8 @@ fn find(arguments: serve::Arguments, file: Option<&SettingsFile>) -> anyhow::Res
     let config = match serve::config(arguments, &secrets) {
         Ok(config) => config,
         Err(error) => {
-            let causes: Vec<String> = error.chain().map(ToString::to_string).collect();
             let advice = "mend this first; the rest is checked then";
-            findings.insert(0, Finding::error("settings", causes.join(": "), advice));
+            findings.insert(0, Finding::error("settings", format!("{error:#}"), advice));
             return Ok(findings);
         }
     };

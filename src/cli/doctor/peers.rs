@@ -31,9 +31,8 @@ pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
             findings
         }
         Err(error) => {
-            let causes: Vec<String> = error.chain().map(ToString::to_string).collect();
             let advice = "give the root credentials (TURNPIKE_ROOT_…) and the node's own --admin";
-            vec![Finding::warning("members", causes.join(": "), advice)]
+            vec![Finding::warning("members", format!("{error:#}"), advice)]
         }
     }
 }
