@@ -52,7 +52,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let told = remote.call("GET", &format!("/_turnpike/requests/{request}"), None).await?;
     match arguments.output {
         Output::Json => output::json(&told)?,
-        Output::Text => output::say(&text(&told)),
+        Output::Text => output::say(text(&told)),
     }
     Ok(())
 }

@@ -80,7 +80,7 @@ impl Target<'_> {
             .map(|name| Statistic::parse(name))
             .collect::<Result<Vec<_>, _>>()
             .map_err(refused)?;
-        let unit = unit(&self.input)?;
+        let unit = unit(self.input)?;
         let found = self.control.metrics.points(vec![(metric.key(), window)]).await?.found;
         let point = |(time, values): (&i64, &Summary)| {
             let mut point = json!({"Timestamp": time, "Unit": values.unit.as_str()});
