@@ -153,9 +153,11 @@ impl Preparation<'_> {
     }
 
     fn transformed(&self, definition: &Definition, name: &str) -> Result<Value, Error> {
-        // Anybody who may read the template sees what transforms put into it.
+        // Anybody who may read the template sees what transforms put into it. A parent's secret is
+        // withheld only if this template declares it, because a transform may need its value.
+        let declared = &definition.template["Parameters"];
         let (secret, open): (Vec<_>, Vec<_>) =
-            definition.parameters.iter().partition(|it| it.is_secret);
+            definition.parameters.iter().partition(|it| parameters::is_secret(&declared[&it.name]));
         match name {
             INCLUDE => Ok(definition.template.clone()),
             extensions::NAME => {

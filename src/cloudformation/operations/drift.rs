@@ -111,7 +111,10 @@ async fn drift(
 ) -> Result<Option<Value>, Error> {
     let Some(current) = &resource.current else { return Ok(None) };
     let step = Step::new(context, resource, current.clone());
-    let secrets = definition.secrets_of(current);
+    // The names of properties are never secret.
+    let all = definition.secrets_of(current);
+    let each = members(&current.properties).map(|(name, _)| (name.clone(), all.of(name).clone()));
+    let secrets = Secrets::Members(each.filter(|(_, secrets)| secrets.any()).collect());
     let read = if_found((resource_type(&resource.kind)?.read)(&step).await);
     let actual = match secrets.withhold(&format!("Reading resource {}", resource.name), read)? {
         Some(None) => return Ok(None),

@@ -277,6 +277,27 @@ def test_nested_stacks_change_and_roll_back_with_their_parent(node: Node, stack:
     assert values(node, stack.delete()) == {}
 
 
+def test_a_transform_of_a_nested_stack_sees_a_value_from_the_store(
+    node: Node, stack: Stack
+) -> None:
+    client_of(node, "ssm").put_parameter(Name=f"/names/{stack.name}", Value="a,b", Type="String")
+    inner = {
+        "Transform": "AWS::LanguageExtensions",
+        "Parameters": {"Names": {"Type": "CommaDelimitedList"}},
+        "Resources": {"Fn::ForEach::Each": ["Name", ref("Names"), {"P${Name}": stored("v")}]},
+    }
+    names = {"Names": f"{{{{resolve:ssm:/names/{stack.name}}}}}"}
+    stack.create(
+        of(
+            Nested=resource(
+                "CloudFormation::Stack", TemplateURL=upload(node, inner), Parameters=names
+            )
+        )
+    )
+    made = stack.client.describe_stack_resources(StackName=stack.ids()["Nested"])["StackResources"]
+    assert {it["LogicalResourceId"] for it in made} == {"Pa", "Pb"}
+
+
 def test_a_stack_that_nests_itself_ends(node: Node, stack: Stack) -> None:
     again = resource(
         "CloudFormation::Stack", TemplateURL=ref("Url"), Parameters={"Url": ref("Url")}
