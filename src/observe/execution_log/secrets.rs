@@ -46,6 +46,8 @@ impl Secrets {
         let end: usize = rest.chars().rev().zip(control.chars().rev()).map_while(same).sum();
         let hidden = "*".repeat(rest.len() - end);
         self.insert(output, [&shown[..start], &hidden, &rest[hidden.len()..]].concat());
+        // A backend may return this part in another form of the text, such as a JSON string.
+        self.insert(&rest[..hidden.len()], hidden);
     }
 
     fn insert(&self, value: &str, shown: String) {

@@ -114,6 +114,7 @@ def test_secrets_are_masked_under_any_name(one, backend, source, variable):
         "/mapped": http(backend, "/{k}" if "path" in places else "/", requestParameters=mappings),
         "/copied": http(backend, template=f"<{variable}>"),
         "/encoded": http(backend, "/say", f"<{encoded}>"),
+        "/echoed": http(backend, "/echo", f'<"{encoded}">'),
         "/overridden": http(backend, "/say", override + "<>"),
         "/returned": http(backend, "/say", responses={"default": answer}),
     }
@@ -132,3 +133,18 @@ def test_secrets_are_masked_under_any_name(one, backend, source, variable):
         for part in [key[:12], "the-caller", base64.b64encode(secret.encode()).decode()[:16]]:
             assert part not in logged, (path, logged)
         assert path == "/mapped" or "transformations: <" in logged
+
+
+def test_ordinary_text_beside_a_secret_stays_in_the_log(one, backend):
+    template = """#set($context.responseOverride.header.X-T = "ordinary-value")
+        ordinary-text $input.params('Authorization').split(" ")[1]"""
+    answer = {"statusCode": "200", "responseTemplates": {"application/json": "$input.body"}}
+    url = serve(
+        one, {"/": {"POST": http(backend, "/say", template, responses={"default": answer})}}
+    )
+    trace = replace("/*/*/logging/dataTrace", "true")
+    one.client().update_stage(
+        restApiId=url("").split("/")[-2], stageName="prod", patchOperations=trace
+    )
+    logged = json.dumps(story(one, post(url("/"), Authorization=f"Bearer {TOKEN}")))
+    assert "ordinary-text" in logged and "ordinary-value" in logged and "the-caller" not in logged

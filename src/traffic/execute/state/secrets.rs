@@ -36,7 +36,11 @@ fn masked_head(context: &Context, found: impl Fn(&str)) -> Head {
     let sources = || authorizer.into_iter().flat_map(|authorizer| authorizer.sources.iter());
     let hide = |value: &str| {
         found(value);
-        mask(value)
+        // Templates often split off the scheme, and must find it in the masked value too.
+        match value.split_once(' ') {
+            Some((scheme @ ("Basic" | "Bearer"), token)) => format!("{scheme} {}", mask(token)),
+            _ => mask(value),
+        }
     };
     let mut head = Head { headers: Headers::default(), ..context.head().clone() };
     for (name, value) in context.head().headers.iter() {

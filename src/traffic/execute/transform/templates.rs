@@ -66,6 +66,7 @@ pub(crate) fn render<'t>(
             .render_pausing(variable, &Template::LIMITS, pause)
             .map_err(|error| error.to_string())
     };
+    let earlier = context.secrets.as_ref().and(overrides.as_ref()).map(Overrides::values);
     let rendered = evaluate(context, overrides)?;
     if let Some(known) = &context.secrets {
         // A template can encode or split a secret. Its output for masked secrets shows where.
@@ -73,7 +74,8 @@ pub(crate) fn render<'t>(
         let control = evaluate(&Rc::new(secrets::masked(context)), &mut others);
         known.add_derived(&rendered, &control.unwrap_or_default());
         let others = others.unwrap_or_default().values();
-        for (name, value) in overrides.iter().flat_map(Overrides::values) {
+        let is_new = |it: &(String, String)| !earlier.iter().flatten().any(|old| old == it);
+        for (name, value) in overrides.iter().flat_map(Overrides::values).filter(is_new) {
             let control = others.iter().find(|(other, _)| *other == name);
             let control = control.map_or("", |(_, value)| value);
             known.add_derived(&value, control);
