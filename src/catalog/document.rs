@@ -140,19 +140,20 @@ impl Document for Authorizer {
     fn guarded(&self) -> Vec<Guarded> {
         let mut all = Guarded::of_backend(self.credentials.as_ref(), Backend::of_authorizer(self));
         all.push(Guarded::setting("authorizertype", self.kind));
+        all.extend(self.uri.iter().map(|uri| Guarded::setting("authorizeruri", uri)));
         all
     }
 }
 
 impl Document for Stage {
     fn guarded(&self) -> Vec<Guarded> {
-        Guarded::of_stage(&self.served())
+        Guarded::of_stage(self.name.as_str(), &self.served())
     }
 }
 
 impl Document for http::Stage {
     fn guarded(&self) -> Vec<Guarded> {
-        Guarded::of_stage(&self.served())
+        Guarded::of_stage(self.name.as_str(), &self.served())
     }
 }
 

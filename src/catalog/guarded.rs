@@ -114,9 +114,10 @@ impl Guarded {
         Self::role_of_gateway(role).into_iter().chain(backend.map(Self::Backend)).collect()
     }
 
-    /// The variables of both sides of a stage.
-    pub(super) fn of_stage(served: &Served) -> Vec<Self> {
-        served.variable_sets().into_iter().map(Self::StageVariables).collect()
+    /// The name of a stage, and the variables of both its sides.
+    pub(super) fn of_stage(name: &str, served: &Served) -> Vec<Self> {
+        let variables = served.variable_sets().into_iter().map(Self::StageVariables);
+        variables.chain([Self::setting("stagename", name)]).collect()
     }
 
     /// The role that API Gateway assumes, if a document names one.

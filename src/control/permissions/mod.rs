@@ -30,13 +30,7 @@ impl Permissions {
         if !self.checked.lock().insert((name, value.to_owned())) {
             return Ok(());
         }
-        let (key, value, keys) =
-            (format!("apigateway:request/{name}"), value.to_owned(), Arc::clone(&own.keys));
-        let mut need = own.clone();
-        need.keys = Arc::new(move |asked: &str| match keys(asked) {
-            given if asked == key && !given.contains(&value) => vec![value.clone()],
-            given => given,
-        });
+        let need = own.clone().with_key(&format!("apigateway:request/{name}"), [value.to_owned()]);
         need.check(&self.context.caller)
     }
 

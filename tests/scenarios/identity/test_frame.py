@@ -148,6 +148,15 @@ def test_a_large_body_is_not_parsed_for_a_caller_whom_its_head_denies(
     assert forged.status in (400, 403) and b"elsewhere" not in forged.body
 
 
+def test_a_key_id_alone_does_not_show_what_its_user_may_do(node):
+    with user(node.client("iam"), "allowed", statement("apigateway:*")) as keys:
+        forged = botocore.credentials.Credentials(keys["key"], "not the secret")
+        response = signed(
+            node.admin + "/restapis", forged, "POST", b"," * 600_000, service="apigateway"
+        )
+    assert response.status == 403
+
+
 def denying(key, value, operator="ForAnyValue:StringEquals"):
     condition = {operator: {key: value}}
     return statement("apigateway:*"), statement("apigateway:*", effect="Deny", Condition=condition)
@@ -185,6 +194,17 @@ def test_conditions_see_the_settings_that_are_stored(node):
         v1.update_method(**place, httpMethod="HEAD", **patch("/operationName", "stays open"))
     with user(node.client("iam"), "keyed", rules[0], rules[2]) as keys:
         call = lambda: node.client(**keys).update_method(**closed, **patch("/apiKeyRequired", "no"))
+        refused(call, "AccessDeniedException", 403)
+    only = statement("apigateway:*", Condition={"StringEqualsIfExists": {ROUTE: "AWS_IAM"}})
+    with user(node.client("iam"), "decoy", only) as keys:
+        both = [patch("/authorizationType", it)["patchOperations"][0] for it in ("AWS_IAM", "NONE")]
+        call = lambda: node.client(**keys).update_method(**closed, patchOperations=both)
+        refused(call, "AccessDeniedException", 403)
+    with user(
+        node.client("iam"), "staged", *denying("apigateway:Request/StageName", "$default")
+    ) as keys:
+        quick = {"Name": "quick", "ProtocolType": "HTTP", "Target": "https://example.com"}
+        call = lambda: node.client("apigatewayv2", **keys).create_api(**quick)
         refused(call, "AccessDeniedException", 403)
     assert root.get_method(**closed)["authorizationType"] == "AWS_IAM"
 

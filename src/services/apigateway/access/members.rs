@@ -1,5 +1,7 @@
 //! Members of JSON documents as the values of condition keys.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use turnpike_control::wire::{Op, Operation};
@@ -18,11 +20,15 @@ pub(crate) fn texts(document: &Value, path: &str) -> Vec<String> {
     }
 }
 
-/// The texts that a patch sets at a path of members or below it.
+/// The texts that a patch sets at a path of members or below it, without those that it replaces later.
 pub(super) fn patched(patch: &[Operation], path: &str) -> Vec<String> {
     let path: Vec<&str> = path.split('/').skip(1).collect();
-    let sets = |it: &&Operation| it.op != Op::Remove && it.parts().starts_with(&path);
-    patch.iter().filter(sets).filter_map(|operation| operation.value.clone()).collect()
+    let mut last = BTreeMap::new();
+    for (at, it) in patch.iter().enumerate().filter(|(_, it)| it.parts().starts_with(&path)) {
+        // Each addition to a list counts.
+        last.insert((&it.parts, (it.op == Op::Add).then_some(at)), it);
+    }
+    last.into_values().filter(|it| it.op != Op::Remove).filter_map(|it| it.value.clone()).collect()
 }
 
 /// The value of a map's entry, whose name is looked for in any case, as names of condition keys are.
@@ -62,6 +68,7 @@ mod tests {
     #[test]
     fn a_patch_has_the_values_that_it_sets() {
         let patch = json!({"patchOperations": [
+            {"op": "replace", "path": "/name", "value": "decoy"},
             {"op": "replace", "path": "name", "value": "pets"},
             {"op": "replace", "path": "/endpoint/types/EDGE", "value": "REGIONAL"},
             {"op": "remove", "path": "/uri", "value": "x"},
