@@ -15,7 +15,7 @@ use super::bodies::{self, BODY_DEADLINE, Expected, Format};
 use super::wire::{Answer, Call, Error};
 use super::{Audited, Callers, Control, audit, request_id};
 use turnpike_iam::Caller;
-use turnpike_identity::sigv4::{BodyHash, Refusal};
+use turnpike_identity::sigv4::{BodyHash, Refusal, hex_sha256};
 
 /// Maximum size of the body of a call without a signature, in bytes: a token and a session's
 /// policies.
@@ -79,7 +79,8 @@ impl Control {
             && length.is_some_and(|length| length <= MAX_UNAUTHORIZED_BODY);
         let check = || authorize(self.claimed_caller(head)?);
         if is_small || !self.needs_identities(head) || check().is_ok() {
-            return self.bodies.read(payload, head, expected).await;
+            let verify = |body: &[u8]| self.verify(head, &hex_sha256(body));
+            return self.bodies.read_signed(payload, head, expected, verify).await;
         }
         self.discard(head, payload, expected).await?;
         check()?;

@@ -22,6 +22,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::{LocalSet, spawn_local};
 
 use super::relay::{Relayed, relay};
+use turnpike_control::bodies::Bodies;
 use turnpike_control::listener::{self, Https};
 use turnpike_control::wire::Error;
 use turnpike_http::server::{Application, Inbound};
@@ -40,6 +41,7 @@ type Factory = dyn Fn() -> LocalBoxFuture<'static, Result<Application, ()>> + Se
 pub(super) struct ControlThreads {
     threads: Arc<Mutex<Vec<Thread>>>,
     factory: Arc<Factory>,
+    bodies: Bodies,
 }
 
 struct Thread {
@@ -75,9 +77,10 @@ enum Body {
 impl ControlThreads {
     /// A pool whose threads each serve an application from `factory`.
     pub(super) fn new(
+        bodies: Bodies,
         factory: impl Fn() -> LocalBoxFuture<'static, Result<Application, ()>> + Send + Sync + 'static,
     ) -> Self {
-        Self { threads: Arc::default(), factory: Arc::new(factory) }
+        Self { threads: Arc::default(), factory: Arc::new(factory), bodies }
     }
 
     /// Serves a request on the least busy thread. Dropping the future cancels the request.
@@ -100,7 +103,9 @@ impl ControlThreads {
             reply = replied => reply,
             never = pump.then(|()| pending()) => never,
         };
-        reply.map_or_else(|| listener::respond(Error::internal().answer()), Reply::into_response)
+        let response =
+            reply.ok_or_else(Error::internal).and_then(|it| it.into_response(&self.bodies));
+        response.unwrap_or_else(|error| listener::respond(error.answer()))
     }
 
     /// The queue of the least busy thread, which is a new one if all have work.
@@ -183,9 +188,9 @@ impl Job {
 }
 
 impl Reply {
-    fn into_response(self) -> HttpResponse {
+    fn into_response(self, bodies: &Bodies) -> Result<HttpResponse, Error> {
         let body = match self.body {
-            Body::Whole(bytes) => BoxBody::new(bytes),
+            Body::Whole(bytes) => BoxBody::new(bodies.hold(bytes)?),
             Body::Stream(size, pieces) => {
                 let pieces = pieces.or(Err(io::ErrorKind::UnexpectedEof.into()));
                 match size {
@@ -199,6 +204,6 @@ impl Reply {
         if let Some(inbound) = self.inbound {
             response.extensions_mut().insert(inbound);
         }
-        response
+        Ok(response)
     }
 }

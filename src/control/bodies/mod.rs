@@ -3,7 +3,8 @@
 //! A body is charged twice: for its bytes as they arrive (`uploads`), and then for what decoding it
 //! will take (`cost`). The two have separate halves of the budget, so a call that waits for the
 //! second never waits for calls that wait for the first. A part of each half is set aside for small
-//! calls, which therefore never queue behind large ones.
+//! calls, which therefore never queue behind large ones. Responses that clients have not read yet may
+//! take another quarter of the budget.
 
 mod cost;
 #[cfg(test)]
@@ -52,12 +53,19 @@ struct Pools {
     large_uploads: Arc<Uploads>,
     small_decoding: Decoding,
     large_decoding: Decoding,
+    responses: Decoding,
 }
 
 /// Memory for decoded bodies, which is granted in order of arrival.
 struct Decoding {
     free: Arc<Semaphore>,
     permits: u32,
+}
+
+impl Decoding {
+    fn permits_for(&self, bytes: usize) -> u32 {
+        u32::try_from(bytes.div_ceil(UNIT)).unwrap_or(u32::MAX).min(self.permits)
+    }
 }
 
 /// The format and the limits of a body.
@@ -85,6 +93,13 @@ impl Expected {
 /// Memory that is charged to the budget until this is dropped.
 pub struct Reservation(OwnedSemaphorePermit);
 
+impl Reservation {
+    fn of(permit: OwnedSemaphorePermit) -> Self {
+        charged((permit.num_permits() * UNIT) as f64);
+        Self(permit)
+    }
+}
+
 impl Drop for Reservation {
     fn drop(&mut self) {
         charged(-((self.0.num_permits() * UNIT) as f64));
@@ -93,7 +108,7 @@ impl Drop for Reservation {
 
 /// A body with its memory. Work that outlives a cancelled call keeps both.
 struct Held {
-    bytes: Vec<u8>,
+    bytes: Bytes,
     _lease: Option<Lease>,
     _decoding: Option<Reservation>,
 }
@@ -118,6 +133,7 @@ impl Bodies {
             large_uploads: Uploads::new(half - small),
             small_decoding: decoding(small),
             large_decoding: decoding(half - small),
+            responses: decoding(half / 2),
         }))
     }
 
@@ -129,10 +145,34 @@ impl Bodies {
         head: &Call,
         expected: Expected,
     ) -> Result<Bytes, Error> {
+        self.read_signed(payload, head, expected, |_| Ok(())).await
+    }
+
+    /// Like [`read`](Self::read). An error about the content is reported only if `verify` accepts
+    /// the body's signature, because it shows that the caller is authorized.
+    pub(crate) async fn read_signed<E>(
+        &self,
+        payload: impl Stream<Item = Result<Bytes, E>> + Unpin,
+        head: &Call,
+        expected: Expected,
+        verify: impl FnOnce(&[u8]) -> Result<(), Error>,
+    ) -> Result<Bytes, Error> {
         let length = declared_length(head, expected.limit as u64)?.map(|length| length as usize);
         let (bytes, lease) = self.receive(payload, length, expected).await?;
-        let decoding = self.reserve(expected.format.cost(head, &bytes)?).await?;
-        Ok(Bytes::from_owner(Held { bytes, _lease: lease, _decoding: decoding }))
+        let cost = expected.format.cost(head, &bytes).or_else(|it| verify(&bytes).and(Err(it)));
+        let decoding = self.reserve(cost?).await?;
+        Ok(Bytes::from_owner(Held { bytes: bytes.into(), _lease: lease, _decoding: decoding }))
+    }
+
+    /// Charges a response until it is sent. Fails if unread responses leave no room for it.
+    pub fn hold(&self, bytes: Bytes) -> Result<Bytes, Error> {
+        if bytes.len() <= SMALL_BODY {
+            return Ok(bytes);
+        }
+        let pool = &self.0.responses;
+        let permit = Arc::clone(&pool.free).try_acquire_many_owned(pool.permits_for(bytes.len()));
+        let _decoding = Some(Reservation::of(permit.map_err(|_| exhausted())?));
+        Ok(Bytes::from_owner(Held { bytes, _lease: None, _decoding }))
     }
 
     /// Waits for memory to work on a body. A call that needs more than there is takes all of it.
@@ -142,11 +182,10 @@ impl Bodies {
             ..=SMALL_COST => &self.0.small_decoding,
             _ => &self.0.large_decoding,
         };
-        let permits = u32::try_from(bytes.div_ceil(UNIT)).unwrap_or(u32::MAX).min(pool.permits);
+        let permits = pool.permits_for(bytes);
         let granted = timeout(MAX_WAIT, Arc::clone(&pool.free).acquire_many_owned(permits)).await;
         let permit = granted.ok().and_then(Result::ok).ok_or_else(exhausted)?;
-        charged((permit.num_permits() * UNIT) as f64);
-        Ok(Some(Reservation(permit)))
+        Ok(Some(Reservation::of(permit)))
     }
 
     /// Receives a body. Memory is charged as bytes arrive, so a declared length alone takes none.

@@ -123,6 +123,7 @@ pub async fn package(control: &Control, name: &str, label: &str) -> Result<Answe
     let code = code.ok_or_else(|| Error::not_found("There is no such version."))?;
     let id: BlobId = code.sha256.parse().map_err(|_| Error::internal())?;
     let limit = s3::MAX_OBJECT as u64;
+    let _memory = control.bodies.reserve(code.size as usize).await?;
     let bytes = control
         .catalog
         .read_blob(id, limit)

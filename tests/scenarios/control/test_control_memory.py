@@ -238,3 +238,20 @@ def test_calls_that_are_larger_than_the_budget_take_turns(node):
     client.copy_object(Bucket="objects", Key="d", CopySource="objects/c")
     assert client.get_object(Bucket="objects", Key="d")["Body"].read() == content
     eventually(lambda: reserved(node) == 0, what="the release of all memory")
+
+
+def test_unread_responses_take_a_bounded_amount_of_memory(node):
+    # Each control character takes six bytes in JSON, so the response has 12 MiB.
+    template = '#set($a="\x01")#foreach($i in [1..21])#set($a="$a$a")#end$a'
+    path, body = "/_turnpike/templates/eval", json.dumps({"template": template}).encode()
+    _, headers = sign(node.admin + path, ROOT, "POST", body, service="apigateway")
+    statuses = []
+    with contextlib.ExitStack() as stack:
+        while len(statuses) < 30 and 503 not in statuses:
+            connection = http.client.HTTPConnection(node.address("admin"), timeout=60)
+            stack.callback(connection.close)
+            connection.request("POST", path, body, headers)
+            statuses.append(stack.enter_context(connection.getresponse()).status)
+        assert statuses[0] == 200 and statuses[-1] == 503
+        node.client().get_rest_apis()
+    eventually(lambda: reserved(node) == 0)
