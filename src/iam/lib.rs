@@ -1,6 +1,6 @@
 //! Who has signed a call, and what policies let that caller do.
 //!
-//! Both planes ask here. The documents are the control plane's, in `control::iam`; they are read
+//! Both planes ask here. The documents are the control plane's, in `services::iam`; they are read
 //! from the catalog when a caller is looked up, so a change counts on a node as soon as the node has
 //! it. Whoever keeps callers for longer compares [`Iam::revision`].
 
