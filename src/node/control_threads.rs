@@ -31,6 +31,12 @@ use turnpike_http::server::{Application, Inbound};
 const MAX_THREADS: usize = 4;
 /// Maximum number of requests that a thread has not started yet. Further ones wait in the listener.
 const MAX_QUEUED: usize = 64;
+/// Stack size of a control thread and of its helpers, in bytes. The readers of documents recurse once
+/// for each level of nesting, and take more than the default when they are not optimized.
+const STACK: usize = 8 << 20;
+/// Maximum number of helper threads of a control thread, for blocking work. Their stacks count
+/// against a limit on the process's memory.
+const MAX_HELPERS: usize = 8;
 /// Time without a pause after which a thread is avoided, however few requests it has.
 const BUSY_AFTER: Duration = Duration::from_millis(5);
 
@@ -129,6 +135,7 @@ impl Thread {
         let running = Arc::new(Mutex::new(None));
         let (parked, woken) = (Arc::clone(&running), Arc::clone(&running));
         let mut runtime = tokio::runtime::Builder::new_current_thread();
+        runtime.thread_stack_size(STACK).max_blocking_threads(MAX_HELPERS);
         runtime.on_thread_park(move || *parked.lock() = None);
         runtime.on_thread_unpark(move || *woken.lock() = Some(Instant::now()));
         let run = move || match runtime.enable_all().build() {
@@ -141,7 +148,7 @@ impl Thread {
             Err(error) => tracing::error!(%error, "failed to start a control thread"),
         };
         *running.lock() = Some(Instant::now());
-        std::thread::Builder::new().name("control".to_owned()).spawn(run)?;
+        std::thread::Builder::new().name("control".to_owned()).stack_size(STACK).spawn(run)?;
         Ok(Self { jobs, running, load: Arc::default() })
     }
 
