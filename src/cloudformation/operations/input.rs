@@ -11,6 +11,7 @@ use turnpike_control::wire::Error;
 use turnpike_control::wire::query::Form;
 use turnpike_identity::policy::Wildcards;
 use turnpike_model::rest::Strings;
+use turnpike_model::work;
 
 /// Maximum length of a token, a description or an item of a list, in bytes.
 const MAX_TEXT: usize = 1024;
@@ -160,6 +161,7 @@ impl Target<'_> {
                 )));
             }
         }
+        work::check()?;
         Ok(prepared)
     }
 }

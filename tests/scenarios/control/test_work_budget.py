@@ -129,7 +129,7 @@ DOCUMENTS = {
         "paths": {f"/p{n}": {"$ref": "#/x-item"} for n in range(2000)},
     },
     "a long name above many members": {
-        "paths": {"/" + "p" * 200_000: {"get": {f"x-{n}": 0 for n in range(2000)}}}
+        "paths": {"/" + "p" * 200_000: {f"x-{n}": 0 for n in range(2000)}}
     },
 }
 
