@@ -140,7 +140,7 @@ def test_ordinary_text_beside_a_secret_stays_in_the_log(one, backend):
         ordinary-text $input.params('Authorization').split(" ")[1]"""
     answer = {"statusCode": "200", "responseTemplates": {"application/json": "$input.body"}}
     url = serve(
-        one, {"/": {"POST": http(backend, "/say", template, responses={"default": answer})}}
+        one, {"/": {"POST": (http(backend, "/say", template, responses={"default": answer}), {})}}
     )
     trace = replace("/*/*/logging/dataTrace", "true")
     one.client().update_stage(
