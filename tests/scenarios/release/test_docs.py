@@ -217,6 +217,8 @@ def test_users_and_roles_as_the_docs_make_them(tmp_path, ports):
         start = replaced(block("users"), ports).splitlines()[0]
         said = run("\n".join([start, replaced(block("roles"), ports)]), tmp_path)
         assert "assumed-role/deployer/today" in said
+        said = run("\n".join([start, replaced(block("admin"), ports)]), tmp_path)
+        assert '"leader"' in said
 
 
 def test_an_http_api_as_the_docs_make_it(tmp_path, ports):
