@@ -245,7 +245,7 @@ class Node:
             aws_secret_access_key=options.pop("secret", SECRET),
             aws_session_token=options.pop("token", None),
             config=botocore.config.Config(
-                retries=retries, read_timeout=30, connect_timeout=5, **options
+                retries=retries, connect_timeout=5, **({"read_timeout": 30} | options)
             ),
         )
         if signature:

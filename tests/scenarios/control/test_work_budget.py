@@ -6,11 +6,16 @@ import time
 import botocore.exceptions
 import pytest
 
-from stacks import Stack, client_of, ref, resource, stored
+from stacks import Stack, ref, resource, stored
 
 LIMIT = "exceeds the work limit for one call"
 HANDLE = resource("CloudFormation::WaitConditionHandle")
 ALLOW = {"Effect": "Allow", "Action": "*", "Resource": "*"}
+
+
+def client_of(node, service):
+    """A debug build on a busy machine takes long to use up the budget."""
+    return node.client(service, read_timeout=300)
 
 
 def rejection(call, **members) -> str:
@@ -106,7 +111,11 @@ TEMPLATES = {
 def test_a_slow_template_is_rejected(one, case):
     template, more, expected = TEMPLATES[case]
     more = more | {"ChangeSetName": "c", "ChangeSetType": "CREATE"}
-    message = rejection(lambda: Stack(one).send("create_change_set", template, **more))
+    message = rejection(
+        lambda: Stack(one, client_of(one, "cloudformation")).send(
+            "create_change_set", template, **more
+        )
+    )
     assert expected in message
 
 
@@ -117,7 +126,7 @@ def test_a_template_at_the_limits_is_within_the_budget(one):
         "Parameters": {"P": {"Type": "String", "Default": "p"}},
         "Resources": {f"R{n}": stored(text, Description=ref("P")) for n in range(500)},
     }
-    stack = Stack(one)
+    stack = Stack(one, client_of(one, "cloudformation"))
     stack.send("create_change_set", template, ChangeSetName="c", ChangeSetType="CREATE")
     assert len(stack.call("describe_change_set", ChangeSetName="c")["Changes"]) == 500
 

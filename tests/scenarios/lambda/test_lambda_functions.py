@@ -64,7 +64,8 @@ def cluster(tmp_path_factory):
 
 def test_functions_need_a_permission_and_then_answer(cluster):
     first, second = cluster
-    url = serve(first, {"/pets/{id}": {"GET": (proxy("here-pets", timeoutInMillis=3000), {})}})
+    # The timeout leaves room for a cold start on a busy machine.
+    url = serve(first, {"/pets/{id}": {"GET": (proxy("here-pets", timeoutInMillis=9000), {})}})
     api = url("").split("/")[-2]
     there = lambda query="": second.url(api, "prod", f"/pets/7{query}")
     assert (fetch(there()).status, fetch(there()).text) == (500, INTERNAL)
