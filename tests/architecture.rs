@@ -260,7 +260,7 @@ fn back_doors_to_the_data_plane_are_found() {
     }
 }
 
-/// The imports of the data plane by services, other than that of [`INVOKE`] by API Gateway's test
+/// Lists the services' imports of the data plane, except [`INVOKE`] in API Gateway's test
 /// invocations.
 fn uses_of_the_data_plane(imports: &[Import]) -> Vec<String> {
     imports_from_other_crates("turnpike_services", imports)

@@ -59,7 +59,7 @@ fn evaluate(source: &str, given: &Value) -> Result<Value, Error> {
     }))
 }
 
-/// What is wrong with the outcome of a case, if anything.
+/// Runs a case and describes the mismatch, if there is one.
 fn fault(case: &str) -> Option<String> {
     let mut parts = case.split("\n---- ").map(|part| part.split_once('\n').expect("a heading"));
     let (title, template) = parts.next().expect("a template");

@@ -63,7 +63,7 @@ pub struct Operation {
 /// The function of an operation.
 pub type Run = for<'a> fn(&'a Context) -> LocalBoxFuture<'a, Result<Output, Error>>;
 
-/// What an operation does.
+/// The effect of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// It changes nothing.

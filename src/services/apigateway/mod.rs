@@ -93,7 +93,7 @@ pub const SERVICE: Service = Service {
     operations: operations::OPERATIONS,
 };
 
-/// The protocol of this plane, on which that of V2 is based.
+/// The wire protocol of this service. The V2 protocol extends it.
 pub(crate) const PROTOCOL: Rest = Rest {
     labels: LABELS,
     unknown: |call| {
