@@ -81,9 +81,12 @@ impl Limits {
     }
 
     /// Logs a refused connection. Each address causes one warning per interval, however often it
-    /// connects.
+    /// connects. A peer that merely closes its connection, such as a TCP probe or a node that was
+    /// killed, causes none: it would hide the next real refusal.
     pub(super) fn refuse(&self, from: IpAddr, error: &io::Error) {
-        if self.is_news(from, Instant::now()) {
+        use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+        let has_left = matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof);
+        if !has_left && self.is_news(from, Instant::now()) {
             tracing::warn!(%from, %error, "refused a connection to the cluster's port; further ones from this address are logged at debug level for a minute");
         } else {
             tracing::debug!(%from, %error, "refused a connection to the cluster's port");

@@ -2,6 +2,7 @@
 afterwards."""
 
 import json
+import socket
 import stat
 import time
 
@@ -91,6 +92,11 @@ def test_a_node_joins_with_a_token_and_restarts_without(cluster, come):
     third.start().wait_ready()
     assert third.client().create_rest_api(name="written-after-a-restart")["id"]
 
+    # A connection that is merely closed must not suppress the warning about the rejected token.
+    with socket.create_connection(("127.0.0.1", cluster[1].ports["cluster"])) as probe:
+        probe.shutdown(socket.SHUT_WR)
+        probe.recv(100)
+
     # The token was good for one node: another with it is refused, and nothing changes.
     fourth = come(4, cluster[1], token)
     assert "used already" in refusal(fourth)
@@ -105,7 +111,7 @@ def test_a_node_joins_with_a_token_and_restarts_without(cluster, come):
         with open(f"{node.data}.log", encoding="utf-8", errors="replace") as log:
             text = log.read()
         assert token not in text and token[5:60] not in text and CLUSTER_SECRET not in text
-    assert "used already" in cluster[1].tail()
+    eventually(lambda: "used already" in cluster[1].tail(), what="the warning")
 
 
 def test_a_token_that_has_expired_lets_nobody_in(cluster, come):
