@@ -450,7 +450,12 @@ def nodes(directory, count, place=lambda number: {}):
                 member["role"] in ("leader", "follower") for member in members
             )
 
-        eventually(all_vote, what=f"{count} voters")
+        try:
+            eventually(all_vote, what=f"{count} voters")
+        except AssertionError as error:
+            status = started[0].command("cluster", "status")
+            error.add_note("\n".join([status.stdout, status.stderr, *map(Node.tail, started)]))
+            raise
         yield started
     finally:
         for node in started:

@@ -4,6 +4,7 @@ import contextlib
 import fcntl
 import pathlib
 import random
+import re
 import subprocess
 import tempfile
 
@@ -31,7 +32,7 @@ class Network:
 
     def __init__(self, count):
         self.tag = f"tp{random.randrange(100000)}"
-        self.third = random.randrange(1, 250)
+        self.third = None
         self.count = count
         self.bridge = f"{self.tag}b"
 
@@ -47,6 +48,9 @@ class Network:
         return f"10.212.{self.third}.{4 * number + 2}"
 
     def build(self):
+        # A run that was killed leaves its addresses behind, and their routes would take precedence.
+        used = re.findall(r" 10\.21[12]\.(\d+)\.", ip("-brief", "addr").stdout)
+        self.third = random.choice([it for it in range(1, 250) if str(it) not in used])
         ip("link", "add", self.bridge, "type", "bridge")
         ip("link", "set", self.bridge, "up")
         for number in range(1, self.count + 1):
