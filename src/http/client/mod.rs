@@ -1,11 +1,15 @@
 //! HTTP clients and their TLS settings: [`http1`] for calls to backends, and [`builder`] for a
 //! general client.
 
+mod destinations;
 mod general;
 pub mod http1;
 mod origin;
+mod proxy;
 mod tls;
 
+pub use destinations::{Denied, Destinations, Network, is_local};
 pub use general::{Proxy, builder};
 pub use origin::Origin;
+pub use proxy::{InvalidProxy, Tunnel, configured_proxy};
 pub use tls::{EndpointTls, Identity, Kinds, Upstream};
