@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 use turnpike_cluster as cluster;
 
 use super::{Backend, DataKeyId, Error, Guarded, Sealed};
+use turnpike_model::balancer::{LoadBalancer, TargetGroup};
 use turnpike_model::certificate::{
     AcmeChallenge, CertificateRequest, ImportedCertificate, TrustStore,
 };
@@ -26,7 +27,7 @@ use turnpike_model::rest::usage::OpenDay;
 use turnpike_model::rest::{
     AccessAssociation, Account, ApiKey, Authorizer, BasePathMapping, ClientCertificate, Deployment,
     DocumentationPart, DocumentationVersion, DomainName, Flushes, GatewayResponse, Method, Model,
-    RequestValidator, Resource, RestApi, RoutingRule, Snapshot, Stage, Usage, UsagePlan,
+    RequestValidator, Resource, RestApi, RoutingRule, Snapshot, Stage, Strings, Usage, UsagePlan,
     UsagePlanKey, VpcLink,
 };
 use turnpike_model::sampling::SamplingRule;
@@ -83,6 +84,9 @@ impl Document for AcmeChallenge {}
 impl Document for TrustStore {}
 impl Document for Flushes {}
 impl Document for VpcLink {}
+impl Document for LoadBalancer {}
+impl Document for TargetGroup {}
+impl Document for Strings {}
 impl Document for FunctionName {}
 impl Document for Version {}
 impl Document for Alias {}

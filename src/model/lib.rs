@@ -4,6 +4,7 @@
 //! that their format follows AWS's API while the stored documents can evolve independently.
 
 pub mod arn;
+pub mod balancer;
 pub mod certificate;
 pub mod connection;
 pub mod duration;

@@ -13,6 +13,9 @@
 //! | `audit/chains/{chain}`, `audit/outbox/{chain}/{id}` | how far a trail's files have come; an event that waits for one |
 //! | `audit/keys/{fingerprint}`, `audit/signer/key` | a public key of digests; the private one, sealed |
 //! | `trails/{name}` | a trail |
+//! | `balancers/groups/{name}` | a target group with its targets |
+//! | `balancers/loadbalancers/{name}` | a load balancer with its listeners and rules |
+//! | `balancertags/{arn}` | the tags of one of these, or of a listener or rule |
 //! | `certificates/{id}` | a certificate that was imported or requested |
 //! | `certificates/{id}/key` | its private key, sealed |
 //! | `clientcertificates/{id}` | a client certificate |
@@ -117,6 +120,7 @@
 //! whichever nodes the callers talk to.
 
 mod assets;
+mod balancers;
 mod certificates;
 mod connections;
 mod domain_names;
@@ -134,6 +138,7 @@ mod telemetry;
 mod usage;
 
 pub use assets::*;
+pub use balancers::*;
 pub use certificates::*;
 pub use connections::*;
 pub use domain_names::*;
