@@ -12,4 +12,4 @@ pub use destinations::{Denied, Destinations, Network, is_local};
 pub use general::{Proxy, builder};
 pub use origin::Origin;
 pub use proxy::{InvalidProxy, Tunnel, configured_proxy};
-pub use tls::{EndpointTls, Identity, Kinds, Upstream};
+pub use tls::{EndpointTls, Identity, Kinds, Upstream, describe_tls_failure};

@@ -7,7 +7,7 @@ use crate::integration::lambda;
 use crate::message::{Details, Refusal};
 use crate::stage::Rights;
 use turnpike_http::BodyError;
-use turnpike_http::client::http1;
+use turnpike_http::client::{describe_tls_failure, http1};
 use turnpike_model::rest::GatewayResponseType;
 
 /// The refusal for a response whose body can't be read.
@@ -27,7 +27,7 @@ pub(crate) fn broken(error: BodyError) -> Refusal {
 pub(crate) fn refuse(error: http1::Error) -> Refusal {
     match error {
         http1::Error::UnknownHost(_) => Refusal::configuration("Invalid endpoint address"),
-        http1::Error::Certificate(source) => Refusal::configuration(source),
+        http1::Error::Certificate(source) => Refusal::configuration(describe_tls_failure(&source)),
         http1::Error::Network(source) => Refusal::network(format!(
             "Execution failed due to a network error communicating with endpoint: {source}"
         )),

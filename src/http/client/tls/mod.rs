@@ -1,0 +1,175 @@
+//! TLS for connections to backends: the trusted certificate authorities, and the gateway's client
+//! certificate.
+
+mod failure;
+mod p521;
+mod verifier;
+
+mod certificate;
+mod chain;
+
+use std::collections::HashMap;
+use std::sync::{Arc, LazyLock};
+
+use rustls::client::WantsClientCert;
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ClientConfig, ConfigBuilder, Error, RootCertStore};
+
+use verifier::{Trust, Verifier};
+
+pub use failure::describe_tls_failure;
+
+/// The TLS settings for backends. Cheap to clone.
+#[derive(Clone)]
+pub struct Upstream {
+    roots: Arc<RootCertStore>,
+    plain: Arc<ClientConfig>,
+}
+
+/// The gateway's client certificate with its private key.
+#[derive(Debug)]
+pub struct Identity {
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+}
+
+impl Identity {
+    /// Reads a certificate and its private key, both in PEM.
+    pub fn read(certificate: &str, key: &[u8]) -> Option<Self> {
+        let chain: Vec<_> = CertificateDer::pem_slice_iter(certificate.as_bytes())
+            .collect::<Result<_, _>>()
+            .ok()?;
+        Some(Self { chain, key: PrivateKeyDer::from_pem_slice(key).ok()? })
+            .filter(|read| !read.chain.is_empty())
+    }
+}
+
+/// The certificate authorities of this machine, read once.
+pub(super) fn machine_roots() -> Arc<RootCertStore> {
+    static ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
+        let mut roots = RootCertStore::empty();
+        let found = rustls_native_certs::load_native_certs();
+        for error in &found.errors {
+            tracing::warn!(%error, "some of the machine's certificate authorities can't be read");
+        }
+        let (added, _) = roots.add_parsable_certificates(found.certs);
+        if added == 0 {
+            tracing::warn!(
+                "the machine has no certificate authorities: no https backend will be trusted"
+            );
+        }
+        Arc::new(roots)
+    });
+    Arc::clone(&ROOTS)
+}
+
+/// Starts to build settings that accept the servers that `trust` describes.
+fn builder(trust: Trust) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, Error> {
+    static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
+        let mut provider = rustls::crypto::aws_lc_rs::default_provider();
+        provider.kx_groups.push(&p521::Group);
+        Arc::new(provider)
+    });
+    let verifier = Verifier { trust, algorithms: PROVIDER.signature_verification_algorithms };
+    let builder = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER))
+        .with_safe_default_protocol_versions()?;
+    Ok(builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier)))
+}
+
+/// Settings that verify servers against `roots` and present no client certificate.
+pub(super) fn config(roots: Arc<RootCertStore>) -> ClientConfig {
+    anonymous(Trust::Authorities(roots))
+}
+
+fn anonymous(trust: Trust) -> ClientConfig {
+    builder(trust).expect("the provider supports the default versions").with_no_client_auth()
+}
+
+impl Upstream {
+    /// Trusts the certificate authorities of this machine, which may have none.
+    pub fn of_this_machine() -> Result<Self, Error> {
+        let roots = machine_roots();
+        let plain = builder(Trust::Authorities(Arc::clone(&roots)))?.with_no_client_auth();
+        Ok(Self { roots, plain: Arc::new(plain) })
+    }
+
+    /// The settings for most endpoints: certificates are verified, and no client certificate is
+    /// presented.
+    pub fn plain(&self) -> &Arc<ClientConfig> {
+        &self.plain
+    }
+
+    /// The settings for endpoints whose certificate may have an unknown authority (`is_lax`), or
+    /// that get a client certificate.
+    fn special(&self, is_lax: bool, identity: Option<&Identity>) -> Result<ClientConfig, Error> {
+        let builder = builder(match is_lax {
+            true => Trust::AnyAuthority,
+            false => Trust::Authorities(Arc::clone(&self.roots)),
+        })?;
+        match identity {
+            Some(identity) => {
+                builder.with_client_auth_cert(identity.chain.clone(), identity.key.clone_key())
+            }
+            None => Ok(builder.with_no_client_auth()),
+        }
+    }
+}
+
+/// The TLS settings of one endpoint, if they differ from the default.
+#[derive(Debug)]
+pub struct EndpointTls {
+    /// The trusted authorities, and the client certificate.
+    pub config: Arc<ClientConfig>,
+    /// The name for SNI that the endpoint's certificate must have, if it is not the host's
+    /// (`tlsConfig.serverNameToVerify`).
+    pub server_name: Option<String>,
+}
+
+impl EndpointTls {
+    /// The settings that accept any certificate for any name, as AWS's load balancers do with HTTPS
+    /// targets. All callers share one instance, so that they can share connections.
+    pub fn unverified() -> Arc<Self> {
+        static SHARED: LazyLock<Arc<EndpointTls>> = LazyLock::new(|| {
+            Arc::new(EndpointTls { config: Arc::new(anonymous(Trust::Anyone)), server_name: None })
+        });
+        Arc::clone(&SHARED)
+    }
+}
+
+/// The TLS settings that one compiled stage needs, each made once.
+pub struct Kinds<'a> {
+    upstream: &'a Upstream,
+    identity: Option<&'a Identity>,
+    made: HashMap<(bool, Option<String>), Arc<EndpointTls>>,
+}
+
+impl<'a> Kinds<'a> {
+    /// For a stage with this client certificate, if it has one.
+    pub fn new(upstream: &'a Upstream, identity: Option<&'a Identity>) -> Self {
+        Self { upstream, identity, made: HashMap::new() }
+    }
+
+    /// The settings for an integration, whose endpoint may have a server name of its own. `None` if
+    /// the default applies.
+    pub fn get(&mut self, is_lax: bool, server_name: Option<&str>) -> Option<Arc<EndpointTls>> {
+        if !is_lax && server_name.is_none() && self.identity.is_none() {
+            return None;
+        }
+        let kind = (is_lax, server_name.map(str::to_owned));
+        if let Some(made) = self.made.get(&kind) {
+            return Some(Arc::clone(made));
+        }
+        let config = match self.upstream.special(is_lax, self.identity) {
+            Ok(config) => Arc::new(config),
+            Err(error) => {
+                tracing::error!(%error, "a client certificate can't be used; backends are called without it");
+                Arc::clone(self.upstream.plain())
+            }
+        };
+        let made = Arc::new(EndpointTls { config, server_name: kind.1.clone() });
+        self.made.insert(kind, Arc::clone(&made));
+        Some(made)
+    }
+}
