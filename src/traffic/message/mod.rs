@@ -95,6 +95,18 @@ impl Head {
         self.client.as_ref()?.certificate()
     }
 
+    /// Returns `true` if the request has a header that API Gateway adds to calls of integrations:
+    /// the API's ID for REST and WebSocket APIs, `Via` for HTTP APIs. No mapping can remove them.
+    #[inline]
+    pub(crate) fn is_from_gateway(&self) -> bool {
+        #[cold]
+        fn is_via_gateway(headers: &Headers) -> bool {
+            headers.all(Known::Via).any(|value| names_gateway(value.as_bytes()))
+        }
+        self.headers.has(Known::ApiId)
+            || (self.headers.has(Known::Via) && is_via_gateway(&self.headers))
+    }
+
     /// The extended request ID, fifteen characters and one `=` like AWS's.
     pub fn extended_id(&self) -> String {
         BASE64.encode(self.extended)
@@ -114,6 +126,12 @@ impl Head {
             value.extend_from_slice(&short_id::text(self.extended, short_id::BASE64));
         });
     }
+}
+
+/// Returns `true` if a value of `Via` names API Gateway.
+pub fn names_gateway(via: &[u8]) -> bool {
+    const NAME: &[u8] = b"AmazonAPIGateway";
+    via.windows(NAME.len()).any(|part| part == NAME)
 }
 
 /// Who sent a request.

@@ -5,6 +5,7 @@ mod body;
 pub(super) mod event;
 pub(super) mod http_api;
 mod lambda_request;
+mod loops;
 mod service_request;
 pub(super) mod socket_event;
 mod values;
@@ -82,6 +83,9 @@ pub(super) async fn prepare(
             )));
         }
     };
+    if routed.request.is_from_gateway() {
+        loops::count(&routed, &mut call)?;
+    }
     complete(&mut call, outcome);
     Ok(Prepared { routed, call, overrides })
 }

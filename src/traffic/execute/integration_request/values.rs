@@ -181,6 +181,10 @@ impl Values {
             headers.set(name, value);
         }
         templates::override_headers(&mut headers, self.overridden);
+        // An override may replace this header but not remove it: nodes recognize integrations by it.
+        if !headers.has(Known::ApiId) {
+            headers.append(Known::ApiId, api);
+        }
         // A mapping can't say of a decompressed body that it is compressed.
         if compression::was_inflated(request) {
             headers.remove(Known::ContentEncoding);
