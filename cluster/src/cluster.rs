@@ -249,6 +249,11 @@ impl Cluster {
         self.inner.member_ids()
     }
 
+    /// The `host:port` at which other nodes reach a member. No other node is asked.
+    pub fn address_of(&self, node: NodeId) -> Option<String> {
+        self.inner.address_of(node)
+    }
+
     /// The ids of the members that probe all others, in order: all members of a cluster of up to
     /// nine, and otherwise the voters. A question that every node asks regularly should go only to
     /// these, or the number of messages grows with the square of the members.

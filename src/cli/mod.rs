@@ -31,6 +31,7 @@ mod logs;
 #[cfg(test)]
 mod manual;
 mod members;
+mod outbound;
 mod output;
 mod petstore;
 mod ports;

@@ -20,6 +20,7 @@ use super::{default_data, log, output, petstore, serve};
 use crate::node::{Config, Connections, Limits, Node};
 use turnpike_console::Console;
 use turnpike_functions::{CredentialsOf, Settings};
+use turnpike_http::client::Destinations;
 use turnpike_identity::sigv4::Credentials;
 use turnpike_traffic::execute::PrivateNetwork;
 
@@ -139,6 +140,8 @@ fn config(arguments: &Arguments, console: Console) -> anyhow::Result<Config> {
         private_networks: PrivateNetwork::defaults(),
         functions,
         telemetry: Default::default(),
+        integrations_reach_private_apis: false,
+        destinations: Destinations::default(),
         authority: None,
         console,
     })

@@ -10,6 +10,7 @@ use turnpike_cluster::{RESERVE, Start};
 
 use super::authority::AcmeAuthority;
 use super::aws_callers::CallersAtAws;
+use super::outbound::Outbound;
 use super::secrets::{SecretFiles, Secrets};
 use super::serve_console::ConsoleProvider;
 use super::settings_file::SettingsFile;
@@ -186,6 +187,8 @@ pub(super) struct Arguments {
     functions_credentials: CredentialsOf,
     #[command(flatten)]
     websocket: websocket::WebSocket,
+    #[command(flatten)]
+    outbound: Outbound,
     #[command(flatten)]
     acme: AcmeAuthority,
     #[command(flatten)]
@@ -368,6 +371,8 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
         private_networks: arguments.private_network,
         functions,
         telemetry: arguments.telemetry.config()?,
+        integrations_reach_private_apis: arguments.outbound.integrations_reach_private_apis,
+        destinations: arguments.outbound.destinations(),
         authority: arguments.acme.authority(),
     };
     config.check()?;

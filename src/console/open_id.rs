@@ -144,8 +144,7 @@ impl Provider {
     }
 
     async fn client(&self) -> Result<&Client> {
-        // Direct, as when the node fetches this provider's keys: the calls carry secrets.
-        let build = || async { builder(Proxy::Direct).timeout(TIMEOUT).build() };
+        let build = || async { builder(Proxy::Https).timeout(TIMEOUT).build() };
         let client = self.client.get_or_try_init(build).await;
         client.map_err(|error| unavailable(&error))
     }

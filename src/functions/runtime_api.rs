@@ -161,6 +161,15 @@ async fn serve(listener: TcpListener, handler: Arc<Handler>) {
 
 impl Handler {
     async fn respond(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        // API Gateway adds one of these to every call of an integration, and no runtime sends them.
+        if ["x-amzn-apigateway-api-id", "via"].iter().any(|it| request.headers().contains_key(*it))
+        {
+            return error(
+                StatusCode::FORBIDDEN,
+                "Forbidden",
+                "the Runtime API serves only its function",
+            );
+        }
         let path = request.uri().path().to_owned();
         let parts: Vec<&str> = path.split('/').skip(1).collect();
         match (request.method(), parts.as_slice()) {

@@ -7,6 +7,7 @@ use futures_util::future::LocalBoxFuture;
 use super::shared::Shared;
 use turnpike_aws::client::{Aws, Input, Place};
 use turnpike_cloudwatch::alarms::{Action, Evaluator, Failure, Notification, Notifier};
+use turnpike_http::client::Destinations;
 use turnpike_http::client::http1::Client;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_rollouts::{Order, Rollouts, webhook};
@@ -16,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum length of a subject at SNS, which takes ASCII only.
 const MAX_SUBJECT: usize = 99;
 
-pub(super) fn start(shared: &Shared) {
+pub(super) fn start(shared: &Shared, destinations: Destinations) {
     let client = shared.reach.aws.client();
     let evaluator = Evaluator {
         cluster: shared.cluster.clone(),
@@ -26,6 +27,7 @@ pub(super) fn start(shared: &Shared) {
         notifier: Box::new(Actions {
             aws: shared.reach.aws.clone(),
             client,
+            destinations,
             rollouts: shared.rollouts.clone(),
         }),
     };
@@ -35,6 +37,7 @@ pub(super) fn start(shared: &Shared) {
 struct Actions {
     aws: Aws,
     client: Client,
+    destinations: Destinations,
     rollouts: Rollouts,
 }
 
@@ -50,9 +53,11 @@ impl Notifier for Actions {
                 Action::Topic(topic, region) => {
                     self.publish(topic, region, notification).await.map_err(passing)
                 }
-                Action::Webhook(url) => webhook::post(url, &notification.message)
-                    .await
-                    .map_err(|error| passing(super::errors::chain(&error))),
+                Action::Webhook(url) => {
+                    webhook::post(&self.destinations, url, &notification.message)
+                        .await
+                        .map_err(|error| passing(super::errors::chain(&error)))
+                }
                 Action::RollBack(api, stage) => {
                     let (api, stage, by) = (
                         ApiId::new(api),

@@ -10,6 +10,7 @@ use turnpike_aws::client::issuers::StandIn;
 use turnpike_cluster::{JoinToken, Secret, Start, Timing, Tuning};
 use turnpike_control::{AwsCallers, PublicUrl};
 use turnpike_exporters::{LogDestination, TraceDestination};
+use turnpike_http::client::Destinations;
 use turnpike_identity::sigv4::Credentials;
 use turnpike_traffic::execute::{Limits, PrivateNetwork};
 use turnpike_traffic::websocket;
@@ -79,6 +80,10 @@ pub struct Config {
     pub user_pools: Vec<StandIn>,
     /// The networks whose callers reach private APIs.
     pub private_networks: Vec<PrivateNetwork>,
+    /// The addresses that integrations, issuers and webhooks may have.
+    pub destinations: Destinations,
+    /// Whether private APIs accept requests from the cluster's own integrations.
+    pub integrations_reach_private_apis: bool,
     /// How functions run here, where they do.
     pub functions: Option<turnpike_functions::Settings>,
     /// Logs and traces.

@@ -9,10 +9,12 @@ use super::admin::{self, Place};
 use super::control_threads::ControlThreads;
 use super::shared::Shared;
 use super::{acme, console};
-use turnpike_control::listener as control;
+use turnpike_control::{Authentication, listener as control};
+use turnpike_http::Known;
 use turnpike_http::server::Application;
 use turnpike_traffic::execute::address;
 use turnpike_traffic::ingress::{Apis, Destination, Listener};
+use turnpike_traffic::message::names_gateway;
 use turnpike_traffic::websocket::Upgrader;
 
 /// What a listener is for.
@@ -81,6 +83,11 @@ impl Role {
             let threads = threads.clone();
             async move {
                 match self {
+                    Self::Edge if is_from_http_integration(&request, &shared) => {
+                        HttpResponse::Forbidden().body(
+                            "this port does not serve the control plane to HTTP integrations\n",
+                        )
+                    }
                     Self::Edge if console::is_meant(&request) => console::refer(&request, &shared),
                     Self::Admin | Self::Edge => threads.serve(&request, payload, is_secure).await,
                     Self::Metrics => HttpResponse::NotFound().body("metrics are at /metrics\n"),
@@ -104,6 +111,18 @@ pub(super) fn control_threads(shared: Shared) -> ControlThreads {
     ControlThreads::new(shared.control.bodies.clone(), move || {
         Box::pin(admin::application(Place::Control, shared.clone(), web::to(other)))
     })
+}
+
+/// Returns `true` if an HTTP integration has sent a request. Integrations may connect to the port
+/// of both planes, because it serves APIs. AWS service integrations sign their requests.
+fn is_from_http_integration(request: &HttpRequest, shared: &Shared) -> bool {
+    let values = |name: Known| request.headers().get_all(name.spelled()).map(|it| it.as_bytes());
+    let has = |name| values(name).next().is_some();
+    let is_signed = values(Known::Authorization).any(|value| value.starts_with(b"AWS4-"));
+    // Without authentication no signature is verified, and a proxy passes on its caller's.
+    let is_open = matches!(shared.control.settings.authentication, Authentication::Off);
+    let may_be_forged = is_open && (has(Known::ForwardedFor) || has(Known::Via));
+    (has(Known::ApiId) || values(Known::Via).any(names_gateway)) && (!is_signed || may_be_forged)
 }
 
 fn names_api(host: &str, path: &str, shared: &Shared) -> bool {

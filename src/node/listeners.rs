@@ -12,7 +12,7 @@ use super::acceptor::Acceptor;
 use super::feeds::Feeds;
 use super::handlers::{self, Role};
 use super::shared::Shared;
-use super::{Config, Error, acme, tls};
+use super::{Config, Error, acme, outbound, tls};
 
 /// Where a node listens.
 #[derive(Clone, Copy, Debug)]
@@ -33,6 +33,14 @@ pub struct Addresses {
     pub tls_admin: Option<SocketAddr>,
     /// Metrics, with TLS.
     pub tls_metrics: Option<SocketAddr>,
+}
+
+impl Addresses {
+    /// The listeners that serve no APIs.
+    fn internal(&self) -> Vec<SocketAddr> {
+        let with_tls = [self.tls_admin, self.tls_metrics].into_iter().flatten();
+        with_tls.chain([self.admin, self.metrics, self.cluster]).collect()
+    }
 }
 
 /// Sockets that are bound and not yet served.
@@ -162,6 +170,7 @@ pub(super) fn serve(
     config: &Config,
 ) -> Result<(Servers, Addresses), Error> {
     let addresses = sockets.addresses(shared.cluster.address())?;
+    outbound::start(&shared.cluster, &config.destinations, addresses.internal());
     if let Some(tls) = &sockets.tls {
         tls.serve_domains(&shared.control.catalog);
     }

@@ -24,6 +24,7 @@ mod handlers;
 mod health;
 mod listeners;
 pub(crate) mod log_tail;
+mod outbound;
 mod relay;
 mod request_traces;
 mod service;
@@ -343,7 +344,13 @@ impl DataPlane {
         let (disconnects, orphans) =
             DisconnectCoordinator::start(catalog.clone(), detector.clone(), connections.clone());
         let count = stages::count(&directory);
-        let rollouts = Rollouts::new(catalog.clone(), cluster.clone(), clock.clone(), count);
+        let rollouts = Rollouts::new(
+            catalog.clone(),
+            cluster.clone(),
+            clock.clone(),
+            count,
+            config.destinations.clone(),
+        );
         let listeners: Vec<Box<dyn ChangeListener>> = vec![
             Box::new(plans.clone()),
             Box::new(disconnects.clone()),
@@ -415,7 +422,7 @@ fn start_tasks(shared: &Shared, config: &Config, orphans: OrphanedConnections) {
     actix_web::rt::spawn(shared.figures.clone().upkeep());
     actix_web::rt::spawn(Arc::clone(&shared.stacks).run(shared.cluster.clone()));
     functions::tell(&shared.cluster, shared.control.functions());
-    alarms::start(shared);
+    alarms::start(shared, config.destinations.clone());
     audit::start(shared, config);
 }
 
@@ -425,6 +432,7 @@ fn owner(config: &Config) -> Arc<Owner> {
         account: config.account.clone(),
         region: config.region.clone(),
         private_networks: config.private_networks.clone(),
+        nodes: (!config.integrations_reach_private_apis).then(|| config.destinations.clone()),
     })
 }
 
@@ -486,7 +494,8 @@ fn backends(
     let functions = telemetry.functions(config).map(start).transpose()?;
     let own = functions.clone().map(|it| (it, Roles::new(iam.clone(), catalog.clone())));
     let lambda = Lambda::new(aws.clone(), own);
-    let issuers = Issuers::new(clock.clone(), config.user_pools.clone());
+    let issuers =
+        Issuers::new(clock.clone(), config.user_pools.clone(), config.destinations.clone());
     let memory = BodyMemory::new(config.limits.bodies);
     Ok((Reach { tls: Arc::clone(tls.plain()), aws, lambda, issuers, memory }, functions))
 }

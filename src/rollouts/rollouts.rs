@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use turnpike_catalog::{Catalog, ChangeListener, Edit, Stored, keys};
 use turnpike_cluster::Cluster;
+use turnpike_http::client::Destinations;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::Strings;
 use turnpike_observe::clock::Clock;
@@ -45,6 +46,8 @@ struct Inner {
     cluster: Cluster,
     clock: Clock,
     count: Count,
+    /// The addresses that webhooks may have.
+    destinations: Destinations,
     /// When the leader is to look at a stage next. All nodes keep this, as each may come to lead.
     due: Mutex<HashMap<Place, Instant>>,
 }
@@ -97,9 +100,24 @@ impl Seen {
 
 impl Rollouts {
     /// Follows the rollouts of a cluster, and tells other nodes what this one counts.
-    pub fn new(catalog: Catalog, cluster: Cluster, clock: Clock, count: Count) -> Self {
+    pub fn new(
+        catalog: Catalog,
+        cluster: Cluster,
+        clock: Clock,
+        count: Count,
+        destinations: Destinations,
+    ) -> Self {
         exchange::tell(&cluster, &count);
-        Self { inner: Arc::new(Inner { catalog, cluster, clock, count, due: Mutex::default() }) }
+        Self {
+            inner: Arc::new(Inner {
+                catalog,
+                cluster,
+                clock,
+                count,
+                destinations,
+                due: Mutex::default(),
+            }),
+        }
     }
 
     /// Begins a rollout; returns the index of the commit.
@@ -271,7 +289,8 @@ impl Rollouts {
             return Ok(None);
         };
         let address = over.plan.webhook.as_deref().unwrap_or_default();
-        if let Err(error) = webhook::tell(address, api, stage, over).await {
+        if let Err(error) = webhook::tell(&self.inner.destinations, address, api, stage, over).await
+        {
             if turn::is_recent(over, self.now()) {
                 tracing::warn!(%api, %stage, %error, "a rollout's webhook does not answer");
                 return Ok(Some(RETRY));

@@ -4,7 +4,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use reqwest::{Client, RequestBuilder, Response, StatusCode};
+use reqwest::{Client, ClientBuilder, RequestBuilder, Response, StatusCode};
 
 use super::{Retries, retry_after};
 use turnpike_http::client::{Proxy, builder};
@@ -16,22 +16,36 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum length of a response, in bytes.
 const MAX_RESPONSE: usize = 64 * 1024;
 
-/// A client that is created when it is first needed.
+/// Clients that are created when they are first needed.
 #[derive(Default)]
 pub(super) struct Fetcher {
-    client: OnceLock<Client>,
+    services: OnceLock<Client>,
+    metadata: OnceLock<Client>,
 }
 
 impl Fetcher {
-    /// The client. It uses no proxy, because responses are secrets and metadata services are local.
+    /// The client for AWS services, which follows `HTTPS_PROXY`.
     pub(super) fn client(&self) -> Result<Client, String> {
-        if let Some(client) = self.client.get() {
-            return Ok(client.clone());
-        }
-        let builder = builder(Proxy::Direct).connect_timeout(CONNECT_TIMEOUT).timeout(TIMEOUT);
-        let client = builder.build().map_err(|error| said(&error))?;
-        Ok(self.client.get_or_init(|| client).clone())
+        cached(&self.services, Proxy::Https)
     }
+
+    /// The client for instance and container metadata. It uses no proxy: these services are local.
+    pub(super) fn direct(&self) -> Result<Client, String> {
+        cached(&self.metadata, Proxy::Direct)
+    }
+}
+
+fn cached(cell: &OnceLock<Client>, proxy: Proxy) -> Result<Client, String> {
+    if let Some(client) = cell.get() {
+        return Ok(client.clone());
+    }
+    let client = with_timeouts(builder(proxy))?;
+    Ok(cell.get_or_init(|| client).clone())
+}
+
+/// Builds a client with this module's timeouts.
+pub(super) fn with_timeouts(builder: ClientBuilder) -> Result<Client, String> {
+    builder.connect_timeout(CONNECT_TIMEOUT).timeout(TIMEOUT).build().map_err(|error| said(&error))
 }
 
 /// Sends a request, again if it fails or is refused for the moment, and reads the whole response.

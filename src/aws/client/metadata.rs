@@ -71,7 +71,7 @@ pub(super) async fn of_container(
         }
         None => environment.get("AWS_CONTAINER_AUTHORIZATION_TOKEN").map(str::to_owned),
     };
-    let mut request = fetcher.client()?.get(uri);
+    let mut request = fetcher.direct()?.get(uri);
     if let Some(token) = token {
         request = request.header("authorization", token);
     }
@@ -99,7 +99,7 @@ pub(super) async fn of_instance(
         return Err("its metadata service is switched off".to_owned());
     }
     let service = instance_service(environment, profiles);
-    let client = fetcher.client()?;
+    let client = fetcher.direct()?;
     let token = client
         .put(format!("{service}/latest/api/token"))
         .header("x-aws-ec2-metadata-token-ttl-seconds", "21600");

@@ -15,7 +15,7 @@ use tokio_rustls::TlsConnector;
 
 use super::collector::{Collector, MAX_ANSWER};
 use crate::delivery::Failure;
-use turnpike_http::client::Origin;
+use turnpike_http::client::{Origin, Tunnel};
 
 /// Length of what stands before a message: whether it is compressed, and its length.
 const PREFIX: usize = 5;
@@ -73,8 +73,13 @@ impl Channel {
     }
 
     async fn connect(&self, origin: &Origin) -> Result<Connection, Failure> {
-        let socket = TcpStream::connect((&*origin.host, origin.port)).await?;
+        let tunnel = Tunnel::for_origin(origin);
+        let first = tunnel.as_ref().map_or(origin, Tunnel::proxy);
+        let mut socket = TcpStream::connect((&*first.host, first.port)).await?;
         socket.set_nodelay(true)?;
+        if let Some(tunnel) = &tunnel {
+            tunnel.open(&mut socket, origin).await?;
+        }
         if !origin.secure {
             return handshake(Box::new(socket)).await;
         }

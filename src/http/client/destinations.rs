@@ -79,11 +79,24 @@ impl Destinations {
         }
     }
 
+    /// Returns `true` if `ip` is an address of this machine, or one on which another node listens.
+    pub fn is_node(&self, ip: IpAddr) -> bool {
+        let has = |rules: &Rules| rules.own.load().iter().any(|it| it.ip() == ip.to_canonical());
+        self.0.as_deref().is_some_and(has) || is_local(ip)
+    }
+
     /// Checks a resolved address before a connection is opened. Sends nothing.
     pub fn check(&self, address: SocketAddr) -> Result<(), Denied> {
         let Some(rules) = &self.0 else { return Ok(()) };
         let reached = SocketAddr::new(reached(address.ip()), address.port());
         rules.check(reached).map_err(|rule| Denied { address, rule })
+    }
+}
+
+impl Default for Destinations {
+    /// Denies only link-local addresses and the nodes' own listeners.
+    fn default() -> Self {
+        Self::new(Network::ALL.split(',').filter_map(|it| it.parse().ok()).collect(), Vec::new())
     }
 }
 

@@ -38,6 +38,19 @@ pub fn configured_proxy() -> Result<Option<&'static Origin>, InvalidProxy> {
     Ok(settings.as_ref().map(|settings| &settings.tunnel.proxy))
 }
 
+/// The same proxy for a `reqwest` client, if the environment names one.
+pub(super) fn for_reqwest() -> Option<reqwest::Proxy> {
+    let settings = SETTINGS.as_ref().ok()?.as_ref()?;
+    let proxy = reqwest::Proxy::custom(|url| {
+        let tunnel = settings.tunnel(&Origin::parse(&url.origin().ascii_serialization())?.0)?;
+        Some(format!("http://{}", tunnel.proxy.authority))
+    });
+    Some(match settings.tunnel.intercept.basic_auth() {
+        Some(credentials) => proxy.custom_http_auth(credentials.clone()),
+        None => proxy,
+    })
+}
+
 struct Settings {
     /// `None` if `NO_PROXY` is `*`, which the matcher applies to names but not to IP addresses.
     matcher: Option<Matcher>,

@@ -3,13 +3,14 @@
 use reqwest::{StatusCode, Url};
 
 use super::stand_in::check_url;
-use crate::client::fetching::{Fetcher, answer_once};
+use crate::client::fetching::{answer_once, with_timeouts};
+use turnpike_http::client::{Destinations, Proxy, restricted};
 use turnpike_identity::jwks::KeySet;
 
 /// Fetches the keys of an issuer. The metadata of a stand-in say where they are (OpenID Connect
 /// Discovery 1.0, 4); without metadata they are where Cognito has them.
 pub(super) async fn keys(
-    fetcher: &Fetcher,
+    destinations: &Destinations,
     issuer: &str,
     has_metadata: bool,
 ) -> Result<KeySet, String> {
@@ -18,7 +19,7 @@ pub(super) async fn keys(
     let place = match has_metadata {
         true => {
             let metadata =
-                get(fetcher, &format!("{base}/.well-known/openid-configuration")).await?;
+                get(destinations, &format!("{base}/.well-known/openid-configuration")).await?;
             match metadata {
                 (StatusCode::NOT_FOUND, _) => fixed,
                 answer => place(issuer, &whole(answer)?)?,
@@ -26,15 +27,15 @@ pub(super) async fn keys(
         }
         false => fixed,
     };
-    let text = whole(get(fetcher, &place).await?)?;
+    let text = whole(get(destinations, &place).await?)?;
     KeySet::parse(&text).map_err(|error| error.to_string())
 }
 
 /// Where the keys of an issuer are, by its metadata, which it must have.
-pub(super) async fn address(fetcher: &Fetcher, issuer: &str) -> Result<String, String> {
+pub(super) async fn address(destinations: &Destinations, issuer: &str) -> Result<String, String> {
     check_url(issuer)?;
     let base = issuer.trim_end_matches('/');
-    let metadata = get(fetcher, &format!("{base}/.well-known/openid-configuration")).await?;
+    let metadata = get(destinations, &format!("{base}/.well-known/openid-configuration")).await?;
     place(issuer, &whole(metadata)?)
 }
 
@@ -55,9 +56,10 @@ fn place(issuer: &str, metadata: &str) -> Result<String, String> {
     Ok(place.to_owned())
 }
 
-async fn get(fetcher: &Fetcher, url: &str) -> Result<(StatusCode, String), String> {
+async fn get(destinations: &Destinations, url: &str) -> Result<(StatusCode, String), String> {
     let url = Url::parse(url).map_err(|error| format!("{url:?} is not a URL: {error}"))?;
-    answer_once(fetcher.client()?.get(url)).await
+    let builder = restricted(Proxy::Https, destinations, &url).await;
+    answer_once(with_timeouts(builder.map_err(|error| error.to_string())?)?.get(url)).await
 }
 
 fn whole((status, text): (StatusCode, String)) -> Result<String, String> {

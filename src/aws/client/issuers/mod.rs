@@ -12,8 +12,8 @@ use futures_util::future::BoxFuture;
 use quick_cache::sync::Cache;
 use tokio::runtime::Handle;
 
-use super::fetching::Fetcher;
 use key_cache::KeyCache;
+use turnpike_http::client::Destinations;
 use turnpike_identity::jwks::KeySet;
 use turnpike_observe::clock::Clock;
 
@@ -27,7 +27,7 @@ const MAX_ISSUERS: usize = 1000;
 pub struct Issuers(Arc<Inner>);
 
 struct Inner {
-    fetcher: Arc<Fetcher>,
+    destinations: Destinations,
     clock: Clock,
     runtime: Handle,
     stand_ins: Vec<StandIn>,
@@ -48,9 +48,9 @@ pub struct Unavailable {
 impl Issuers {
     /// Knows which issuers stand in for user pools. Keys are fetched in the runtime that calls
     /// this function.
-    pub fn new(clock: Clock, stand_ins: Vec<StandIn>) -> Self {
+    pub fn new(clock: Clock, stand_ins: Vec<StandIn>, destinations: Destinations) -> Self {
         Self(Arc::new(Inner {
-            fetcher: Arc::default(),
+            destinations,
             clock,
             runtime: Handle::current(),
             stand_ins,
@@ -83,20 +83,22 @@ impl Issuers {
     /// Where the keys of an issuer are, by its metadata.
     pub fn address_of_keys<'a>(&'a self, issuer: &'a str) -> BoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
-            let (fetcher, issuer) = (Arc::clone(&self.0.fetcher), issuer.to_owned());
+            let (destinations, issuer) = (self.0.destinations.clone(), issuer.to_owned());
             // In the runtime of all fetches: the client's connections belong to it.
-            let found =
-                self.0.runtime.spawn(async move { discovery::address(&fetcher, &issuer).await });
+            let found = self
+                .0
+                .runtime
+                .spawn(async move { discovery::address(&destinations, &issuer).await });
             found.await.unwrap_or_else(|_| Err("the node is stopping".to_owned()))
         })
     }
 
     fn cache(&self, issuer: &str, has_metadata: bool) -> KeyCache {
-        let (fetcher, issuer) = (Arc::clone(&self.0.fetcher), issuer.to_owned());
+        let (destinations, issuer) = (self.0.destinations.clone(), issuer.to_owned());
         let fetch = move || {
-            let (fetcher, issuer) = (Arc::clone(&fetcher), issuer.clone());
+            let (destinations, issuer) = (destinations.clone(), issuer.clone());
             Box::pin(async move {
-                let keys = discovery::keys(&fetcher, &issuer, has_metadata).await;
+                let keys = discovery::keys(&destinations, &issuer, has_metadata).await;
                 if let Err(why) = &keys {
                     tracing::warn!(issuer, why, "the keys of a token issuer could not be fetched");
                 }

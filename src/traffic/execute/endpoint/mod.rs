@@ -108,9 +108,17 @@ pub(super) fn check_entrance(
     if deployed.endpoint_disabled && form.is_default_endpoint() {
         return Err(Refusal::forbidden("the API's execute-api endpoint is disabled"));
     }
-    if deployed.is_private && outcome.context().private_network().is_none() {
+    if !deployed.is_private {
+        return Ok(());
+    }
+    if outcome.context().private_network().is_none() {
         return Err(Refusal::forbidden(
             "the API is private, and the caller's address is in none of the private networks",
+        ));
+    }
+    if outcome.context().is_excluded() {
+        return Err(Refusal::forbidden(
+            "the API is private, and the caller is an integration of this cluster; to allow that, set --integrations-reach-private-apis",
         ));
     }
     Ok(())

@@ -54,6 +54,7 @@ mod tests {
             account: String::new(),
             region: String::new(),
             private_networks: Vec::new(),
+            nodes: None,
         });
         for (side, refusal, was_called) in [
             (Side::Base, None, true),

@@ -448,6 +448,11 @@ impl Context {
         self.owner.private_networks.iter().find(|network| network.has(address))
     }
 
+    /// See [`Owner::excludes`].
+    pub(crate) fn is_excluded(&self) -> bool {
+        self.owner.excludes(&self.head)
+    }
+
     /// The caller's network, if the API is private: others are not called through a VPC endpoint.
     pub(crate) fn vpc_endpoint(&self) -> Option<&PrivateNetwork> {
         self.private_network().filter(|_| self.deployed().is_some_and(|it| it.is_private))

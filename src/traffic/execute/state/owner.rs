@@ -6,6 +6,9 @@ use std::str::FromStr;
 
 use ipnet::IpNet;
 
+use crate::message::{Head, Peer};
+use turnpike_http::client::Destinations;
+
 /// The account and region that this gateway stands for, as `$context` and ARNs show them, and its
 /// private networks.
 #[derive(Debug)]
@@ -16,6 +19,19 @@ pub struct Owner {
     pub region: String,
     /// The networks whose callers reach private APIs. The first that has a caller counts.
     pub private_networks: Vec<PrivateNetwork>,
+    /// The nodes' addresses, unless their integrations may call private APIs.
+    pub nodes: Option<Destinations>,
+}
+
+impl Owner {
+    /// Returns `true` if a request comes from an integration of this cluster, and private APIs are
+    /// closed to those.
+    pub(crate) fn excludes(&self, request: &Head) -> bool {
+        let (Some(nodes), Peer::Address(address)) = (&self.nodes, request.peer) else {
+            return false;
+        };
+        request.is_from_gateway() && nodes.is_node(address)
+    }
 }
 
 /// A network whose callers reach private APIs, as they would through a VPC endpoint.
