@@ -5,6 +5,7 @@ mod destinations;
 mod general;
 pub mod http1;
 mod origin;
+pub mod pool;
 mod proxy;
 mod tls;
 

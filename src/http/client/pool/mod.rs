@@ -1,0 +1,248 @@
+//! Pools: the addresses of a backend, and what this node has learned about each of them.
+//!
+//! A pool has [`Endpoint`]s, which are IP addresses or host names, and a [`Target`] for each address
+//! that they resolve to. All workers share it. Each worker chooses targets and keeps connections by
+//! itself (`http1`), and reads the list again only when its version changes.
+
+mod discovery;
+mod dns;
+mod registry;
+mod target;
+#[cfg(test)]
+mod tests;
+
+use std::collections::HashMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicU32, AtomicU64};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+pub use registry::{Pools, Settings};
+pub(super) use target::{Failure, Rank};
+pub use target::{Health, Target};
+
+/// A host name or an IP address, with a port.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Endpoint {
+    /// The name or address, without brackets.
+    pub host: String,
+    /// The port.
+    pub port: u16,
+}
+
+/// How requests are distributed over the targets of a pool.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Policy {
+    /// How a target is chosen.
+    pub algorithm: Algorithm,
+    /// Time in which a new target's share of the requests grows to the full share.
+    pub slow_start: Duration,
+    /// Whether active checks report the health of targets.
+    pub is_checked: bool,
+    /// With fewer healthy targets than this, unhealthy ones get requests too.
+    pub min_healthy: usize,
+}
+
+/// How a target is chosen among those of the best [`Rank`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Algorithm {
+    /// In turn.
+    #[default]
+    RoundRobin,
+    /// The one with the fewest requests in flight from this node.
+    LeastOutstanding,
+    /// At random.
+    Random,
+}
+
+/// The targets of one backend.
+pub struct Pool {
+    /// The pool's name in metrics and logs.
+    pub name: String,
+    members: Mutex<Members>,
+    /// Changes with the targets and the policy.
+    version: AtomicU64,
+    resolver: Arc<dns::Resolver>,
+    /// Asks for an early lookup of the host names.
+    wanted: Arc<Notify>,
+    /// Signals the end of a lookup.
+    resolved: Notify,
+    pub(super) in_flight: AtomicU32,
+    /// Number of requests that were sent a second time, since its reader has last reset it.
+    pub retries: AtomicU64,
+    /// The same for requests that were rejected because too many were in flight.
+    pub rejected: AtomicU64,
+}
+
+#[derive(Default)]
+struct Members {
+    endpoints: Vec<Endpoint>,
+    /// The last known addresses of each host name.
+    names: HashMap<String, Vec<IpAddr>>,
+    /// Whether a task keeps `names` up to date.
+    is_followed: bool,
+    policy: Policy,
+    targets: Vec<Arc<Target>>,
+    /// Former targets that may have requests in flight.
+    draining: Vec<Arc<Target>>,
+}
+
+impl Pool {
+    /// Replaces the endpoints and the policy. Targets that remain keep their state. IP addresses
+    /// take effect at once, and host names when they are resolved.
+    pub fn set(self: &Arc<Self>, endpoints: Vec<Endpoint>, policy: Policy) {
+        let mut members = self.members.lock();
+        if members.endpoints == endpoints && members.policy == policy {
+            return;
+        }
+        let hosts = endpoints.iter().map(|it| &it.host).filter(|it| it.parse::<IpAddr>().is_err());
+        let known = |host: &String| members.names.get(host).cloned().unwrap_or_default();
+        members.names = hosts.map(|host| (host.clone(), known(host))).collect();
+        (members.endpoints, members.policy) = (endpoints, policy);
+        self.publish(&mut members);
+        if !members.names.is_empty() {
+            match std::mem::replace(&mut members.is_followed, true) {
+                true => self.wanted.notify_one(),
+                false => discovery::start(self),
+            }
+        }
+    }
+
+    /// The targets that can get requests.
+    pub fn targets(&self) -> Vec<Arc<Target>> {
+        self.members.lock().targets.clone()
+    }
+
+    /// Former targets that still have requests in flight.
+    pub fn draining(&self) -> Vec<Arc<Target>> {
+        let mut members = self.members.lock();
+        members.draining.retain(|target| target.in_flight() > 0);
+        members.draining.clone()
+    }
+
+    /// Records the verdict of a target's active checks.
+    pub fn checked(&self, target: &Target, health: Health) {
+        let members = self.members.lock();
+        target.set_health(health, members.policy.slow_start);
+        members.apply_min_healthy();
+        let of_host = || members.targets.iter().filter(|it| it.endpoint == target.endpoint);
+        let is_down = of_host().all(|it| it.is_standby() || it.health() == Health::Unhealthy);
+        let standby = of_host().find(|it| is_down && it.health() == Health::Healthy).cloned();
+        drop(members);
+        standby.inspect(|standby| self.prefer(standby));
+    }
+
+    #[inline]
+    pub(super) fn version(&self) -> u64 {
+        self.version.load(Acquire)
+    }
+
+    /// The targets and the algorithm, with their version.
+    pub(super) fn current(&self) -> (u64, Vec<Arc<Target>>, Algorithm) {
+        let members = self.members.lock();
+        (self.version(), members.targets.clone(), members.policy.algorithm)
+    }
+
+    /// Looks the host names up now, and waits for the result. Returns `false` if there are none.
+    pub(super) async fn resolve(&self) -> bool {
+        let resolved = self.resolved.notified();
+        let (has_names, is_empty) = {
+            let members = self.members.lock();
+            (!members.names.is_empty(), members.targets.is_empty())
+        };
+        if has_names && is_empty {
+            self.wanted.notify_one();
+            resolved.await;
+        }
+        has_names
+    }
+
+    /// Records a failed attempt, and ejects a target that keeps failing. At most half of the
+    /// targets are ejected, and never the last one in service.
+    pub(super) fn failed(&self, target: &Target, failure: Failure) {
+        if failure == Failure::Unreachable {
+            // The backend may have moved before its record has expired.
+            self.wanted.notify_one();
+        }
+        let now = Instant::now();
+        if !target.failed(failure, now) {
+            return;
+        }
+        let members = self.members.lock();
+        let peers = || members.targets.iter().filter(|it| !it.is_standby());
+        let ejected = peers().filter(|it| it.is_ejected(now)).count();
+        let has_other = peers().any(|it| !std::ptr::eq(&**it, target) && it.is_up(now));
+        if has_other && ejected < peers().count() / 2 {
+            let seconds = target.eject(now).as_secs();
+            tracing::warn!(pool = self.name, target = %target.address, seconds, "ejected a target after consecutive failures");
+        }
+    }
+
+    /// Prefers the address family of a target that has accepted a connection, for its endpoint.
+    pub(super) fn prefer(&self, winner: &Target) {
+        for target in self.members.lock().targets.iter().filter(|it| it.endpoint == winner.endpoint)
+        {
+            target.set_standby(target.address.is_ipv4() != winner.address.is_ipv4());
+        }
+    }
+
+    /// Makes the list of targets from the endpoints and their addresses.
+    fn publish(&self, members: &mut Members) {
+        let mut former: HashMap<_, _> = std::mem::take(&mut members.targets)
+            .into_iter()
+            .map(|target| ((target.endpoint.clone(), target.address.ip()), target))
+            .collect();
+        let Policy { is_checked, slow_start, .. } = members.policy;
+        for endpoint in &members.endpoints {
+            let literal = endpoint.host.parse().ok().map(|address: IpAddr| vec![address]);
+            let Some(addresses) = literal.as_ref().or(members.names.get(&endpoint.host)) else {
+                continue;
+            };
+            // A host with both families is one server, not two. IPv4 is used until it fails.
+            let kept = |address: &IpAddr| former.get(&(endpoint.clone(), *address));
+            let in_use = addresses.iter().find(|it| kept(it).is_some_and(|it| !it.is_standby()));
+            let uses_v4 = in_use.map_or(addresses.iter().any(IpAddr::is_ipv4), IpAddr::is_ipv4);
+            for address in addresses {
+                let target = former.remove(&(endpoint.clone(), *address)).unwrap_or_else(|| {
+                    Arc::new(Target::new(endpoint, SocketAddr::new(*address, endpoint.port)))
+                });
+                target.set_standby(address.is_ipv4() != uses_v4);
+                if !is_checked {
+                    target.set_health(Health::Healthy, slow_start);
+                }
+                members.targets.push(target);
+            }
+        }
+        members.draining.retain(|target| target.in_flight() > 0);
+        members.draining.extend(former.into_values());
+        members.apply_min_healthy();
+        self.version.fetch_add(1, Release);
+    }
+
+    /// Number of attempts in flight on this node.
+    #[inline]
+    pub fn in_flight(&self) -> u32 {
+        self.in_flight.load(Relaxed)
+    }
+}
+
+impl Members {
+    fn apply_min_healthy(&self) {
+        let healthy = self.targets.iter().filter(|it| it.health() == Health::Healthy).count();
+        for target in &self.targets {
+            target.ignore_health(healthy < self.policy.min_healthy);
+        }
+    }
+}
+
+impl Drop for Pool {
+    fn drop(&mut self) {
+        // Ends the task that resolves its names.
+        self.wanted.notify_one();
+    }
+}

@@ -1,0 +1,252 @@
+//! One address of a pool: its load, its failures and its health, as this node sees them.
+
+use std::net::SocketAddr;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::Endpoint;
+
+/// Number of consecutive failures after which a target is ejected.
+pub(super) const MAX_FAILURES: u32 = 5;
+/// Duration of a first ejection. Each further one lasts that much longer.
+pub(super) const EJECTION: Duration = Duration::from_secs(30);
+/// Maximum duration of an ejection. A target that stays in service that long starts over.
+const MAX_EJECTION: Duration = Duration::from_secs(300);
+/// Time for which an unreachable target is tried last. It doubles with each failure.
+pub(super) const AVOIDANCE: Duration = Duration::from_secs(1);
+/// Maximum number of those doublings.
+const MAX_DOUBLINGS: u32 = 3;
+/// The least share of its requests that a target gets during a slow start.
+const LEAST_SHARE: f64 = 0.1;
+
+/// An address of a pool.
+pub struct Target {
+    /// The endpoint that has this address.
+    pub endpoint: Endpoint,
+    /// The address.
+    pub address: SocketAddr,
+    /// Number of attempts that have started.
+    pub(in crate::client) attempts: AtomicU64,
+    /// That number at the last [`Self::take_counts`].
+    reported: AtomicU64,
+    failures: AtomicU64,
+    ejections: AtomicU64,
+    /// Number of attempts that have ended.
+    pub(in crate::client) ended: AtomicU64,
+    /// Number of responses, of any status.
+    pub(in crate::client) responses: AtomicU64,
+    /// Whether `state` has nothing to say, so that requests need not lock it.
+    is_plain: AtomicBool,
+    state: Mutex<State>,
+}
+
+/// The verdict of active checks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Health {
+    /// There is none yet.
+    #[default]
+    Unknown,
+    /// The target passes its checks, or has none.
+    Healthy,
+    /// The target fails its checks.
+    Unhealthy,
+}
+
+/// How suitable a target is for a request, best first. A worse one is used only if all better ones
+/// were tried, so a pool with targets never has nothing to try.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::client) enum Rank {
+    Good,
+    /// Passed over this time, because of its slow start.
+    Warming,
+    /// Has recently failed to connect, or responds to nobody.
+    Avoided,
+    /// An address of the family that its host is not reached by.
+    Standby,
+    Ejected,
+    Unchecked,
+    Unhealthy,
+}
+
+/// How an attempt has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::client) enum Failure {
+    /// The target accepts no connection, or responds to nobody.
+    Unreachable,
+    /// This request got a 5xx status, or no complete response.
+    Request,
+}
+
+#[derive(Default)]
+struct State {
+    health: Health,
+    ignores_health: bool,
+    is_standby: bool,
+    failures_in_a_row: u32,
+    avoided_until: Option<Instant>,
+    /// The end of the last ejection, and the number of ejections in a row.
+    ejected: Option<(Instant, u32)>,
+    /// The start and the duration of a slow start.
+    warming: Option<(Instant, Duration)>,
+}
+
+impl State {
+    fn is_ejected(&self, now: Instant) -> bool {
+        self.ejected.is_some_and(|(until, _)| now < until)
+    }
+
+    fn rank(&mut self, now: Instant) -> Rank {
+        self.warming.take_if(|(since, window)| *since + *window <= now);
+        let share = |(since, window): (Instant, Duration)| {
+            (now - since).div_duration_f64(window).max(LEAST_SHARE)
+        };
+        match self.health {
+            Health::Unhealthy if !self.ignores_health => Rank::Unhealthy,
+            Health::Unknown if !self.ignores_health => Rank::Unchecked,
+            _ if self.is_ejected(now) => Rank::Ejected,
+            _ if self.is_standby => Rank::Standby,
+            _ if self.avoided_until.is_some_and(|until| now < until) => Rank::Avoided,
+            _ if self.warming.is_some_and(|it| rand::random::<f64>() > share(it)) => Rank::Warming,
+            _ => Rank::Good,
+        }
+    }
+}
+
+impl Target {
+    pub(super) fn new(endpoint: &Endpoint, address: SocketAddr) -> Self {
+        Self {
+            endpoint: endpoint.clone(),
+            address,
+            attempts: AtomicU64::default(),
+            reported: AtomicU64::default(),
+            failures: AtomicU64::default(),
+            ejections: AtomicU64::default(),
+            ended: AtomicU64::default(),
+            responses: AtomicU64::default(),
+            is_plain: AtomicBool::default(),
+            state: Mutex::default(),
+        }
+    }
+
+    /// Number of attempts in flight on this node.
+    #[inline]
+    pub fn in_flight(&self) -> u64 {
+        let ended = self.ended.load(Relaxed);
+        self.attempts.load(Relaxed).saturating_sub(ended)
+    }
+
+    /// The numbers of attempts, failed attempts and ejections since the last call.
+    pub fn take_counts(&self) -> [u64; 3] {
+        let attempts = self.attempts.load(Relaxed);
+        let new = attempts.saturating_sub(self.reported.fetch_max(attempts, Relaxed));
+        [new, self.failures.swap(0, Relaxed), self.ejections.swap(0, Relaxed)]
+    }
+
+    /// The verdict of its active checks.
+    pub fn health(&self) -> Health {
+        self.state.lock().health
+    }
+
+    /// Whether it is out of service because of consecutive failures.
+    pub fn is_ejected(&self, now: Instant) -> bool {
+        self.state.lock().is_ejected(now)
+    }
+
+    /// Whether it is neither ejected nor fails its checks.
+    pub fn is_up(&self, now: Instant) -> bool {
+        let state = self.state.lock();
+        state.health != Health::Unhealthy && !state.is_ejected(now)
+    }
+
+    /// Whether its host is reached by an address of the other family.
+    pub fn is_standby(&self) -> bool {
+        self.state.lock().is_standby
+    }
+
+    /// Whether its rank is known to be the best.
+    #[inline]
+    pub(in crate::client) fn is_plain(&self) -> bool {
+        self.is_plain.load(Relaxed)
+    }
+
+    #[inline]
+    pub(in crate::client) fn rank(&self, now: Instant) -> Rank {
+        if self.is_plain() { Rank::Good } else { self.rank_by_state(now) }
+    }
+
+    #[cold]
+    fn rank_by_state(&self, now: Instant) -> Rank {
+        let mut state = self.state.lock();
+        let rank = state.rank(now);
+        let is_plain = rank == Rank::Good && state.failures_in_a_row == 0;
+        self.is_plain.store(is_plain && state.warming.is_none(), Relaxed);
+        rank
+    }
+
+    /// Records a response that is not a failure.
+    #[inline]
+    pub(in crate::client) fn succeeded(&self) {
+        if !self.is_plain.load(Relaxed) {
+            self.change(|state| (state.failures_in_a_row, state.avoided_until) = (0, None));
+        }
+    }
+
+    /// Tries it last for a moment, without counting a failure.
+    pub(in crate::client) fn avoid(&self, now: Instant) {
+        self.change(|state| state.avoided_until = state.avoided_until.max(Some(now + AVOIDANCE)));
+    }
+
+    /// Records a failure. Returns whether the target should be ejected.
+    pub(super) fn failed(&self, failure: Failure, now: Instant) -> bool {
+        self.failures.fetch_add(1, Relaxed);
+        self.change(|state| {
+            if failure == Failure::Unreachable {
+                let doublings = state.failures_in_a_row.min(MAX_DOUBLINGS);
+                state.avoided_until = Some(now + AVOIDANCE * (1 << doublings));
+            }
+            state.failures_in_a_row = state.failures_in_a_row.saturating_add(1);
+            state.failures_in_a_row >= MAX_FAILURES && !state.is_ejected(now)
+        })
+    }
+
+    /// Takes it out of service, and returns for how long.
+    pub(super) fn eject(&self, now: Instant) -> Duration {
+        self.ejections.fetch_add(1, Relaxed);
+        self.change(|state| {
+            let recent = state.ejected.filter(|(until, _)| now < *until + MAX_EJECTION);
+            let count = recent.map_or(1, |(_, count)| count.saturating_add(1));
+            let duration = EJECTION.saturating_mul(count).min(MAX_EJECTION);
+            state.ejected = Some((now + duration, count));
+            duration
+        })
+    }
+
+    /// A target that becomes healthy starts afresh.
+    pub(super) fn set_health(&self, health: Health, slow_start: Duration) {
+        self.change(|state| {
+            if std::mem::replace(&mut state.health, health) != health && health == Health::Healthy {
+                (state.failures_in_a_row, state.avoided_until, state.ejected) = (0, None, None);
+                state.warming = (!slow_start.is_zero()).then(|| (Instant::now(), slow_start));
+            }
+        });
+    }
+
+    pub(super) fn ignore_health(&self, ignores: bool) {
+        self.change(|state| state.ignores_health = ignores);
+    }
+
+    pub(super) fn set_standby(&self, is_standby: bool) {
+        self.change(|state| state.is_standby = is_standby);
+    }
+
+    #[cold]
+    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let mut state = self.state.lock();
+        self.is_plain.store(false, Relaxed);
+        change(&mut state)
+    }
+}
