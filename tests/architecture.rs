@@ -25,6 +25,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "websocket",
             "execute",
             "stage usage",
+            "balancers",
             "authorizer integration",
             "message ids",
             "self",
@@ -37,7 +38,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "invoke socket",
             "self",
             // Phases.
-            "cache caller_side",
+            "cache caller_side recording",
             "access",
             "integration_request",
             "integration",
@@ -53,7 +54,12 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     (
         "turnpike_http",
-        &["server client websocket", "reply event_loop client_stream", "body headers uri", "self"],
+        &[
+            "server client websocket",
+            "reply event_loop client_stream",
+            "body headers presence uri",
+            "self",
+        ],
     ),
     (
         "turnpike_cluster",

@@ -4,6 +4,7 @@ mod apis;
 mod audit;
 mod authority;
 mod aws_callers;
+mod backend_flags;
 mod backup;
 mod canary;
 mod canary_view;

@@ -126,6 +126,7 @@ fn config(arguments: &Arguments, console: Console) -> anyhow::Result<Config> {
         account: "000000000000".to_owned(),
         region: REGION.to_owned(),
         workers: serve::processors(),
+        backends: super::backend_flags::defaults(),
         limits: Limits { bodies: serve::memory_for_bodies(), ..Limits::default() },
         connections: Connections::default(),
         control_bodies: serve::memory_for_control_bodies(None),

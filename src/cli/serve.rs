@@ -10,6 +10,7 @@ use turnpike_cluster::{RESERVE, Start};
 
 use super::authority::AcmeAuthority;
 use super::aws_callers::CallersAtAws;
+use super::backend_flags::BackendFlags;
 use super::outbound::Outbound;
 use super::secrets::{SecretFiles, Secrets};
 use super::serve_console::ConsoleProvider;
@@ -123,6 +124,8 @@ pub(super) struct Arguments {
     /// finds no room waits for up to a minute and then gets 503.
     #[arg(long, env = "TURNPIKE_CONTROL_BODIES_MIB", value_parser = clap::value_parser!(u64).range(16..1 << 20))]
     control_bodies_mib: Option<u64>,
+    #[command(flatten)]
+    backends: BackendFlags,
     /// Refuse to start if a limit differs from AWS's.
     #[arg(long, env = "TURNPIKE_AWS_STRICT")]
     aws_strict: bool,
@@ -357,6 +360,7 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
             sends_binary: connections.wire.takes_binary,
             ..Limits::default()
         },
+        backends: arguments.backends.settings(),
         connections,
         control_bodies: memory_for_control_bodies(arguments.control_bodies_mib),
         longest_integration: Duration::from_millis(arguments.max_integration_timeout_ms),

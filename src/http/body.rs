@@ -13,7 +13,7 @@ pub type ByteStream = Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>>>>;
 pub const MAX_UNCOUNTED: usize = 64 * 1024;
 
 /// Why a body could not be read to its end.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum BodyError {
     /// The body exceeds the limit.
     #[error("the body is longer than {limit} bytes")]

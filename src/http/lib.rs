@@ -14,9 +14,11 @@ mod reply;
 
 mod body;
 mod headers;
+mod presence;
 mod uri;
 
 pub use body::{Body, BodyError, ByteStream, MAX_UNCOUNTED};
 pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name};
+pub use presence::Presence;
 pub use reply::Reply;
 pub use uri::RequestUri;

@@ -60,6 +60,8 @@ pub struct Config {
     pub workers: usize,
     /// The most of what a request may be.
     pub limits: Limits,
+    /// How backends are called.
+    pub backends: turnpike_http::client::pool::Settings,
     /// The most of what WebSocket connections may do.
     pub connections: websocket::Limits,
     /// The memory budget for request bodies of the control plane, in bytes.

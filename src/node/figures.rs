@@ -9,6 +9,8 @@ use futures_util::stream;
 use turnpike_catalog::{Catalog, keys};
 use turnpike_cluster::{Cluster, Metrics, Role};
 
+use super::backend_metrics;
+use turnpike_http::client::pool::Pools;
 use turnpike_model::id::{FunctionName, UsagePlanId};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::{Format, Recorder, Subject};
@@ -30,6 +32,7 @@ pub(super) struct Figures {
     pub(super) clock: Clock,
     pub(super) directory: Directory,
     pub(super) connections: Registry,
+    pub(super) pools: Pools,
 }
 
 impl Figures {
@@ -57,6 +60,7 @@ impl Figures {
             false => (Format::Prometheus, "text/plain; version=0.0.4; charset=utf-8"),
         };
         process::record();
+        backend_metrics::record(&self.pools);
         record(&self.cluster);
         let pieces = self.recorder.pieces(format, process::cpu_seconds());
         // Afterwards, so that the last counts are collected once more.
@@ -69,6 +73,7 @@ impl Figures {
     fn remove_deleted(&self) {
         self.connections.remove_stages(|api, stage| self.directory.find(api, stage).is_some());
         let (lag, health) = (lag(&self.cluster.metrics()), self.cluster.health());
+        let backends = backend_metrics::record(&self.pools);
         let exists = |subject: Subject<'_>| match subject {
             Subject::Method { .. } | Subject::Route { .. } | Subject::Stage { .. } => {
                 self.directory.serves(subject)
@@ -80,6 +85,9 @@ impl Figures {
             Subject::Function(name) => {
                 let key = keys::function(&FunctionName::new(name));
                 self.catalog.read(|documents| documents.exists(&key))
+            }
+            Subject::Backend(pool, target) => {
+                backends.contains(&(pool.to_owned(), target.map(str::to_owned)))
             }
             Subject::Node(id) => lag.iter().any(|(node, _)| node.to_string() == id),
             Subject::Peer(id) => health.round_trips.iter().any(|(node, _)| node.to_string() == id),

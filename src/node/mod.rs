@@ -6,6 +6,7 @@ mod activity;
 mod admin;
 mod alarms;
 mod audit;
+mod backend_metrics;
 mod backups;
 mod clocks;
 mod config;
@@ -49,10 +50,12 @@ use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_control::{Control, PublicUrl, Settings};
 use turnpike_functions::{ArnScope, Functions, Settings as FunctionSettings};
 use turnpike_http::client::Upstream;
+use turnpike_http::client::pool::Pools;
 use turnpike_iam::Iam;
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::{self, Recorder};
 use turnpike_rollouts::{Conductor, Rollouts};
+use turnpike_traffic::balancers::Balancers;
 use turnpike_traffic::execute::invoke::Invoker;
 use turnpike_traffic::execute::{BodyMemory, Owner, Reach};
 use turnpike_traffic::integration::lambda::{Lambda, Roles};
@@ -78,6 +81,7 @@ pub use credentials::Root;
 pub use encryption::{KeyCommand, KeySource};
 pub use listeners::Addresses;
 
+pub use turnpike_http::client::pool::Settings as Backends;
 pub use turnpike_traffic::execute::Limits;
 pub use turnpike_traffic::websocket::Limits as Connections;
 
@@ -308,6 +312,7 @@ struct DataPlane {
     directory: Directory,
     stages: Vec<Arbiter>,
     tls: Upstream,
+    balancers: Balancers,
     plans: PlanRegistry,
     rollouts: Rollouts,
     connections: Registry,
@@ -351,7 +356,9 @@ impl DataPlane {
             count,
             config.destinations.clone(),
         );
+        let balancers = balancers(config, catalog, clock, &tls);
         let listeners: Vec<Box<dyn ChangeListener>> = vec![
+            Box::new(balancers.clone()),
             Box::new(plans.clone()),
             Box::new(disconnects.clone()),
             Box::new(rollouts.clone()),
@@ -364,6 +371,7 @@ impl DataPlane {
             directory,
             stages,
             tls,
+            balancers,
             plans,
             rollouts,
             connections,
@@ -389,6 +397,7 @@ impl DataPlane {
             clock: clock.clone(),
             directory: self.directory.clone(),
             connections: self.connections.clone(),
+            pools: self.balancers.pools().clone(),
         }
     }
 
@@ -402,6 +411,17 @@ impl DataPlane {
             &config.connections,
         )
     }
+}
+
+/// The pools of backends. Their health checks have a thread of their own, so that other work can't
+/// make them time out.
+fn balancers(config: &Config, catalog: &Catalog, clock: &Clock, tls: &Upstream) -> Balancers {
+    let destinations = config.destinations.clone();
+    let pools = Pools::new(Backends { destinations, ..config.backends.clone() });
+    let balancers = Balancers::new(catalog.clone(), pools, clock.clone());
+    let (checked, tls) = (balancers.clone(), Arc::clone(tls.plain()));
+    Arbiter::new().spawn_fn(|| drop(actix_web::rt::spawn(checked.check_health(tls))));
+    balancers
 }
 
 /// Starts the tasks and the listeners; from then on the node is ready.
@@ -481,7 +501,7 @@ fn backends(
     config: &Config,
     catalog: &Catalog,
     clock: &Clock,
-    DataPlane { tls, telemetry, .. }: &DataPlane,
+    DataPlane { tls, balancers, telemetry, .. }: &DataPlane,
     iam: &Iam,
     admin: SocketAddr,
 ) -> Result<(Reach, Option<Functions>), Error> {
@@ -497,5 +517,6 @@ fn backends(
     let issuers =
         Issuers::new(clock.clone(), config.user_pools.clone(), config.destinations.clone());
     let memory = BodyMemory::new(config.limits.bodies);
-    Ok((Reach { tls: Arc::clone(tls.plain()), aws, lambda, issuers, memory }, functions))
+    let (tls, balancers) = (Arc::clone(tls.plain()), balancers.clone());
+    Ok((Reach { tls, balancers, aws, lambda, issuers, memory }, functions))
 }

@@ -63,7 +63,7 @@ impl Shared {
             keys: KeyCache::new(self.plans.clone()),
             signers: CallerCache::new(self.control.iam.clone()),
         };
-        Execute::new(
+        let execute = Execute::new(
             directory,
             self.reach.clone(),
             clock,
@@ -71,6 +71,8 @@ impl Shared {
             self.limits,
             self.monitor.clone(),
             callers,
-        )
+        );
+        actix_web::rt::spawn(execute.sweeper());
+        execute
     }
 }

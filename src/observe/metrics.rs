@@ -41,6 +41,7 @@ macro_rules! metrics {
 }
 
 const STAGE_LABELS: &[&str] = &["api", "stage"];
+const TARGET_LABELS: &[&str] = &["pool", "target"];
 const METHOD_LABELS: &[&str] = &["api", "stage", "method", "resource"];
 
 metrics! {
@@ -50,6 +51,20 @@ metrics! {
         "Seconds from the head of a request to the head of its answer.";
     INTEGRATION_LATENCY: Histogram "turnpike_integration_duration_seconds", METHOD_LABELS,
         "Seconds that the integration took of a request's time.";
+    BACKEND_ATTEMPTS: Counter "turnpike_backend_attempts_total", TARGET_LABELS,
+        "Attempts to call a target of a pool, including those that got no connection.";
+    BACKEND_FAILURES: Counter "turnpike_backend_failures_total", TARGET_LABELS,
+        "Attempts that got a 5xx status or no complete response.";
+    BACKEND_EJECTIONS: Counter "turnpike_backend_ejections_total", TARGET_LABELS,
+        "Times that a target was taken out of service after consecutive failures.";
+    BACKEND_IN_FLIGHT: Gauge "turnpike_backend_in_flight", TARGET_LABELS,
+        "Requests in flight from this node to a target.";
+    BACKEND_UP: Gauge "turnpike_backend_up", TARGET_LABELS,
+        "0 while this node has ejected a target or finds it unhealthy, otherwise 1.";
+    BACKEND_RETRIES: Counter "turnpike_backend_retries_total", &["pool"],
+        "Requests that were sent to a pool a second time.";
+    BACKEND_REJECTED: Counter "turnpike_backend_rejected_total", &["pool"],
+        "Requests that got 503 because the pool had too many in flight (--backend-max-requests).";
     CACHE_HITS: Counter "turnpike_cache_hits_total", METHOD_LABELS,
         "Requests that were answered out of their stage's cache.";
     CACHE_MISSES: Counter "turnpike_cache_misses_total", METHOD_LABELS,

@@ -108,6 +108,8 @@ pub enum Subject<'a> {
     Node(&'a str),
     /// Another member that this node has a link to, by its id.
     Peer(&'a str),
+    /// A pool of backends by its name, or one of its targets by its address.
+    Backend(&'a str, Option<&'a str>),
 }
 
 impl<'a> Subject<'a> {
@@ -118,7 +120,8 @@ impl<'a> Subject<'a> {
             return of("plan", Self::Plan)
                 .or_else(|| of("function", Self::Function))
                 .or_else(|| of("node", Self::Node))
-                .or_else(|| of("peer", Self::Peer));
+                .or_else(|| of("peer", Self::Peer))
+                .or_else(|| Some(Self::Backend(label("pool")?, label("target"))));
         };
         let stage = label("stage")?;
         Some(match (label("method"), label("resource"), label("route")) {
@@ -172,6 +175,10 @@ impl Recorder {
         registry.visit_counters(|key, _| note(key));
         registry.visit_gauges(|key, _| note(key));
         registry.visit_histograms(|key, _| note(key));
+        // The last state of a target that has gone would keep its alert firing.
+        registry.retain_gauges(|key, _| {
+            !(found.contains_key(key) && matches!(Subject::of(key), Some(Subject::Backend(..))))
+        });
         let is_due = |since: Duration| now.saturating_sub(since) >= KEPT_AFTER_DELETION;
         let due: HashSet<Key> =
             found.extract_if(|_, since| is_due(*since)).map(|(key, _)| key).collect();

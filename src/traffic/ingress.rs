@@ -102,6 +102,7 @@ impl Service for Connection {
         };
         // Only HTTP/1.1 has upgrades (RFC 9110, 7.8).
         let may_upgrade = received.version == Version::HTTP_11;
+        let caller = received.caller.take();
         let request = apis.request(received, host, client, self.tls.clone());
         if may_upgrade && websocket::is_upgrade(&request) {
             let opening = Box::pin(apis.upgrader.upgrade(request)).await;
@@ -113,7 +114,7 @@ impl Service for Connection {
             Some(target) => {
                 Box::pin(apis.management.serve(request, target, apis.execute.signers())).await
             }
-            None => apis.execute.serve(request).await,
+            None => apis.execute.serve(request, caller).await,
         })
     }
 
@@ -128,6 +129,7 @@ impl Service for Connection {
             version: Version::HTTP_11,
             headers: Headers::default(),
             body: Body::Empty,
+            caller: None,
         };
         apis.execute.refuse_url(&apis.request(unread, Rc::default(), client, self.tls.clone()))
     }

@@ -13,6 +13,8 @@ pub mod execute;
 pub mod stage;
 pub mod usage;
 
+pub mod balancers;
+
 pub mod authorizer;
 pub mod integration;
 

@@ -1,17 +1,17 @@
 //! Finds the servers of a private integration, which names the listener of a load balancer or a
 //! service of Cloud Map by its ARN. The node asks AWS by its own rights, and has to be in that network.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use rand::seq::IndexedRandom;
 use serde_json::{Map, Value, json};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::{Aws, Input, Place};
 use crate::protocol::xml;
+use turnpike_http::client::pool::{Endpoint, Policy, Pool, Pools};
 use turnpike_http::client::{Origin, http1};
 use turnpike_mapping::query::Query;
 
@@ -28,19 +28,22 @@ pub struct PrivateTarget {
     place: Place,
     is_secure: bool,
     found: ArcSwapOption<Found>,
+    /// The instances of a service of Cloud Map.
+    instances: OnceLock<Arc<Pool>>,
     /// Held by the one request that asks AWS.
     asking: Mutex<()>,
 }
 
 struct Found {
-    servers: Result<Vec<Arc<Origin>>, String>,
+    /// `None` for a service without instances.
+    server: Result<Option<Arc<Origin>>, String>,
     until: Instant,
 }
 
 impl Found {
     fn any(&self) -> Result<Arc<Origin>, String> {
-        let server = self.servers.as_ref().map_err(String::clone)?.choose(&mut rand::rng());
-        server.cloned().ok_or_else(|| "no healthy instance has an address and a port".to_owned())
+        let server = self.server.clone()?;
+        server.ok_or_else(|| "no healthy instance has an address and a port".to_owned())
     }
 }
 
@@ -59,13 +62,29 @@ impl PrivateTarget {
             place,
             is_secure,
             found: ArcSwapOption::empty(),
+            instances: OnceLock::new(),
             asking: Mutex::new(()),
         })
     }
 
-    /// One of the servers, or why there is none. Known ones stay in use while AWS is being asked,
-    /// and while it does not answer.
-    pub async fn server(&self, aws: &Aws, client: &http1::Client) -> Result<Arc<Origin>, String> {
+    /// The ARN, with the attributes that instances must have.
+    pub fn arn(&self) -> &str {
+        &self.uri
+    }
+
+    /// The pool that calls go to instead of their origin, if this is a service of Cloud Map.
+    pub fn instances(&self) -> Option<Arc<Pool>> {
+        self.instances.get().cloned()
+    }
+
+    /// The origin of calls, or why there is none. Known servers stay in use while AWS is being
+    /// asked, and while it does not answer.
+    pub async fn server(
+        &self,
+        aws: &Aws,
+        client: &http1::Client,
+        pools: &Pools,
+    ) -> Result<Arc<Origin>, String> {
         let fresh = || self.found.load_full().filter(|found| Instant::now() < found.until);
         if let Some(found) = fresh() {
             return found.any();
@@ -79,35 +98,47 @@ impl PrivateTarget {
         if let Some(found) = fresh() {
             return found.any();
         }
-        let servers = timeout(TIMEOUT, Box::pin(self.look_up(aws, client))).await;
-        let servers =
-            servers.unwrap_or_else(|_| Err("AWS does not answer".to_owned())).or_else(|why| {
+        let server = timeout(TIMEOUT, Box::pin(self.look_up(aws, client, pools))).await;
+        let server =
+            server.unwrap_or_else(|_| Err("AWS does not answer".to_owned())).or_else(|why| {
                 tracing::warn!(
                     uri = self.uri,
                     why,
                     "the servers of a private integration can't be looked up"
                 );
-                known.and_then(|known| known.servers.clone().ok()).ok_or(why)
+                known.and_then(|known| known.server.clone().ok()).ok_or(why)
             });
-        let has_some = servers.as_ref().is_ok_and(|servers| !servers.is_empty());
-        let found = Arc::new(Found {
-            servers,
-            until: Instant::now() + if has_some { KEPT } else { RETRY },
-        });
+        let has_some = server.as_ref().is_ok_and(Option::is_some);
+        let found =
+            Arc::new(Found { server, until: Instant::now() + if has_some { KEPT } else { RETRY } });
         self.found.store(Some(Arc::clone(&found)));
         found.any()
     }
 
-    async fn look_up(&self, aws: &Aws, client: &http1::Client) -> Result<Vec<Arc<Origin>>, String> {
+    async fn look_up(
+        &self,
+        aws: &Aws,
+        client: &http1::Client,
+        pools: &Pools,
+    ) -> Result<Option<Arc<Origin>>, String> {
         let service = Service { place: &self.place, aws, client };
-        let addresses = match &*self.place.service {
-            "servicediscovery" => service.instances(&self.uri).await?,
-            _ => vec![service.listener(&self.uri).await?],
-        };
         let scheme = if self.is_secure { "https" } else { "http" };
-        let origin =
-            |address: &String| Some(Arc::new(Origin::parse(&format!("{scheme}://{address}"))?.0));
-        Ok(addresses.iter().filter_map(origin).collect())
+        let origin = |address: &str| Some(Origin::parse(&format!("{scheme}://{address}"))?.0);
+        if &*self.place.service != "servicediscovery" {
+            return Ok(origin(&service.listener(&self.uri).await?).map(Arc::new));
+        }
+        let mut addresses = service.instances(&self.uri).await?;
+        // Cloud Map shuffles them.
+        addresses.sort_unstable();
+        addresses.dedup();
+        let origins = addresses.iter().filter_map(|address| origin(address));
+        let endpoints: Vec<_> =
+            origins.map(|it| Endpoint { host: it.host, port: it.port }).collect();
+        let has_some = !endpoints.is_empty();
+        self.instances.get_or_init(|| pools.named(&self.uri)).set(endpoints, Policy::default());
+        // Only logs show the origin, so it is named after the service.
+        let id = self.uri.split('?').next().and_then(|arn| arn.rsplit('/').next());
+        Ok(id.and_then(origin).filter(|_| has_some).map(Arc::new))
     }
 }
 

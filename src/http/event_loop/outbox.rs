@@ -41,6 +41,11 @@ pub(crate) trait Transport: AsyncWrite + Unpin + 'static {
     fn plain(&self) -> Option<&TcpStream> {
         None
     }
+
+    /// Whether the peer has reset the connection.
+    fn is_reset(&self) -> bool {
+        false
+    }
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ impl Service for Application {
 }
 
 fn request(received: Received, client: &Client) -> Option<Request> {
-    let Received { method, uri, other_form, version, headers, body } = received;
+    let Received { method, uri, other_form, version, headers, body, .. } = received;
     let uri = other_form.map(|whole| *whole).or_else(|| uri.as_str().parse().ok())?;
     let mut request = Request::with_payload(payload(body));
     let head = request.head_mut();

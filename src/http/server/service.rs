@@ -2,13 +2,13 @@
 
 use std::cell::RefCell;
 use std::net::{Ipv6Addr, SocketAddr};
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 
 use bytes::Bytes;
 use http::{Method, StatusCode, Uri, Version};
 
 use crate::client_stream::ClientStream;
-use crate::{Body, Headers, Known, Reply, RequestUri};
+use crate::{Body, Headers, Known, Presence, Reply, RequestUri};
 
 /// Answers requests.
 #[expect(async_fn_in_trait, reason = "a connection stays in one thread")]
@@ -36,6 +36,8 @@ pub struct Received {
     pub headers: Headers,
     /// The body.
     pub body: Body,
+    /// Tells whether the client has left. It must not be asked once the response has begun.
+    pub caller: Option<Weak<dyn Presence>>,
 }
 
 /// Reads a request's target into [`Received::uri`] and [`Received::other_form`].

@@ -8,6 +8,7 @@ use rustls::ClientConfig;
 use super::failures::broken;
 use super::memory::BodyMemory;
 use super::validation::Validator;
+use crate::balancers::Balancers;
 use crate::integration::lambda::Lambda;
 use crate::message::Refusal;
 use turnpike_aws::client::Aws;
@@ -21,6 +22,8 @@ use turnpike_observe::clock::Clock;
 pub struct Reach {
     /// TLS settings, with the certificates that are trusted.
     pub tls: Arc<ClientConfig>,
+    /// The pools of HTTP endpoints, and the load balancers.
+    pub balancers: Balancers,
     /// AWS's services.
     pub aws: Aws,
     /// Lambda functions.
@@ -67,7 +70,11 @@ impl Default for Limits {
 
 /// A worker's clients, and its limits.
 pub(super) struct Backends {
+    /// For AWS's services.
     pub(super) client: http1::Client,
+    /// For HTTP endpoints.
+    pub(super) integrations: http1::Client,
+    pub(super) balancers: Balancers,
     pub(super) aws: Aws,
     pub(super) lambda: Lambda,
     pub(super) issuers: Issuers,
@@ -80,9 +87,22 @@ pub(super) struct Backends {
 impl Backends {
     /// Clients without connections.
     pub(super) fn new(reach: Reach, clock: Clock, limits: Limits) -> Self {
-        let Reach { tls, aws, lambda, issuers, memory } = reach;
+        let Reach { tls, balancers, aws, lambda, issuers, memory } = reach;
+        let integrations =
+            http1::Client::for_integrations(Arc::clone(&tls), balancers.pools().clone());
         let (client, validator) = (http1::Client::new(tls), Validator::new());
-        Self { client, aws, lambda, issuers, memory, validator, clock, limits }
+        Self {
+            client,
+            integrations,
+            balancers,
+            aws,
+            lambda,
+            issuers,
+            memory,
+            validator,
+            clock,
+            limits,
+        }
     }
 
     /// Reads the whole body of a request.

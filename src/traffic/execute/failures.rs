@@ -39,6 +39,16 @@ pub(crate) fn refuse(error: http1::Error) -> Refusal {
         }),
         http1::Error::Timeout(_) => Refusal::timeout(),
         http1::Error::RequestBody(error) => Refusal::body(error),
+        http1::Error::Denied(_) => Refusal::configuration(error),
+        http1::Error::NoTarget(_) | http1::Error::Overloaded(..) => {
+            Refusal::busy(error.to_string())
+        }
+        http1::Error::CallerLeft => Refusal::from(Details {
+            response: None,
+            status: StatusCode::from_u16(Refusal::CALLER_LEFT).unwrap_or(StatusCode::BAD_REQUEST),
+            reason: error.to_string().into(),
+            ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Client Closed Request").into_details()
+        }),
     }
 }
 /// The refusal for an invocation that could not be sent.

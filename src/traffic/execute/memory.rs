@@ -2,17 +2,18 @@
 //! and functions read whole, and what is made of them. Each has a limit of its own; this is the
 //! limit of all together, so that many large ones at once can't end the node.
 
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
-use bytes::Bytes;
-use http::StatusCode;
+use bytes::{Bytes, BytesMut};
+use futures_util::{StreamExt, stream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use turnpike_http::{Body, BodyError, MAX_UNCOUNTED};
-use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::metrics;
 
 /// Bytes that one permit stands for.
@@ -34,6 +35,11 @@ impl Reserved {
     fn new(permit: OwnedSemaphorePermit) -> Self {
         metrics::gauge_of(metrics::BODIES).increment(bytes_of(&permit));
         Self(permit)
+    }
+
+    fn add(&mut self, permit: OwnedSemaphorePermit) {
+        metrics::gauge_of(metrics::BODIES).increment(bytes_of(&permit));
+        self.0.merge(permit);
     }
 }
 
@@ -89,17 +95,59 @@ impl BodyMemory {
         refuse: fn(BodyError) -> Refusal,
     ) -> Result<Bytes, Refusal> {
         let body = body.gathered(MAX_UNCOUNTED as u64).await.map_err(refuse)?;
-        let Body::Stream { length, .. } = &body else {
-            return body.whole(limit).await.map_err(refuse);
+        let body = match body {
+            Body::Stream { length: Some(length), .. } if length <= limit => {
+                let _reserved = Reserved::new(self.reserve(self.permits(length)).await?);
+                let bytes = body.whole(limit).await.map_err(refuse)?;
+                return Ok(Bytes::from_owner(Held { bytes, _reserved }));
+            }
+            Body::Stream { length: None, .. } => {
+                self.read_while(body, limit, refuse, &|| true).await?
+            }
+            body => body,
         };
-        let longest = length.unwrap_or(limit).min(limit);
-        let mut permit = self.reserve(longest).await?;
-        let bytes = body.whole(limit).await.map_err(refuse)?;
-        // The length of some bodies is known only now.
-        let unneeded =
-            permit.num_permits().saturating_sub(self.permits(bytes.len() as u64) as usize);
-        drop(permit.split(unneeded));
-        Ok(Bytes::from_owner(Held { bytes, _reserved: Reserved::new(permit) }))
+        body.whole(limit).await.map_err(refuse)
+    }
+
+    /// Reads a body until its end, or as long as `goes_on`, and takes memory as it grows. Returns
+    /// the same body.
+    pub(crate) async fn read_while(
+        &self,
+        body: Body,
+        limit: u64,
+        refuse: fn(BodyError) -> Refusal,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Result<Body, Refusal> {
+        let Body::Stream { length, mut bytes } = body else { return Ok(body) };
+        let (mut start, mut reserved) = (BytesMut::new(), Reserved::new(self.reserve(0).await?));
+        let has_ended = loop {
+            let next = poll_fn(|task| match goes_on().then(|| bytes.poll_next_unpin(task)) {
+                Some(Poll::Ready(next)) => Poll::Ready(Some(next)),
+                _ if goes_on() => Poll::Pending,
+                _ => Poll::Ready(None),
+            });
+            let piece = match next.await {
+                Some(Some(piece)) => piece.map_err(refuse)?,
+                stopped => break stopped.is_some(),
+            };
+            let total = (start.len() + piece.len()) as u64;
+            if total > limit {
+                return Err(refuse(BodyError::TooLong { limit }));
+            }
+            if total > MAX_UNCOUNTED as u64 {
+                reserved.add(
+                    self.reserve(self.permits(total) - reserved.0.num_permits() as u32).await?,
+                );
+            }
+            start.extend_from_slice(&piece);
+        };
+        let start = Bytes::from_owner(Held { bytes: start.freeze(), _reserved: reserved });
+        Ok(match has_ended {
+            true => Body::Whole(start),
+            false => {
+                Body::Stream { length, bytes: Box::pin(stream::iter([Ok(start)]).chain(bytes)) }
+            }
+        })
     }
 
     /// Keeps bytes that were made of a body, which must not be held any more: two requests could
@@ -109,7 +157,7 @@ impl BodyMemory {
         if bytes.len() <= MAX_UNCOUNTED {
             return Ok(bytes);
         }
-        let permit = Box::pin(self.reserve(bytes.len() as u64)).await?;
+        let permit = Box::pin(self.reserve(self.permits(bytes.len() as u64))).await?;
         Ok(Bytes::from_owner(Held { bytes, _reserved: Reserved::new(permit) }))
     }
 
@@ -118,13 +166,13 @@ impl BodyMemory {
         u32::try_from(bytes.div_ceil(UNIT)).unwrap_or(u32::MAX).min(self.total)
     }
 
-    async fn reserve(&self, bytes: u64) -> Result<OwnedSemaphorePermit, Refusal> {
-        let permits = Arc::clone(&self.free).acquire_many_owned(self.permits(bytes));
+    async fn reserve(&self, permits: u32) -> Result<OwnedSemaphorePermit, Refusal> {
+        let permits = Arc::clone(&self.free).acquire_many_owned(permits);
         match timeout(PATIENCE, permits).await {
             Ok(Ok(permit)) => Ok(permit),
             Ok(Err(_)) | Err(_) => {
                 metrics::counter_of(metrics::BODIES_REFUSED).increment(1);
-                Err(busy(
+                Err(Refusal::busy(
                     "the bodies of other requests take all the memory that --bodies-mib gives them",
                 ))
             }
@@ -132,21 +180,9 @@ impl BodyMemory {
     }
 }
 
-/// Refuses a request because others are in its way.
-pub(super) fn busy(reason: &'static str) -> Refusal {
-    Refusal::from(Details {
-        response: Some(GatewayResponseType::Default5xx),
-        status: StatusCode::SERVICE_UNAVAILABLE,
-        error_type: "ServiceUnavailableException",
-        message: "Service Unavailable".into(),
-        reason: reason.into(),
-        validation: None,
-    })
-}
-
 #[cfg(test)]
 mod tests {
-    use futures_util::stream;
+    use http::StatusCode;
 
     use super::*;
 
@@ -172,10 +208,12 @@ mod tests {
         drop(long);
         assert_eq!(left(), 106, "a part of the body is still there");
         drop(part);
-        // A body whose length is unknown needs room for the longest.
+        // A body whose length is unknown takes only what it needs.
         let unknown = read(None, 100 * 1024).await.expect("a long body");
-        assert_eq!((unknown.len(), left()), (100 * 1024, 156));
-        drop(unknown);
+        let second = read(None, 100 * 1024).await.expect("a long body");
+        assert_eq!((unknown.len(), left()), (100 * 1024, 56));
+        assert!(read(None, 100 * 1024).await.is_err());
+        drop((unknown, second));
         // One that is longer than all the memory gets it alone.
         let longest = read(Some(512 * 1024), 512 * 1024).await.expect("a long body");
         assert_eq!((longest.len(), left()), (512 * 1024, 0));

@@ -34,6 +34,7 @@ mod failures;
 mod headers;
 mod memory;
 mod monitoring;
+mod recording;
 mod rendering;
 mod state;
 mod transform;
@@ -42,9 +43,11 @@ mod validation;
 pub mod invoke;
 pub mod socket;
 
+use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
 use tokio::time::Instant;
 
 use crate::message::{Refusal, Request};
@@ -54,10 +57,9 @@ use access::{api_key, quota, throttle};
 use backends::Backends;
 use cache::Found;
 use monitoring::access_log::Ending;
-use monitoring::{samples, trial};
 use state::{Admitted, Located, Outcome};
 use transform::compression;
-use turnpike_http::Reply;
+use turnpike_http::{Body, Presence, Reply};
 use turnpike_iam::CallerCache;
 use turnpike_observe::clock::Clock;
 
@@ -84,7 +86,7 @@ pub struct Execute {
     directory: Directory,
     backends: Backends,
     owner: Arc<Owner>,
-    monitor: Monitor,
+    monitor: Rc<Monitor>,
     callers: Callers,
 }
 
@@ -99,7 +101,13 @@ impl Execute {
         monitor: Monitor,
         callers: Callers,
     ) -> Self {
-        Self { directory, backends: Backends::new(reach, clock, limits), owner, monitor, callers }
+        let (backends, monitor) = (Backends::new(reach, clock, limits), Rc::new(monitor));
+        Self { directory, backends, owner, monitor, callers }
+    }
+
+    /// A task that closes this worker's idle connections to backends when they are no longer usable.
+    pub fn sweeper(&self) -> impl Future<Output = ((), ())> + use<> {
+        join(self.backends.integrations.sweeper(), self.backends.client.sweeper())
     }
 
     /// The callers who have signed requests to this worker.
@@ -113,14 +121,22 @@ impl Execute {
     }
 
     /// Answers a request; failures are responses, too.
-    pub async fn serve(&self, request: Request) -> Reply {
+    pub async fn serve(&self, request: Request, caller: Option<Weak<dyn Presence>>) -> Reply {
         let mut outcome = Outcome::new(&self.owner, &request, Instant::now());
+        outcome.caller = caller;
         let limits = &self.backends.limits;
         let result = match endpoint::locate(&self.directory, limits, request, None, &mut outcome) {
             Ok(located) => self.run(located, &mut outcome).await,
             Err(refusal) => Err(refusal),
         };
-        self.finish(result, &mut outcome)
+        match result {
+            Ok(mut reply @ Reply { body: Body::Stream { .. }, .. }) => {
+                mark(&mut reply, &outcome);
+                recording::record_later(&self.monitor, outcome, &mut reply);
+                reply
+            }
+            result => self.finish(result, &mut outcome),
+        }
     }
 
     /// Refuses a request whose URL was too long to be read.
@@ -141,15 +157,10 @@ impl Execute {
                 (gateway_response::render(&refusal, outcome.context()), Some(refusal))
             }
         };
-        cors::mark(&mut reply, outcome.context());
-        outcome.mark(&mut reply);
-        let latency = outcome.elapsed();
-        outcome.record(&reply, latency);
-        samples::request(outcome, &reply, latency);
+        mark(&mut reply, outcome);
         let length = reply.body.length();
         let ending = Ending { status: reply.status, length, refusal: refusal.as_ref() };
-        trial::record(outcome, &ending, reply.status);
-        self.monitor.end(outcome, &ending, reply.status);
+        recording::record(&self.monitor, outcome, &ending);
         reply
     }
 
@@ -175,6 +186,13 @@ impl Execute {
         compression::deflate(&mut reply, outcome.context()).await?;
         Ok(reply)
     }
+}
+
+/// Adds the headers that every response has.
+#[inline]
+fn mark(reply: &mut Reply, outcome: &Outcome) {
+    cors::mark(reply, outcome.context());
+    outcome.mark(reply);
 }
 
 /// The phases after access control, for callers' requests and for test invocations.

@@ -8,7 +8,6 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::memory::busy;
 use crate::message::Refusal;
 use turnpike_mapping::document::{Document, Unread};
 use turnpike_mapping::schema::Schema;
@@ -58,7 +57,7 @@ impl Validator {
             return Ok(Validated::new(model, body));
         }
         let free = timeout(MAX_WAIT, Arc::clone(&self.free).acquire_owned()).await;
-        let free = free.map_err(|_| busy("other long bodies are being validated"))?;
+        let free = free.map_err(|_| Refusal::busy("other long bodies are being validated"))?;
         let permit = free.map_err(Refusal::configuration)?;
         let (model, body) = (Arc::clone(model), body.clone());
         let validating = spawn_blocking(move || {

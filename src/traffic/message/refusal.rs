@@ -47,6 +47,9 @@ impl Deref for Refusal {
 }
 
 impl Refusal {
+    /// The status of a request whose caller has left, as in nginx's logs.
+    pub const CALLER_LEFT: u16 = 499;
+
     /// What it says, to make another one of.
     pub fn into_details(self) -> Details {
         *self.0
@@ -136,6 +139,18 @@ impl Refusal {
             status: StatusCode::GATEWAY_TIMEOUT,
             error_type: "InternalServerErrorException",
             message: Cow::Borrowed("Network error communicating with endpoint"),
+            reason: reason.into(),
+            validation: None,
+        })
+    }
+
+    /// A request that can't be served at the moment: 503.
+    pub fn busy(reason: impl Into<Cow<'static, str>>) -> Self {
+        Self::from(Details {
+            response: Some(GatewayResponseType::Default5xx),
+            status: StatusCode::SERVICE_UNAVAILABLE,
+            error_type: "ServiceUnavailableException",
+            message: Cow::Borrowed("Service Unavailable"),
             reason: reason.into(),
             validation: None,
         })

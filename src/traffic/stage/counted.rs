@@ -32,7 +32,11 @@ impl Directory {
                 })
             }
             Subject::Stage { api, stage } => self.find(api, Side::of_counted(stage).0).is_some(),
-            Subject::Plan(_) | Subject::Function(_) | Subject::Node(_) | Subject::Peer(_) => false,
+            Subject::Plan(_)
+            | Subject::Function(_)
+            | Subject::Node(_)
+            | Subject::Peer(_)
+            | Subject::Backend(..) => false,
         }
     }
 }

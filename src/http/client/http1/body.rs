@@ -1,18 +1,14 @@
-//! Response bodies: how their end is determined, and their bytes as a stream.
+//! Response bodies: how their end is determined, and their bytes piece by piece.
 
-use std::time::Duration;
+use std::io;
 
 use bytes::{Buf, Bytes};
-use futures_util::Stream;
-use futures_util::stream::try_unfold;
 use http::{Method, StatusCode};
-use tokio::time::Instant;
 
 use super::connection::Connection;
-use super::pool::IdleConnections;
 use super::wire::Head;
 use super::{Error, take};
-use crate::{BodyError, Known};
+use crate::Known;
 
 /// Maximum length of a chunk's size line with its extensions, and of all trailers together, in
 /// bytes.
@@ -62,11 +58,10 @@ impl Framing {
     }
 }
 
-struct Reading {
-    connection: Box<Connection>,
+/// A body that is being read.
+pub(super) struct Reading {
+    pub(super) connection: Box<Connection>,
     left: Left,
-    timeout: Duration,
-    pool: Option<IdleConnections>,
 }
 
 #[derive(Clone, Copy)]
@@ -74,44 +69,36 @@ enum Left {
     Bytes(u64),
     NextChunk,
     InChunk(u64),
+    Trailers(usize),
     UntilClose,
 }
 
-/// The body's bytes. At its end the connection returns to the pool, if it can be reused.
-pub(super) fn stream(
-    connection: Box<Connection>,
-    framing: Framing,
-    timeout: Duration,
-    pool: Option<IdleConnections>,
-) -> impl Stream<Item = Result<Bytes, BodyError>> {
-    let left = match framing {
-        Framing::None => Left::Bytes(0),
-        Framing::Length(length) => Left::Bytes(length),
-        Framing::Chunked => Left::NextChunk,
-        Framing::UntilClose => Left::UntilClose,
-    };
-    let pool = pool.filter(|_| framing != Framing::UntilClose);
-    try_unfold(Some(Reading { connection, left, timeout, pool }), |reading| async {
-        let Some(mut reading) = reading else { return Ok(None) };
-        let timeout = reading.timeout;
-        let piece = match tokio::time::timeout(timeout, reading.next()).await {
-            Ok(result) => result.map_err(|error| BodyError::Broken(error.to_string()))?,
-            Err(_) => return Err(BodyError::Stalled),
-        };
-        match piece {
-            Some(piece) => Ok(Some((piece, Some(reading)))),
-            None => {
-                if let Some(pool) = reading.pool {
-                    pool.put(reading.connection, Instant::now());
-                }
-                Ok(None)
-            }
-        }
-    })
-}
-
 impl Reading {
-    async fn next(&mut self) -> Result<Option<Bytes>, Error> {
+    pub(super) fn new(connection: Box<Connection>, framing: Framing) -> Self {
+        let left = match framing {
+            Framing::None => Left::Bytes(0),
+            Framing::Length(length) => Left::Bytes(length),
+            Framing::Chunked => Left::NextChunk,
+            Framing::UntilClose => Left::UntilClose,
+        };
+        Self { connection, left }
+    }
+
+    pub(super) fn is_at_end(&self) -> bool {
+        matches!(self.left, Left::Bytes(0))
+    }
+
+    /// Reads past the body, or past about `limit` bytes of it.
+    pub(super) async fn skip(mut self, mut limit: u64) {
+        while limit > 0
+            && let Ok(Some(piece)) = self.next().await
+        {
+            limit = limit.saturating_sub(piece.len() as u64);
+        }
+    }
+
+    /// The next piece. Nothing is lost if the future is dropped.
+    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         loop {
             match self.left {
                 Left::Bytes(0) => return Ok(None),
@@ -130,21 +117,27 @@ impl Reading {
                     return Ok(Some(piece));
                 }
                 Left::NextChunk => match self.chunk_size().await? {
-                    0 => {
-                        self.skip_trailers().await?;
-                        self.left = Left::Bytes(0);
-                    }
+                    0 => self.left = Left::Trailers(0),
                     size => self.left = Left::InChunk(size),
                 },
+                Left::Trailers(read) => self.left = self.skip_trailer(read).await?,
                 Left::UntilClose => {
-                    if self.connection.buffer.is_empty() && self.connection.read_some().await? == 0
-                    {
+                    if self.connection.buffer.is_empty() && self.is_closed().await? {
                         self.left = Left::Bytes(0);
                         return Ok(None);
                     }
                     return Ok(Some(self.connection.buffer.split().freeze()));
                 }
             }
+        }
+    }
+
+    /// Reads more, or finds the end of the connection. Many servers end TLS without `close_notify`,
+    /// and curl and nginx accept that (RFC 9112, 9.8).
+    async fn is_closed(&mut self) -> Result<bool, Error> {
+        match self.connection.read_some().await {
+            Err(Error::Network(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(true),
+            read => Ok(read? == 0),
         }
     }
 
@@ -189,28 +182,20 @@ impl Reading {
         Ok(())
     }
 
-    /// Trailers are dropped, as API Gateway does.
-    async fn skip_trailers(&mut self) -> Result<(), Error> {
-        let too_long = || Error::Malformed("its trailers are too long");
-        let mut read = 0;
+    /// Skips one line after `read` bytes of trailers. They are dropped, as API Gateway does.
+    async fn skip_trailer(&mut self, read: usize) -> Result<Left, Error> {
         loop {
-            match self.connection.buffer.iter().position(|byte| *byte == b'\n') {
-                Some(end) => {
-                    let empty = self.connection.buffer[..end].iter().all(|byte| *byte == b'\r');
-                    self.connection.buffer.advance(end + 1);
-                    read += end + 1;
-                    if read > MAX_CHUNK_LINE {
-                        return Err(too_long());
-                    }
-                    if empty {
-                        return Ok(());
-                    }
-                }
-                None if read + self.connection.buffer.len() > MAX_CHUNK_LINE => {
-                    return Err(too_long());
-                }
-                None => self.connection.read_more().await?,
+            let buffer = &mut self.connection.buffer;
+            let end = buffer.iter().position(|byte| *byte == b'\n');
+            if read + end.map_or(buffer.len(), |end| end + 1) > MAX_CHUNK_LINE {
+                return Err(Error::Malformed("its trailers are too long"));
             }
+            if let Some(end) = end {
+                let is_empty = buffer[..end].iter().all(|byte| *byte == b'\r');
+                buffer.advance(end + 1);
+                return Ok(if is_empty { Left::Bytes(0) } else { Left::Trailers(read + end + 1) });
+            }
+            self.connection.read_more().await?;
         }
     }
 }

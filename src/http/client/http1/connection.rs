@@ -4,24 +4,31 @@
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use rustix::net::RecvFlags;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::{EndpointTls, Error, Origin, take, wire};
-use crate::event_loop::{Batched, SharedBuffer, Transport};
+use super::upload::Upload;
+use super::{Call, Error, Tunnel, take, wire};
+use crate::event_loop::{Batched, SharedBuffer, Transport, outbox};
+use crate::{Body, ByteStream};
 
 /// Timeout for connecting to an endpoint.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum length of a request body that is copied behind its head, in bytes: one buffer costs the
+/// kernel less than two.
+const MAX_COPIED: usize = 4 * 1024;
 /// Initial size of the read buffer, in bytes: enough for a typical response with its body.
 const BUFFER: usize = 8 * 1024;
 /// Maximum room for one read of a long body, in bytes.
@@ -35,12 +42,14 @@ thread_local! {
 const SHARED: SharedBuffer = SharedBuffer(&SPARE);
 
 pub(super) struct Connection {
-    pub(super) stream: Batched<Stream>,
+    stream: Batched<Stream>,
     pub(super) buffer: BytesMut,
     /// Whether the buffer is larger than an idle connection should keep it.
     has_grown: bool,
     /// Whether the whole request was sent. Otherwise the connection can't be reused.
-    pub(super) in_step: bool,
+    in_step: bool,
+    /// The rest of the request, which is sent whenever the response is read.
+    upload: Option<Box<Upload>>,
 }
 
 /// The bytes' way.
@@ -56,37 +65,28 @@ impl Connection {
     /// A connection on which nothing was said yet. It is boxed, because it is handed on often.
     pub(super) fn new(stream: Stream) -> Box<Self> {
         let stream = Batched::new(stream);
-        Box::new(Self { stream, buffer: BytesMut::new(), has_grown: false, in_step: true })
+        let buffer = BytesMut::new();
+        Box::new(Self { stream, buffer, has_grown: false, in_step: true, upload: None })
     }
 
-    /// Opens a connection, with these TLS settings or the default ones.
+    /// Opens a connection to an address, which is the proxy's if there is a tunnel. It has the
+    /// call's TLS settings or the `usual` ones. `accepted` is called before the handshakes.
     pub(super) async fn open(
-        origin: &Origin,
-        manner: Option<&EndpointTls>,
+        (address, tunnel): (SocketAddr, Option<&Tunnel>),
+        Call { origin, tls: manner, .. }: &Call,
         usual: &Arc<ClientConfig>,
+        accepted: impl FnOnce(),
     ) -> Result<Box<Self>, Error> {
-        let tls = manner.map_or(usual, |manner| &manner.config);
+        let tls = manner.as_ref().map_or(usual, |manner| &manner.config);
         let server_name =
-            manner.and_then(|manner| manner.server_name.as_ref()).unwrap_or(&origin.host);
+            manner.as_ref().and_then(|it| it.server_name.as_ref()).unwrap_or(&origin.host);
         let connecting = async {
-            let mut addresses = tokio::net::lookup_host((origin.host.as_str(), origin.port))
-                .await
-                .map_err(|_| Error::UnknownHost(origin.host.clone()))?
-                .peekable();
-            if addresses.peek().is_none() {
-                return Err(Error::UnknownHost(origin.host.clone()));
+            let mut stream = TcpStream::connect(address).await.map_err(Error::Network)?;
+            accepted();
+            if let Some(tunnel) = tunnel {
+                tunnel.open(&mut stream, origin).await.map_err(Error::Network)?;
             }
-            let mut failure = io::Error::from(io::ErrorKind::NotConnected);
-            for address in addresses {
-                match TcpStream::connect(address).await {
-                    Ok(stream) => {
-                        return Self::over(stream, origin.secure.then_some((tls, server_name)))
-                            .await;
-                    }
-                    Err(error) => failure = error,
-                }
-            }
-            Err(Error::Network(failure))
+            Self::over(stream, origin.secure.then_some((tls, server_name))).await
         };
         match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
             Ok(result) => result,
@@ -119,10 +119,33 @@ impl Connection {
         self.buffer.is_empty() && self.stream.inspect(Stream::is_quiet)
     }
 
-    /// Whether no byte of a response has arrived.
+    /// The same by asking the kernel, which may know more than the event loop has seen.
+    pub(super) fn is_quiet_now(&self) -> bool {
+        let peek = |socket: &TcpStream| rustix::net::recv(socket, &mut [0], RecvFlags::PEEK).err();
+        let is_empty =
+            |it: &Stream| it.socket().is_none_or(|it| peek(it) == Some(rustix::io::Errno::AGAIN));
+        self.is_quiet() && self.stream.inspect(is_empty)
+    }
+
+    /// Starts to send a request, whose body is `streamed` unless the call has it in memory. Reading
+    /// the response goes on with that.
     #[inline]
-    pub(super) fn is_silent(&self) -> bool {
-        self.buffer.is_empty()
+    pub(super) fn start(&mut self, call: &Call, streamed: Option<ByteStream>) {
+        let mut out = outbox::buffer();
+        wire::write_head(call, &mut out);
+        let upload = match (&call.body, streamed) {
+            (body, Some(bytes)) => Upload::streamed(out, bytes, body.length().unwrap_or_default()),
+            (Body::Whole(bytes), None) if bytes.len() > MAX_COPIED => {
+                Upload::whole(out, bytes.clone())
+            }
+            (body, None) => {
+                if let Body::Whole(bytes) = body {
+                    out.extend_from_slice(bytes);
+                }
+                return self.stream.send_later(out);
+            }
+        };
+        (self.upload, self.in_step) = (Some(upload), false);
     }
 
     /// Whether the whole of the last request was sent.
@@ -131,8 +154,36 @@ impl Connection {
         self.in_step && self.stream.has_sent()
     }
 
+    /// Reads the head of a response. Informational ones such as `100 Continue` are skipped.
     pub(super) async fn read_head(&mut self) -> Result<wire::Head, Error> {
-        read_head(&mut self.stream, &mut self.buffer).await
+        let too_long = || Error::Malformed("its head is too long");
+        poll_fn(|task| self.stream.poll_answer(task)).await;
+        loop {
+            let mut before = self.buffer.len();
+            while let Some(head) = wire::read_head(&mut self.buffer)? {
+                // The limit also applies to a head that arrived in one read.
+                if before - self.buffer.len() > MAX_HEAD {
+                    return Err(too_long());
+                }
+                before = self.buffer.len();
+                if !head.status.is_informational() {
+                    return Ok(head);
+                }
+            }
+            if self.buffer.len() > MAX_HEAD {
+                return Err(too_long());
+            }
+            let reading = poll_fn(|task| {
+                let polled = self.poll_read(task);
+                if polled.is_pending() {
+                    SHARED.take_back(&mut self.buffer);
+                }
+                polled
+            });
+            if reading.await? == 0 {
+                return Err(Error::Network(io::ErrorKind::UnexpectedEof.into()));
+            }
+        }
     }
 
     /// Reads this number of bytes, which must be small.
@@ -170,55 +221,48 @@ impl Connection {
 
     /// Reads what is available; 0 at the end of the stream.
     pub(super) async fn read_some(&mut self) -> Result<usize, Error> {
-        self.buffer.reserve(BUFFER);
-        self.stream.read_buf(&mut self.buffer).await.map_err(Error::Network)
+        poll_fn(|task| self.poll_read(task)).await
     }
-}
 
-/// Reads the head of a response. Informational ones such as `100 Continue` are skipped.
-pub(super) async fn read_head(
-    stream: &mut (impl AsyncRead + Unpin),
-    buffer: &mut BytesMut,
-) -> Result<wire::Head, Error> {
-    let too_long = || Error::Malformed("its head is too long");
-    loop {
-        let mut before = buffer.len();
-        while let Some(head) = wire::read_head(buffer)? {
-            // The limit also applies to a head that arrived in one read.
-            if before - buffer.len() > MAX_HEAD {
-                return Err(too_long());
-            }
-            before = buffer.len();
-            if !head.status.is_informational() {
-                return Ok(head);
-            }
+    #[inline]
+    fn poll_read(&mut self, task: &mut Context<'_>) -> Poll<Result<usize, Error>> {
+        if self.upload.is_some() {
+            let _ = self.poll_upload(task)?;
         }
-        if buffer.len() > MAX_HEAD {
-            return Err(too_long());
-        }
-        let reading = poll_fn(|task| {
-            let polled = SHARED.poll_read(stream, (buffer, BUFFER), task);
-            if polled.is_pending() {
-                SHARED.take_back(buffer);
-            }
-            polled
-        });
-        if reading.await.map_err(Error::Network)? == 0 {
-            return Err(Error::Network(io::ErrorKind::UnexpectedEof.into()));
-        }
+        SHARED.poll_read(&mut self.stream, (&mut self.buffer, BUFFER), task).map_err(Error::Network)
+    }
+
+    fn poll_upload(&mut self, task: &mut Context<'_>) -> Poll<Result<(), Error>> {
+        let Some(upload) = &mut self.upload else { return Poll::Ready(Ok(())) };
+        let result = ready!(upload.poll(&mut self.stream, task));
+        (self.upload, self.in_step) = (None, result.is_ok());
+        Poll::Ready(match result {
+            // The endpoint has stopped reading, but may have sent its reason first.
+            Err(Error::Network(_)) => Ok(()),
+            result => result,
+        })
     }
 }
 
 impl Stream {
     #[inline]
-    fn is_quiet(&self) -> bool {
-        let plain = match self {
-            Self::Plain(stream) => stream,
-            Self::Tls(stream) => stream.get_ref().0,
+    fn socket(&self) -> Option<&TcpStream> {
+        match self {
+            Self::Plain(stream) => Some(stream),
+            Self::Tls(stream) => Some(stream.get_ref().0),
             #[cfg(test)]
-            Self::Memory(pieces) => return pieces.is_quiet(),
-        };
-        matches!(plain.try_read(&mut [0]), Err(error) if error.kind() == io::ErrorKind::WouldBlock)
+            Self::Memory(_) => None,
+        }
+    }
+
+    #[inline]
+    fn is_quiet(&self) -> bool {
+        #[cfg(test)]
+        if let Self::Memory(pieces) = self {
+            return pieces.is_quiet();
+        }
+        let read = self.socket().map(|socket| socket.try_read(&mut [0]));
+        matches!(read, Some(Err(error)) if error.kind() == io::ErrorKind::WouldBlock)
     }
 }
 

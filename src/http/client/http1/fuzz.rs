@@ -6,9 +6,13 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use futures_util::StreamExt;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::body::Framing;
 use super::connection::{MAX_HEAD, Stream};
+use super::lane::Lease;
+use super::response::{READ_AT_ONCE, Terms, receive};
 use super::*;
 use turnpike_fuzz::{Dice, Target};
 
@@ -260,23 +264,28 @@ fn chunks<'b>(mut bytes: &'b [u8], body: &mut Vec<u8>) -> Option<&'b [u8]> {
     }
 }
 
-async fn outcome(method: &Method, pieces: Pieces) -> Outcome {
-    let (origin, _) = Origin::parse("http://localhost/").expect("an origin");
-    let call = Call {
+/// A call without a body.
+pub(super) fn call(method: Method) -> Call {
+    let (origin, _) = Origin::parse("http://127.0.0.1/").expect("an origin");
+    Call {
         origin: Arc::new(origin),
         tls: None,
-        method: method.clone(),
+        method,
         target: "/".to_owned(),
         headers: Headers::default(),
         body: Body::Empty,
         timeout: Duration::from_secs(60),
-    };
-    let idle = IdleConnections::default();
-    let mut connection = Connection::new(Stream::Memory(pieces));
-    let Ok(head) = connection.read_head().await else { return REFUSED };
-    let Ok(answer) = receive(connection, idle.clone(), (&call, Instant::now()), head).await else {
-        return REFUSED;
-    };
+    }
+}
+
+async fn outcome(method: &Method, pieces: Pieces) -> Outcome {
+    let (call, started) = (&call(method.clone()), Instant::now());
+    let lane = Lanes::new(Pools::new(Default::default()), false).of(call, None);
+    let slot = lane.choose(started, &[]).expect("a target");
+    let (connection, lease) =
+        (Connection::new(Stream::Memory(pieces)), Lease::new(Rc::clone(&slot)));
+    let terms = Terms { call, exchange: &Exchange::default(), started };
+    let Ok(answer) = receive(connection, lease, terms).await else { return REFUSED };
     let (mut body, mut is_whole) = (Vec::new(), true);
     match answer.body {
         Body::Empty => {}
@@ -290,7 +299,7 @@ async fn outcome(method: &Method, pieces: Pieces) -> Outcome {
             }
         }
     }
-    let is_kept = idle.take(Instant::now()).is_some();
+    let is_kept = slot.idle.take(Instant::now()).is_some();
     Outcome { answer: Some((answer.status.as_u16(), body)), is_whole, is_kept }
 }
 

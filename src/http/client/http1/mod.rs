@@ -1,51 +1,58 @@
-//! A thin HTTP/1.1 client, one per worker thread: connections are reused, nothing is locked,
-//! nothing is spawned.
+//! A thin HTTP/1.1 client, one per worker thread. It distributes calls over the targets of their
+//! [pools](super::pool), reuses connections, and takes no lock while all goes well.
 //!
 //! It is our own because the way to the backend is where a gateway's processor time goes (see
 //! `docs/performance.md`).
 
+mod attempts;
 mod body;
 mod connection;
 #[cfg(test)]
 mod fuzz;
-mod pool;
+mod idle;
+mod lane;
+mod response;
+mod upload;
 mod waiting;
 mod wire;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
+use std::net::SocketAddr;
 use std::pin::pin;
+use std::rc::{Rc, Weak};
 use std::sync::Arc;
-use std::task::{Poll, ready};
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
 use std::time::Duration;
 
-use bytes::{Buf, Bytes, BytesMut};
-use futures_util::StreamExt;
+use bytes::{Bytes, BytesMut};
 use http::{Method, StatusCode};
 use rustls::ClientConfig;
-use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::time::Instant;
 
-use super::{EndpointTls, Origin};
-use crate::event_loop::{LazyTimer, outbox};
-use crate::{Body, BodyError, ByteStream, Headers};
-use body::Framing;
+use super::pool::{Pool, Pools};
+use super::{Denied, EndpointTls, Origin, Tunnel};
+use crate::event_loop::LazyTimer;
+use crate::{Body, BodyError, Headers, Presence};
+use attempts::{Attempts, Progress};
 use connection::Connection;
-use pool::{IdleConnections, Place, Pool};
+use lane::Lanes;
 use waiting::Waiting;
 
-/// Maximum length of a response body that is read before the response is returned, in bytes. So its
-/// connection is free at once.
-const READ_AT_ONCE: u64 = 64 * 1024;
-/// Maximum length of a request body that is copied behind its head, in bytes: one buffer costs the
-/// kernel less than two.
-const MAX_COPIED: usize = 4 * 1024;
+pub use response::is_event_stream;
+
 /// Maximum number of timers that are kept for later calls.
 const MAX_TIMERS: usize = 256;
+/// Time after which a call is slow, and its target and its caller are watched.
+const SLOW: Duration = Duration::from_secs(1);
+/// Interval between sweeps of idle connections.
+const SWEEP: Duration = Duration::from_secs(1);
 
 /// The client of one worker.
 pub struct Client {
-    pool: Pool,
+    lanes: Rc<Lanes>,
+    max_requests: u32,
     tls: Arc<ClientConfig>,
     /// Timers that earlier calls have set, and that mostly need not be set again.
     timers: RefCell<Vec<LazyTimer>>,
@@ -63,10 +70,10 @@ pub struct Call {
     pub target: String,
     /// Header fields, without those of the framing.
     pub headers: Headers,
-    /// The body.
+    /// The body. A stream must have a length.
     pub body: Body,
-    /// Timeout for the response's head, without the time that is spent waiting for the request's
-    /// body; and for each next piece of the response's body.
+    /// Timeout for all attempts until the response's head, without the time that is spent waiting
+    /// for the request's body. For the response's body see [`Exchange::is_buffered`].
     pub timeout: Duration,
 }
 
@@ -75,6 +82,57 @@ impl Call {
     pub fn uri(&self) -> String {
         let scheme = if self.origin.secure { "https" } else { "http" };
         format!("{scheme}://{}{}", self.origin.authority, self.target)
+    }
+}
+
+/// How a call is made, and what has become of its attempts.
+#[derive(Default)]
+pub struct Exchange {
+    /// The pool to call, instead of the addresses of the origin.
+    pub pool: Option<Arc<Pool>>,
+    /// Whether the timeout covers the whole response, unless that is an event stream. Otherwise
+    /// each piece of its body has the timeout anew.
+    pub is_buffered: bool,
+    /// The caller. A slow call ends when it leaves.
+    pub caller: Option<Weak<dyn Presence>>,
+    /// If set, it gets the target and the result of each attempt.
+    pub attempts: Option<RefCell<Vec<(SocketAddr, String)>>>,
+    failures: Cell<u8>,
+    ended: Cell<Option<Instant>>,
+    waiting: Option<Rc<Waiting>>,
+}
+
+impl Exchange {
+    /// An exchange whose timeout covers the whole response, or not.
+    #[inline]
+    pub fn new(is_buffered: bool) -> Self {
+        Self { is_buffered, ..Self::default() }
+    }
+
+    /// Number of attempts that have got no response.
+    #[inline]
+    pub fn failures(&self) -> u8 {
+        self.failures.get()
+    }
+
+    /// When the call returned.
+    #[inline]
+    pub fn ended(&self) -> Instant {
+        self.ended.get().unwrap_or_else(Instant::now)
+    }
+
+    /// Whether the request's body is still being read. Reading the response's body goes on with
+    /// that.
+    #[inline]
+    pub fn is_uploading(&self) -> bool {
+        self.waiting.as_ref().is_some_and(|waiting| !waiting.has_ended())
+    }
+
+    #[inline]
+    fn note(&self, target: SocketAddr, result: impl FnOnce() -> String) {
+        if let Some(attempts) = &self.attempts {
+            attempts.borrow_mut().push((target, result()));
+        }
     }
 }
 
@@ -109,201 +167,135 @@ pub enum Error {
     /// The caller's request body could not be read.
     #[error("the request's body ended early")]
     RequestBody(#[from] BodyError),
+    /// The endpoint's address may not be called.
+    #[error(transparent)]
+    Denied(#[from] Denied),
+    /// The pool has no target.
+    #[error("the pool {0} has no targets; register one")]
+    NoTarget(String),
+    /// The pool has too many requests in flight.
+    #[error("the pool {0} has {1} requests in flight, the limit of --backend-max-requests")]
+    Overloaded(String, u32),
+    /// The caller has closed its connection.
+    #[error("the caller closed its connection before the endpoint responded")]
+    CallerLeft,
+}
+
+impl Error {
+    /// The message, followed by that of its cause.
+    pub fn with_cause(&self) -> String {
+        let cause = std::error::Error::source(self);
+        cause.map_or_else(|| self.to_string(), |cause| format!("{self}: {cause}"))
+    }
 }
 
 impl Client {
-    /// A client without connections, which trusts the certificates of `tls`.
+    /// A client for services that the operator has configured. It trusts the certificates of `tls`,
+    /// and follows `HTTPS_PROXY`.
     pub fn new(tls: Arc<ClientConfig>) -> Self {
-        Self { pool: Pool::default(), tls, timers: RefCell::default() }
+        Self::with(tls, Lanes::new(Pools::of_services(), true))
+    }
+
+    /// A client for backends that APIs name, with the settings of these pools.
+    pub fn for_integrations(tls: Arc<ClientConfig>, pools: Pools) -> Self {
+        Self::with(tls, Lanes::new(pools, false))
+    }
+
+    fn with(tls: Arc<ClientConfig>, lanes: Lanes) -> Self {
+        let max_requests = lanes.pools.settings().max_requests;
+        Self { lanes: Rc::new(lanes), max_requests, tls, timers: RefCell::default() }
+    }
+
+    /// A task that closes unusable idle connections until the client is dropped. Without it they
+    /// are closed only by later calls.
+    pub fn sweeper(&self) -> impl Future<Output = ()> + use<> {
+        let lanes = Rc::downgrade(&self.lanes);
+        async move {
+            while lanes.upgrade().inspect(|lanes| lanes.sweep()).is_some() {
+                tokio::time::sleep(SWEEP).await;
+            }
+        }
     }
 
     /// Sends a request and waits for the head of the response.
     pub async fn send(&self, mut call: Call) -> Result<Answer, Error> {
-        self.send_from(&mut call, Instant::now()).await
+        self.exchange(&mut call, &mut Exchange::default(), Instant::now()).await
     }
 
-    /// The same for one who has just read the clock: the timeout counts from `started`.
-    pub async fn send_from(&self, call: &mut Call, started: Instant) -> Result<Answer, Error> {
-        let timeout = call.timeout;
-        let waiting = match &mut call.body {
-            Body::Stream { bytes, .. } => Some(Waiting::watch(bytes)),
-            Body::Empty | Body::Whole(_) => None,
-        };
+    /// The same with options. The timeout counts from `started`.
+    pub async fn exchange(
+        &self,
+        call: &mut Call,
+        exchange: &mut Exchange,
+        started: Instant,
+    ) -> Result<Answer, Error> {
+        let lane = self.lanes.of(call, exchange.pool.as_ref());
+        if lane.pool.in_flight() >= self.max_requests {
+            lane.pool.rejected.fetch_add(1, Relaxed);
+            return Err(Error::Overloaded(lane.pool.name.clone(), self.max_requests));
+        }
+        lane.requests.update(|count| count + 1);
+        let progress = Progress::default();
+        if let Body::Stream { bytes, .. } = &mut call.body {
+            let (waiting, bytes) = Waiting::watch(bytes);
+            exchange.waiting = Some(waiting);
+            progress.body.set(Some(bytes));
+        }
+        let slow = started
+            + if call.timeout.as_secs() >= 2 * SLOW.as_secs() { SLOW } else { call.timeout / 2 };
+        let attempts = Attempts { client: self, lane: &lane, call, exchange, started, progress };
+        let mut first = pin!(attempts.run(0));
         let mut timer = self.timers.borrow_mut().pop().unwrap_or_default();
-        let (mut deadline, mut counted) = (started + timeout, Duration::ZERO);
-        let result = {
-            let mut exchange = pin!(self.exchange(call, started));
-            poll_fn(|task| {
-                if let Poll::Ready(result) = exchange.as_mut().poll(task) {
-                    return Poll::Ready(result);
-                }
-                loop {
-                    ready!(timer.poll_until(deadline, task));
-                    let waited = waiting.as_ref().map_or(Duration::ZERO, |it| it.so_far());
-                    if waited <= counted {
-                        return Poll::Ready(Err(Error::Timeout(timeout)));
-                    }
-                    deadline += waited - counted;
-                    counted = waited;
-                }
-            })
-            .await
-        };
+        let result = poll_fn(|task| match first.as_mut().poll(task) {
+            Poll::Ready(result) => Poll::Ready(Some(result)),
+            Poll::Pending => timer.poll_until(slow, task).map(|()| None),
+        })
+        .await;
         if self.timers.borrow().len() < MAX_TIMERS {
             self.timers.borrow_mut().push(timer);
         }
-        result
+        match result {
+            Some(result) => result,
+            None => Box::pin(attempts.supervise(first)).await,
+        }
     }
 
-    async fn exchange(&self, call: &mut Call, started: Instant) -> Result<Answer, Error> {
-        let idle = self.pool.of(Place { origin: Arc::clone(&call.origin), tls: call.tls.clone() });
-        // Only the first attempt takes an idle connection, so a request is sent at most twice
-        // (RFC 9110, 9.2.2): it may be the request itself that crashes the endpoint.
-        let mut pooled = idle.take(started);
-        loop {
-            let (mut connection, reused) = match pooled.take() {
-                Some(connection) => (connection, true),
-                None => {
-                    let opening = Connection::open(&call.origin, call.tls.as_deref(), &self.tls);
-                    (Box::pin(opening).await?, false)
-                }
-            };
-            match connection.converse(call).await {
-                Ok(head) => return receive(connection, idle, (call, started), head).await,
-                // The endpoint may have closed an idle connection before it read anything of the
-                // request. So the call is repeated on a new one, if its body is still whole.
-                Err(Error::Network(_))
-                    if reused && connection.is_silent() && is_repeatable(call) => {}
-                Err(error) => return Err(error),
+    /// Opens a connection of its own to `address`, outside any pool, and returns the status of the
+    /// call's response. Without `sends` it only connects.
+    pub async fn probe(
+        &self,
+        address: SocketAddr,
+        call: &Call,
+        sends: bool,
+    ) -> Result<Option<StatusCode>, Error> {
+        let probing = async {
+            let mut connection = self.open((address, None), call, || {}).await?;
+            if !sends {
+                return Ok(None);
             }
-        }
-    }
-}
-
-/// Makes the response from its head, and frees the connection if the body is already here.
-async fn receive(
-    mut connection: Box<Connection>,
-    idle: IdleConnections,
-    (call, started): (&Call, Instant),
-    head: wire::Head,
-) -> Result<Answer, Error> {
-    let framing = Framing::of(&call.method, &head)?;
-    let pool = (head.keep_alive && connection.is_in_step()).then_some(idle);
-    let body = match framing {
-        Framing::None => Body::Empty,
-        Framing::Length(length) if length <= READ_AT_ONCE => {
-            Body::Whole(connection.read_exactly(length as usize).await?)
-        }
-        Framing::Length(_) | Framing::Chunked | Framing::UntilClose => {
-            let length = if let Framing::Length(length) = framing { Some(length) } else { None };
-            let bytes = Box::pin(body::stream(connection, framing, call.timeout, pool));
-            let body = Body::Stream { length, bytes };
-            return Ok(Answer { status: head.status, headers: head.headers, body });
-        }
-    };
-    if let Some(pool) = pool {
-        pool.put(connection, started);
-    }
-    Ok(Answer { status: head.status, headers: head.headers, body })
-}
-
-/// Whether a request may be sent twice: its body is whole, and its verb is idempotent.
-fn is_repeatable(call: &Call) -> bool {
-    let whole = matches!(call.body, Body::Empty | Body::Whole(_));
-    whole
-        && matches!(
-            call.method,
-            Method::GET | Method::HEAD | Method::OPTIONS | Method::PUT | Method::DELETE
-        )
-}
-
-impl Connection {
-    /// Writes the request and reads the response's head.
-    async fn converse(&mut self, call: &mut Call) -> Result<wire::Head, Error> {
-        let mut out = outbox::buffer();
-        wire::write_head(call, &mut out);
-        match &mut call.body {
-            Body::Empty => {}
-            Body::Whole(bytes) if bytes.len() <= MAX_COPIED => out.extend_from_slice(bytes),
-            Body::Whole(bytes) => {
-                let mut both = Buf::chain(&out[..], bytes.clone());
-                self.stream.write_all_buf(&mut both).await.map_err(Error::Network)?;
-                out.clear();
+            connection.start(call, None);
+            let head = connection.read_head().await?;
+            // A server logs an error if the connection is reset before it has sent its body.
+            if let Ok(framing) = body::Framing::of(&call.method, &head) {
+                let skipping = body::Reading::new(connection, framing).skip(response::READ_AT_ONCE);
+                let _ = tokio::time::timeout(call.timeout / 4, skipping).await;
             }
-            Body::Stream { length, bytes } => {
-                return Box::pin(self.converse_streaming(&out, bytes, *length)).await;
-            }
-        }
-        self.stream.send_later(out);
-        poll_fn(|task| self.stream.poll_answer(task)).await;
-        self.read_head().await
+            Ok(Some(head.status))
+        };
+        let timed_out = |_| Err(Error::Timeout(call.timeout));
+        tokio::time::timeout(call.timeout, probing).await.unwrap_or_else(timed_out)
     }
 
-    /// Sends a streamed body while it listens for the response: an endpoint may respond early, and
-    /// then gets no more of the body.
-    async fn converse_streaming(
-        &mut self,
-        head: &[u8],
-        body: &mut ByteStream,
-        length: Option<u64>,
-    ) -> Result<wire::Head, Error> {
-        let (mut reading, mut writing) = tokio::io::split(&mut self.stream);
-        self.in_step = false;
-        let sending = send(&mut writing, head, body, length);
-        let listening = connection::read_head(&mut reading, &mut self.buffer);
-        tokio::pin!(sending, listening);
-        tokio::select! {
-            sent = &mut sending => match sent {
-                Ok(()) => {
-                    self.in_step = true;
-                    listening.await
-                }
-                // The endpoint stopped reading, but may have sent the reason before it closed the
-                // connection.
-                Err(Error::Network(error)) => listening.await.map_err(|_| Error::Network(error)),
-                Err(error) => Err(error),
-            },
-            early = &mut listening => early,
-        }
+    /// Opens a connection for a call. Every connection is opened here, after name resolution.
+    async fn open(
+        &self,
+        way: (SocketAddr, Option<&Tunnel>),
+        call: &Call,
+        accepted: impl FnOnce(),
+    ) -> Result<Box<Connection>, Error> {
+        self.lanes.pools.settings().destinations.check(way.0)?;
+        Connection::open(way, call, &self.tls, accepted).await
     }
-}
-
-/// Sends a head and a streamed body, chunked or with the announced length. A body that turns out
-/// longer must not run into the next request on the connection.
-async fn send(
-    stream: &mut (impl AsyncWrite + Unpin),
-    head: &[u8],
-    body: &mut ByteStream,
-    length: Option<u64>,
-) -> Result<(), Error> {
-    let other_length = || Error::RequestBody(BodyError::other_length());
-    write(stream, head).await?;
-    let mut left = length;
-    while let Some(piece) = body.next().await {
-        let piece = piece?;
-        match &mut left {
-            Some(left) => {
-                *left = left.checked_sub(piece.len() as u64).ok_or_else(other_length)?;
-                write(stream, &piece).await?;
-            }
-            None if piece.is_empty() => {}
-            None => {
-                write(stream, format!("{:x}\r\n", piece.len()).as_bytes()).await?;
-                write(stream, &piece).await?;
-                write(stream, b"\r\n").await?;
-            }
-        }
-    }
-    match left {
-        Some(0) => {}
-        Some(_) => return Err(other_length()),
-        None => write(stream, b"0\r\n\r\n").await?,
-    }
-    stream.flush().await.map_err(Error::Network)
-}
-
-async fn write(stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> Result<(), Error> {
-    stream.write_all(bytes).await.map_err(Error::Network)
 }
 
 /// Splits the first `length` bytes off a buffer that has at least that many.

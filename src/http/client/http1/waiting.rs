@@ -18,19 +18,28 @@ use crate::{BodyError, ByteStream};
 pub(super) struct Waiting {
     before: Cell<Duration>,
     since: Cell<Option<Instant>>,
+    has_ended: Cell<bool>,
 }
 
 impl Waiting {
-    /// Starts to measure a body.
-    pub(super) fn watch(bytes: &mut ByteStream) -> Rc<Self> {
+    /// Takes a body, and returns it with what measures it.
+    pub(super) fn watch(bytes: &mut ByteStream) -> (Rc<Self>, ByteStream) {
         let waiting = Rc::new(Self::default());
-        let inner = std::mem::replace(bytes, Box::pin(stream::empty()));
-        *bytes = Box::pin(Watched { bytes: inner, waiting: Rc::clone(&waiting) });
-        waiting
+        let bytes = std::mem::replace(bytes, Box::pin(stream::empty()));
+        (Rc::clone(&waiting), Box::pin(Watched { bytes, waiting }))
     }
 
-    /// The time so far.
-    pub(super) fn so_far(&self) -> Duration {
+    /// The time so far, which is none for a call without a streamed body.
+    pub(super) fn of(waiting: &Option<Rc<Self>>) -> Duration {
+        waiting.as_ref().map_or(Duration::ZERO, |waiting| waiting.so_far())
+    }
+
+    /// Whether nothing more is read of the body.
+    pub(super) fn has_ended(&self) -> bool {
+        self.has_ended.get()
+    }
+
+    fn so_far(&self) -> Duration {
         self.before.get() + self.since.get().map_or(Duration::ZERO, |since| since.elapsed())
     }
 }
@@ -38,6 +47,14 @@ impl Waiting {
 struct Watched {
     bytes: ByteStream,
     waiting: Rc<Waiting>,
+}
+
+impl Drop for Watched {
+    fn drop(&mut self) {
+        self.waiting.before.set(self.waiting.so_far());
+        self.waiting.since.set(None);
+        self.waiting.has_ended.set(true);
+    }
 }
 
 impl Stream for Watched {

@@ -1,6 +1,7 @@
 //! Writes the heads of requests, and parses those of responses.
 
 use std::mem::MaybeUninit;
+use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use http::{Method, StatusCode};
@@ -34,6 +35,19 @@ impl Head {
                 || (keep_alive && value.text().is_some_and(goes_on));
         }
         Self { status, headers, keep_alive }
+    }
+
+    /// For how long the server keeps an idle connection, if it says so in `Keep-Alive`.
+    #[inline]
+    pub(super) fn idle_timeout(&self) -> Option<Duration> {
+        self.headers.has(Known::KeepAlive).then(|| self.announced()).flatten()
+    }
+
+    fn announced(&self) -> Option<Duration> {
+        let parameters = self.headers.last_text(Known::KeepAlive)?.split(',');
+        let mut pairs = parameters.filter_map(|parameter| parameter.split_once('='));
+        let (_, seconds) = pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case("timeout"))?;
+        seconds.trim().parse().ok().map(Duration::from_secs)
     }
 }
 
@@ -127,6 +141,20 @@ mod tests {
                 (read(&mut buffer).ok().map(|head| head.map(parts)), buffer)
             });
             assert_eq!(usual, any, "{fields:?}");
+        }
+    }
+
+    #[test]
+    fn keep_alive_announces_the_idle_timeout() {
+        for (value, expected) in [
+            ("timeout=5", Some(5)),
+            ("max=100, Timeout = 2", Some(2)),
+            ("max=100", None),
+            ("timeout=soon", None),
+        ] {
+            let text = format!("HTTP/1.1 200 OK\r\nKeep-Alive: {value}\r\n\r\n");
+            let head = read_head(&mut BytesMut::from(&*text)).expect("no error").expect("a head");
+            assert_eq!(head.idle_timeout(), expected.map(Duration::from_secs), "{value}");
         }
     }
 

@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 
 use bytes::{Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -18,7 +18,7 @@ use crate::client_stream::ClientStream;
 use crate::event_loop::{Batched, LazyTimer, SharedBuffer, Transport};
 use crate::server::service::Received;
 use crate::server::timeouts::{Part, Timeouts, WaitTimer};
-use crate::{BodyError, MAX_UNCOUNTED};
+use crate::{BodyError, MAX_UNCOUNTED, Presence};
 
 /// Room for one read of a head, in bytes: enough for a typical request with its body.
 const HEAD_READ: usize = 4 * 1024;
@@ -39,6 +39,10 @@ impl Transport for ClientStream {
     #[inline]
     fn plain(&self) -> Option<&TcpStream> {
         if let Self::Plain(socket) = self { Some(socket) } else { None }
+    }
+
+    fn is_reset(&self) -> bool {
+        self.socket().peer_addr().is_err()
     }
 }
 
@@ -67,6 +71,22 @@ pub(super) struct Connection<S> {
     idle_until: Option<Instant>,
     /// When the last response was left to the end of the turn, until a wait has begun with it.
     sent_at: Option<Instant>,
+    /// Whether the first byte of the next response was sent ahead.
+    is_probed: bool,
+}
+
+/// The end of the stream does not tell a client that has left from one that has only closed its
+/// sending side and still reads. Sending a byte does: the former resets the connection. Every
+/// response begins with the same one.
+impl<S: Socket> Presence for RefCell<Connection<S>> {
+    fn has_left(&self) -> bool {
+        let this = &mut *self.borrow_mut();
+        if !this.is_probed && this.has_closed() {
+            this.is_probed = true;
+            this.stream.send_later(b"H".to_vec());
+        }
+        this.is_reset()
+    }
 }
 
 impl<S: Socket> Connection<S> {
@@ -83,6 +103,7 @@ impl<S: Socket> Connection<S> {
             idle_timer: LazyTimer::default(),
             idle_until: None,
             sent_at: None,
+            is_probed: false,
         }
     }
 
@@ -105,6 +126,27 @@ impl<S: Socket> Connection<S> {
     pub(super) fn send_later(&mut self, bytes: Vec<u8>, now: Instant) {
         self.sent_at = Some(now);
         self.stream.send_later(bytes);
+    }
+
+    /// Whether the client has closed its sending side behind its request.
+    pub(super) fn has_closed(&mut self) -> bool {
+        let is_waiting = self.framing.is_at_end() && self.buffer.is_empty();
+        let task = &mut Context::from_waker(Waker::noop());
+        let has_closed =
+            is_waiting && matches!(self.poll_read(HEAD_READ, task), Poll::Ready(Err(_)));
+        self.share_buffer();
+        has_closed
+    }
+
+    /// Whether the client has reset the connection.
+    pub(super) fn is_reset(&self) -> bool {
+        self.stream.inspect(S::is_reset)
+    }
+
+    /// Whether the first byte of the response that begins now was sent already.
+    #[inline]
+    pub(super) fn take_probe(&mut self) -> bool {
+        std::mem::take(&mut self.is_probed)
     }
 
     /// Whether all responses were sent whole.

@@ -156,7 +156,8 @@ fn accept(parsed: &httparse::Request<'_, '_>, bytes: &[u8]) -> Option<Head> {
         is_last: is_handshake || method == Method::CONNECT || closes(&headers, is_http_1_0),
     };
     let version = if is_http_1_0 { Version::HTTP_10 } else { Version::HTTP_11 };
-    let request = Received { method, uri, other_form, version, headers, body: Body::Empty };
+    let request =
+        Received { method, uri, other_form, version, headers, body: Body::Empty, caller: None };
     Some(Head { request, terms, framing })
 }
 

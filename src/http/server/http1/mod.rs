@@ -103,6 +103,7 @@ impl Server {
                         writer.send_continue().await.ok()?;
                     }
                     request.body = body::of(&connection);
+                    request.caller = Some(Rc::<RefCell<Connection<S>>>::downgrade(&connection));
                     match service.answer(request, client).await {
                         Answer::Reply(reply) => (reply, terms),
                         Answer::Last(reply) => (reply, Terms { is_last: true, ..terms }),

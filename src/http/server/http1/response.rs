@@ -5,10 +5,11 @@ use std::future::poll_fn;
 use std::io::{self, Write};
 use std::time::{Duration, UNIX_EPOCH};
 
+use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::poll_immediate;
 use http::StatusCode;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::connection::{Connection, Socket};
 use super::head::Terms;
@@ -20,6 +21,8 @@ use turnpike_observe::clock::Clock;
 /// Maximum number of bytes that are copied together, to be sent from one buffer. That costs the
 /// kernel less than two buffers do.
 const MAX_COPIED: usize = 8 * 1024;
+/// Interval at which a response that waits for its next piece looks whether the client has left.
+const SILENCE: Duration = Duration::from_secs(1);
 
 /// The `Date` field of responses, which is formatted once a second.
 pub(super) struct DateField {
@@ -87,7 +90,11 @@ impl<'c, S: Socket> Writer<'c, S> {
     pub(super) async fn send(&mut self, reply: Reply, terms: Terms) -> io::Result<()> {
         self.out = outbox::buffer();
         let mut now = Instant::now();
-        match self.write_head(reply, terms, now) {
+        let body = self.write_head(reply, terms, now);
+        if self.connection.borrow_mut().take_probe() {
+            self.out.remove(0);
+        }
+        match body {
             Body::Empty => {}
             Body::Whole(bytes) if self.copy(&bytes) => {}
             Body::Whole(bytes) => {
@@ -151,12 +158,13 @@ impl<'c, S: Socket> Writer<'c, S> {
         mut left: Option<u64>,
         is_chunked: bool,
     ) -> io::Result<()> {
+        let had_closed = self.connection.borrow_mut().has_closed();
         let error = loop {
             let next = match poll_immediate(body.next()).await {
                 Some(next) => next,
                 None => {
                     self.flush(&[]).await?;
-                    body.next().await
+                    self.wait_for_piece(&mut body, had_closed).await?
                 }
             };
             match next {
@@ -175,6 +183,24 @@ impl<'c, S: Socket> Writer<'c, S> {
         tracing::warn!(%error, "a response ends early");
         self.flush(&[]).await?;
         Err(io::Error::other(error))
+    }
+
+    /// Waits for the next piece of a body, unless the client leaves. One that `had_closed` its
+    /// sending side before the response may still be reading.
+    async fn wait_for_piece(
+        &self,
+        body: &mut ByteStream,
+        had_closed: bool,
+    ) -> io::Result<Option<Result<Bytes, BodyError>>> {
+        loop {
+            if let Ok(next) = timeout(SILENCE, body.next()).await {
+                return Ok(next);
+            }
+            let connection = &mut *self.connection.borrow_mut();
+            if connection.is_reset() || (!had_closed && connection.has_closed()) {
+                return Err(io::ErrorKind::ConnectionAborted.into());
+            }
+        }
     }
 
     /// Writes a piece of a body. An empty one is its end.

@@ -1,5 +1,6 @@
 //! Requests and responses between hyper and our types.
 
+use std::cell::Cell;
 use std::convert::Infallible;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -34,17 +35,22 @@ pub(super) struct Exchange<A> {
 }
 
 impl<A: Service + 'static> Exchange<A> {
-    /// Answers a request. It is finished even if the client takes it back.
+    /// Answers a request. If the client takes it back, the service is told and finishes it.
     pub(super) async fn answer(
         self: Rc<Self>,
         request: http2::Request<Incoming>,
     ) -> Result<http2::Response<Sent>, Infallible> {
         let wait = ClientWait::current();
         let place = self.running.begin().await;
+        let has_left = Rc::new(Cell::new(false));
+        let caller = Rc::clone(&has_left);
         let answering = async move {
             let is_head = request.method() == http2::Method::HEAD;
             let answer = match read(request, self.timeouts) {
-                Some(request) => Some(self.service.answer(request, &self.client).await),
+                Some(mut request) => {
+                    request.caller = Some(Rc::<Cell<bool>>::downgrade(&caller));
+                    Some(self.service.answer(request, &self.client).await)
+                }
                 None => None,
             };
             let (head, body) = match answer {
@@ -53,12 +59,13 @@ impl<A: Service + 'static> Exchange<A> {
             };
             head.map(|()| Sent::new(body, place, wait))
         };
-        Ok(Finishing(Some(Box::pin(answering))).await)
+        Ok(Finishing(Some(Box::pin(answering)), has_left).await)
     }
 }
 
-/// A future that goes on in a task of its own if it is dropped before its end.
-struct Finishing<F: Future + 'static>(Option<Pin<Box<F>>>);
+/// A future that goes on in a task of its own if it is dropped before its end, and then sets the
+/// flag.
+struct Finishing<F: Future + 'static>(Option<Pin<Box<F>>>, Rc<Cell<bool>>);
 
 impl<F: Future> Future for Finishing<F> {
     type Output = F::Output;
@@ -75,6 +82,7 @@ impl<F: Future> Future for Finishing<F> {
 impl<F: Future> Drop for Finishing<F> {
     fn drop(&mut self) {
         if let Some(future) = self.0.take() {
+            self.1.set(true);
             tokio::task::spawn_local(async move { drop(future.await) });
         }
     }
@@ -108,7 +116,15 @@ fn read(request: http2::Request<Incoming>, timeouts: ReadTimeouts) -> Option<Rec
     };
     let method = Method::from_bytes(head.method.as_str().as_bytes()).ok()?;
     let (uri, other_form) = read_target(target(&head.uri)?)?;
-    Some(Received { method, uri, other_form, version: Version::HTTP_2, headers, body })
+    Some(Received {
+        method,
+        uri,
+        other_form,
+        version: Version::HTTP_2,
+        headers,
+        body,
+        caller: None,
+    })
 }
 
 /// The target without scheme and host. `CONNECT` has none. A fragment, which HTTP/1.1 refuses, is cut

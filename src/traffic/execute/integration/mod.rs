@@ -1,5 +1,6 @@
 //! Calls the integration.
 
+mod endpoint;
 pub(super) mod lambda;
 pub(super) mod rights;
 pub(super) mod service;
@@ -8,7 +9,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::Backends;
-use super::failures::{broken, refuse, refused};
+use super::failures::{broken, refused};
 use super::integration_response::streamed_answer;
 use super::monitoring::explain::SHOWN;
 use super::monitoring::log_lines;
@@ -40,11 +41,7 @@ pub(super) async fn call(
             Answer::Lambda(Box::pin(invoke(*invocation, shown, backends, outcome)).await?)
         }
         Call::Http(mut call) => {
-            log_lines::sending(outcome, &call);
-            let started = Instant::now();
-            let result = backends.client.send_from(&mut call, started).await.map_err(refuse);
-            outcome.integration_latency = Some(started.elapsed());
-            Answer::Http(result?)
+            Answer::Http(endpoint::call(&mut call, &routed, backends, outcome).await?)
         }
         Call::Aws(call) => {
             let started = Instant::now();

@@ -89,7 +89,8 @@ async fn send(
     call.timeout = service.call.timeout.saturating_sub(started.elapsed());
     log_lines::call(outcome, &call);
     log_lines::sending(outcome, &call);
-    backends.client.send(call).await.map_err(refuse)
+    let mut exchange = http1::Exchange::new(true);
+    backends.client.exchange(&mut call, &mut exchange, Instant::now()).await.map_err(refuse)
 }
 
 fn identity_name(rights: &Rights) -> Option<&str> {

@@ -28,6 +28,8 @@ use values::{Filled, Values, fill, split_uri};
 /// Maximum length of a body that is read whole before it is sent on, in bytes. Longer ones are
 /// streamed.
 const GATHERED: u64 = 64 * 1024;
+/// The same for an idempotent request, which can be sent again only if its body is kept.
+const KEPT: u64 = 1024 * 1024;
 
 /// Makes the call, without sending it.
 pub(super) async fn prepare(
@@ -122,8 +124,9 @@ fn described(call: &Call) -> String {
     let bytes = match &call.body {
         Body::Empty => "without a body".to_owned(),
         Body::Whole(bytes) => format!("{} bytes", bytes.len()),
-        Body::Stream { length: Some(length), .. } => format!("{length} bytes, as they come"),
-        Body::Stream { length: None, .. } => "a body as it comes".to_owned(),
+        Body::Stream { length, .. } => {
+            format!("{} bytes, as they come", length.unwrap_or_default())
+        }
     };
     format!("{} {}, {bytes}", call.method, call.uri())
 }
@@ -179,9 +182,13 @@ async fn called(
         }
     };
     // A small body is read whole first: so its backend never sees one that breaks off, and does not
-    // wait for a slow caller.
-    if matches!(call.body, Body::Stream { .. }) {
-        call.body = call.body.take().gathered(GATHERED).await.map_err(Refusal::body)?;
+    // wait for a slow caller. So is one without a length: AWS always sends `Content-Length`, and
+    // WSGI applications read nothing without it.
+    if let Body::Stream { length, .. } = call.body {
+        let longest = if call.method.is_idempotent() { KEPT } else { GATHERED };
+        if length.is_none_or(|length| length <= longest) {
+            call.body = Body::Whole(backends.request_body(call.body.take()).await?);
+        }
     }
     Ok(call)
 }

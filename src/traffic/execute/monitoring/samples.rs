@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::access_log::Ending;
 use crate::execute::state::{Context, Outcome};
 use crate::stage::{CompiledMethod, CompiledStage, Side};
-use turnpike_http::Reply;
 use turnpike_observe::route_metrics::SocketCount;
 use turnpike_observe::samples::Measure::{
     self, Bytes, ClientErrors, Count, Latency, Requests, ServerErrors, Time,
@@ -40,20 +40,20 @@ const WEBSOCKET: &[(&str, Measure)] = &[
 
 /// Records a request that was answered after this time.
 #[inline]
-pub(crate) fn request(outcome: &Outcome, reply: &Reply, latency: Duration) {
+pub(crate) fn request(outcome: &Outcome, ending: &Ending<'_>, latency: Duration) {
     let context = outcome.context();
     if !samples::is_on() || context.deployed().is_none_or(|deployed| deployed.routes.is_some()) {
         return;
     }
     let [sixth, seventh] = match (context.kind.is_http(), outcome.was_cached) {
         (true, _) => {
-            [u32::try_from(context.data_processed(reply.body.length())).unwrap_or(ABSENT), ABSENT]
+            [u32::try_from(context.data_processed(ending.length)).unwrap_or(ABSENT), ABSENT]
         }
         (false, Some(is_hit)) => [is_hit.into(), (!is_hit).into()],
         (false, None) => [ABSENT; 2],
     };
     let [client, server] =
-        [reply.status.is_client_error(), reply.status.is_server_error()].map(u32::from);
+        [ending.status.is_client_error(), ending.status.is_server_error()].map(u32::from);
     record(
         context,
         [

@@ -26,6 +26,10 @@ pub(crate) fn record(outcome: &Outcome, ending: &Ending<'_>, status: StatusCode)
         .fold(0, |bits, (at, name)| bits | u8::from(has_failed(name)) << at);
     let integration_failed = outcome.has_integration_failed(ending.refusal);
     trial.record(side, status.as_u16(), integration_failed, counted, outcome.elapsed());
+    // A retry must not hide a canary whose backends fail.
+    for _ in 0..outcome.retried {
+        trial.record(side, StatusCode::BAD_GATEWAY.as_u16(), true, 0, outcome.elapsed());
+    }
 }
 
 #[cfg(test)]

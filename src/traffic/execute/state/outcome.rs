@@ -1,7 +1,7 @@
 //! The outcome of a request: filled in phase by phase, and recorded once at the end, on every way
 //! out.
 
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::execute::headers::spelled_trace_id;
 use crate::message::{Peer, Refusal, Request};
 use crate::stage::{CompiledAuthorizer, CompiledRoute};
 use turnpike_http::client::http1;
-use turnpike_http::{FieldValue, Known, Reply};
+use turnpike_http::{FieldValue, Known, Presence, Reply};
 use turnpike_observe::execution_log::{ExecutionLog, Line};
 use turnpike_observe::method_metrics;
 use turnpike_observe::request_traces::PhaseTrace;
@@ -35,6 +35,12 @@ pub(crate) struct Outcome {
     context: Rc<Context>,
     /// When the request arrived.
     pub(crate) started: Instant,
+    /// Time until the head of a response that is still being streamed.
+    latency: Option<Duration>,
+    /// Tells whether the caller has left, until an endpoint is called.
+    pub(crate) caller: Option<Weak<dyn Presence>>,
+    /// Number of attempts that failed before the one that decided the request.
+    pub(crate) retried: u8,
     /// X-Ray trace ID, for integrations whose responses carry it.
     pub(crate) trace_id: Option<String>,
     /// Duration of the integration's call, if it was called.
@@ -75,6 +81,9 @@ impl Outcome {
         Self {
             context: Rc::new(context),
             started,
+            latency: None,
+            caller: None,
+            retried: 0,
             trace_id: None,
             integration_latency: None,
             integration_status: None,
@@ -172,9 +181,14 @@ impl Outcome {
         (self.log.as_deref_mut(), self.trace_id.as_deref())
     }
 
-    /// Time since the request arrived.
+    /// Time since the request arrived, at most until its response began.
     pub(crate) fn elapsed(&self) -> Duration {
-        self.started.elapsed()
+        self.latency.unwrap_or_else(|| self.started.elapsed())
+    }
+
+    /// Notes that a streamed response begins.
+    pub(crate) fn responded(&mut self) {
+        self.latency = Some(self.started.elapsed());
     }
 
     /// The request's context.
@@ -289,8 +303,8 @@ impl Outcome {
     }
 
     /// Records the request's metrics, once it is answered.
-    pub(crate) fn record(&self, reply: &Reply, latency: Duration) {
-        let status = reply.status.as_u16();
+    pub(crate) fn record(&self, status: StatusCode, latency: Duration) {
+        let status = status.as_u16();
         let place = self.context.stage().zip(self.context.side());
         match place.zip(self.context.method()) {
             Some(((stage, side), method)) => {
@@ -307,7 +321,7 @@ impl Outcome {
             None => method_metrics::record_unrouted(status),
         }
         if tracing::enabled!(tracing::Level::DEBUG) {
-            self.log_to_tracing(reply, latency);
+            self.log_to_tracing(status, latency);
         }
     }
 
@@ -331,7 +345,7 @@ impl Outcome {
         );
     }
 
-    fn log_to_tracing(&self, reply: &Reply, latency: Duration) {
+    fn log_to_tracing(&self, status: u16, latency: Duration) {
         let context = &self.context;
         let stage = context
             .stage()
@@ -343,7 +357,7 @@ impl Outcome {
             side = ?context.side(),
             verb = %context.head().method,
             resource = context.method().map(|method| method.resource_path.as_str()),
-            status = reply.status.as_u16(),
+            status,
             ?latency,
             integration = ?self.integration_latency,
             reason = self.reason,

@@ -8,7 +8,7 @@ use turnpike_aws::client::PrivateTarget;
 use turnpike_mapping::http_parameters::{Change, Direction, Piece, parse_value};
 use turnpike_mapping::uri::Uri;
 use turnpike_model::http::{Integration, Subtype};
-use turnpike_model::rest::{ConnectionType, IntegrationType, Strings};
+use turnpike_model::rest::{IntegrationType, Strings};
 
 /// A route of an HTTP API.
 pub struct HttpRoute {
@@ -115,10 +115,6 @@ impl HttpTarget {
 }
 
 fn private(integration: &Integration, variables: &Strings) -> Option<PrivateTarget> {
-    let uri = integration
-        .uri
-        .as_deref()
-        .filter(|_| integration.connection_type == ConnectionType::VpcLink)?;
-    let uri = Uri::compile(uri, variables);
+    let uri = Uri::compile(integration.uri.as_deref()?, variables);
     PrivateTarget::parse(uri.constant()?, integration.server_name_to_verify.is_some())
 }

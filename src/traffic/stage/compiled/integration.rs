@@ -9,11 +9,15 @@ use super::call::{
 use super::lambda::CompiledLambda;
 use super::service::CompiledAws;
 use super::templates::TemplateChoice;
+use crate::balancers::Via;
 use turnpike_http::RequestUri;
 use turnpike_http::client::{EndpointTls, Kinds, Origin};
 use turnpike_mapping::uri::Uri;
+use turnpike_model::balancer::name_in_host;
 use turnpike_model::http::{self, SnapshotIntegration};
-use turnpike_model::rest::{ContentHandling, Integration, IntegrationType, Strings, TransferMode};
+use turnpike_model::rest::{
+    ConnectionType, ContentHandling, Integration, IntegrationType, Strings, TransferMode,
+};
 
 /// What a method calls.
 pub enum CompiledIntegration {
@@ -37,6 +41,8 @@ pub struct CompiledHttp {
     pub uri: Uri,
     /// The server.
     pub host: Host,
+    /// How it may name a load balancer or a pool. None if it calls its host directly.
+    pub via: Option<Via>,
     /// TLS settings of this integration. None for the usual ones.
     pub tls: Option<Arc<EndpointTls>>,
     /// Whether responses are streamed.
@@ -95,8 +101,8 @@ impl CompiledIntegration {
             return Self::Unsupported(IntegrationType::Mock);
         };
         match integration.kind {
-            // A VPC link leads into a network that this node is in already, so the URI's host is
-            // called.
+            // A VPC link to anything but a load balancer of the cluster leads into a network that
+            // this node is in already, so the URI's host is called.
             IntegrationType::Http | IntegrationType::HttpProxy => {
                 Self::Http(Box::new(CompiledHttp::new(integration, variables, tls)))
             }
@@ -193,9 +199,16 @@ impl CompiledIntegration {
 impl CompiledHttp {
     fn new(integration: &Integration, variables: &Strings, tls: &mut Kinds<'_>) -> Self {
         let uri = Uri::compile(integration.uri.as_deref().unwrap_or_default(), variables);
+        let host = Host::of(&uri);
+        let is_direct =
+            matches!(&host, Host::Constant { origin, .. } if name_in_host(&origin.host).is_none());
+        let link = integration.connection_id.as_ref();
+        let link = link.filter(|_| integration.connection_type == Some(ConnectionType::VpcLink));
+        let name = link.and_then(|name| Some(Uri::compile(name, variables).constant()?.to_owned()));
         Self {
             proxy: integration.kind == IntegrationType::HttpProxy,
-            host: Host::of(&uri),
+            via: name.map(Via::Name).or((!is_direct).then_some(Via::Host)),
+            host,
             uri,
             tls: tls.get(integration.insecure_skip_verification == Some(true), None),
             streams: integration.transfer_mode == Some(TransferMode::Stream),

@@ -36,7 +36,13 @@ pub(in crate::execute) async fn called(
     let mut headers = headers(request, trace);
     let (origin, mut target, query) = match &integration.kind {
         TargetKind::Private(private) => {
-            let server = Box::pin(private.server(&backends.aws, &backends.client)).await;
+            let server = match backends.balancers.listener(private.arn()) {
+                Some(listener) => Ok(listener),
+                None => {
+                    let pools = backends.balancers.pools();
+                    Box::pin(private.server(&backends.aws, &backends.client, pools)).await
+                }
+            };
             // Load balancers choose their targets by the host that the caller asked for.
             headers.append_text(Known::Host, &request.host);
             let query = request.uri.query().unwrap_or_default().into();

@@ -1,0 +1,336 @@
+//! The attempts of one call: which target each goes to, and when there is another.
+//!
+//! Any call moves on to the next target while nothing of it was sent. Only one that is idempotent,
+//! and whose body is in memory, is sent a second time.
+
+use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::rc::{Rc, Weak};
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_util::future::LocalBoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use http::Method;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::connection::{CONNECT_TIMEOUT, Connection};
+use super::lane::{Lane, Lease, Slot};
+use super::response::{self, Terms};
+use super::waiting::Waiting;
+use super::{Answer, Call, Client, Error, Exchange};
+use crate::client::pool::Failure;
+use crate::{Body, ByteStream, Presence};
+
+/// Maximum number of times that a request is sent: it may be the request itself that crashes the
+/// endpoint (RFC 9110, 9.2.2).
+const MAX_SENDS: u8 = 2;
+/// Maximum number of targets that are tried for one connection.
+const MAX_CONNECTS: usize = 8;
+/// Time after which the next target is tried as well, if one has not accepted the connection (RFC
+/// 8305, 5).
+const CONNECT_DELAY: Duration = Duration::from_millis(250);
+/// The same once it has accepted, for the TLS handshake.
+const HANDSHAKE_DELAY: Duration = Duration::from_secs(1);
+/// Interval at which a slow call looks at its target and its caller.
+const TICK: Duration = Duration::from_millis(250);
+/// Maximum time for which a safe request waits for a target that responds to nobody, before it is
+/// also sent to another.
+const MAX_SILENCE: Duration = Duration::from_secs(5);
+
+/// One call, while it has no response.
+pub(super) struct Attempts<'a> {
+    pub(super) client: &'a Client,
+    pub(super) lane: &'a Lane,
+    pub(super) call: &'a Call,
+    pub(super) exchange: &'a Exchange,
+    pub(super) started: Instant,
+    pub(super) progress: Progress,
+}
+
+/// A target, with its number of responses when the wait for it began.
+type Awaited = (Rc<Slot>, u64);
+
+/// What the attempts have done so far.
+#[derive(Default)]
+pub(super) struct Progress {
+    /// The caller's body, until it is being sent.
+    pub(super) body: Cell<Option<ByteStream>>,
+    /// Number of times that the request was sent again.
+    resent: Cell<u8>,
+    /// The target that each of the two concurrent attempts waits for.
+    awaited: [Cell<Option<Awaited>>; 2],
+    tried: RefCell<Vec<Rc<Slot>>>,
+}
+
+impl Attempts<'_> {
+    /// Makes attempts one after the other. `side` is 1 for those that run beside a silent one.
+    pub(super) async fn run(&self, side: usize) -> Result<Answer, Error> {
+        let mut chosen = if side == 0 { self.lane.choose(self.started, &[]) } else { None };
+        loop {
+            let idle = chosen.as_ref().and_then(|slot| match is_repeatable(self.call) {
+                true => slot.idle.take(self.started),
+                false => slot.idle.take_safe(self.started),
+            });
+            let is_reused = idle.is_some();
+            let (lease, mut connection) = match (chosen.take(), idle) {
+                (Some(slot), Some(connection)) => (Lease::new(slot), connection),
+                (chosen, _) => Box::pin(self.connect(chosen, side)).await?,
+            };
+            self.wait_for(&lease.0, side);
+            connection.start(self.call, self.progress.body.take());
+            let terms = Terms { call: self.call, exchange: self.exchange, started: self.started };
+            let error = match response::receive(connection, lease, terms).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            if !self.goes_on_after(&error, is_reused, side) {
+                return Err(error);
+            }
+        }
+    }
+
+    #[inline]
+    fn wait_for(&self, slot: &Rc<Slot>, side: usize) {
+        let responses = slot.target.responses.load(Relaxed);
+        self.progress.awaited[side].set(Some((Rc::clone(slot), responses)));
+    }
+
+    /// Records a failed exchange, and decides whether the request is sent again.
+    #[cold]
+    fn goes_on_after(&self, error: &Error, is_reused: bool, side: usize) -> bool {
+        let Some((slot, _)) = self.progress.awaited[side].take() else { return false };
+        if matches!(error, Error::RequestBody(_)) {
+            return false;
+        }
+        self.failed(&slot, Some(Failure::Request), &error.with_cause());
+        let has_other = self.lane.has_other_than(&slot);
+        if has_other {
+            self.progress.tried.borrow_mut().push(slot);
+        }
+        // An only target may have closed an idle connection before it read the request.
+        matches!(error, Error::Network(_))
+            && (has_other || is_reused)
+            && is_repeatable(self.call)
+            && self.resend()
+    }
+
+    fn resend(&self) -> bool {
+        let is_granted = self.progress.resent.get() + 1 < MAX_SENDS && self.lane.spend_retry();
+        self.progress.resent.update(|count| count + u8::from(is_granted));
+        is_granted
+    }
+
+    fn failed(&self, slot: &Slot, failure: Option<Failure>, why: &str) {
+        if let Some(failure) = failure {
+            slot.failed(failure);
+        }
+        self.exchange.failures.update(|count| count.saturating_add(1));
+        self.exchange.note(slot.target.address, || why.to_owned());
+    }
+
+    /// Opens a connection to `first`, or to whichever of the next targets accepts one first.
+    async fn connect(
+        &self,
+        mut first: Option<Rc<Slot>>,
+        side: usize,
+    ) -> Result<(Lease, Box<Connection>), Error> {
+        let tried = &self.progress.tried;
+        let next = || self.lane.choose(Instant::now(), &tried.borrow());
+        let mut error = Error::NoTarget(self.lane.pool.name.clone());
+        first = first.or_else(next);
+        if first.is_none() && timeout(CONNECT_TIMEOUT, self.lane.pool.resolve()).await != Ok(false)
+        {
+            error = if self.exchange.pool.is_some() { error } else { self.unknown_host() };
+        }
+        let (next_at, mut opening) = (Cell::new(Instant::now()), FuturesUnordered::new());
+        // In the order of their start.
+        let (mut pending, mut failed) = (Vec::<Rc<Slot>>::new(), Vec::new());
+        loop {
+            if next_at.get() <= Instant::now() || opening.is_empty() {
+                let may_start = pending.len() + failed.len() < MAX_CONNECTS;
+                let slot = may_start.then(|| first.take().or_else(next)).flatten();
+                next_at.set(Instant::now() + CONNECT_DELAY.min(self.call.timeout / 4));
+                if let Some(slot) = slot {
+                    tried.borrow_mut().push(Rc::clone(&slot));
+                    pending.push(Rc::clone(&slot));
+                    self.wait_for(&pending[0], side);
+                    opening.push(self.open(slot, &next_at));
+                }
+            }
+            let (lease, result) = tokio::select! {
+                biased;
+                done = opening.next() => match done {
+                    Some(done) => done,
+                    None => break,
+                },
+                () = sleep_until(next_at.get()) => continue,
+            };
+            let at = pending.iter().position(|slot| Rc::ptr_eq(slot, &lease.0)).unwrap_or_default();
+            match result {
+                Ok(connection) => {
+                    self.connected(&lease.0, &pending[..at], &failed);
+                    return Ok((lease, connection));
+                }
+                Err(why) => {
+                    failed.push((pending.remove(at), blame(&why), why.with_cause()));
+                    // A missing IPv6 route must not hide why the first address has failed.
+                    error = if failed.len() == 1 { why } else { error };
+                }
+            }
+        }
+        self.progress.awaited[side].set(None);
+        failed.iter().for_each(|(slot, failure, why)| self.failed(slot, *failure, why));
+        Err(error)
+    }
+
+    fn unknown_host(&self) -> Error {
+        let origin = self.lane.tunnel.as_ref().map_or(&*self.call.origin, |it| it.proxy());
+        Error::UnknownHost(origin.host.clone())
+    }
+
+    async fn open(
+        &self,
+        slot: Rc<Slot>,
+        next_at: &Cell<Instant>,
+    ) -> (Lease, Result<Box<Connection>, Error>) {
+        let lease = Lease::new(slot);
+        let delay = HANDSHAKE_DELAY.min(self.call.timeout / 4);
+        let accepted = || next_at.set(Instant::now() + delay);
+        let way = (lease.0.target.address, self.lane.tunnel.as_ref());
+        let result = self.client.open(way, self.call, accepted).await;
+        (lease, result)
+    }
+
+    /// Records the targets that have `failed` or were `slower` than the `winner`.
+    fn connected(
+        &self,
+        winner: &Rc<Slot>,
+        slower: &[Rc<Slot>],
+        failed: &[(Rc<Slot>, Option<Failure>, String)],
+    ) {
+        let slower =
+            slower.iter().map(|slot| (slot, Some(Failure::Unreachable), "no connection in time"));
+        let all = failed.iter().map(|(slot, failure, why)| (slot, *failure, why.as_str()));
+        let (mut is_other_family, target) = (false, &winner.target);
+        for (slot, failure, why) in all.chain(slower) {
+            if target.is_standby() && slot.target.endpoint == target.endpoint {
+                // The server listens on one family only, which is no failure.
+                is_other_family = true;
+                self.exchange.note(slot.target.address, || why.to_owned());
+            } else {
+                self.failed(slot, failure, why);
+            }
+        }
+        if is_other_family {
+            self.lane.pool.prefer(target);
+        }
+        self.progress.tried.borrow_mut().retain(|slot| !Rc::ptr_eq(slot, winner));
+    }
+
+    /// Goes on waiting for a call that is slow, until its timeout or until its caller leaves.
+    pub(super) async fn supervise(
+        &self,
+        first: Pin<&mut dyn Future<Output = Result<Answer, Error>>>,
+    ) -> Result<Answer, Error> {
+        let mut running: [Option<LocalBoxFuture<'_, _>>; 2] = [Some(first.boxed_local()), None];
+        loop {
+            let spent = self.started.elapsed().saturating_sub(Waiting::of(&self.exchange.waiting));
+            let Some(left) = self.call.timeout.checked_sub(spent).filter(|it| !it.is_zero()) else {
+                self.abandon("no response in time", Some(Failure::Request));
+                return Err(Error::Timeout(self.call.timeout));
+            };
+            if self
+                .exchange
+                .caller
+                .as_ref()
+                .and_then(Weak::upgrade)
+                .as_deref()
+                .is_some_and(Presence::has_left)
+            {
+                self.abandon("the caller left", None);
+                return Err(Error::CallerLeft);
+            }
+            if self.should_hedge(spent) {
+                running[1] = Some(self.run(1).boxed_local());
+            }
+            let next = poll_fn(|task| {
+                let mut polled = running.iter_mut().map(|it| Some(it.as_mut()?.poll_unpin(task)));
+                let done = |(side, polled)| match polled {
+                    Some(Poll::Ready(result)) => Some((side, result)),
+                    Some(Poll::Pending) | None => None,
+                };
+                polled.by_ref().enumerate().find_map(done).map_or(Poll::Pending, Poll::Ready)
+            });
+            let (side, result) = tokio::select! {
+                biased;
+                done = next => done,
+                () = sleep(left.min(TICK)) => continue,
+            };
+            running[side] = None;
+            self.progress.awaited[side].set(None);
+            // A quick error from the second target must not replace a slow success.
+            let is_good = result.as_ref().is_ok_and(|it| side == 0 || !it.status.is_server_error());
+            if is_good && side == 1 {
+                self.abandon("no response; another target responded", None);
+            }
+            if is_good || running[1 - side].is_none() {
+                return result;
+            }
+        }
+    }
+
+    /// Keeps new requests away from a target that has responded to nobody since this one was sent.
+    /// Returns whether this one is now sent to another target as well.
+    fn should_hedge(&self, spent: Duration) -> bool {
+        let awaited = self.progress.awaited[0].take();
+        self.progress.awaited[0].set(awaited.clone());
+        let Some((slot, _)) = awaited.filter(|it| self.is_silent(it)) else { return false };
+        if !self.lane.has_other_than(&slot) {
+            return false;
+        }
+        let now = Instant::now();
+        slot.target.avoid(now);
+        let is_due = spent >= MAX_SILENCE.min(self.call.timeout / 2) || !slot.target.is_up(now);
+        let is_safe = matches!(self.call.method, Method::GET | Method::HEAD | Method::OPTIONS);
+        let hedges = is_due && is_safe && is_repeatable(self.call) && self.resend();
+        if hedges {
+            self.progress.tried.borrow_mut().push(slot);
+        }
+        hedges
+    }
+
+    fn is_silent(&self, (slot, responses): &Awaited) -> bool {
+        slot.target.responses.load(Relaxed) == *responses && !self.exchange.is_uploading()
+    }
+
+    /// Ends the attempts that still wait. `failure` is what that means for a target that responds
+    /// to others.
+    fn abandon(&self, why: &str, failure: Option<Failure>) {
+        for awaited in self.progress.awaited.iter().filter_map(Cell::take) {
+            let failure =
+                if self.is_silent(&awaited) { Some(Failure::Unreachable) } else { failure };
+            self.failed(&awaited.0, failure, why);
+        }
+    }
+}
+
+/// What a failure to connect says about the target. Trust and destinations are settings of the
+/// caller, and other integrations may reach the same target well.
+fn blame(error: &Error) -> Option<Failure> {
+    matches!(error, Error::Network(_)).then_some(Failure::Unreachable)
+}
+
+/// Whether a request may be sent twice: its body is whole, and its verb is idempotent.
+#[inline]
+fn is_repeatable(call: &Call) -> bool {
+    let whole = matches!(call.body, Body::Empty | Body::Whole(_));
+    whole
+        && matches!(
+            call.method,
+            Method::GET | Method::HEAD | Method::OPTIONS | Method::PUT | Method::DELETE
+        )
+}

@@ -1,0 +1,168 @@
+//! Receives a response: its head, then its body whole or as a stream, and tells the pool how it
+//! went.
+
+use std::rc::Rc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use futures_util::stream::{self, StreamExt, try_unfold};
+use http::StatusCode;
+use tokio::time::{Instant, timeout};
+
+use super::body::{Framing, Reading};
+use super::connection::Connection;
+use super::lane::Lease;
+use super::waiting::Waiting;
+use super::wire::Head;
+use super::{Answer, Call, Error, Exchange};
+use crate::client::pool::Failure;
+use crate::{Body, BodyError, Headers, Known};
+
+/// Maximum length of a response body that is read before the response is returned, in bytes. So its
+/// connection is free at once, and the request can be sent again if the body breaks off.
+pub(super) const READ_AT_ONCE: u64 = 64 * 1024;
+
+/// The call that a response is for.
+#[derive(Clone, Copy)]
+pub(super) struct Terms<'a> {
+    pub(super) call: &'a Call,
+    pub(super) exchange: &'a Exchange,
+    pub(super) started: Instant,
+}
+
+/// What is to be done at the end of a response.
+struct Ending {
+    lease: Lease,
+    status: StatusCode,
+    keep_alive: bool,
+    /// For how long the server says that it keeps the connection.
+    announced: Option<Duration>,
+}
+
+impl Ending {
+    /// Frees the connection of a response that is complete, and returns the time.
+    #[inline]
+    fn complete(self, connection: Box<Connection>) -> Instant {
+        let (slot, now) = (&self.lease.0, Instant::now());
+        match self.status.is_server_error() {
+            true => slot.failed(Failure::Request),
+            false => slot.target.succeeded(),
+        }
+        if self.keep_alive && connection.is_in_step() {
+            slot.idle.put(connection, now, self.announced);
+        }
+        now
+    }
+}
+
+/// Reads the response to a request that was started on the connection.
+#[inline]
+pub(super) async fn receive(
+    mut connection: Box<Connection>,
+    lease: Lease,
+    terms: Terms<'_>,
+) -> Result<Answer, Error> {
+    let head = connection.read_head().await?;
+    let (target, framing) = (&lease.0.target, Framing::of(&terms.call.method, &head)?);
+    target.responses.fetch_add(1, Relaxed);
+    terms.exchange.note(target.address, || format!("status {}", head.status.as_u16()));
+    let announced = head.idle_timeout();
+    let Head { status, headers, keep_alive } = head;
+    let ending = Ending { lease, status, keep_alive, announced };
+    let body = match framing {
+        Framing::None => Body::Empty,
+        Framing::Length(length) if length <= READ_AT_ONCE => {
+            Body::Whole(connection.read_exactly(length as usize).await?)
+        }
+        Framing::Length(_) | Framing::Chunked | Framing::UntilClose => {
+            let body = Box::pin(long_body(connection, framing, ending, &headers, terms)).await?;
+            return Ok(Answer { status, headers, body });
+        }
+    };
+    terms.exchange.ended.set(Some(ending.complete(connection)));
+    Ok(Answer { status, headers, body })
+}
+
+/// Whether a response is a stream of server-sent events, which has no end to wait for.
+pub fn is_event_stream(headers: &Headers) -> bool {
+    let media = headers.last_text(Known::ContentType).and_then(|text| text.split(';').next());
+    media.is_some_and(|media| media.trim().eq_ignore_ascii_case("text/event-stream"))
+}
+
+/// A body that is long, or whose length is unknown.
+async fn long_body(
+    connection: Box<Connection>,
+    framing: Framing,
+    mut ending: Ending,
+    headers: &Headers,
+    Terms { call, exchange, started }: Terms<'_>,
+) -> Result<Body, Error> {
+    ending.keep_alive &= framing != Framing::UntilClose;
+    let length = if let Framing::Length(length) = framing { Some(length) } else { None };
+    let is_whole = exchange.is_buffered && !is_event_stream(headers);
+    let (mut reading, mut start) = (Reading::new(connection, framing), BytesMut::new());
+    while is_whole && length.is_none() && start.len() as u64 <= READ_AT_ONCE {
+        let Some(piece) = reading.next().await? else {
+            exchange.ended.set(Some(ending.complete(reading.connection)));
+            return Ok(Body::Whole(start.freeze()));
+        };
+        start.extend_from_slice(&piece);
+    }
+    let waiting = exchange.waiting.clone();
+    let spent = started.elapsed().saturating_sub(Waiting::of(&waiting));
+    let time = if is_whole { call.timeout.saturating_sub(spent) } else { call.timeout };
+    let rest = Rest { reading, ending, time, is_whole, waiting };
+    let rest = try_unfold(Some(rest), |rest| async {
+        let Some(rest) = rest else { return Ok(None) };
+        rest.next().await
+    });
+    let start = stream::iter((!start.is_empty()).then(|| Ok(start.freeze())));
+    Ok(Body::Stream { length, bytes: Box::pin(start.chain(rest)) })
+}
+
+/// The part of a body that is streamed.
+struct Rest {
+    reading: Reading,
+    ending: Ending,
+    /// The time that the endpoint has for the next piece.
+    time: Duration,
+    /// Whether `time` is for all pieces together. The time that their reader takes does not count.
+    is_whole: bool,
+    waiting: Option<Rc<Waiting>>,
+}
+
+impl Rest {
+    /// The next piece, and what is left behind it.
+    async fn next(mut self) -> Result<Option<(Bytes, Option<Self>)>, BodyError> {
+        let (began, waited) = (Instant::now(), Waiting::of(&self.waiting));
+        let for_caller = || Waiting::of(&self.waiting).saturating_sub(waited);
+        let left = || self.time.saturating_sub(began.elapsed().saturating_sub(for_caller()));
+        let result = loop {
+            match timeout(left(), self.reading.next()).await {
+                Ok(result) => break result,
+                Err(_) if left().is_zero() => break Err(Error::Timeout(self.time)),
+                Err(_) => {}
+            }
+        };
+        if self.is_whole {
+            self.time = left();
+        }
+        match result {
+            Ok(Some(piece)) if !self.reading.is_at_end() => Ok(Some((piece, Some(self)))),
+            // A reader that knows the length may not ask again after the last piece.
+            Ok(last) => {
+                self.ending.complete(self.reading.connection);
+                Ok(last.map(|piece| (piece, None)))
+            }
+            Err(Error::RequestBody(error)) => Err(error),
+            Err(error) => {
+                self.ending.lease.0.failed(Failure::Request);
+                Err(match error {
+                    Error::Timeout(_) => BodyError::Stalled,
+                    error => BodyError::Broken(error.with_cause()),
+                })
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! Active health checks. Each node checks every target by itself, on a connection of its own.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::Method;
+use rustls::ClientConfig;
+use tokio::sync::Semaphore;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::Balancers;
+use super::group::{Group, Problem};
+use turnpike_http::client::pool::{Endpoint, Health, Target};
+use turnpike_http::client::{EndpointTls, Origin, http1};
+use turnpike_http::{Body, FieldValue, Headers, Known};
+use turnpike_model::balancer::{HealthCheck, TargetReason};
+
+/// Maximum number of checks that run at once.
+const MAX_RUNNING: usize = 256;
+/// Interval at which changes that the catalog does not announce are looked for: new addresses of
+/// host names. A check also notices a shorter interval within this time.
+const SCAN: Duration = Duration::from_secs(1);
+/// The `User-Agent` of AWS's checks, by which applications keep them out of their logs.
+const USER_AGENT: &str = "ELB-HealthChecker/2.0";
+
+struct Checker {
+    client: http1::Client,
+    running: Semaphore,
+}
+
+/// The task that checks one target. It ends with this.
+struct Watch(JoinHandle<()>);
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl Balancers {
+    /// Checks the targets of all groups that are in use, in the current `LocalSet`. Never returns.
+    pub async fn check_health(self, tls: Arc<ClientConfig>) {
+        let client = http1::Client::for_integrations(tls, self.0.pools.clone());
+        let checker = Rc::new(Checker { client, running: Semaphore::new(MAX_RUNNING) });
+        // Each task holds its target, so no other can have that address in memory.
+        let mut watches = HashMap::<*const Target, Watch>::new();
+        loop {
+            let mut former = std::mem::take(&mut watches);
+            for group in self.groups().into_iter().filter(|group| group.is_in_use()) {
+                let targets = group.pool.targets();
+                group
+                    .problems
+                    .lock()
+                    .retain(|known, _| targets.iter().any(|it| it.address == *known));
+                for target in targets {
+                    let key = Arc::as_ptr(&target);
+                    let watch = former.remove(&key).unwrap_or_else(|| {
+                        let watching = watch(Rc::clone(&checker), Arc::clone(&group), target);
+                        Watch(tokio::task::spawn_local(watching))
+                    });
+                    watches.insert(key, watch);
+                }
+            }
+            drop(former);
+            let _ = timeout(SCAN, self.0.changed.notified()).await;
+        }
+    }
+}
+
+/// Checks a target at its group's interval. A new one is healthy after its first success.
+async fn watch(checker: Rc<Checker>, group: Arc<Group>, target: Arc<Target>) {
+    let mut streak = 0;
+    loop {
+        let (started, document) = (Instant::now(), group.document.load_full());
+        let settings = &document.health_check;
+        let result = checker.check(&target, settings).await;
+        let (verdict, needed) = match (&result, target.health()) {
+            (Ok(()), Health::Unhealthy) => (Health::Healthy, settings.healthy_threshold),
+            (Ok(()), _) => (Health::Healthy, 1),
+            (Err(_), _) => (Health::Unhealthy, settings.unhealthy_threshold),
+        };
+        streak = if verdict == target.health() { 0 } else { streak + 1 };
+        if streak >= needed {
+            streak = 0;
+            let (pool, address) = (&group.pool.name, target.address);
+            match &result {
+                _ if target.is_standby() => {}
+                Ok(()) => tracing::info!(pool, target = %address, "a target is healthy"),
+                Err((_, why)) => {
+                    tracing::warn!(pool, target = %address, why, "a target is unhealthy")
+                }
+            }
+            group.pool.checked(&target, verdict);
+        }
+        if let Err(problem) = result {
+            group.problems.lock().insert(target.address, problem);
+        }
+        let due = || started + seconds(group.document.load().health_check.interval_seconds);
+        while Instant::now() < due() {
+            sleep_until(due().min(Instant::now() + SCAN)).await;
+        }
+    }
+}
+
+impl Checker {
+    async fn check(&self, target: &Target, settings: &HealthCheck) -> Result<(), Problem> {
+        let _turn = self.running.acquire().await;
+        let port = settings.port.unwrap_or(target.address.port());
+        let (host, secure) = (target.endpoint.host.clone(), settings.protocol.is_secure());
+        let authority = Endpoint { host: host.clone(), port }.to_string();
+        let mut headers = Headers::default();
+        headers.append(Known::UserAgent, FieldValue::trusted(USER_AGENT));
+        headers.append(Known::Connection, FieldValue::trusted("close"));
+        let call = http1::Call {
+            origin: Arc::new(Origin { secure, host, port, authority }),
+            tls: secure.then(EndpointTls::unverified),
+            method: Method::GET,
+            target: settings.path.clone(),
+            headers,
+            body: Body::Empty,
+            timeout: seconds(settings.timeout_seconds),
+        };
+        let address = SocketAddr::new(target.address.ip(), port);
+        match self.client.probe(address, &call, settings.protocol.is_http()).await {
+            Ok(Some(status)) if !settings.matcher.matches(status.as_u16()) => Err((
+                TargetReason::ResponseCodeMismatch,
+                format!("Health checks failed with these codes: [{}]", status.as_u16()),
+            )),
+            Ok(_) => Ok(()),
+            Err(http1::Error::Timeout(_)) => {
+                Err((TargetReason::Timeout, "Request timed out".to_owned()))
+            }
+            Err(error) => {
+                let description = format!("Health checks failed: {}", error.with_cause());
+                Err((TargetReason::FailedHealthChecks, description))
+            }
+        }
+    }
+}
+
+fn seconds(count: u32) -> Duration {
+    Duration::from_secs(count.into())
+}

@@ -1,0 +1,140 @@
+//! A target group: its pool, and what this node reports of its targets.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use arc_swap::ArcSwap;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use turnpike_http::client::pool::{self, Endpoint, Health, Policy, Pool, Pools};
+use turnpike_model::balancer::{
+    Algorithm, Protocol, Target, TargetGroup, TargetReason, TargetState, TargetStatus,
+};
+
+/// A target group on this node.
+pub(super) struct Group {
+    pub(super) pool: Arc<Pool>,
+    /// It never changes.
+    pub(super) protocol: Protocol,
+    pub(super) document: ArcSwap<TargetGroup>,
+    /// Why the last check of each address has failed.
+    pub(super) problems: Mutex<HashMap<std::net::SocketAddr, Problem>>,
+    is_in_use: AtomicBool,
+}
+
+/// Why a health check has failed.
+pub(super) type Problem = (TargetReason, String);
+
+impl Group {
+    pub(super) fn new(pools: &Pools, document: &TargetGroup) -> Arc<Self> {
+        let pool = pools.named(&document.name);
+        // A deleted group may have had this name.
+        pool.set(Vec::new(), Policy::default());
+        Arc::new(Self {
+            pool,
+            protocol: document.protocol,
+            document: ArcSwap::from_pointee(document.clone()),
+            problems: Mutex::default(),
+            is_in_use: AtomicBool::default(),
+        })
+    }
+
+    /// Whether a listener forwards to it. Only then are its targets checked.
+    pub(super) fn is_in_use(&self) -> bool {
+        self.is_in_use.load(Relaxed)
+    }
+
+    pub(super) fn set_in_use(&self, is_in_use: bool) {
+        self.is_in_use.store(is_in_use, Relaxed);
+    }
+
+    /// Applies the document's targets and settings.
+    pub(super) fn update(&self, document: TargetGroup) {
+        let registered = document.targets.iter().filter(|it| it.draining_since.is_none());
+        let endpoints: Vec<_> = registered.map(endpoint).collect();
+        let percentage = document.minimum_healthy_percentage().unwrap_or_default() as usize;
+        let policy = Policy {
+            algorithm: match document.algorithm() {
+                Algorithm::RoundRobin => pool::Algorithm::RoundRobin,
+                Algorithm::LeastOutstandingRequests => pool::Algorithm::LeastOutstanding,
+                Algorithm::WeightedRandom => pool::Algorithm::Random,
+            },
+            slow_start: document.slow_start().unwrap_or_default(),
+            is_checked: true,
+            min_healthy: (document.minimum_healthy_count() as usize)
+                .max((percentage * endpoints.len()).div_ceil(100)),
+        };
+        self.document.store(Arc::new(document));
+        self.pool.set(endpoints, policy);
+    }
+
+    /// One status for each address of each target that exists at `now`, in milliseconds since 1970.
+    pub(super) fn statuses(&self, now: i64) -> Vec<TargetStatus> {
+        let document = self.document.load();
+        let (serving, draining) =
+            (by_endpoint(self.pool.targets()), by_endpoint(self.pool.draining()));
+        let mut all = Vec::new();
+        for target in document.targets_at(now) {
+            let endpoint = endpoint(target);
+            let status = |state, problem: Option<Problem>| TargetStatus {
+                group_arn: document.arn.clone(),
+                id: target.id.clone(),
+                port: target.port,
+                state,
+                reason: problem.as_ref().map(|(reason, _)| *reason),
+                description: problem.map(|(_, description)| description),
+                ejected: false,
+                in_flight: 0,
+            };
+            let fixed = |state, reason, text: &str| status(state, Some((reason, text.to_owned())));
+            if target.draining_since.is_some() {
+                let in_flight =
+                    draining.get(&endpoint).into_iter().flatten().map(|it| it.in_flight()).sum();
+                let text = "Target deregistration is in progress";
+                let status =
+                    fixed(TargetState::Draining, TargetReason::DeregistrationInProgress, text);
+                all.push(TargetStatus { in_flight, ..status });
+            } else if !self.is_in_use() {
+                let text =
+                    "Target group is not configured to receive traffic from the load balancer";
+                all.push(fixed(TargetState::Unused, TargetReason::NotInUse, text));
+            } else if let Some(addresses) = serving.get(&endpoint) {
+                all.extend(addresses.iter().filter(|it| !it.is_standby()).map(|it| {
+                    let (state, problem) = self.state_of(it);
+                    let (ejected, in_flight) = (it.is_ejected(Instant::now()), it.in_flight());
+                    TargetStatus { ejected, in_flight, ..status(state, problem) }
+                }));
+            } else {
+                let text = "The host name has not resolved to an address";
+                all.push(fixed(TargetState::Initial, TargetReason::InitialHealthChecking, text));
+            }
+        }
+        all
+    }
+
+    fn state_of(&self, target: &pool::Target) -> (TargetState, Option<Problem>) {
+        let problem = self.problems.lock().get(&target.address).cloned();
+        match target.health() {
+            Health::Healthy => (TargetState::Healthy, None),
+            Health::Unhealthy => (TargetState::Unhealthy, problem),
+            Health::Unknown => {
+                let text = "Initial health checks in progress".to_owned();
+                (TargetState::Initial, Some((TargetReason::InitialHealthChecking, text)))
+            }
+        }
+    }
+}
+
+fn endpoint(target: &Target) -> Endpoint {
+    Endpoint { host: target.id.clone(), port: target.port }
+}
+
+fn by_endpoint(targets: Vec<Arc<pool::Target>>) -> HashMap<Endpoint, Vec<Arc<pool::Target>>> {
+    let mut all = HashMap::<_, Vec<_>>::new();
+    for target in targets {
+        all.entry(target.endpoint.clone()).or_default().push(target);
+    }
+    all
+}

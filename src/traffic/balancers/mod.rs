@@ -1,0 +1,140 @@
+//! The load balancers of the catalog, as this node serves them. They open no port: a call that
+//! names one is routed by its listener's rules, and sent to the pool of a target group.
+
+mod checks;
+mod group;
+mod route;
+
+use std::collections::HashMap as Map;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use foldhash::HashMap;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use group::Group;
+use route::Balancer;
+use turnpike_catalog::{Catalog, ChangeListener, keys};
+use turnpike_http::client::Origin;
+use turnpike_http::client::pool::Pools;
+use turnpike_model::balancer::TargetStatus;
+use turnpike_observe::clock::Clock;
+
+pub use route::{Route, Via};
+
+/// This node's load balancers and target groups. Cheap to clone.
+#[derive(Clone)]
+pub struct Balancers(Arc<Shared>);
+
+struct Shared {
+    catalog: Catalog,
+    pools: Pools,
+    clock: Clock,
+    table: ArcSwap<Table>,
+    /// The target groups by ARN. Locked while the table is replaced.
+    groups: Mutex<Map<String, Arc<Group>>>,
+    /// Wakes the health checks.
+    changed: Notify,
+}
+
+/// What requests look up.
+#[derive(Default)]
+struct Table {
+    /// By host name, by ARN, and by the IDs of the VPC links that lead to them.
+    balancers: HashMap<String, Arc<Balancer>>,
+    /// The origin of each listener, by its ARN.
+    listeners: HashMap<String, Arc<Origin>>,
+}
+
+impl Balancers {
+    /// Reads the catalog. [`Self::check_health`] has to be run as well.
+    pub fn new(catalog: Catalog, pools: Pools, clock: Clock) -> Self {
+        let (table, groups, changed) = Default::default();
+        let this = Self(Arc::new(Shared { catalog, pools, clock, table, groups, changed }));
+        this.reload();
+        this
+    }
+
+    /// The pools of all backends, declared or not.
+    pub fn pools(&self) -> &Pools {
+        &self.0.pools
+    }
+
+    /// The origin by which calls reach the listener with this ARN, if the cluster has it.
+    pub fn listener(&self, arn: &str) -> Option<Arc<Origin>> {
+        self.0.table.load().listeners.get(arn).cloned()
+    }
+
+    /// This node's view of all targets of all groups.
+    pub fn statuses(&self) -> Vec<TargetStatus> {
+        let now = i64::try_from(self.0.clock.since_epoch().as_millis()).unwrap_or(i64::MAX);
+        self.groups().iter().flat_map(|group| group.statuses(now)).collect()
+    }
+
+    fn groups(&self) -> Vec<Arc<Group>> {
+        self.0.groups.lock().values().cloned().collect()
+    }
+
+    fn rebuild(&self) -> Result<(), turnpike_catalog::Error> {
+        let mut groups = self.0.groups.lock();
+        let (declared, balancers, links) = self.0.catalog.read(|it| {
+            (
+                it.list(&keys::target_groups()),
+                it.list(&keys::load_balancers()),
+                it.list(&keys::vpc_links()),
+            )
+        });
+        let (declared, balancers, links) = (declared?, balancers?, links?);
+        let mut former = std::mem::take(&mut *groups);
+        for document in declared.into_iter().map(|stored| stored.value) {
+            let known = former.remove(&document.arn);
+            let group = known.unwrap_or_else(|| Group::new(&self.0.pools, &document));
+            let mut used = balancers.iter().flat_map(|stored| stored.value.group_arns());
+            group.set_in_use(used.any(|arn| arn == document.arn));
+            groups.insert(document.arn.clone(), Arc::clone(&group));
+            group.update(document);
+        }
+        let mut table = Table::default();
+        for stored in balancers {
+            let balancer = Arc::new(Balancer::new(stored.value, &groups));
+            table.listeners.extend(balancer.origins());
+            for name in [&balancer.document.dns_name, &balancer.document.arn] {
+                table.balancers.insert(name.clone(), Arc::clone(&balancer));
+            }
+        }
+        for link in links.into_iter().map(|stored| stored.value) {
+            let target = link.target_arns.iter().find_map(|arn| table.balancers.get(arn)).cloned();
+            table.balancers.extend(target.map(|balancer| (link.id.to_string(), balancer)));
+        }
+        self.0.table.store(Arc::new(table));
+        Ok(())
+    }
+
+    /// Updates a group that is known already, which is what registering a target does. Returns
+    /// whether the key is of such a group.
+    fn update_group(&self, key: &str) -> bool {
+        let Some(name) = key.strip_prefix(keys::target_groups().as_str()) else { return false };
+        let groups = self.0.groups.lock();
+        let stored = self.0.catalog.read(|documents| documents.get(&keys::target_group(name)));
+        let Ok(Some(stored)) = stored else { return false };
+        groups.get(&stored.value.arn).map(|group| group.update(stored.value)).is_some()
+    }
+}
+
+impl ChangeListener for Balancers {
+    fn changed(&self, key: &str) {
+        if self.update_group(key) {
+            self.0.changed.notify_one();
+        } else if keys::is_of_balancers(key) || key.starts_with(keys::vpc_links().as_str()) {
+            self.reload();
+        }
+    }
+
+    fn reload(&self) {
+        if let Err(error) = self.rebuild() {
+            tracing::error!(%error, "failed to read the load balancers; the previous ones stay in use");
+        }
+        self.0.changed.notify_one();
+    }
+}

@@ -1,0 +1,94 @@
+//! Calls an HTTP endpoint: directly, or through a load balancer of the cluster.
+
+use std::cell::RefCell;
+
+use tokio::time::Instant;
+
+use crate::balancers::{Route, Via};
+use crate::execute::Backends;
+use crate::execute::failures::{broken, refuse};
+use crate::execute::monitoring::log_lines;
+use crate::execute::state::{Outcome, Routed};
+use crate::message::{Peer, Refusal};
+use crate::stage::{CompiledIntegration, TargetKind};
+use turnpike_http::Body;
+use turnpike_http::client::http1::{self, Exchange};
+
+/// Makes the call. Unless the integration streams, a response without a length is read whole, so
+/// that one that breaks off is an error and not a truncated success.
+#[inline]
+pub(super) async fn call(
+    call: &mut http1::Call,
+    routed: &Routed,
+    backends: &Backends,
+    outcome: &mut Outcome,
+) -> Result<http1::Answer, Refusal> {
+    log_lines::sending(outcome, call);
+    let (started, mut exchange) = (Instant::now(), Exchange::new(true));
+    if let CompiledIntegration::Http(http) = &routed.method.integration {
+        exchange.is_buffered = !http.streams;
+        if let Some(via) = &http.via {
+            match route(via, call, routed, backends)? {
+                Route::Direct => {}
+                Route::Pool(pool) => exchange.pool = Some(pool),
+                Route::Answer(answer) => {
+                    outcome.integration_latency = Some(started.elapsed());
+                    return Ok(*answer);
+                }
+            }
+        }
+    }
+    exchange.caller = outcome.caller.take();
+    exchange.attempts = outcome.is_traced().then(RefCell::default);
+    let result = backends.integrations.exchange(call, &mut exchange, started).await;
+    outcome.integration_latency = Some(exchange.ended() - started);
+    // The request itself stands for its last attempt.
+    outcome.retried = exchange.failures().saturating_sub(result.is_err().into());
+    if let Some(attempts) = exchange.attempts.take() {
+        for (target, result) in attempts.into_inner() {
+            outcome.decided("attempt", |_| format!("{target}: {result}"));
+        }
+    }
+    let mut answer = result.map_err(refuse)?;
+    if matches!(answer.body, Body::Stream { .. }) {
+        outcome.integration_status = Some(answer.status);
+        let result = Box::pin(buffer(&mut answer, &exchange, backends)).await;
+        outcome.integration_latency = Some(started.elapsed());
+        result?;
+    }
+    Ok(answer)
+}
+
+fn route(
+    via: &Via,
+    call: &mut http1::Call,
+    routed: &Routed,
+    backends: &Backends,
+) -> Result<Route, Refusal> {
+    if let Some(TargetKind::Private(private)) = routed.method.target().map(|target| &target.kind)
+        && let Some(pool) = private.instances()
+    {
+        return Ok(Route::Pool(pool));
+    }
+    let source =
+        if let Peer::Address(address) = routed.request.peer { Some(address) } else { None };
+    backends.balancers.route(via, call, source).map_err(Refusal::configuration)
+}
+
+/// Reads what must not be streamed of a long response.
+async fn buffer(
+    answer: &mut http1::Answer,
+    exchange: &Exchange,
+    backends: &Backends,
+) -> Result<(), Refusal> {
+    let is_whole = exchange.is_buffered && !http1::is_event_stream(&answer.headers);
+    if is_whole && answer.body.length().is_none() {
+        answer.body = Body::Whole(backends.response_body(answer.body.take()).await?);
+    } else if exchange.is_uploading() {
+        // The caller's body can only be read until its response begins.
+        let (body, limit) = (answer.body.take(), backends.limits.answer);
+        answer.body =
+            backends.memory.read_while(body, limit, broken, &|| exchange.is_uploading()).await?;
+    }
+    Ok(())
+}
