@@ -59,7 +59,7 @@ impl Recorded {
         let refusal = failure.map(broken).inspect(|refusal| outcome.refused(refusal));
         let (status, length) = match &refusal {
             Some(refusal) => (refusal.status, Some(self.sent)),
-            None => (self.status, self.length),
+            None => (self.status, self.length.or(Some(self.sent))),
         };
         record(&self.monitor, &mut outcome, &Ending { status, length, refusal: refusal.as_ref() });
     }
