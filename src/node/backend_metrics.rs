@@ -44,7 +44,8 @@ pub(super) fn record(pools: &Pools) -> HashSet<(String, Option<String>)> {
             if labelled.insert((pool.name.clone(), Some(address))) {
                 gauge!(BACKEND_IN_FLIGHT.name, labels.clone()).set(target.in_flight() as f64);
                 if is_member {
-                    gauge!(BACKEND_UP.name, labels).set(u8::from(target.is_up(now)));
+                    gauge!(BACKEND_UP.name, labels)
+                        .set(u8::from(target.is_up(now) && !target.is_failing()));
                 }
             }
         }

@@ -60,7 +60,7 @@ metrics! {
     BACKEND_IN_FLIGHT: Gauge "turnpike_backend_in_flight", TARGET_LABELS,
         "Requests in flight from this node to a target.";
     BACKEND_UP: Gauge "turnpike_backend_up", TARGET_LABELS,
-        "0 while this node has ejected a target or finds it unhealthy, otherwise 1.";
+        "0 while a target is unhealthy or ejected on this node, or its last five attempts have failed; otherwise 1.";
     BACKEND_RETRIES: Counter "turnpike_backend_retries_total", &["pool"],
         "Requests that were sent to a pool a second time.";
     BACKEND_REJECTED: Counter "turnpike_backend_rejected_total", &["pool"],

@@ -231,7 +231,7 @@ def test_what_is_too_large_is_refused_and_costs_others_nothing(one, backend):
     slow.close()
 
 
-def test_an_answer_is_passed_on_as_it_comes(one, backend):
+def test_an_event_stream_is_passed_on_as_it_comes(one, backend):
     """A backend that sends half and waits: the half arrives before the rest exists."""
     go = threading.Event()
     server = socket.create_server(("127.0.0.1", 0))
@@ -239,7 +239,8 @@ def test_an_answer_is_passed_on_as_it_comes(one, backend):
     def serve():
         connection, _ = server.accept()
         connection.recv(65536)
-        connection.sendall(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nfirst\r\n")
+        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n")
+        connection.sendall(b"Transfer-Encoding: chunked\r\n\r\n5\r\nfirst\r\n")
         go.wait(20)
         connection.sendall(b"6\r\nsecond\r\n0\r\n\r\n")
         connection.close()

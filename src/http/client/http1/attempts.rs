@@ -64,6 +64,9 @@ pub(super) struct Progress {
     /// The target that each of the two concurrent attempts waits for.
     awaited: [Cell<Option<Awaited>>; 2],
     tried: RefCell<Vec<Rc<Slot>>>,
+    /// A target whose reused connection has broken. It may only have closed that as idle, so it is
+    /// tried again if no other can be reached.
+    last_resort: Cell<Option<Rc<Slot>>>,
 }
 
 impl Attempts<'_> {
@@ -109,6 +112,7 @@ impl Attempts<'_> {
         self.failed(&slot, Some(Failure::Request), &error.with_cause());
         let has_other = self.lane.has_other_than(&slot);
         if has_other {
+            self.progress.last_resort.set(is_reused.then(|| Rc::clone(&slot)));
             self.progress.tried.borrow_mut().push(slot);
         }
         // An only target may have closed an idle connection before it read the request.
@@ -139,7 +143,8 @@ impl Attempts<'_> {
         side: usize,
     ) -> Result<(Lease, Box<Connection>), Error> {
         let tried = &self.progress.tried;
-        let next = || self.lane.choose(Instant::now(), &tried.borrow());
+        let untried = || self.lane.choose(Instant::now(), &tried.borrow());
+        let next = || untried().or_else(|| self.progress.last_resort.take());
         let mut error = Error::NoTarget(self.lane.pool.name.clone());
         first = first.or_else(next);
         if first.is_none() && timeout(CONNECT_TIMEOUT, self.lane.pool.resolve()).await != Ok(false)
@@ -150,7 +155,7 @@ impl Attempts<'_> {
         // In the order of their start.
         let (mut pending, mut failed) = (Vec::<Rc<Slot>>::new(), Vec::new());
         loop {
-            if next_at.get() <= Instant::now() || opening.is_empty() {
+            if next_at.get() <= Instant::now() {
                 let may_start = pending.len() + failed.len() < MAX_CONNECTS;
                 let slot = may_start.then(|| first.take().or_else(next)).flatten();
                 next_at.set(Instant::now() + CONNECT_DELAY.min(self.call.timeout / 4));
@@ -177,6 +182,7 @@ impl Attempts<'_> {
                 }
                 Err(why) => {
                     failed.push((pending.remove(at), blame(&why), why.with_cause()));
+                    next_at.set(Instant::now());
                     // A missing IPv6 route must not hide why the first address has failed.
                     error = if failed.len() == 1 { why } else { error };
                 }
@@ -251,7 +257,10 @@ impl Attempts<'_> {
                 .as_deref()
                 .is_some_and(Presence::has_left)
             {
-                self.abandon("the caller left", None);
+                // Impatient callers must not eject a target that is merely slow.
+                if spent >= MAX_SILENCE {
+                    self.abandon("the caller left", None);
+                }
                 return Err(Error::CallerLeft);
             }
             if self.should_hedge(spent) {

@@ -162,6 +162,11 @@ impl Target {
         state.health != Health::Unhealthy && !state.is_ejected(now)
     }
 
+    /// Whether it has failed often enough to be ejected, even if its pool cannot spare it.
+    pub fn is_failing(&self) -> bool {
+        self.state.lock().failures_in_a_row >= MAX_FAILURES
+    }
+
     /// Whether its host is reached by an address of the other family.
     pub fn is_standby(&self) -> bool {
         self.state.lock().is_standby

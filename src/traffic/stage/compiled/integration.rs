@@ -204,7 +204,8 @@ impl CompiledHttp {
             matches!(&host, Host::Constant { origin, .. } if name_in_host(&origin.host).is_none());
         let link = integration.connection_id.as_ref();
         let link = link.filter(|_| integration.connection_type == Some(ConnectionType::VpcLink));
-        let name = link.and_then(|name| Some(Uri::compile(name, variables).constant()?.to_owned()));
+        let name = integration.target.as_ref().or(link);
+        let name = name.and_then(|name| Some(Uri::compile(name, variables).constant()?.to_owned()));
         Self {
             proxy: integration.kind == IntegrationType::HttpProxy,
             via: name.map(Via::Name).or((!is_direct).then_some(Via::Host)),
