@@ -211,7 +211,12 @@ fn check_uri(kind: IntegrationType, uri: &str) -> Result<(), Error> {
             let is_http = uri.starts_with("http://")
                 || uri.starts_with("https://")
                 || uri.starts_with("${stageVariables.");
-            if is_http && !uri.bytes().any(|byte| byte.is_ascii_control() || byte == b' ') {
+            let authority = uri.split("://").nth(1).and_then(|rest| rest.split(['/', '?']).next());
+            if is_http && authority.is_some_and(|it| it.contains(',') && !it.contains('@')) {
+                Err(Error::bad_request(
+                    "Invalid HTTP endpoint specified for URI: expected one host. For several, use a host name with several addresses, or `turnpike backends add`",
+                ))
+            } else if is_http && !uri.bytes().any(|byte| byte.is_ascii_control() || byte == b' ') {
                 Ok(())
             } else {
                 Err(Error::bad_request("Invalid HTTP endpoint specified for URI"))
@@ -391,6 +396,14 @@ mod tests {
             (HttpProxy, "http://h/{proxy}", None),
             (HttpProxy, "${stageVariables.host}/x", None),
             (HttpProxy, "ftp://h", Some("Invalid HTTP endpoint specified for URI")),
+            (HttpProxy, "http://h/a,b?c=d,e", None),
+            (
+                HttpProxy,
+                "http://a:1,http://b:2",
+                Some(
+                    "Invalid HTTP endpoint specified for URI: expected one host. For several, use a host name with several addresses, or `turnpike backends add`",
+                ),
+            ),
             (HttpProxy, "", Some("Invalid HTTP endpoint specified for URI")),
             (AwsProxy, lambda, None),
             (AwsProxy, "http://h", Some("Invalid ARN specified in the request")),
