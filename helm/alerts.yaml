@@ -38,6 +38,15 @@ groups:
         annotations:
           summary: "{{ $value }} voters of {{ $labels.namespace }}/{{ $labels.job }} have been gone for an hour, and still count"
           runbook: docs/alerts.md#turnpikevoterlost
+      - alert: TurnpikeBackendDown
+        # The average keeps the alert on while a target fails most of the time.
+        expr: |
+          min by (namespace, job, pool, target) (avg_over_time(turnpike_backend_up[5m]) and turnpike_backend_up) < 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.target }} of the backend {{ $labels.pool }} fails its requests or health checks"
+          runbook: docs/alerts.md#turnpikebackenddown
       - alert: TurnpikeCertificateExpires
         expr: |
           min by (namespace, job) (turnpike_client_certificate_expiry_timestamp_seconds) - time() < 14 * 24 * 3600

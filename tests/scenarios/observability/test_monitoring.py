@@ -84,6 +84,8 @@ CASES = [
     ("TurnpikeQuorumAtRisk warning", False, cluster(1, 1)),
     ("TurnpikeVoterLost warning", False, HEALTHY),
     ("TurnpikeVoterLost warning", True, cluster(5, 4, 4, 4, 4)),
+    ("TurnpikeBackendDown warning", False, each("turnpike_backend_up", 1, 1)),
+    ("TurnpikeBackendDown warning", True, each("turnpike_backend_up", 1, 0)),
     ("TurnpikeCertificateExpires warning", False, each(EXPIRY, math.inf)),
     ("TurnpikeCertificateExpires warning", False, each(EXPIRY, 20 * DAY)),
     ("TurnpikeCertificateExpires warning", True, each(EXPIRY, 9 * DAY)),

@@ -228,6 +228,13 @@ def test_an_http_api_as_the_docs_make_it(tmp_path, ports):
         assert '{"message":"Forbidden"}' in said
 
 
+def test_a_pool_as_the_docs_declare_it(tmp_path, ports, backend):
+    targets = {"7001": free_port(), "7002": backend.split(":")[1]}
+    with quickstart(tmp_path, ports):
+        said = run(replaced(block("backends"), ports | targets), tmp_path)
+        assert '"path": "/items"' in said and "draining" in said
+
+
 def test_metrics_alarms_and_the_audit_trail_as_the_docs_show_them(tmp_path, ports):
     with quickstart(tmp_path, ports):
         said = run(replaced(block("statistics") + block("alarm") + block("audit"), ports), tmp_path)
