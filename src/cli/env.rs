@@ -56,6 +56,9 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         ("AWS_ENDPOINT_URL_CLOUDWATCH", &left.endpoint),
         ("AWS_ENDPOINT_URL_CLOUDWATCH_LOGS", &left.endpoint),
         ("AWS_ENDPOINT_URL_XRAY", &left.endpoint),
+        ("AWS_ENDPOINT_URL_ELASTIC_LOAD_BALANCING_V2", &left.endpoint),
+        // Terraform calls EC2 after it deletes a load balancer, and ignores the node's rejection.
+        ("AWS_ENDPOINT_URL_EC2", &left.endpoint),
         // For the commands of ours.
         ("TURNPIKE_ADMIN_URL", &left.endpoint),
         ("AWS_ACCESS_KEY_ID", &left.access_key_id),
@@ -94,6 +97,8 @@ fn provider(left: &quickstart::Left) -> String {
     apigatewayv2 = \"{endpoint}\"
     cloudtrail   = \"{endpoint}\"
     cloudwatch   = \"{endpoint}\"
+    ec2          = \"{endpoint}\"
+    elbv2        = \"{endpoint}\"
     iam          = \"{endpoint}\"
     lambda       = \"{endpoint}\"
     logs         = \"{endpoint}\"

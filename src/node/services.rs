@@ -6,8 +6,8 @@ use std::sync::Arc;
 use turnpike_cloudformation::Stacks;
 use turnpike_control::Control;
 use turnpike_services::{
-    acm, apigateway, apigatewayv2, cloudtrail, cloudwatch, ecr, iam, lambda, logs, s3, ssm, sts,
-    xray,
+    acm, apigateway, apigatewayv2, cloudtrail, cloudwatch, ecr, elbv2, iam, lambda, logs, s3, ssm,
+    sts, xray,
 };
 use turnpike_traffic::execute::invoke::Invoker;
 
@@ -23,6 +23,7 @@ pub(super) fn add(control: Control, invoker: Invoker, admin: SocketAddr) -> (Con
         .with(&cloudtrail::SERVICE, ())
         .with(&cloudwatch::SERVICE, ())
         .with(&ecr::SERVICE, ())
+        .with(&elbv2::SERVICE, elbv2::State::new(Arc::new(Vec::new)))
         .with(&logs::SERVICE, ())
         .with(&ssm::SERVICE, ())
         .with(&xray::SERVICE, ())

@@ -13,6 +13,7 @@ pub mod cloudwatch;
 pub mod conversion;
 mod counts;
 pub mod ecr;
+pub mod elbv2;
 mod gateway_call;
 pub mod iam;
 mod jwt_configuration;

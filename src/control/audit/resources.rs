@@ -18,6 +18,8 @@ const TYPES: &[(&str, &str)] = &[
     ("apis/*/integrations", "ApiGatewayV2::Integration"),
     ("apis/*/routes", "ApiGatewayV2::Route"),
     ("apis/*/stages", "ApiGatewayV2::Stage"),
+    ("balancers/groups", "ElasticLoadBalancingV2::TargetGroup"),
+    ("balancers/loadbalancers", "ElasticLoadBalancingV2::LoadBalancer"),
     ("buckets", "S3::Bucket"),
     ("certificates", "CertificateManager::Certificate"),
     ("clientcertificates", "ApiGateway::ClientCertificate"),

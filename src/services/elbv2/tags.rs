@@ -1,0 +1,92 @@
+//! Tags, which each resource has in a document of its own.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+use super::input::Parameters;
+use super::{Output, Target, limits};
+use turnpike_catalog::{Edit, keys};
+use turnpike_control::tag_limits::{self, MAX_TAGS};
+use turnpike_control::wire::Error;
+use turnpike_control::wire::aws_json::told;
+use turnpike_control::wire::query::Form;
+use turnpike_control::wire::typed::tag_list;
+use turnpike_model::rest::Strings;
+
+/// The tags that a call adds, and the keys that it removes.
+pub(super) fn changes(form: &Form) -> Result<(Strings, Vec<String>), Error> {
+    let mut added = Strings::new();
+    for tag in form.structures("Tags") {
+        let key = tag.required("Key")?;
+        if added.insert(key.to_owned(), tag.text("Value").to_owned()).is_some() {
+            let message = format!("The tag key '{key:.128}' is specified more than once.");
+            return Err(told("DuplicateTagKeys", message));
+        }
+    }
+    check_count(&added)?;
+    tag_limits::check(&added).map_err(Error::validation)?;
+    let removed = form.items("TagKeys", MAX_TAGS)?;
+    Ok((added, removed.iter().map(|key| key.text("").to_owned()).collect()))
+}
+
+fn check_count(tags: &Strings) -> Result<(), Error> {
+    match tags.len() <= MAX_TAGS {
+        true => Ok(()),
+        false => Err(told("TooManyTags", format!("A resource can have at most {MAX_TAGS} tags."))),
+    }
+}
+
+/// The edit that removes the tags of deleted resources.
+pub(super) fn discard(arns: impl IntoIterator<Item = String>) -> Edit {
+    arns.into_iter().map(|arn| Edit::new().discard(&keys::balancer_tags(&arn))).collect()
+}
+
+impl Target<'_> {
+    /// The tags of a resource; none if it does not exist.
+    pub(super) fn tags_of(&self, arn: &str) -> Result<Strings, Error> {
+        Ok(self.get(&keys::balancer_tags(arn))?.map(|found| found.value).unwrap_or_default())
+    }
+
+    /// The edit that gives a new resource the call's tags.
+    pub(super) fn tag_new(&self, arn: &str) -> Result<Edit, Error> {
+        Ok(match changes(self.form)?.0 {
+            tags if tags.is_empty() => Edit::new(),
+            tags => Edit::new().put(&keys::balancer_tags(arn), &tags),
+        })
+    }
+
+    /// Returns `true` if a resource has all of the call's tags, as it does when a creation is repeated.
+    pub(super) fn has_given_tags(&self, arn: &str) -> Result<bool, Error> {
+        let present = self.tags_of(arn)?;
+        Ok(changes(self.form)?.0.iter().all(|(key, value)| present.get(key) == Some(value)))
+    }
+
+    pub(super) fn describe_tags(&self) -> Output {
+        let mut descriptions = Vec::new();
+        for arn in self.form.strings("ResourceArns", limits::RESOURCES)? {
+            self.rely_on(&arn)?;
+            descriptions.push(json!({"ResourceArn": arn, "Tags": tag_list(&self.tags_of(&arn)?)}));
+        }
+        Ok(json!({"TagDescriptions": descriptions}))
+    }
+
+    /// `AddTags` and `RemoveTags`.
+    pub(super) async fn change_tags(&self) -> Output {
+        let (added, removed) = changes(self.form)?;
+        let arns = BTreeSet::from_iter(self.form.strings("ResourceArns", limits::RESOURCES)?);
+        let retag = |arn: &String| {
+            let (edit, key) = (self.rely_on(arn)?, keys::balancer_tags(arn));
+            let found = self.get(&key)?;
+            let mut tags = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
+            tags.retain(|key, _| !removed.contains(key));
+            tags.extend(added.clone());
+            check_count(&tags)?;
+            Ok(match found {
+                Some(found) => edit.update(&key, &found, &tags),
+                None => edit.create(&key, &tags),
+            })
+        };
+        self.change(|| Ok((arns.iter().map(retag).collect::<Result<_, Error>>()?, json!({})))).await
+    }
+}
