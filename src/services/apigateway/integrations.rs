@@ -13,6 +13,7 @@ use turnpike_control::wire::{
     Answer, Error, Input, Members, Op, Operation, Violations, as_boolean, as_number, operations,
 };
 use turnpike_model::arn;
+use turnpike_model::balancer::{ResourceKind, ResourceName};
 use turnpike_model::rest::{
     ConnectionType, ContentHandling, Integration, IntegrationType, Method, Passthrough,
     TransferMode, Verb,
@@ -152,10 +153,26 @@ pub(super) fn check(integration: &Integration, method: &Method) -> Result<(), Er
         integration.uri.as_deref(),
         integration.credentials.as_deref(),
     )?;
+    check_target(integration)?;
     for (target, source) in &integration.request_parameters {
         expressions::check_request(target, source, &method.request_parameters)?;
     }
     content_types::check_content_types(integration.request_templates.as_ref())
+}
+
+/// Rejects an `integrationTarget` that could never select a load balancer.
+fn check_target(integration: &Integration) -> Result<(), Error> {
+    let Some(target) = &integration.target else { return Ok(()) };
+    if !matches!(integration.kind, IntegrationType::Http | IntegrationType::HttpProxy) {
+        return Err(Error::bad_request("integrationTarget requires the type HTTP or HTTP_PROXY"));
+    }
+    match ResourceName::parse(target).map(|parsed| parsed.kind) {
+        Some(ResourceKind::LoadBalancer | ResourceKind::Listener) => Ok(()),
+        _ if target.contains("${stageVariables.") => Ok(()),
+        _ => Err(Error::bad_request(
+            "Invalid integrationTarget: expected the ARN of a load balancer or a listener",
+        )),
+    }
 }
 
 /// What an integration of either version calls, and how.

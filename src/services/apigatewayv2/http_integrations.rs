@@ -9,6 +9,7 @@ use crate::counts::check_count;
 use turnpike_control::wire::Error;
 use turnpike_mapping::http_parameters::{Change, Direction, Invalid, parse_value};
 use turnpike_model::arn;
+use turnpike_model::balancer::{ResourceKind, ResourceName};
 use turnpike_model::http::{Api, Integration, IntegrationResponse, RestFeature, Subtype};
 use turnpike_model::rest::{ConnectionType, IntegrationType, Strings, Verb};
 
@@ -71,6 +72,15 @@ pub(super) fn is_proxy(integration: &Integration) -> bool {
     matches!(integration.kind, IntegrationType::AwsProxy | IntegrationType::HttpProxy)
 }
 
+/// The ARN of the listener that an HTTP integration calls without a VPC link.
+pub(crate) fn unlinked_listener(integration: &Integration) -> Option<&str> {
+    let is_http = matches!(integration.kind, IntegrationType::Http | IntegrationType::HttpProxy);
+    let uri = integration.uri.as_deref()?;
+    let is_listener = ResourceName::parse(uri)?.kind == ResourceKind::Listener;
+    (is_http && is_listener && integration.connection_type != ConnectionType::VpcLink)
+        .then_some(uri)
+}
+
 fn check_proxy(integration: &Integration) -> Result<(), Error> {
     if has_entries(integration.request_templates.as_ref()) {
         return Err(not_for_type("RequestTemplates", integration));
@@ -102,7 +112,8 @@ fn check_templated(api: &Api, integration: &Integration) -> Result<(), Error> {
 fn check_endpoint(integration: &Integration) -> Result<(), Error> {
     let uri = integration.as_rest().uri.unwrap_or_default();
     let method = integration.method.as_deref();
-    if integration.connection_type == ConnectionType::VpcLink && uri.starts_with("arn:") {
+    let is_private = integration.connection_type == ConnectionType::VpcLink;
+    if is_private && uri.starts_with("arn:") || unlinked_listener(integration).is_some() {
         method.and_then(Verb::parse).ok_or_else(|| not_one_of("integrationMethod", Verb::NAMES))?;
         return match arn::service(&uri) {
             Some("elasticloadbalancing") if uri.contains(":listener/") => Ok(()),

@@ -15,7 +15,7 @@ mod domain_names;
 mod exports;
 mod expressions;
 mod http_authorizers;
-mod http_integrations;
+pub(crate) mod http_integrations;
 mod http_routes;
 mod imports;
 mod integration_responses;

@@ -1,10 +1,12 @@
 //! VPC links of V2: CreateVpcLink, GetVpcLinks, GetVpcLink, UpdateVpcLink, DeleteVpcLink.
 
 use super::changes::{Changes, bounded, missing};
+use super::http_integrations::unlinked_listener;
 use super::{Target, date, find_named, room_in};
 use crate::apigateway::tagging;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members};
+use turnpike_model::balancer::ResourceName;
 use turnpike_model::http::{Api, Integration, Protocol, VpcLink};
 use turnpike_model::id::VpcLinkId;
 use turnpike_model::rest::ConnectionType;
@@ -99,18 +101,35 @@ impl Target<'_> {
 }
 
 /// The link of an HTTP API's private integration must exist, and go on existing until the commit.
-/// One that a stage variable names is not looked for.
+/// One that a stage variable names is not looked for. Without a link, a listener must be this
+/// cluster's own.
 pub(super) fn rely_on_link(
     documents: &Documents<'_>,
     api: &Api,
     integration: &Integration,
 ) -> Result<Edit, Error> {
+    if let Some(arn) = unlinked_listener(integration) {
+        return rely_on_listener(documents, arn);
+    }
     let named = link_of(integration).filter(|id| !id.starts_with("${stageVariables."));
     let (Some(id), Protocol::Http) = (named, api.protocol) else { return Ok(Edit::new()) };
     let key = keys::vpc_link_v2(&VpcLinkId::new(id));
     match documents.exists(&key) {
         true => Ok(Edit::new().require(&key)),
         false => Err(Error::bad_request(format!("Invalid VpcLink identifier specified {id}"))),
+    }
+}
+
+fn rely_on_listener(documents: &Documents<'_>, arn: &str) -> Result<Edit, Error> {
+    let key = keys::load_balancer(ResourceName::parse(arn).map_or("", |parsed| parsed.name));
+    match documents.get(&key)? {
+        Some(found) if found.value.listeners.iter().any(|listener| listener.arn == arn) => {
+            Ok(Edit::new().rely_on(&key, &found))
+        }
+        _ => Err(Error::bad_request(format!(
+            "The listener {arn:.256} does not exist in this cluster. For a listener at AWS, set \
+             ConnectionType to VPC_LINK."
+        ))),
     }
 }
 

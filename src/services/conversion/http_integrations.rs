@@ -21,6 +21,9 @@ pub(super) fn convert(
     if old.connection_type == Some(ConnectionType::VpcLink) {
         return Err("the private integration: HTTP APIs have VPC links of their own".to_owned());
     }
+    if old.target.is_some() {
+        return Err("the integration: HTTP APIs have no integrationTarget".to_owned());
+    }
     if is_streamed && old.kind == IntegrationType::AwsProxy {
         return Err("the integration: its function streams responses".to_owned());
     }

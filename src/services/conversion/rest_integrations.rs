@@ -1,6 +1,7 @@
 //! The integration of an HTTP API's route as one of a REST API.
 
 use super::findings::{API, Findings};
+use crate::apigatewayv2::http_integrations::unlinked_listener;
 use turnpike_mapping::http_parameters::{Direction, parse_value};
 use turnpike_model::http::{self, DEFAULT, SnapshotIntegration};
 use turnpike_model::rest::{
@@ -61,6 +62,9 @@ fn check(
     }
     if old.connection_type == ConnectionType::VpcLink {
         return Err("the private integration: REST APIs have VPC links of their own");
+    }
+    if unlinked_listener(old).is_some() {
+        return Err("the integration: REST APIs cannot have a listener's ARN as their URI");
     }
     if old.request_parameters.as_ref().is_some_and(|all| all.contains_key("overwrite:path")) {
         return Err("the integration: REST APIs have no overwrite:path");
