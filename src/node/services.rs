@@ -9,10 +9,16 @@ use turnpike_services::{
     acm, apigateway, apigatewayv2, cloudtrail, cloudwatch, ecr, elbv2, iam, lambda, logs, s3, ssm,
     sts, xray,
 };
+use turnpike_traffic::balancers::Balancers;
 use turnpike_traffic::execute::invoke::Invoker;
 
 /// Adds all services to the control plane. A service takes precedence over those above it.
-pub(super) fn add(control: Control, invoker: Invoker, admin: SocketAddr) -> (Control, Arc<Stacks>) {
+pub(super) fn add(
+    control: Control,
+    invoker: Invoker,
+    balancers: Balancers,
+    admin: SocketAddr,
+) -> (Control, Arc<Stacks>) {
     let control = control
         .with(&apigateway::SERVICE, invoker)
         .with(&apigatewayv2::SERVICE, ())
@@ -23,7 +29,7 @@ pub(super) fn add(control: Control, invoker: Invoker, admin: SocketAddr) -> (Con
         .with(&cloudtrail::SERVICE, ())
         .with(&cloudwatch::SERVICE, ())
         .with(&ecr::SERVICE, ())
-        .with(&elbv2::SERVICE, elbv2::State::new(Arc::new(Vec::new)))
+        .with(&elbv2::SERVICE, elbv2::State::new(Arc::new(move || balancers.statuses())))
         .with(&logs::SERVICE, ())
         .with(&ssm::SERVICE, ())
         .with(&xray::SERVICE, ())
