@@ -260,6 +260,8 @@ impl Attempts<'_> {
                 // Impatient callers must not eject a target that is merely slow.
                 if spent >= MAX_SILENCE {
                     self.abandon("the caller left", None);
+                } else if let Some((slot, _)) = self.silent() {
+                    slot.target.avoid(Instant::now() + MAX_SILENCE);
                 }
                 return Err(Error::CallerLeft);
             }
@@ -295,9 +297,7 @@ impl Attempts<'_> {
     /// Keeps new requests away from a target that has responded to nobody since this one was sent.
     /// Returns whether this one is now sent to another target as well.
     fn should_hedge(&self, spent: Duration) -> bool {
-        let awaited = self.progress.awaited[0].take();
-        self.progress.awaited[0].set(awaited.clone());
-        let Some((slot, _)) = awaited.filter(|it| self.is_silent(it)) else { return false };
+        let Some((slot, _)) = self.silent() else { return false };
         if !self.lane.has_other_than(&slot) {
             return false;
         }
@@ -310,6 +310,13 @@ impl Attempts<'_> {
             self.progress.tried.borrow_mut().push(slot);
         }
         hedges
+    }
+
+    /// The target of the first attempt, if it has responded to nobody since.
+    fn silent(&self) -> Option<Awaited> {
+        let awaited = self.progress.awaited[0].take();
+        self.progress.awaited[0].set(awaited.clone());
+        awaited.filter(|it| self.is_silent(it))
     }
 
     fn is_silent(&self, (slot, responses): &Awaited) -> bool {

@@ -200,9 +200,9 @@ impl Target {
         }
     }
 
-    /// Tries it last for a moment, without counting a failure.
-    pub(in crate::client) fn avoid(&self, now: Instant) {
-        self.change(|state| state.avoided_until = state.avoided_until.max(Some(now + AVOIDANCE)));
+    /// Tries it last until a moment after `time`, or until it responds. That is no failure.
+    pub(in crate::client) fn avoid(&self, time: Instant) {
+        self.change(|state| state.avoided_until = state.avoided_until.max(Some(time + AVOIDANCE)));
     }
 
     /// Records a failure. Returns whether the target should be ejected.
