@@ -103,7 +103,7 @@ def pytest_collection_modifyitems(items):
     items.sort(key=lambda item: rank.get(item.path.stem, len(rank)))
 
 
-def eventually(condition, within=30.0, what="the condition"):
+def eventually(condition, within=30.0, what="the condition", pause=0.02):
     """Waits until `condition` gives something true, and gives it back."""
     deadline = time.monotonic() + within
     while True:
@@ -111,7 +111,7 @@ def eventually(condition, within=30.0, what="the condition"):
         if result:
             return result
         assert time.monotonic() < deadline, f"waited too long for {what}"
-        time.sleep(0.02)
+        time.sleep(pause)
 
 
 def ports_of_this_worker():

@@ -14,6 +14,8 @@ import pytest
 
 from conftest import Echo, Node, nodes
 from http_apis import HttpApi, is_error, url
+from pools import served_by, started_targets
+from targets import ok
 
 ROLE = "arn:aws:iam::123456789012:role/gateway"
 LISTENER = "arn:aws:elasticloadbalancing:us-east-1:123456789012:listener/app/shop/50dc/f2f7"
@@ -173,11 +175,15 @@ def test_calls_are_in_their_services_protocols(
     assert "/eu-west-1/" in seen["headers"]["Authorization"][0]
 
 
+def new_service(cloud_map: botocore.client.BaseClient, namespace: str) -> dict:
+    made = cloud_map.create_http_namespace(Name=namespace)["OperationId"]
+    created = cloud_map.get_operation(OperationId=made)["Operation"]["Targets"]["NAMESPACE"]
+    return cloud_map.create_service(Name="pets", NamespaceId=created)["Service"]
+
+
 def test_private_backends_are_looked_up(node: Node, moto: str, backend: str) -> None:
     cloud_map, api = aws(moto, "servicediscovery"), HttpApi([node], "dev")
-    made = cloud_map.create_http_namespace(Name=api.id)["OperationId"]
-    namespace = cloud_map.get_operation(OperationId=made)["Operation"]["Targets"]["NAMESPACE"]
-    service = cloud_map.create_service(Name="pets", NamespaceId=namespace)["Service"]
+    service = new_service(cloud_map, api.id)
     host, port = backend.split(":")
     attributes = {"AWS_INSTANCE_IPV4": host, "AWS_INSTANCE_PORT": port, "side": "blue"}
     cloud_map.register_instance(ServiceId=service["Id"], InstanceId="i", Attributes=attributes)
@@ -190,3 +196,21 @@ def test_private_backends_are_looked_up(node: Node, moto: str, backend: str) -> 
         assert (seen["path"], seen["headers"]["Host"]) == (f"/dev/{name}?a", [api.host])
     for name in ("green", "unknown"):
         assert is_error(api.ask(f"GET /dev/{name}"), 503, "Service Unavailable")
+
+
+@pytest.mark.parametrize("method", ["GET", "POST"])
+def test_a_dead_instance_of_cloud_map_fails_no_request(node: Node, moto: str, method: str) -> None:
+    cloud_map, api = aws(moto, "servicediscovery"), HttpApi([node], "dev")
+    service = new_service(cloud_map, api.id)
+    link = api.client.create_vpc_link(Name="link", SubnetIds=["subnet-1"])["VpcLinkId"]
+    with started_targets() as start:
+        dead, *alive = start(ok, ok, ok)
+        dead.stop()
+        for it in dead, *alive:
+            address = {"AWS_INSTANCE_IPV4": it.host, "AWS_INSTANCE_PORT": str(it.port)}
+            cloud_map.register_instance(
+                ServiceId=service["Id"], InstanceId=it.host, Attributes=address
+            )
+        api.route("ANY /a", url(service["Arn"], ConnectionType="VPC_LINK", ConnectionId=link))
+        served = served_by(node.url(api.id, "dev", "/a"), 30, method)
+    assert set(served) == {it.host for it in alive}
