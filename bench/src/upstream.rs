@@ -37,6 +37,9 @@ const MAX_REQUEST: usize = 4 << 20;
 /// Options of `upstream`.
 #[derive(clap::Args)]
 pub(crate) struct Options {
+    /// Loopback address to listen on
+    #[arg(long, default_value_t = Ipv4Addr::LOCALHOST)]
+    host: Ipv4Addr,
     /// Loopback port to listen on; 0 takes a free one
     #[arg(long, default_value_t = 0)]
     port: u16,
@@ -46,7 +49,7 @@ pub(crate) struct Options {
 pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseaddr(true)?;
-    let bound = socket.bind((Ipv4Addr::LOCALHOST, options.port).into());
+    let bound = socket.bind((options.host, options.port).into());
     let listener = bound.and_then(|()| socket.listen(BACKLOG));
     let listener = listener.with_context(|| format!("cannot listen on port {}", options.port))?;
     output::print(&format!("listening {}", listener.local_addr()?));
@@ -69,9 +72,24 @@ pub(crate) struct Upstream {
 impl Upstream {
     /// Starts an upstream on these cores; its log goes into `directory`.
     pub(crate) async fn start(cores: &str, directory: &Path) -> anyhow::Result<Upstream> {
+        Upstream::start_at((Ipv4Addr::LOCALHOST, 0).into(), cores, directory).await
+    }
+
+    /// Like [`start`](Self::start), at this address.
+    pub(crate) async fn start_at(
+        at: SocketAddr,
+        cores: &str,
+        directory: &Path,
+    ) -> anyhow::Result<Upstream> {
         let program = std::env::current_exe().context("cannot find this program")?;
         let mut command = cores::pinned(&program, cores);
-        command.arg("upstream");
+        command.args([
+            "upstream",
+            "--host",
+            &at.ip().to_string(),
+            "--port",
+            &at.port().to_string(),
+        ]);
         let mut process = Process::spawn(command, &directory.join("upstream.log"))?;
         let address =
             process.announced("listening ", Duration::from_secs(5)).await.context("upstream")?;

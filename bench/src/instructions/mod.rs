@@ -5,6 +5,7 @@
 
 mod callgrind;
 mod parts;
+mod pools;
 mod report;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ use crate::options::{self, Common};
 use crate::output::{self, Format};
 use crate::{push, sockets, websocket};
 use callgrind::{Callgrind, Profile};
+use pools::Pool;
 use report::{Count, Counts, TOLERANCE};
 
 /// Number of callers, each with one request at a time.
@@ -61,6 +63,10 @@ pub(crate) struct Options {
 enum Job {
     /// A GET request through HTTP_PROXY, with a response of 1 KB
     Plain,
+    /// Plain, to a host name with three addresses
+    Pool,
+    /// Plain, to a load balancer with three targets
+    DeclaredPool,
     /// With API key, usage plan, throttle and quota
     Keyed,
     /// A body of 1 KB through a validator and two templates
@@ -123,14 +129,16 @@ async fn count_all(options: &Options) -> anyhow::Result<Vec<(String, Count)>> {
     let callgrind = Callgrind::new().await?;
     let fixture = Fixture::start(options.common.turnpike.as_deref()).await?;
     output::remark("starting a node under callgrind");
-    let site = fixture.site_by(callgrind.command(&fixture.program)).await?;
+    let (pool, mut command) = (Pool::start(&fixture).await?, callgrind.command(&fixture.program));
+    command.env("TURNPIKE_DNS_SERVER", pool.dns.to_string());
+    let site = fixture.site_by(command).await?;
     let (pid, each) = (site.node.process.pid(), options.requests / CALLERS);
     callgrind.tell(pid, "instrumentation on").await?;
     let mut found = Vec::new();
     for job in options::chosen(&options.jobs) {
         let name = options::name(job);
         let counting = async {
-            let mut callers = Callers::of(*job, &fixture, &site).await?;
+            let mut callers = Callers::of(*job, &fixture, &site, &pool).await?;
             cheapest_round(&mut callers, each, &callgrind, pid).await
         };
         let counted = tokio::time::timeout(JOB_TIMEOUT, counting).await.context(name.clone())?;
@@ -183,10 +191,12 @@ enum Callers {
 }
 
 impl Callers {
-    async fn of(job: Job, fixture: &Fixture, site: &Site) -> anyhow::Result<Callers> {
+    async fn of(job: Job, fixture: &Fixture, site: &Site, pool: &Pool) -> anyhow::Result<Callers> {
         let (call, node) = (|kind| fixture.call(kind, site, site.listeners), site.listeners.plain);
         let call = match job {
             Job::Plain => call(Kind::Plain)?,
+            Job::Pool => pool.named(site).await?,
+            Job::DeclaredPool => pool.declared(site).await?,
             Job::Keyed => call(Kind::Keyed)?,
             Job::Full => call(Kind::Full)?,
             Job::Signed => call(Kind::Signed)?,

@@ -1,5 +1,6 @@
 //! The API whose methods are measured, with a resource for each kind of request.
 
+use std::fmt::Display;
 use std::net::SocketAddr;
 
 use serde_json::{Value, json};
@@ -21,14 +22,17 @@ pub(crate) async fn deploy(admin: &Admin, upstream: SocketAddr) -> anyhow::Resul
 }
 
 /// The same without a key.
-pub(super) async fn deploy_without_key(admin: &Admin, upstream: SocketAddr) -> anyhow::Result<Api> {
+pub(crate) async fn deploy_without_key(
+    admin: &Admin,
+    upstream: impl Display,
+) -> anyhow::Result<Api> {
     let api = Api { id: admin.import(description(upstream)).await?, resource: String::new() };
     admin.deploy(&api).await?;
     admin.throttle(&api, 1_000_000).await?;
     Ok(api)
 }
 
-fn description(upstream: SocketAddr) -> String {
+fn description(upstream: impl Display) -> String {
     let forward = |path: &str, security: Value| {
         let uri = format!("http://{upstream}{path}");
         let method = |verb: &str| {

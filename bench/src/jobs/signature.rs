@@ -34,11 +34,7 @@ impl Signer {
         iam(node, "PutUserPolicy", &[("PolicyName", "invoke"), ("PolicyDocument", &policy)])
             .await?;
         let key = iam(node, "CreateAccessKey", &[]).await?;
-        let element = |name: &str| {
-            let text = key.split_once(&format!("<{name}>")).and_then(|at| at.1.split('<').next());
-            text.with_context(|| format!("CreateAccessKey was answered without {name}"))
-        };
-        Ok(Signer::new(element("AccessKeyId")?, element("SecretAccessKey")?))
+        Ok(Signer::new(element(&key, "AccessKeyId")?, element(&key, "SecretAccessKey")?))
     }
 
     fn new(id: &str, secret: &str) -> Signer {
@@ -63,11 +59,27 @@ impl Signer {
 
 /// Calls an operation of IAM on the only user; returns the XML of the response.
 async fn iam(node: SocketAddr, action: &str, more: &[(&str, &str)]) -> anyhow::Result<String> {
+    query(node, ("iam", "2010-05-08"), action, &[&[("UserName", "bench")], more].concat()).await
+}
+
+/// The text of the first XML element with this name.
+pub(crate) fn element<'a>(xml: &'a str, name: &str) -> anyhow::Result<&'a str> {
+    let text = xml.split_once(&format!("<{name}>")).and_then(|at| at.1.split('<').next());
+    text.with_context(|| format!("the response has no {name}"))
+}
+
+/// Calls an operation in AWS's query protocol as the root user; returns the XML of the response.
+pub(crate) async fn query(
+    node: SocketAddr,
+    (service, version): (&str, &str),
+    action: &str,
+    more: &[(&str, &str)],
+) -> anyhow::Result<String> {
     let url = format!("http://{node}/");
-    let common = [("Action", action), ("Version", "2010-05-08"), ("UserName", "bench")];
+    let common = [("Action", action), ("Version", version)];
     let form = Url::parse_with_params(&url, common.iter().chain(more))?;
     let call = Call { body: form.query().map(str::to_owned), ..Call::get(url) };
-    let call = Signer::root().sign(call, "iam")?;
+    let call = Signer::root().sign(call, service)?;
     let mut request = admin::client()?.post(call.url).body(call.body.unwrap_or_default());
     for (name, value) in call.header.iter().filter_map(|header| header.split_once(": ")) {
         request = request.header(name, value);
