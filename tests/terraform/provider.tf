@@ -15,6 +15,8 @@ provider "aws" {
     apigatewayv2 = var.endpoint
     cloudtrail   = var.endpoint
     cloudwatch   = var.endpoint
+    ec2          = var.endpoint
+    elbv2        = var.endpoint
     iam          = var.endpoint
     lambda       = var.endpoint
     logs         = var.endpoint

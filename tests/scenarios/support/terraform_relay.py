@@ -25,6 +25,7 @@ KEPT = (
     "cloudwatch_composite_alarm",
     "iam_",
     "lambda_",
+    "lb",
     "xray_",
 )
 # The fields of `GetProviderSchema.Response` that map types to schemas: resources, data sources.
