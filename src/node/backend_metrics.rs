@@ -45,7 +45,7 @@ pub(super) fn record(pools: &Pools) -> HashSet<(String, Option<String>)> {
                 gauge!(BACKEND_IN_FLIGHT.name, labels.clone()).set(target.in_flight() as f64);
                 if is_member {
                     gauge!(BACKEND_UP.name, labels)
-                        .set(u8::from(target.is_up(now) && !target.is_failing()));
+                        .set(u8::from(target.is_up(now) && !target.is_failing(now)));
                 }
             }
         }

@@ -2,13 +2,11 @@
 //! and functions read whole, and what is made of them. Each has a limit of its own; this is the
 //! limit of all together, so that many large ones at once can't end the node.
 
-use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use futures_util::{StreamExt, stream};
+use futures_util::StreamExt;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
@@ -95,59 +93,27 @@ impl BodyMemory {
         refuse: fn(BodyError) -> Refusal,
     ) -> Result<Bytes, Refusal> {
         let body = body.gathered(MAX_UNCOUNTED as u64).await.map_err(refuse)?;
-        let body = match body {
+        let mut bytes = match body {
+            Body::Stream { length: None, bytes } => bytes,
             Body::Stream { length: Some(length), .. } if length <= limit => {
                 let _reserved = Reserved::new(self.reserve(self.permits(length)).await?);
                 let bytes = body.whole(limit).await.map_err(refuse)?;
                 return Ok(Bytes::from_owner(Held { bytes, _reserved }));
             }
-            Body::Stream { length: None, .. } => {
-                self.read_while(body, limit, refuse, &|| true).await?
-            }
-            body => body,
+            body => return body.whole(limit).await.map_err(refuse),
         };
-        body.whole(limit).await.map_err(refuse)
-    }
-
-    /// Reads a body until its end, or as long as `goes_on`, and takes memory as it grows. Returns
-    /// the same body.
-    pub(crate) async fn read_while(
-        &self,
-        body: Body,
-        limit: u64,
-        refuse: fn(BodyError) -> Refusal,
-        goes_on: &dyn Fn() -> bool,
-    ) -> Result<Body, Refusal> {
-        let Body::Stream { length, mut bytes } = body else { return Ok(body) };
-        let (mut start, mut reserved) = (BytesMut::new(), Reserved::new(self.reserve(0).await?));
-        let has_ended = loop {
-            let next = poll_fn(|task| match goes_on().then(|| bytes.poll_next_unpin(task)) {
-                Some(Poll::Ready(next)) => Poll::Ready(Some(next)),
-                _ if goes_on() => Poll::Pending,
-                _ => Poll::Ready(None),
-            });
-            let piece = match next.await {
-                Some(Some(piece)) => piece.map_err(refuse)?,
-                stopped => break stopped.is_some(),
-            };
-            let total = (start.len() + piece.len()) as u64;
+        // A body without a length takes memory as it grows.
+        let (mut whole, mut reserved) = (BytesMut::new(), Reserved::new(self.reserve(0).await?));
+        while let Some(piece) = bytes.next().await.transpose().map_err(refuse)? {
+            let total = (whole.len() + piece.len()) as u64;
             if total > limit {
                 return Err(refuse(BodyError::TooLong { limit }));
             }
-            if total > MAX_UNCOUNTED as u64 {
-                reserved.add(
-                    self.reserve(self.permits(total) - reserved.0.num_permits() as u32).await?,
-                );
-            }
-            start.extend_from_slice(&piece);
-        };
-        let start = Bytes::from_owner(Held { bytes: start.freeze(), _reserved: reserved });
-        Ok(match has_ended {
-            true => Body::Whole(start),
-            false => {
-                Body::Stream { length, bytes: Box::pin(stream::iter([Ok(start)]).chain(bytes)) }
-            }
-        })
+            reserved
+                .add(self.reserve(self.permits(total) - reserved.0.num_permits() as u32).await?);
+            whole.extend_from_slice(&piece);
+        }
+        Ok(Bytes::from_owner(Held { bytes: whole.freeze(), _reserved: reserved }))
     }
 
     /// Keeps bytes that were made of a body, which must not be held any more: two requests could
@@ -182,6 +148,7 @@ impl BodyMemory {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::stream;
     use http::StatusCode;
 
     use super::*;

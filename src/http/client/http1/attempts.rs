@@ -6,7 +6,7 @@
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::rc::{Rc, Weak};
+use std::rc::Rc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
 use std::time::Duration;
@@ -21,9 +21,9 @@ use super::connection::{CONNECT_TIMEOUT, Connection};
 use super::lane::{Lane, Lease, Slot};
 use super::response::{self, Terms};
 use super::waiting::Waiting;
-use super::{Answer, Call, Client, Error, Exchange};
+use super::{Answer, Call, Client, Error, Exchange, SLOW, TICK};
 use crate::client::pool::Failure;
-use crate::{Body, ByteStream, Presence};
+use crate::{Body, ByteStream};
 
 /// Maximum number of times that a request is sent: it may be the request itself that crashes the
 /// endpoint (RFC 9110, 9.2.2).
@@ -35,8 +35,6 @@ const MAX_CONNECTS: usize = 8;
 const CONNECT_DELAY: Duration = Duration::from_millis(250);
 /// The same once it has accepted, for the TLS handshake.
 const HANDSHAKE_DELAY: Duration = Duration::from_secs(1);
-/// Interval at which a slow call looks at its target and its caller.
-const TICK: Duration = Duration::from_millis(250);
 /// Maximum time for which a safe request waits for a target that responds to nobody, before it is
 /// also sent to another.
 const MAX_SILENCE: Duration = Duration::from_secs(5);
@@ -110,7 +108,7 @@ impl Attempts<'_> {
             return false;
         }
         self.failed(&slot, Some(Failure::Request), &error.with_cause());
-        let has_other = self.lane.has_other_than(&slot);
+        let has_other = self.has_other_than(&slot);
         if has_other {
             self.progress.last_resort.set(is_reused.then(|| Rc::clone(&slot)));
             self.progress.tried.borrow_mut().push(slot);
@@ -120,6 +118,10 @@ impl Attempts<'_> {
             && (has_other || is_reused)
             && is_repeatable(self.call)
             && self.resend()
+    }
+
+    fn has_other_than(&self, slot: &Rc<Slot>) -> bool {
+        self.lane.has_other_than(slot, &self.progress.tried.borrow())
     }
 
     fn resend(&self) -> bool {
@@ -178,6 +180,9 @@ impl Attempts<'_> {
             match result {
                 Ok(connection) => {
                     self.connected(&lease.0, &pending[..at], &failed);
+                    tried
+                        .borrow_mut()
+                        .retain(|it| !pending[at..].iter().any(|kept| Rc::ptr_eq(it, kept)));
                     return Ok((lease, connection));
                 }
                 Err(why) => {
@@ -234,7 +239,6 @@ impl Attempts<'_> {
         if is_other_family {
             self.lane.pool.prefer(target);
         }
-        self.progress.tried.borrow_mut().retain(|slot| !Rc::ptr_eq(slot, winner));
     }
 
     /// Goes on waiting for a call that is slow, until its timeout or until its caller leaves.
@@ -243,29 +247,24 @@ impl Attempts<'_> {
         first: Pin<&mut dyn Future<Output = Result<Answer, Error>>>,
     ) -> Result<Answer, Error> {
         let mut running: [Option<LocalBoxFuture<'_, _>>; 2] = [Some(first.boxed_local()), None];
+        let mut heard = self.started;
         loop {
             let spent = self.started.elapsed().saturating_sub(Waiting::of(&self.exchange.waiting));
             let Some(left) = self.call.timeout.checked_sub(spent).filter(|it| !it.is_zero()) else {
-                self.abandon("no response in time", Some(Failure::Request));
+                let is_silent = self.silent(&mut heard).is_some();
+                self.abandon(
+                    "no response in time",
+                    if is_silent { Failure::Unreachable } else { Failure::Request },
+                );
                 return Err(Error::Timeout(self.call.timeout));
             };
-            if self
-                .exchange
-                .caller
-                .as_ref()
-                .and_then(Weak::upgrade)
-                .as_deref()
-                .is_some_and(Presence::has_left)
-            {
-                // Impatient callers must not eject a target that is merely slow.
-                if spent >= MAX_SILENCE {
-                    self.abandon("the caller left", None);
-                } else if let Some((slot, _)) = self.silent() {
-                    slot.target.avoid(Instant::now() + MAX_SILENCE);
-                }
+            let silent = self.silent(&mut heard).filter(|(slot, _)| self.has_other_than(slot));
+            if self.exchange.has_caller_left() {
+                // That is no failure: impatient callers must not eject a target that is merely slow.
+                silent.inspect(|(slot, _)| slot.target.avoid(Instant::now() + MAX_SILENCE));
                 return Err(Error::CallerLeft);
             }
-            if self.should_hedge(spent) {
+            if silent.is_some_and(|(slot, silence)| self.hedges(slot, silence, spent)) {
                 running[1] = Some(self.run(1).boxed_local());
             }
             let next = poll_fn(|task| {
@@ -286,7 +285,7 @@ impl Attempts<'_> {
             // A quick error from the second target must not replace a slow success.
             let is_good = result.as_ref().is_ok_and(|it| side == 0 || !it.status.is_server_error());
             if is_good && side == 1 {
-                self.abandon("no response; another target responded", None);
+                self.abandon("no response; another target responded", Failure::Unreachable);
             }
             if is_good || running[1 - side].is_none() {
                 return result;
@@ -294,16 +293,13 @@ impl Attempts<'_> {
         }
     }
 
-    /// Keeps new requests away from a target that has responded to nobody since this one was sent.
-    /// Returns whether this one is now sent to another target as well.
-    fn should_hedge(&self, spent: Duration) -> bool {
-        let Some((slot, _)) = self.silent() else { return false };
-        if !self.lane.has_other_than(&slot) {
-            return false;
-        }
+    /// Keeps new requests away from a silent target. Returns whether this one is now sent to another
+    /// target as well.
+    fn hedges(&self, slot: Rc<Slot>, silence: Duration, spent: Duration) -> bool {
         let now = Instant::now();
         slot.target.avoid(now);
-        let is_due = spent >= MAX_SILENCE.min(self.call.timeout / 2) || !slot.target.is_up(now);
+        let is_due =
+            silence >= MAX_SILENCE || spent >= self.call.timeout / 2 || !slot.target.is_up(now);
         let is_safe = matches!(self.call.method, Method::GET | Method::HEAD | Method::OPTIONS);
         let hedges = is_due && is_safe && is_repeatable(self.call) && self.resend();
         if hedges {
@@ -312,24 +308,26 @@ impl Attempts<'_> {
         hedges
     }
 
-    /// The target of the first attempt, if it has responded to nobody since.
-    fn silent(&self) -> Option<Awaited> {
-        let awaited = self.progress.awaited[0].take();
-        self.progress.awaited[0].set(awaited.clone());
-        awaited.filter(|it| self.is_silent(it))
+    /// The target of the first attempt and for how long it has responded to nobody, if that is long.
+    /// `heard` is when it was last seen to respond.
+    fn silent(&self, heard: &mut Instant) -> Option<(Rc<Slot>, Duration)> {
+        let awaited = self.progress.awaited[0].take()?;
+        if !self.is_silent(&awaited) {
+            *heard = Instant::now();
+        }
+        self.wait_for(&awaited.0, 0);
+        let silence = heard.elapsed();
+        (silence >= SLOW.min(self.call.timeout / 4)).then_some((awaited.0, silence))
     }
 
     fn is_silent(&self, (slot, responses): &Awaited) -> bool {
         slot.target.responses.load(Relaxed) == *responses && !self.exchange.is_uploading()
     }
 
-    /// Ends the attempts that still wait. `failure` is what that means for a target that responds
-    /// to others.
-    fn abandon(&self, why: &str, failure: Option<Failure>) {
-        for awaited in self.progress.awaited.iter().filter_map(Cell::take) {
-            let failure =
-                if self.is_silent(&awaited) { Some(Failure::Unreachable) } else { failure };
-            self.failed(&awaited.0, failure, why);
+    /// Ends the attempts that still wait.
+    fn abandon(&self, why: &str, failure: Failure) {
+        for (slot, _) in self.progress.awaited.iter().filter_map(Cell::take) {
+            self.failed(&slot, Some(failure), why);
         }
     }
 }

@@ -210,12 +210,17 @@ impl Lane {
         Some(Rc::clone(&slots[at]))
     }
 
-    /// Whether the pool has another server in service besides this one.
-    pub(super) fn has_other_than(&self, slot: &Slot) -> bool {
-        let now = Instant::now();
-        let is_other = |it: &&Rc<Slot>| !Arc::ptr_eq(&it.target, &slot.target);
+    /// Whether the pool has a server besides this one and those that were `tried`, unless it is
+    /// known to be unhealthy.
+    pub(super) fn has_other_than(&self, slot: &Rc<Slot>, tried: &[Rc<Slot>]) -> bool {
+        let is_other = |it: &&Rc<Slot>| {
+            tried.iter().chain([slot]).all(|known| !Arc::ptr_eq(&it.target, &known.target))
+        };
+        let is_usable = |it: &Rc<Slot>| {
+            !it.target.is_standby() && it.target.rank(Instant::now()) <= Rank::Ejected
+        };
         self.update();
-        self.slots.borrow().iter().filter(is_other).any(|it| it.target.rank(now) < Rank::Standby)
+        self.slots.borrow().iter().filter(is_other).any(is_usable)
     }
 
     /// Takes a retry from the budget, if there is one.

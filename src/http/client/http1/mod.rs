@@ -46,6 +46,8 @@ pub use response::is_event_stream;
 const MAX_TIMERS: usize = 256;
 /// Time after which a call is slow, and its target and its caller are watched.
 const SLOW: Duration = Duration::from_secs(1);
+/// Interval at which a slow call looks at them.
+const TICK: Duration = Duration::from_millis(250);
 /// Interval between sweeps of idle connections.
 const SWEEP: Duration = Duration::from_secs(1);
 
@@ -126,6 +128,19 @@ impl Exchange {
     #[inline]
     pub fn is_uploading(&self) -> bool {
         self.waiting.as_ref().is_some_and(|waiting| !waiting.has_ended())
+    }
+
+    /// Waits until the caller has left.
+    pub async fn caller_left(&self) -> Error {
+        tokio::time::sleep(SLOW).await;
+        while !self.has_caller_left() {
+            tokio::time::sleep(TICK).await;
+        }
+        Error::CallerLeft
+    }
+
+    fn has_caller_left(&self) -> bool {
+        self.caller.as_ref().and_then(Weak::upgrade).is_some_and(|caller| caller.has_left())
     }
 
     #[inline]

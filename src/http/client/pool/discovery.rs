@@ -1,6 +1,5 @@
 //! Keeps the addresses of a pool's host names up to date, on a thread of its own.
 
-use std::net::IpAddr;
 use std::sync::{Arc, LazyLock, Weak};
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::Pool;
+use super::dns::Found;
 
 /// Minimum time between lookups of a pool that has targets, whatever the TTL.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -47,7 +47,7 @@ async fn follow(pool: Weak<Pool>, wanted: Arc<Notify>) {
 /// fails keeps its addresses.
 async fn refresh(pool: &Pool, was_failing: &mut bool) -> Duration {
     let names = pool.members.lock().names.clone();
-    let look_up = |(host, known): (String, Vec<IpAddr>)| async move {
+    let look_up = |(host, known): (String, Found)| async move {
         let found = pool.resolver.look_up(&host, &known).await;
         (host, found)
     };
@@ -70,9 +70,9 @@ async fn refresh(pool: &Pool, was_failing: &mut bool) -> Duration {
         };
         interval = interval.min(found.ttl);
         let mut members = pool.members.lock();
-        if let Some(known) = members.names.get_mut(&host).filter(|it| **it != found.addresses) {
-            tracing::debug!(host, addresses = ?found.addresses, "the addresses of a backend have changed");
-            *known = found.addresses;
+        let Some(known) = members.names.get_mut(&host) else { continue };
+        if std::mem::replace(known, found).addresses != known.addresses {
+            tracing::debug!(host, addresses = ?known.addresses, "the addresses of a backend have changed");
             pool.publish(&mut members);
             if !members.targets.is_empty() {
                 pool.resolved.notify_waiters();

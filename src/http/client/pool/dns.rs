@@ -29,9 +29,12 @@ const MAX_ADDRESSES: usize = 1024;
 const FILES: [&str; 2] = ["/etc/hosts", "/etc/resolv.conf"];
 
 /// The addresses of a name, sorted. There are none if the name does not exist.
+#[derive(Clone, Default)]
 pub(super) struct Found {
     pub(super) addresses: Vec<IpAddr>,
     pub(super) ttl: Duration,
+    /// The fully qualified name that has them, if they come from DNS.
+    name: Option<Name>,
 }
 
 impl Found {
@@ -39,7 +42,7 @@ impl Found {
         let mut addresses: Vec<_> = addresses.into_iter().take(MAX_ADDRESSES).collect();
         addresses.sort_unstable();
         addresses.dedup();
-        Self { addresses, ttl }
+        Self { addresses, ttl, name: None }
     }
 
     fn of(lookup: &Lookup) -> Self {
@@ -69,18 +72,18 @@ impl Resolver {
         Self { servers, loaded: Mutex::default() }
     }
 
-    /// Looks a name up, whose addresses were `known` before.
-    pub(super) async fn look_up(&self, host: &str, known: &[IpAddr]) -> Result<Found, String> {
+    /// Looks a name up, whose last result is `known`.
+    pub(super) async fn look_up(&self, host: &str, known: &Found) -> Result<Found, String> {
         let Ok(name) = Name::from_ascii(host) else { return Ok(Found::new([], DEFAULT_TTL)) };
-        let configuration = self.configuration();
-        let found = configuration.look_up(&name, known).await?;
-        if !found.addresses.is_empty() || !self.servers.is_empty() {
-            return Ok(found);
+        let result = self.configuration().look_up(&name, known).await;
+        let is_final = result.as_ref().map_or(known.name.is_some(), |it| !it.addresses.is_empty());
+        if is_final || !self.servers.is_empty() {
+            return result;
         }
         // The system may know names by other means, such as mDNS or an NSS module.
         match timeout(TIMEOUTS[1], tokio::net::lookup_host((host, 0))).await {
             Ok(Ok(all)) => Ok(Found::new(all.map(|address| address.ip()), DEFAULT_TTL)),
-            Ok(Err(_)) | Err(_) => Ok(found),
+            Ok(Err(_)) | Err(_) => result,
         }
     }
 
@@ -118,7 +121,7 @@ impl Configuration {
         Self { modified, hosts: Hosts::from_system().unwrap_or_default(), search, ndots, servers }
     }
 
-    async fn look_up(&self, name: &Name, known: &[IpAddr]) -> Result<Found, String> {
+    async fn look_up(&self, name: &Name, known: &Found) -> Result<Found, String> {
         let in_hosts = |kind| self.hosts.lookup_static_host(&Query::query(name.clone(), kind));
         let listed = [RecordType::A, RecordType::AAAA].into_iter().filter_map(in_hosts);
         let listed = Found::new(listed.flat_map(|it| Found::of(&it).addresses), DEFAULT_TTL);
@@ -127,11 +130,13 @@ impl Configuration {
         }
         let mut result = Ok(listed);
         for name in candidates(name, &self.search, self.ndots) {
-            match self.both_families(&name, known).await {
+            let is_known = known.name.as_ref() == Some(&name);
+            match self.both_families(&name, if is_known { &known.addresses } else { &[] }).await {
                 Ok(found) if found.addresses.is_empty() => {}
-                Ok(found) => return Ok(found),
+                Ok(found) => return Ok(Found { name: Some(name), ..found }),
                 // A later search domain must not take over a name whose own lookup has failed.
-                Err(error) if !known.is_empty() => return Err(error),
+                Err(error) if is_known => return Err(error),
+                Err(_) if known.name.is_some() => {}
                 Err(error) => result = Err(error),
             }
         }

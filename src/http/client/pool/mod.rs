@@ -26,6 +26,9 @@ pub use registry::{Pools, Settings};
 pub(super) use target::{Failure, Rank};
 pub use target::{Health, Target};
 
+/// Maximum number of former targets that are kept only until their counts are taken.
+const MAX_UNREPORTED: usize = 256;
+
 /// A host name or an IP address, with a port.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Endpoint {
@@ -40,7 +43,8 @@ pub struct Endpoint {
 pub struct Policy {
     /// How a target is chosen.
     pub algorithm: Algorithm,
-    /// Time in which a new target's share of the requests grows to the full share.
+    /// Time in which a new target's share of the requests grows to the full share, once it is
+    /// checked.
     pub slow_start: Duration,
     /// Whether active checks report the health of targets.
     pub is_checked: bool,
@@ -83,7 +87,7 @@ pub struct Pool {
 struct Members {
     endpoints: Vec<Endpoint>,
     /// The last known addresses of each host name.
-    names: HashMap<String, Vec<IpAddr>>,
+    names: HashMap<String, dns::Found>,
     /// Whether a task keeps `names` up to date.
     is_followed: bool,
     policy: Policy,
@@ -118,17 +122,22 @@ impl Pool {
         self.members.lock().targets.clone()
     }
 
-    /// Former targets that still have requests in flight.
+    /// Former targets that still have requests in flight, or counts that were not taken.
     pub fn draining(&self) -> Vec<Arc<Target>> {
         let mut members = self.members.lock();
-        members.draining.retain(|target| target.in_flight() > 0);
+        members.forget_drained();
         members.draining.clone()
     }
 
     /// Records the verdict of a target's active checks.
     pub fn checked(&self, target: &Target, health: Health) {
         let members = self.members.lock();
-        target.set_health(health, members.policy.slow_start);
+        // A slow start needs another target that takes the requests meanwhile.
+        let is_carried = members.targets.iter().any(|it| it.is_warm(Instant::now()));
+        target.set_health(
+            health,
+            if is_carried { members.policy.slow_start } else { Duration::ZERO },
+        );
         members.apply_min_healthy();
         let of_host = || members.targets.iter().filter(|it| it.endpoint == target.endpoint);
         let is_down = of_host().all(|it| it.is_standby() || it.health() == Health::Unhealthy);
@@ -163,7 +172,7 @@ impl Pool {
     }
 
     /// Records a failed attempt, and ejects a target that keeps failing. At most half of the
-    /// targets are ejected, and never the last one in service.
+    /// targets are ejected, and none while all fail.
     pub(super) fn failed(&self, target: &Target, failure: Failure) {
         if failure == Failure::Unreachable {
             // The backend may have moved before its record has expired.
@@ -176,8 +185,10 @@ impl Pool {
         let members = self.members.lock();
         let peers = || members.targets.iter().filter(|it| !it.is_standby());
         let ejected = peers().filter(|it| it.is_ejected(now)).count();
-        let has_other = peers().any(|it| !std::ptr::eq(&**it, target) && it.is_up(now));
-        if has_other && ejected < peers().count() / 2 {
+        if !peers().any(|it| it.is_up(now) && !it.is_failing(now)) {
+            // Those in service are no better than the ejected ones, which may have recovered.
+            peers().for_each(|it| it.readmit(now));
+        } else if ejected < peers().count() / 2 {
             let seconds = target.eject(now).as_secs();
             tracing::warn!(pool = self.name, target = %target.address, seconds, "ejected a target after consecutive failures");
         }
@@ -197,28 +208,31 @@ impl Pool {
             .into_iter()
             .map(|target| ((target.endpoint.clone(), target.address.ip()), target))
             .collect();
-        let Policy { is_checked, slow_start, .. } = members.policy;
+        let (is_checked, is_first) = (members.policy.is_checked, former.is_empty());
         for endpoint in &members.endpoints {
             let literal = endpoint.host.parse().ok().map(|address: IpAddr| vec![address]);
-            let Some(addresses) = literal.as_ref().or(members.names.get(&endpoint.host)) else {
-                continue;
-            };
+            let resolved = members.names.get(&endpoint.host).map(|found| &found.addresses);
+            let Some(addresses) = literal.as_ref().or(resolved) else { continue };
             // A host with both families is one server, not two. IPv4 is used until it fails.
             let kept = |address: &IpAddr| former.get(&(endpoint.clone(), *address));
             let in_use = addresses.iter().find(|it| kept(it).is_some_and(|it| !it.is_standby()));
             let uses_v4 = in_use.map_or(addresses.iter().any(IpAddr::is_ipv4), IpAddr::is_ipv4);
             for address in addresses {
                 let target = former.remove(&(endpoint.clone(), *address)).unwrap_or_else(|| {
-                    Arc::new(Target::new(endpoint, SocketAddr::new(*address, endpoint.port)))
+                    Arc::new(Target::new(
+                        endpoint,
+                        SocketAddr::new(*address, endpoint.port),
+                        is_first,
+                    ))
                 });
                 target.set_standby(address.is_ipv4() != uses_v4);
                 if !is_checked {
-                    target.set_health(Health::Healthy, slow_start);
+                    target.set_health(Health::Healthy, Duration::ZERO);
                 }
                 members.targets.push(target);
             }
         }
-        members.draining.retain(|target| target.in_flight() > 0);
+        members.forget_drained();
         members.draining.extend(former.into_values());
         members.apply_min_healthy();
         self.version.fetch_add(1, Release);
@@ -232,6 +246,11 @@ impl Pool {
 }
 
 impl Members {
+    fn forget_drained(&mut self) {
+        let has_room = self.draining.len() <= MAX_UNREPORTED;
+        self.draining.retain(|target| target.in_flight() > 0 || (has_room && target.has_counts()));
+    }
+
     fn apply_min_healthy(&self) {
         let healthy = self.targets.iter().filter(|it| it.health() == Health::Healthy).count();
         for target in &self.targets {

@@ -16,6 +16,8 @@ pub(super) const MAX_FAILURES: u32 = 5;
 pub(super) const EJECTION: Duration = Duration::from_secs(30);
 /// Maximum duration of an ejection. A target that stays in service that long starts over.
 const MAX_EJECTION: Duration = Duration::from_secs(300);
+/// Time after its last failure for which a target counts as failing.
+const FAILING: Duration = Duration::from_secs(60);
 /// Time for which an unreachable target is tried last. It doubles with each failure.
 pub(super) const AVOIDANCE: Duration = Duration::from_secs(1);
 /// Maximum number of those doublings.
@@ -86,7 +88,10 @@ struct State {
     health: Health,
     ignores_health: bool,
     is_standby: bool,
+    /// Whether it came with its pool's first targets, and has had no verdict yet.
+    is_first: bool,
     failures_in_a_row: u32,
+    failed_at: Option<Instant>,
     avoided_until: Option<Instant>,
     /// The end of the last ejection, and the number of ejections in a row.
     ejected: Option<(Instant, u32)>,
@@ -117,7 +122,7 @@ impl State {
 }
 
 impl Target {
-    pub(super) fn new(endpoint: &Endpoint, address: SocketAddr) -> Self {
+    pub(super) fn new(endpoint: &Endpoint, address: SocketAddr, is_first: bool) -> Self {
         Self {
             endpoint: endpoint.clone(),
             address,
@@ -128,7 +133,7 @@ impl Target {
             ended: AtomicU64::default(),
             responses: AtomicU64::default(),
             is_plain: AtomicBool::default(),
-            state: Mutex::default(),
+            state: Mutex::new(State { is_first, ..State::default() }),
         }
     }
 
@@ -162,9 +167,23 @@ impl Target {
         state.health != Health::Unhealthy && !state.is_ejected(now)
     }
 
-    /// Whether it has failed often enough to be ejected, even if its pool cannot spare it.
-    pub fn is_failing(&self) -> bool {
-        self.state.lock().failures_in_a_row >= MAX_FAILURES
+    /// Whether it has lately failed often enough to be ejected, even if its pool cannot spare it.
+    pub fn is_failing(&self, now: Instant) -> bool {
+        let state = self.state.lock();
+        let is_recent = state.failed_at.is_some_and(|time| now < time + FAILING);
+        is_recent && state.failures_in_a_row >= MAX_FAILURES
+    }
+
+    /// Whether it is healthy, and not in a slow start.
+    pub(super) fn is_warm(&self, now: Instant) -> bool {
+        let state = self.state.lock();
+        state.health == Health::Healthy
+            && state.warming.is_none_or(|(since, window)| since + window <= now)
+    }
+
+    /// Whether [`Self::take_counts`] has something to return.
+    pub(super) fn has_counts(&self) -> bool {
+        self.attempts.load(Relaxed) > self.reported.load(Relaxed) || self.failures.load(Relaxed) > 0
     }
 
     /// Whether its host is reached by an address of the other family.
@@ -213,6 +232,7 @@ impl Target {
                 let doublings = state.failures_in_a_row.min(MAX_DOUBLINGS);
                 state.avoided_until = Some(now + AVOIDANCE * (1 << doublings));
             }
+            state.failed_at = Some(now);
             state.failures_in_a_row = state.failures_in_a_row.saturating_add(1);
             state.failures_in_a_row >= MAX_FAILURES && !state.is_ejected(now)
         })
@@ -230,12 +250,20 @@ impl Target {
         })
     }
 
+    /// Ends its ejection.
+    pub(super) fn readmit(&self, now: Instant) {
+        self.change(|state| {
+            state.ejected = state.ejected.map(|(until, count)| (until.min(now), count))
+        });
+    }
+
     /// A target that becomes healthy starts afresh.
     pub(super) fn set_health(&self, health: Health, slow_start: Duration) {
         self.change(|state| {
+            let warms = !std::mem::take(&mut state.is_first) && !slow_start.is_zero();
             if std::mem::replace(&mut state.health, health) != health && health == Health::Healthy {
                 (state.failures_in_a_row, state.avoided_until, state.ejected) = (0, None, None);
-                state.warming = (!slow_start.is_zero()).then(|| (Instant::now(), slow_start));
+                state.warming = warms.then(|| (Instant::now(), slow_start));
             }
         });
     }

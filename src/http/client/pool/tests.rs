@@ -27,10 +27,23 @@ fn fail(pool: &Pool, target: &Target, times: u32) {
 async fn at_most_half_of_a_pool_is_ejected() {
     for (size, expected) in [(1, 0), (2, 1), (3, 1), (4, 2), (9, 4)] {
         let pool = pool(size, Policy::default());
-        pool.targets().iter().for_each(|target| fail(&pool, target, 3 * MAX_FAILURES));
+        pool.targets()[1..].iter().for_each(|target| fail(&pool, target, 3 * MAX_FAILURES));
         let ejected = ranks(&pool).into_iter().filter(|rank| *rank == Rank::Ejected).count();
         assert_eq!(ejected, expected, "of {size}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_ejected_target_returns_when_all_others_fail() {
+    let pool = pool(2, Policy::default());
+    let targets = pool.targets();
+    targets.iter().for_each(|target| fail(&pool, target, 2 * MAX_FAILURES));
+    assert_eq!(ranks(&pool), [Rank::Good; 2]);
+    targets[0].succeeded();
+    fail(&pool, &targets[1], 1);
+    assert_eq!(ranks(&pool), [Rank::Good, Rank::Ejected]);
+    advance(2 * EJECTION).await;
+    assert!(!targets[1].is_failing(Instant::now()), "nothing calls it any more");
 }
 
 #[tokio::test(start_paused = true)]
@@ -73,9 +86,12 @@ async fn health_is_ignored_below_the_minimum() {
 #[tokio::test(start_paused = true)]
 async fn a_slow_start_raises_the_share_of_a_new_target() {
     let window = Duration::from_secs(100);
-    let pool = pool(1, Policy { slow_start: window, ..Policy::default() });
+    let policy = Policy { slow_start: window, is_checked: true, ..Policy::default() };
+    let pool = pool(2, policy);
+    pool.set(endpoints(1..=3), policy);
+    pool.targets().iter().for_each(|target| pool.checked(target, Health::Healthy));
     for expected in [500..1500, 4000..6000, 10_000..10_001] {
-        let chosen = (0..10_000).filter(|_| ranks(&pool) == [Rank::Good]).count();
+        let chosen = (0..10_000).filter(|_| ranks(&pool) == [Rank::Good; 3]).count();
         assert!(expected.contains(&chosen), "{chosen} is not in {expected:?}");
         advance(window / 2).await;
     }
@@ -94,5 +110,6 @@ async fn targets_keep_their_state_and_drain_when_the_endpoints_change() {
         [targets[0].address]
     );
     targets[0].ended.fetch_add(1, Relaxed);
+    assert_eq!(pool.draining()[0].take_counts(), [1, 0, 0]);
     assert!(pool.draining().is_empty());
 }

@@ -19,9 +19,10 @@ pub(super) fn of<S: Socket>(shared: &Rc<RefCell<Connection<S>>>) -> Body {
         return Body::Whole(bytes);
     }
     let (length, answered) = (connection.framing().left(), connection.answered());
-    let shared = Rc::downgrade(shared);
+    let (shared, reader) = (Rc::downgrade(shared), connection.new_reader());
     // Whoever keeps a body beyond its response must not get that of the next request.
     let pieces = stream::poll_fn(move |task| {
+        let _held = &reader;
         match shared.upgrade().filter(|it| it.borrow().answered() == answered) {
             Some(connection) => connection.borrow_mut().poll_body(task),
             None => Poll::Ready(Some(Err(BodyError::Broken("it was answered".to_owned())))),

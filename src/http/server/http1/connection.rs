@@ -5,6 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::rc::{Rc, Weak};
 use std::task::{Context, Poll, Waker, ready};
 
 use bytes::{Bytes, BytesMut};
@@ -73,6 +74,8 @@ pub(super) struct Connection<S> {
     sent_at: Option<Instant>,
     /// Whether the first byte of the next response was sent ahead.
     is_probed: bool,
+    /// Held by the reader of the request's body.
+    reader: Weak<()>,
 }
 
 /// The end of the stream does not tell a client that has left from one that has only closed its
@@ -104,6 +107,7 @@ impl<S: Socket> Connection<S> {
             idle_until: None,
             sent_at: None,
             is_probed: false,
+            reader: Weak::new(),
         }
     }
 
@@ -115,6 +119,19 @@ impl<S: Socket> Connection<S> {
     /// Number of requests that were answered.
     pub(super) fn answered(&self) -> u64 {
         self.answered
+    }
+
+    /// A token that the reader of the request's body holds.
+    pub(super) fn new_reader(&mut self) -> Rc<()> {
+        let reader = Rc::new(());
+        self.reader = Rc::downgrade(&reader);
+        reader
+    }
+
+    /// Whether the request's body has not ended, and somebody may still read it.
+    #[inline]
+    pub(super) fn has_reader(&self) -> bool {
+        !self.framing.is_at_end() && self.reader.strong_count() > 0
     }
 
     /// The socket, and what was read from it and not used. `None` unless all was sent.

@@ -30,7 +30,7 @@ use tokio::time::timeout;
 
 use super::service::{Answer, Client, Opening, Service, bare};
 use super::timeouts::Timeouts;
-use crate::Reply;
+use crate::{Body, Reply};
 use connection::{Connection, NoRequest, Socket};
 use head::{Fault, Terms};
 use response::{DateField, Writer};
@@ -118,7 +118,10 @@ impl Server {
                 Err(NoRequest::Ended) => break,
             };
             terms.is_last |= self.is_stopping.get() || !response::may_be_followed(&reply, terms);
-            if connection.borrow_mut().end_request() {
+            if matches!(reply.body, Body::Stream { .. }) && connection.borrow().has_reader() {
+                terms.is_last = true;
+                Box::pin(answer_meanwhile(&connection, &mut writer, reply, terms)).await?;
+            } else if connection.borrow_mut().end_request() {
                 writer.send(reply, terms).await.ok()?;
             } else {
                 terms = Box::pin(answer_early(&connection, &mut writer, reply, terms)).await?;
@@ -141,6 +144,25 @@ fn refusal(fault: Fault, client: &Client, service: &impl Service) -> Reply {
         Fault::TooSlow => bare(StatusCode::REQUEST_TIMEOUT),
         Fault::TargetTooLong => service.refuse_target(client),
     }
+}
+
+/// Sends a streamed response whose source still reads the request's body. What it leaves of that is
+/// read past. Returns `None` if the response could not be sent.
+async fn answer_meanwhile<S: Socket>(
+    connection: &RefCell<Connection<S>>,
+    writer: &mut Writer<'_, S>,
+    reply: Reply,
+    terms: Terms,
+) -> Option<()> {
+    let (mut sending, mut is_discarding) = (pin!(writer.send(reply, terms)), true);
+    let both = poll_fn(|task| {
+        let sent = sending.as_mut().poll(task);
+        if is_discarding && !connection.borrow().has_reader() {
+            is_discarding = connection.borrow_mut().poll_discard(task).is_pending();
+        }
+        sent
+    });
+    both.await.ok()
 }
 
 /// Answers a request whose body has not ended, and reads past the body meanwhile: many clients read

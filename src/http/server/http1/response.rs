@@ -158,13 +158,15 @@ impl<'c, S: Socket> Writer<'c, S> {
         mut left: Option<u64>,
         is_chunked: bool,
     ) -> io::Result<()> {
-        let had_closed = self.connection.borrow_mut().has_closed();
+        // A client that closes its sending side may still read. Only in a body without a length, which
+        // may never end, does that mean that it has left, unless it had done so before.
+        let may_close = left.is_some() || self.connection.borrow_mut().has_closed();
         let error = loop {
             let next = match poll_immediate(body.next()).await {
                 Some(next) => next,
                 None => {
                     self.flush(&[]).await?;
-                    self.wait_for_piece(&mut body, had_closed).await?
+                    self.wait_for_piece(&mut body, may_close).await?
                 }
             };
             match next {
@@ -185,19 +187,18 @@ impl<'c, S: Socket> Writer<'c, S> {
         Err(io::Error::other(error))
     }
 
-    /// Waits for the next piece of a body, unless the client leaves. One that `had_closed` its
-    /// sending side before the response may still be reading.
+    /// Waits for the next piece of a body, unless the client leaves.
     async fn wait_for_piece(
         &self,
         body: &mut ByteStream,
-        had_closed: bool,
+        may_close: bool,
     ) -> io::Result<Option<Result<Bytes, BodyError>>> {
         loop {
             if let Ok(next) = timeout(SILENCE, body.next()).await {
                 return Ok(next);
             }
             let connection = &mut *self.connection.borrow_mut();
-            if connection.is_reset() || (!had_closed && connection.has_closed()) {
+            if connection.is_reset() || (!may_close && connection.has_closed()) {
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }
         }

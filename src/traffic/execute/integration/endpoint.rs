@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use crate::balancers::{Route, Via};
 use crate::execute::Backends;
-use crate::execute::failures::{broken, refuse};
+use crate::execute::failures::refuse;
 use crate::execute::monitoring::log_lines;
 use crate::execute::state::{Outcome, Routed};
 use crate::message::{Peer, Refusal};
@@ -82,13 +82,12 @@ async fn buffer(
     backends: &Backends,
 ) -> Result<(), Refusal> {
     let is_whole = exchange.is_buffered && !http1::is_event_stream(&answer.headers);
-    if is_whole && answer.body.length().is_none() {
-        answer.body = Body::Whole(backends.response_body(answer.body.take()).await?);
-    } else if exchange.is_uploading() {
-        // The caller's body can only be read until its response begins.
-        let (body, limit) = (answer.body.take(), backends.limits.answer);
-        answer.body =
-            backends.memory.read_while(body, limit, broken, &|| exchange.is_uploading()).await?;
+    // Many callers read nothing until they have sent their whole request.
+    if is_whole && (answer.body.length().is_none() || exchange.is_uploading()) {
+        answer.body = Body::Whole(tokio::select! {
+            body = backends.response_body(answer.body.take()) => body?,
+            error = exchange.caller_left() => return Err(refuse(error)),
+        });
     }
     Ok(())
 }
