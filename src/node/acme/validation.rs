@@ -22,6 +22,10 @@ const PATH: &str = "/.well-known/acme-challenge/";
 /// The body of the answer to a request, if it is for a validation that is under way. All other
 /// requests are for APIs, whatever their paths.
 pub(in crate::node) fn answer(host: &str, path: &str, catalog: &Catalog) -> Option<String> {
+    // Every request passes here, and few paths begin with a dot.
+    if path.as_bytes().get(1) != Some(&b'.') {
+        return None;
+    }
     let token = path.strip_prefix(PATH)?;
     let challenge = challenge(catalog, host).filter(|challenge| challenge.token == token)?;
     Some(challenge.authorization)

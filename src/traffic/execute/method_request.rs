@@ -51,6 +51,7 @@ pub(super) async fn accept(
 
 /// Refuses a request that lacks required parameters, and names all of them. An empty one counts as
 /// missing.
+#[inline(always)]
 pub(super) fn check_parameters(context: &Context) -> Result<(), Refusal> {
     let required = context.method().map_or(&[][..], |method| &method.required);
     if required.is_empty() {

@@ -18,7 +18,7 @@ use crate::message::Refusal;
 use turnpike_http::{Body, BodyError, ByteStream, Reply};
 
 /// Records the outcome of a request.
-#[inline]
+#[inline(always)]
 pub(super) fn record(monitor: &Monitor, outcome: &mut Outcome, ending: &Ending<'_>) {
     let latency = outcome.elapsed();
     outcome.record(ending.status, latency);

@@ -3,7 +3,7 @@
 //! Any call moves on to the next target while nothing of it was sent. Only one that is idempotent,
 //! and whose body is in memory, is sent a second time.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -55,16 +55,40 @@ type Awaited = (Rc<Slot>, u64);
 /// What the attempts have done so far.
 #[derive(Default)]
 pub(super) struct Progress {
+    /// The target that the first of the two concurrent attempts waits for.
+    awaited: Cell<Option<Awaited>>,
+    rare: OnceCell<Box<Rare>>,
+}
+
+/// What a call does not need that has a whole body and succeeds on an idle connection.
+#[derive(Default)]
+struct Rare {
     /// The caller's body, until it is being sent.
-    pub(super) body: Cell<Option<ByteStream>>,
+    body: Cell<Option<ByteStream>>,
     /// Number of times that the request was sent again.
     resent: Cell<u8>,
-    /// The target that each of the two concurrent attempts waits for.
-    awaited: [Cell<Option<Awaited>>; 2],
+    /// The target that the second attempt waits for.
+    awaited: Cell<Option<Awaited>>,
     tried: RefCell<Vec<Rc<Slot>>>,
     /// A target whose reused connection has broken. It may only have closed that as idle, so it is
     /// tried again if no other can be reached.
     last_resort: Cell<Option<Rc<Slot>>>,
+}
+
+impl Progress {
+    /// Keeps the caller's body for the attempt that gets a connection.
+    pub(super) fn stream(&self, body: ByteStream) {
+        self.rare().body.set(Some(body));
+    }
+
+    fn rare(&self) -> &Rare {
+        self.rare.get_or_init(Box::default)
+    }
+
+    #[inline]
+    fn awaited(&self, side: usize) -> &Cell<Option<Awaited>> {
+        if side == 0 { &self.awaited } else { &self.rare().awaited }
+    }
 }
 
 impl Attempts<'_> {
@@ -82,7 +106,7 @@ impl Attempts<'_> {
                 (chosen, _) => Box::pin(self.connect(chosen, side)).await?,
             };
             self.wait_for(&lease.0, side);
-            connection.start(self.call, self.progress.body.take());
+            connection.start(self.call, self.progress.rare.get().and_then(|rare| rare.body.take()));
             let terms = Terms { call: self.call, exchange: self.exchange, started: self.started };
             let error = match response::receive(connection, lease, terms).await {
                 Ok(answer) => return Ok(answer),
@@ -97,21 +121,21 @@ impl Attempts<'_> {
     #[inline]
     fn wait_for(&self, slot: &Rc<Slot>, side: usize) {
         let responses = slot.target.responses.load(Relaxed);
-        self.progress.awaited[side].set(Some((Rc::clone(slot), responses)));
+        self.progress.awaited(side).set(Some((Rc::clone(slot), responses)));
     }
 
     /// Records a failed exchange, and decides whether the request is sent again.
     #[cold]
     fn goes_on_after(&self, error: &Error, is_reused: bool, side: usize) -> bool {
-        let Some((slot, _)) = self.progress.awaited[side].take() else { return false };
+        let Some((slot, _)) = self.progress.awaited(side).take() else { return false };
         if matches!(error, Error::RequestBody(_)) {
             return false;
         }
         self.failed(&slot, Some(Failure::Request), &error.with_cause());
         let has_other = self.has_other_than(&slot);
         if has_other {
-            self.progress.last_resort.set(is_reused.then(|| Rc::clone(&slot)));
-            self.progress.tried.borrow_mut().push(slot);
+            self.progress.rare().last_resort.set(is_reused.then(|| Rc::clone(&slot)));
+            self.progress.rare().tried.borrow_mut().push(slot);
         }
         // An only target may have closed an idle connection before it read the request.
         matches!(error, Error::Network(_))
@@ -121,12 +145,13 @@ impl Attempts<'_> {
     }
 
     fn has_other_than(&self, slot: &Rc<Slot>) -> bool {
-        self.lane.has_other_than(slot, &self.progress.tried.borrow())
+        self.lane.has_other_than(slot, &self.progress.rare().tried.borrow())
     }
 
     fn resend(&self) -> bool {
-        let is_granted = self.progress.resent.get() + 1 < MAX_SENDS && self.lane.spend_retry();
-        self.progress.resent.update(|count| count + u8::from(is_granted));
+        let is_granted =
+            self.progress.rare().resent.get() + 1 < MAX_SENDS && self.lane.spend_retry();
+        self.progress.rare().resent.update(|count| count + u8::from(is_granted));
         is_granted
     }
 
@@ -144,9 +169,9 @@ impl Attempts<'_> {
         mut first: Option<Rc<Slot>>,
         side: usize,
     ) -> Result<(Lease, Box<Connection>), Error> {
-        let tried = &self.progress.tried;
+        let tried = &self.progress.rare().tried;
         let untried = || self.lane.choose(Instant::now(), &tried.borrow());
-        let next = || untried().or_else(|| self.progress.last_resort.take());
+        let next = || untried().or_else(|| self.progress.rare().last_resort.take());
         let mut error = Error::NoTarget(self.lane.pool.name.clone());
         first = first.or_else(next);
         if first.is_none() && timeout(CONNECT_TIMEOUT, self.lane.pool.resolve()).await != Ok(false)
@@ -193,7 +218,7 @@ impl Attempts<'_> {
                 }
             }
         }
-        self.progress.awaited[side].set(None);
+        self.progress.awaited(side).set(None);
         failed.iter().for_each(|(slot, failure, why)| self.failed(slot, *failure, why));
         Err(error)
     }
@@ -281,7 +306,7 @@ impl Attempts<'_> {
                 () = sleep(left.min(TICK)) => continue,
             };
             running[side] = None;
-            self.progress.awaited[side].set(None);
+            self.progress.awaited(side).set(None);
             // A quick error from the second target must not replace a slow success.
             let is_good = result.as_ref().is_ok_and(|it| side == 0 || !it.status.is_server_error());
             if is_good && side == 1 {
@@ -303,7 +328,7 @@ impl Attempts<'_> {
         let is_safe = matches!(self.call.method, Method::GET | Method::HEAD | Method::OPTIONS);
         let hedges = is_due && is_safe && is_repeatable(self.call) && self.resend();
         if hedges {
-            self.progress.tried.borrow_mut().push(slot);
+            self.progress.rare().tried.borrow_mut().push(slot);
         }
         hedges
     }
@@ -311,7 +336,7 @@ impl Attempts<'_> {
     /// The target of the first attempt and for how long it has responded to nobody, if that is long.
     /// `heard` is when it was last seen to respond.
     fn silent(&self, heard: &mut Instant) -> Option<(Rc<Slot>, Duration)> {
-        let awaited = self.progress.awaited[0].take()?;
+        let awaited = self.progress.awaited(0).take()?;
         if !self.is_silent(&awaited) {
             *heard = Instant::now();
         }
@@ -326,7 +351,7 @@ impl Attempts<'_> {
 
     /// Ends the attempts that still wait.
     fn abandon(&self, why: &str, failure: Failure) {
-        for (slot, _) in self.progress.awaited.iter().filter_map(Cell::take) {
+        for (slot, _) in [0, 1].into_iter().filter_map(|side| self.progress.awaited(side).take()) {
             self.failed(&slot, Some(failure), why);
         }
     }

@@ -224,7 +224,7 @@ impl Connection {
         poll_fn(|task| self.poll_read(task)).await
     }
 
-    #[inline]
+    #[inline(always)]
     fn poll_read(&mut self, task: &mut Context<'_>) -> Poll<Result<usize, Error>> {
         if self.upload.is_some() {
             let _ = self.poll_upload(task)?;

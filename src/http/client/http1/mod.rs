@@ -254,7 +254,7 @@ impl Client {
         if let Body::Stream { bytes, .. } = &mut call.body {
             let (waiting, bytes) = Waiting::watch(bytes);
             exchange.waiting = Some(waiting);
-            progress.body.set(Some(bytes));
+            progress.stream(bytes);
         }
         let slow = started
             + if call.timeout.as_secs() >= 2 * SLOW.as_secs() { SLOW } else { call.timeout / 2 };

@@ -42,7 +42,7 @@ struct Ending {
 
 impl Ending {
     /// Frees the connection of a response that is complete, and returns the time.
-    #[inline]
+    #[inline(always)]
     fn complete(self, connection: Box<Connection>) -> Instant {
         let (slot, now) = (&self.lease.0, Instant::now());
         match self.status.is_server_error() {

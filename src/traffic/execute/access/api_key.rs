@@ -25,6 +25,9 @@ pub(crate) fn identify(
     outcome: &mut Outcome,
 ) -> Result<Keyed, Refusal> {
     let routed = &admitted.0;
+    if !routed.method.api_key_required && outcome.log().is_none() {
+        return Ok(Keyed { admitted, key: None });
+    }
     let (api, stage) = (&routed.stage.api, &routed.stage.name);
     let permission =
         outcome.context().authorized().map(|authorized| Arc::clone(&authorized.permission));

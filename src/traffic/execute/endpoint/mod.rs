@@ -98,6 +98,7 @@ fn note_protocol(directory: &Directory, request: &Request, outcome: &mut Outcome
 
 /// Refuses callers who come by an address, or from a network, that a side of the stage is closed
 /// to: each side has the settings of its own deployment.
+#[inline(always)]
 pub(super) fn check_entrance(
     stage: &CompiledStage,
     side: Side,

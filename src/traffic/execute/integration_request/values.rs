@@ -180,7 +180,9 @@ impl Values {
         for (name, value) in self.headers.iter() {
             headers.set(name, value);
         }
-        templates::override_headers(&mut headers, self.overridden);
+        if !self.overridden.is_empty() {
+            templates::override_headers(&mut headers, self.overridden);
+        }
         // An override may replace this header but not remove it: nodes recognize integrations by it.
         if !headers.has(Known::ApiId) {
             headers.append(Known::ApiId, api);
@@ -218,7 +220,10 @@ pub(super) async fn fill(
     if !proxy || call.content_handling.is_some() || call.maps_body {
         body = Body::Whole(backends.request_body(body).await?);
     }
-    let mut values = Values::of(&call.mapped, context, &body)?;
+    let mut values = match call.mapped.is_empty() {
+        true => Values::default(),
+        false => Values::of(&call.mapped, context, &body)?,
+    };
     if let (Body::Whole(bytes), true) = (&body, !proxy || call.content_handling.is_some()) {
         let content = convert(bytes.clone(), call.content_handling, context)?;
         body = Body::Whole(content.bytes.clone());

@@ -1,5 +1,5 @@
 //! Writes the lines about requests, calls and responses into the execution log. Without a log no
-//! line is made.
+//! line is made, and the functions that every request passes are inlined, so that it pays one branch.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use turnpike_mapping::query::Query;
 use turnpike_observe::execution_log::{ConnectionLine, ExecutionLog, Line, Pairs};
 
 /// The method request.
+#[inline(always)]
 pub(crate) fn request(outcome: &mut Outcome, routed: &Routed) {
     if outcome.log().is_none() {
         return;
@@ -78,8 +79,11 @@ pub(crate) fn connected(outcome: &mut Outcome) {
 }
 
 /// The integration request as it is sent, with its signature.
+#[inline(always)]
 pub(crate) fn call(outcome: &mut Outcome, call: &http1::Call) {
-    call_showing(outcome, call, &text(&call.body));
+    if outcome.log().is_some() {
+        call_showing(outcome, call, &text(&call.body));
+    }
 }
 
 /// The same with another text in place of a body that has secrets.
@@ -105,12 +109,14 @@ pub(crate) fn invocation(outcome: &mut Outcome, call: &http1::Call, shown: Optio
 }
 
 /// The call is about to be sent.
+#[inline(always)]
 pub(crate) fn sending(outcome: &mut Outcome, call: &http1::Call) {
     let Some(log) = outcome.log() else { return };
     log.write(&Line::Sending(&call.uri()));
 }
 
 /// The integration's response and its latency.
+#[inline(always)]
 pub(crate) fn answer(outcome: &mut Outcome, answer: &http1::Answer, took: Duration) {
     let Some(log) = outcome.log() else { return };
     log.write(&Line::Received { status: answer.status.as_u16(), latency: took });
@@ -119,6 +125,7 @@ pub(crate) fn answer(outcome: &mut Outcome, answer: &http1::Answer, took: Durati
 }
 
 /// The method response.
+#[inline(always)]
 pub(crate) fn reply(outcome: &mut Outcome, reply: &Reply) {
     let (Some(log), trace) = outcome.log_and_trace_id() else { return };
     log.write(&Line::ResponseBody(&text(&reply.body)));

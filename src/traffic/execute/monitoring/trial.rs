@@ -11,6 +11,7 @@ const NO_FAILURE: [&str; 4] = ["", "-", "0", "false"];
 
 /// Counts a request or an event. Those that are refused before their method is known count as well,
 /// and belong to the side that would have served them. `status` is what they count as.
+#[inline(always)]
 pub(crate) fn record(outcome: &Outcome, ending: &Ending<'_>, status: StatusCode) {
     let context = outcome.context();
     let trial = context.stage().and_then(|stage| stage.trial());
