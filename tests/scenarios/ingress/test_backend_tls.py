@@ -55,7 +55,7 @@ def tls_backend(tmp_path):
         )
         now = datetime.datetime.now(datetime.UTC)
         at = lambda offset: (now + datetime.timedelta(days=offset)).strftime("%Y%m%d%H%M%SZ")
-        self_signed(certificate, key, "inside.example")
+        self_signed(certificate, key, "inside.example", "localhost")
         if days < 0:
             (tmp_path / "index").write_text("")
             (tmp_path / "serial").write_text("01\n")
@@ -65,7 +65,7 @@ def tls_backend(tmp_path):
             )
             request = tmp_path / "request"
             subprocess.run(
-                [OPENSSL, "req", "-new", "-key", key, "-subj", "/CN=elsewhere", "-out", request],
+                [OPENSSL, "req", "-new", "-key", key, "-subj", "/CN=localhost", "-out", request],
                 check=True,
             )
             subprocess.run(

@@ -1,0 +1,216 @@
+"""The TLS servers that the gateway accepts as backends: those that curl accepts, and no others."""
+
+import contextlib
+import dataclasses
+import http.server
+import ssl
+import threading
+import warnings
+
+import pytest
+
+from access_logs import DESTINATION, accesses
+from certificates import openssl
+from conftest import Echo, fetch, nodes, replace, serve
+
+P256, P521 = (f"ec -pkeyopt ec_paramgen_curve:P-{bits}" for bits in (256, 521))
+CA, SAN = "basicConstraints=critical,CA:TRUE", "subjectAltName=DNS:localhost"
+PSS = "-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:digest"
+TLS12 = {"maximum_version": ssl.TLSVersion.TLSv1_2}
+UNKNOWN, WRONG_NAME = "add the certificate's authority", "not valid for name"
+OLD = "must support TLS 1.3, or TLS 1.2 with ECDHE"
+
+
+@dataclasses.dataclass
+class Certificate:
+    """Without extensions it has version 1, unless OpenSSL is 3.2 or later."""
+
+    issuer: str | None = "root"
+    extensions: tuple[str, ...] = ()
+    name: str = "localhost"
+    key: str = P256
+    options: str = "-days 1"
+
+
+AUTHORITIES = {
+    "root": Certificate(None, (CA,), "root"),
+    "rsa-root": Certificate(None, (CA,), "rsa-root", "rsa:2048"),
+    "narrow-root": Certificate(None, (CA, "nameConstraints=permitted;DNS:a.test"), "narrow-root"),
+    "stranger": Certificate(None, (CA,), "stranger"),
+    "impostor": Certificate(None, (CA,), "root"),
+    "upper": Certificate("root", (CA,), "upper"),
+    "lower": Certificate("upper", (CA,), "lower"),
+    "last": Certificate("root", (f"{CA},pathlen:0",), "last"),
+    "too-deep": Certificate("last", (CA,), "too-deep"),
+    "narrow": Certificate("root", (CA, "nameConstraints=permitted;DNS:a.test"), "narrow"),
+    "expired": Certificate("root", (CA,), "expired", options="-days -1"),
+    "no-signer": Certificate("root", (CA, "keyUsage=digitalSignature"), "no-signer"),
+    "leaf": Certificate("root", ("basicConstraints=CA:FALSE",), "leaf"),
+    "old-leaf": Certificate("root", (), "old-leaf"),
+}
+TRUSTED = ["root", "rsa-root", "narrow-root", "trusted itself", "trusted itself, version 1"]
+
+
+@dataclasses.dataclass
+class Case:
+    """`strict` and `lax` are a part of the reason for a rejection, without and with
+    `insecureSkipVerification`."""
+
+    certificate: Certificate
+    strict: str | None = None
+    lax: str | None = None
+    chain: tuple[str, ...] = ()
+    server: dict = dataclasses.field(default_factory=dict)
+    host: str = "localhost"
+
+
+def issued_by(*chain):
+    """A version 1 certificate whose authorities are not acceptable."""
+    return Case(Certificate(chain[0]), UNKNOWN, chain=chain)
+
+
+USUAL = Certificate(extensions=(SAN,))
+CASES = {
+    "usual": Case(USUAL),
+    "version 1": Case(Certificate()),
+    "version 1, TLS 1.2": Case(Certificate("rsa-root"), server=TLS12),
+    "version 1, unordered chain": Case(Certificate("lower"), chain=("stranger", "upper", "lower")),
+    "unordered chain": Case(Certificate("lower", (SAN,)), chain=("old-leaf", "upper", "lower")),
+    "trusted itself": Case(Certificate(None, (CA, SAN))),
+    "trusted itself, version 1": Case(Certificate(None)),
+    "common name": Case(Certificate(extensions=("basicConstraints=CA:FALSE",))),
+    "address as common name": Case(Certificate(name="127.0.0.1"), host="127.0.0.1"),
+    "address": Case(Certificate(extensions=("subjectAltName=IP:127.0.0.1",)), host="127.0.0.1"),
+    "P-521": Case(Certificate(extensions=(SAN,), key=P521)),
+    "P-521, TLS 1.2": Case(Certificate(extensions=(SAN,), key=P521), server=TLS12),
+    "P-521 key exchange": Case(USUAL, server={"curve": "secp521r1"}),
+    "PSS signature": Case(Certificate("rsa-root", (SAN,), options=f"-days 1 {PSS}")),
+    "PSS key": Case(Certificate(extensions=(SAN,), key="rsa-pss")),
+    "optional client certificate": Case(USUAL, server={"verify_mode": ssl.CERT_OPTIONAL}),
+    "self-signed": Case(Certificate(None, (CA, SAN)), UNKNOWN),
+    "unknown authority": issued_by("stranger"),
+    "authority with a trusted name": issued_by("impostor"),
+    "issued by a server": issued_by("leaf"),
+    "issued by a version 1 server": issued_by("old-leaf"),
+    "path too long": issued_by("too-deep", "last"),
+    "outside name constraints": issued_by("narrow"),
+    "outside the root's name constraints": issued_by("narrow-root"),
+    "expired authority": issued_by("expired"),
+    "authority that may not sign": issued_by("no-signer"),
+    "SHA-1": Case(Certificate("rsa-root", options="-days 1 -sha1"), UNKNOWN),
+    "for clients": Case(Certificate(extensions=("extendedKeyUsage=clientAuth",)), "Purpose"),
+    "unknown extension": Case(Certificate(extensions=("1.2.3=critical,DER:0500",)), "Critical"),
+    "expired, version 1": Case(Certificate(options="-days -1"), "expired", "expired"),
+    "other common name": Case(Certificate(name="other.test"), WRONG_NAME, WRONG_NAME),
+    "other alternative name": Case(
+        Certificate(extensions=("subjectAltName=DNS:other.test",)), WRONG_NAME, WRONG_NAME
+    ),
+    "name for an address": Case(USUAL, WRONG_NAME, WRONG_NAME, host="127.0.0.1"),
+    "CBC only": Case(USUAL, OLD, OLD, server=TLS12 | {"ciphers": "ECDHE-ECDSA-AES128-SHA"}),
+    "TLS 1.0": Case(USUAL, OLD, OLD, server={"maximum_version": ssl.TLSVersion.TLSv1}),
+}
+
+
+def write(directory, file, certificate):
+    """Writes FILE.pem and FILE.key."""
+    key, request = f"{file}.key", f"{file}.csr"
+    command = ["req", "-newkey", *certificate.key.split(), "-nodes", "-keyout", key]
+    openssl(*command, "-subj", f"/CN={certificate.name}", "-out", request, cwd=directory)
+    command = ["x509", "-req", "-in", request, "-out", f"{file}.pem", *certificate.options.split()]
+    if issuer := certificate.issuer:
+        command += ["-CA", f"{issuer}.pem", "-CAkey", f"{issuer}.key", "-CAcreateserial"]
+    else:
+        command += ["-signkey", key]
+    if certificate.extensions:
+        (directory / "extensions").write_text("\n".join(certificate.extensions))
+        command += ["-extfile", "extensions"]
+    openssl(*command, cwd=directory)
+
+
+def bundle(directory, names):
+    return "".join((directory / f"{name}.pem").read_text() for name in names)
+
+
+class Server(http.server.ThreadingHTTPServer):
+    daemon_threads = True
+
+    def handle_error(self, *_):
+        """Many handshakes are meant to fail."""
+
+
+@contextlib.contextmanager
+def backend_of(directory, name):
+    """Serves a case, and yields its URL."""
+    case = CASES[name]
+    (directory / "chain").write_text(bundle(directory, [name, *case.chain]))
+    context, settings = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), dict(case.server)
+    context.set_ciphers(settings.pop("ciphers", "DEFAULT") + ":@SECLEVEL=0")
+    if curve := settings.pop("curve", None):
+        context.set_ecdh_curve(curve)
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        context.minimum_version = ssl.TLSVersion.TLSv1
+        for setting, value in settings.items():
+            setattr(context, setting, value)
+    context.load_cert_chain(directory / "chain", directory / f"{name}.key")
+    with Server(("127.0.0.1", 0), Echo) as server:
+        server.socket = context.wrap_socket(
+            server.socket, server_side=True, do_handshake_on_connect=False
+        )
+        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+        try:
+            yield f"{case.host}:{server.server_address[1]}"
+        finally:
+            server.shutdown()
+
+
+@pytest.fixture(scope="module")
+def directory(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("certificates")
+    for name, certificate in AUTHORITIES.items():
+        write(directory, name, certificate)
+    for name, case in CASES.items():
+        write(directory, name, case.certificate)
+    return directory
+
+
+def trusting(directory, names):
+    """The settings of a node whose machine has exactly these authorities."""
+    (directory / "trusted").write_text(bundle(directory, names))
+    (directory / "empty").mkdir()
+    places = {"SSL_CERT_FILE": directory / "trusted", "SSL_CERT_DIR": directory / "empty"}
+    return lambda _: {"environment": {name: str(path) for name, path in places.items()}}
+
+
+@pytest.fixture(scope="module")
+def node(directory):
+    with nodes(directory, 1, trusting(directory, TRUSTED)) as (node,):
+        yield node
+
+
+def check(node, address, strict, lax):
+    called = {"type": "http_proxy", "httpMethod": "GET", "uri": f"https://{address}/"}
+    insecure = called | {"tlsConfig": {"insecureSkipVerification": True}}
+    url = serve(node, {"/strict": {"GET": (called, {})}, "/lax": {"GET": (insecure, {})}})
+    logged = replace("/accessLogSettings/destinationArn", DESTINATION)
+    logged += replace("/accessLogSettings/format", "$context.requestId $context.integration.error")
+    api = url("").split("/")[-2]
+    node.client().update_stage(restApiId=api, stageName="prod", patchOperations=logged)
+    for path, reason in [("/lax", lax), ("/strict", strict)]:
+        answer = fetch(url(path))
+        (line,) = accesses(node, answer.headers["x-amzn-RequestId"])
+        assert answer.status == (500 if reason else 200), (path, line)
+        assert not reason or reason in line, path
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_backend_certificates(node, directory, name):
+    with backend_of(directory, name) as address:
+        check(node, address, CASES[name].strict, CASES[name].lax)
+
+
+def test_a_node_starts_without_certificate_authorities(directory, tmp_path):
+    with (
+        nodes(tmp_path, 1, trusting(tmp_path, [])) as (node,),
+        backend_of(directory, "usual") as address,
+    ):
+        check(node, address, UNKNOWN, None)
