@@ -13,7 +13,7 @@ use turnpike_identity::sigv4::{Credentials, Paths, Request, Signer, SigningKey, 
 use turnpike_model::iam::{AccessKey, User};
 use turnpike_observe::clock::Clock;
 use turnpike_traffic::authorizer::{Claim, condition, decide, hash};
-use turnpike_traffic::message::{Head, Peer};
+use turnpike_traffic::message::{Head, Peer, Via};
 
 /// The same allocator as a node's.
 #[cfg(feature = "jemalloc")]
@@ -140,6 +140,7 @@ fn signed(by: &Credentials, token: Option<&str>, body: &[u8]) -> Head {
         host: "abc.execute-api.us-east-1.amazonaws.com".into(),
         headers,
         peer: Peer::Test,
+        via: Via::Direct,
         port: 443,
         secure: true,
     }

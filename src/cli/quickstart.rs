@@ -137,6 +137,7 @@ fn config(arguments: &Arguments, console: Console) -> anyhow::Result<Config> {
         drain: Duration::from_secs(5),
         websocket_drain: Duration::from_secs(1),
         aws_callers: None,
+        proxies: Default::default(),
         user_pools: Vec::new(),
         private_networks: PrivateNetwork::defaults(),
         functions,

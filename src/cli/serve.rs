@@ -17,11 +17,12 @@ use super::serve_console::ConsoleProvider;
 use super::settings_file::SettingsFile;
 use super::telemetry::TelemetryFlags;
 use super::{log, output, websocket};
-use crate::node::{Config, Limits, Node, Tls};
+use crate::node::{Config, Limits, Node, Proxies, Tls};
 use turnpike_aws::client::issuers::StandIn;
 use turnpike_console::Console;
 use turnpike_control::PublicUrl;
 use turnpike_functions::{CredentialsOf, Settings, User};
+use turnpike_http::server::{ProxyNetwork, TrustedProxies};
 use turnpike_traffic::execute::PrivateNetwork;
 
 /// Run a node of a cluster.
@@ -77,6 +78,16 @@ pub(super) struct Arguments {
     /// nodes.
     #[arg(long, env = "TURNPIKE_PUBLIC_URL", value_name = "URL")]
     public_url: Option<PublicUrl>,
+    /// Addresses or CIDR blocks of the load balancers in front of this node. Their X-Forwarded-For,
+    /// X-Forwarded-Proto and X-Forwarded-Port headers identify the caller. Any peer in these networks
+    /// can claim any address, so list only proxies.
+    #[arg(long, env = "TURNPIKE_TRUSTED_PROXIES", value_name = "CIDR", value_delimiter = ',')]
+    trusted_proxies: Vec<ProxyNetwork>,
+    /// Read the caller's address from a PROXY protocol header, version 1 or 2, on connections from
+    /// --trusted-proxies. The header is required on the addresses that serve APIs, and optional on
+    /// the admin and metrics addresses. Other peers connect without it.
+    #[arg(long, env = "TURNPIKE_PROXY_PROTOCOL")]
+    proxy_protocol: bool,
     /// Address that this node tells others to connect to, if they reach it by another name or port
     /// than --cluster has; without it the --cluster address, or this machine's own where that is
     /// 0.0.0.0.
@@ -155,7 +166,7 @@ pub(super) struct Arguments {
     user_pool: Vec<StandIn>,
     /// A network whose callers reach private APIs, and how policies know it: the ID of a VPC
     /// endpoint and, behind @, of a VPC. Can be given several times; the first that has the
-    /// caller's address counts. Behind a proxy that is the proxy's address. Give it to all nodes.
+    /// caller's address counts. Behind a proxy, set --trusted-proxies. Give it to all nodes.
     #[arg(long, env = "TURNPIKE_PRIVATE_NETWORK", value_name = "NETWORK[=VPCE[@VPC]]", value_delimiter = ',', default_value = PrivateNetwork::DEFAULT)]
     private_network: Vec<PrivateNetwork>,
     /// Run Lambda functions on this node, as processes of this machine. The value is their working
@@ -340,6 +351,10 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
         cluster: arguments.cluster,
         edge: arguments.edge,
         tls,
+        proxies: Proxies {
+            trusted: TrustedProxies::new(arguments.trusted_proxies),
+            use_protocol: arguments.proxy_protocol,
+        },
         public_url: arguments.public_url,
         advertise: arguments.advertise,
         start,

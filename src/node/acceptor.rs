@@ -11,13 +11,15 @@ use actix_web::dev::{Server, ServerHandle};
 use actix_web::rt::spawn;
 use tokio::net::TcpStream;
 
+use super::config::Proxies;
 use super::control_threads::ControlThreads;
 use super::files::Reserve;
 use super::handlers::Role;
+use super::proxies::ProxyCheck;
 use super::shared::Shared;
 use super::tls::{self, Handshakes};
 use turnpike_http::client_stream::ClientStream;
-use turnpike_http::server::{self, ReadTimeouts, Timeouts};
+use turnpike_http::server::{self, Proxied, ReadTimeouts, Timeouts};
 use turnpike_traffic::ingress::Listener;
 
 /// Timeout for the head of a request.
@@ -48,6 +50,7 @@ const OPERATORS: ReadTimeouts =
 pub(super) struct Acceptor {
     role: Role,
     tls: Option<Arc<tls::Settings>>,
+    proxies: Proxies,
     shared: Shared,
     threads: ControlThreads,
     reserve: Arc<Reserve>,
@@ -57,12 +60,13 @@ impl Acceptor {
     pub(super) fn new(
         role: Role,
         tls: Option<Arc<tls::Settings>>,
+        proxies: Proxies,
         shared: Shared,
         threads: ControlThreads,
     ) -> Self {
         let reserve =
             if role.serves_apis() { Reserve::of_callers() } else { Reserve::of_operators() };
-        Self { role, tls, shared, threads, reserve: Arc::new(reserve) }
+        Self { role, tls, proxies, shared, threads, reserve: Arc::new(reserve) }
     }
 
     /// Serves a socket with this number of threads. When they stop, requests have `drain` to end.
@@ -98,18 +102,21 @@ impl Acceptor {
     }
 
     async fn worker(self, port: u16) -> Result<Worker, ()> {
-        let Self { role, tls, shared, threads, reserve } = self;
+        let Self { role, tls, proxies, shared, threads, reserve } = self;
         let read = if role.serves_apis() { CALLERS } else { OPERATORS };
         let listener = Rc::new(role.listener(&shared, threads, port, tls.is_some()).await?);
         let timeouts = Timeouts { read, idle: KEEP_ALIVE };
         let server = server::Server::new(timeouts, shared.clock.clone());
-        Ok(Worker { reserve, handshakes: tls.map(Handshakes::new), server, listener })
+        let proxies = ProxyCheck::new(proxies, role.serves_apis());
+        Ok(Worker { reserve, proxies, handshakes: tls.map(Handshakes::new), server, listener })
     }
 }
 
 /// What one worker thread does with new connections.
 struct Worker {
     reserve: Arc<Reserve>,
+    /// For a node with trusted proxies.
+    proxies: Option<ProxyCheck>,
     /// For a listener with TLS.
     handshakes: Option<Handshakes>,
     server: server::Server,
@@ -122,11 +129,23 @@ impl Worker {
         // What is refused is closed at once.
         let admitted = self.reserve.admits(&socket).then_some(socket).ok_or_else(no_files);
         async move {
-            let socket = admitted?;
+            let mut socket = admitted?;
             socket.set_nodelay(true)?;
+            let proxied = self.proxied(&mut socket).await?;
             let stream = self.secure(socket).await?;
-            self.listener.serve(&self.server, stream).await;
+            self.listener.serve(&self.server, stream, proxied).await;
             Ok(())
+        }
+    }
+
+    async fn proxied(&self, socket: &mut TcpStream) -> io::Result<Option<Box<Proxied>>> {
+        let Some(proxies) = &self.proxies else { return Ok(None) };
+        tokio::select! {
+            // A connection that is ready is served, as it is without proxies.
+            biased;
+            // Boxed, so that no connection keeps the memory of this step.
+            proxied = Box::pin(proxies.accept(socket)) => proxied,
+            () = self.server.stopping() => Err(io::ErrorKind::ConnectionAborted.into()),
         }
     }
 

@@ -11,6 +11,7 @@ use turnpike_cluster::{JoinToken, Secret, Start, Timing, Tuning};
 use turnpike_control::{AwsCallers, PublicUrl};
 use turnpike_exporters::{LogDestination, TraceDestination};
 use turnpike_http::client::Destinations;
+use turnpike_http::server::TrustedProxies;
 use turnpike_identity::sigv4::Credentials;
 use turnpike_traffic::execute::{Limits, PrivateNetwork};
 use turnpike_traffic::websocket;
@@ -34,6 +35,8 @@ pub struct Config {
     pub edge: Option<SocketAddr>,
     /// Listeners with TLS, if wanted.
     pub tls: Option<Tls>,
+    /// The proxies in front of the listeners.
+    pub proxies: Proxies,
     /// Where callers reach the cluster.
     pub public_url: Option<PublicUrl>,
     /// What other nodes are told to connect to.
@@ -96,6 +99,15 @@ pub struct Config {
     pub aws_callers: Option<AwsCallers>,
     /// The web console, with the ways of signing in to it.
     pub console: turnpike_console::Console,
+}
+
+/// The proxies in front of a node's listeners.
+#[derive(Clone, Debug, Default)]
+pub struct Proxies {
+    /// The peers that may report a caller's address.
+    pub trusted: TrustedProxies,
+    /// Whether they use the PROXY protocol.
+    pub use_protocol: bool,
 }
 
 /// Listeners that speak TLS, beside those that don't.
@@ -169,6 +181,11 @@ pub enum Error {
     /// There must be somebody to work.
     #[error("--workers must be at least 1")]
     Workers,
+    /// No peer could send a PROXY header.
+    #[error(
+        "--proxy-protocol requires --trusted-proxies: list the addresses of the load balancers that send the header"
+    )]
+    NoTrustedProxies,
 }
 
 impl Config {
@@ -190,6 +207,9 @@ impl Config {
         }
         if self.workers == 0 {
             return Err(Error::Workers);
+        }
+        if self.proxies.use_protocol && self.proxies.trusted.is_empty() {
+            return Err(Error::NoTrustedProxies);
         }
         Ok(())
     }

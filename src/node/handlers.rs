@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use actix_web::web::{self, Data, Payload};
-use actix_web::{HttpRequest, HttpResponse};
+use actix_web::{HttpMessage, HttpRequest, HttpResponse};
 
 use super::admin::{self, Place};
 use super::control_threads::ControlThreads;
@@ -11,7 +11,7 @@ use super::shared::Shared;
 use super::{acme, console};
 use turnpike_control::{Authentication, listener as control};
 use turnpike_http::Known;
-use turnpike_http::server::Application;
+use turnpike_http::server::{Application, Caller};
 use turnpike_traffic::execute::address;
 use turnpike_traffic::ingress::{Apis, Destination, Listener};
 use turnpike_traffic::message::names_gateway;
@@ -81,6 +81,8 @@ impl Role {
     ) -> Result<Application, ()> {
         let other = move |request: HttpRequest, payload: Payload, shared: Data<Shared>| {
             let threads = threads.clone();
+            let reported = request.extensions().get::<Caller>().and_then(|it| it.is_secure);
+            let is_secure = reported.unwrap_or(is_secure);
             async move {
                 match self {
                     Self::Edge if is_from_http_integration(&request, &shared) => {

@@ -26,6 +26,7 @@ mod health;
 mod listeners;
 pub(crate) mod log_tail;
 mod outbound;
+mod proxies;
 mod relay;
 mod request_traces;
 mod service;
@@ -76,7 +77,7 @@ use shutdown::Signals;
 use telemetry::Telemetry;
 
 pub use acme::Authority;
-pub use config::{Config, Error as ConfigError, TelemetryConfig, Tls};
+pub use config::{Config, Error as ConfigError, Proxies, TelemetryConfig, Tls};
 pub use credentials::Root;
 pub use encryption::{KeyCommand, KeySource};
 pub use listeners::Addresses;

@@ -10,11 +10,12 @@ use uuid::Uuid;
 
 use crate::execute::Execute;
 use crate::ids;
-use crate::message::{Head, Peer, Request, TlsClient};
+use crate::message::{Head, Peer, Request, TlsClient, Via};
 use crate::websocket::{self, Management, Upgrader};
 use turnpike_http::client_stream::ClientStream;
 use turnpike_http::server::{
-    Answer, Application, Client, Received, Server, Service, bad_request, whole,
+    Answer, Application, Client, InvalidForwardedFor, Proxied, Received, Server, Service,
+    bad_request, whole,
 };
 use turnpike_http::{Body, FieldValue, Headers, Known, Reply, RequestUri};
 
@@ -61,12 +62,13 @@ impl Listener {
         self: &Rc<Self>,
         server: &'s Server,
         stream: ClientStream,
+        proxied: Option<Box<Proxied>>,
     ) -> LocalBoxFuture<'s, ()> {
         let tls = stream.handshake().map(|(host, certificate)| {
             let client = TlsClient::new(host, certificate);
             Rc::new(if stream.speaks_http2() { client.with_http2() } else { client })
         });
-        server.serve(stream, Connection { listener: Rc::clone(self), tls })
+        server.serve(stream, proxied, Connection { listener: Rc::clone(self), tls })
     }
 }
 
@@ -103,7 +105,12 @@ impl Service for Connection {
         // Only HTTP/1.1 has upgrades (RFC 9110, 7.8).
         let may_upgrade = received.version == Version::HTTP_11;
         let caller = received.caller.take();
-        let request = apis.request(received, host, client, self.tls.clone());
+        let mut request = apis.request(received, host, client, self.tls.clone());
+        if let Some(proxied) = &client.proxied
+            && let Err(invalid) = use_caller(proxied, &mut request)
+        {
+            return invalid.into();
+        }
         if may_upgrade && websocket::is_upgrade(&request) {
             let opening = Box::pin(apis.upgrader.upgrade(request)).await;
             return opening.map_or_else(Answer::Reply, |opening| {
@@ -131,8 +138,25 @@ impl Service for Connection {
             body: Body::Empty,
             caller: None,
         };
-        apis.execute.refuse_url(&apis.request(unread, Rc::default(), client, self.tls.clone()))
+        let mut request = apis.request(unread, Rc::default(), client, self.tls.clone());
+        if let Some(proxied) = &client.proxied {
+            // Without headers, this can't fail.
+            let _ = use_caller(proxied, &mut request);
+        }
+        apis.execute.refuse_url(&request)
     }
+}
+
+/// Replaces the proxy's address, scheme and port with the caller's. The headers stay as they
+/// arrived, because a signature may cover them.
+#[inline(never)]
+fn use_caller(proxied: &Proxied, request: &mut Request) -> Result<(), InvalidForwardedFor> {
+    let caller = proxied.caller(&request.headers)?;
+    let head = request.head_mut();
+    (head.peer, head.via) = (Peer::Address(caller.address), caller.via);
+    head.secure = caller.is_secure.unwrap_or(head.secure);
+    head.port = caller.port.unwrap_or(head.port);
+    Ok(())
 }
 
 /// Removes the cookies whose names begin with `prefix`.
@@ -181,6 +205,7 @@ impl Apis {
             host,
             headers,
             peer: Peer::Address(address),
+            via: Via::Direct,
             port: self.port,
             secure: tls.is_some(),
             client: tls,

@@ -1,11 +1,12 @@
 //! Has an actix-web application answer requests: those to the control plane and to the node itself.
 
 use std::io::ErrorKind;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::rc::Rc;
 
 use actix_http::error::PayloadError;
-use actix_http::{Payload, Request};
+use actix_http::{HttpMessage, Payload, Request};
 use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::Response;
 use futures_util::future::LocalBoxFuture;
@@ -16,12 +17,24 @@ use super::service::{Answer, Client, Received, Service, bad_request};
 use super::tunnel;
 use crate::{Body, BodyError, Headers, Name, Reply};
 
-/// An actix-web application, as a function.
+/// An actix-web application, as a function. A request from a trusted proxy has its caller as the
+/// peer address, and a [`Caller`](super::Caller) as an extension.
 pub type Application = Rc<dyn Fn(Request) -> LocalBoxFuture<'static, Response<BoxBody>>>;
 
 impl Service for Application {
     async fn answer(&self, received: Received, client: &Client) -> Answer {
-        let Some(request) = request(received, client) else { return Answer::Last(bad_request()) };
+        let caller = client.proxied.as_ref().map(|proxied| proxied.caller(&received.headers));
+        let Some(mut request) = request(received, client) else {
+            return Answer::Last(bad_request());
+        };
+        match caller {
+            Some(Ok(caller)) => {
+                request.head_mut().peer_addr = Some(SocketAddr::new(caller.address, 0));
+                request.extensions_mut().insert(caller);
+            }
+            Some(Err(invalid)) => return invalid.into(),
+            None => {}
+        }
         let mut response = self(request).await;
         let inbound = response.extensions_mut().remove();
         match inbound {

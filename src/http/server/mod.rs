@@ -5,6 +5,7 @@ mod http2;
 
 mod application;
 
+mod proxies;
 mod service;
 mod timeouts;
 mod tunnel;
@@ -18,6 +19,9 @@ use crate::event_loop::outbox;
 use turnpike_observe::clock::Clock;
 
 pub use application::Application;
+pub use proxies::{
+    Caller, InvalidForwardedFor, Proxied, ProxyNetwork, ProxyProtocol, TrustedProxies, Via,
+};
 pub use service::{Answer, Client, Opening, Received, Service, bad_request, whole};
 pub use timeouts::{ReadTimeouts, Timeouts};
 pub use tunnel::Inbound;
@@ -39,9 +43,10 @@ impl Server {
     pub fn serve(
         &self,
         stream: ClientStream,
+        proxied: Option<Box<Proxied>>,
         service: impl Service + 'static,
     ) -> LocalBoxFuture<'_, ()> {
-        let client = Client::of(&stream);
+        let client = Client::of(&stream, proxied);
         if client.address.is_none() {
             // It has gone already, and policies could not be asked about its address.
             return Box::pin(async {});

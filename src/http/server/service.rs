@@ -7,6 +7,7 @@ use std::rc::{Rc, Weak};
 use bytes::Bytes;
 use http::{Method, StatusCode, Uri, Version};
 
+use super::proxies::{InvalidForwardedFor, Proxied};
 use crate::client_stream::ClientStream;
 use crate::{Body, Headers, Known, Presence, Reply, RequestUri};
 
@@ -81,6 +82,14 @@ pub fn bad_request() -> Reply {
     whole(StatusCode::BAD_REQUEST, "application/json", r#"{"message":"Bad Request"}"#.into())
 }
 
+impl From<InvalidForwardedFor> for Answer {
+    // The connection stays open: the proxy shares it between callers.
+    fn from(_: InvalidForwardedFor) -> Self {
+        let body = r#"{"message":"Invalid X-Forwarded-For header: expected IP addresses"}"#;
+        Self::Reply(whole(StatusCode::BAD_REQUEST, "application/json", body.into()))
+    }
+}
+
 /// A response with a body of this type.
 pub fn whole(status: StatusCode, content_type: &str, body: Bytes) -> Reply {
     let mut headers = Headers::default();
@@ -93,14 +102,16 @@ pub fn whole(status: StatusCode, content_type: &str, body: Bytes) -> Reply {
 pub struct Client {
     /// Its address, unless it has disconnected already.
     pub address: Option<SocketAddr>,
+    /// Set if it is a trusted proxy.
+    pub proxied: Option<Box<Proxied>>,
     /// The authority that it has named last, and its host. Most clients always name the same.
     last_host: RefCell<Option<(Vec<u8>, Rc<str>)>>,
 }
 
 impl Client {
     /// The client behind a stream.
-    pub(super) fn of(stream: &ClientStream) -> Self {
-        Self { address: stream.socket().peer_addr().ok(), last_host: RefCell::default() }
+    pub(super) fn of(stream: &ClientStream, proxied: Option<Box<Proxied>>) -> Self {
+        Self { address: stream.socket().peer_addr().ok(), proxied, last_host: RefCell::default() }
     }
 
     /// The host that a request names, without its port; `None` if it is not valid. The one in the

@@ -180,6 +180,7 @@ impl Browser {
             host: "localhost".into(),
             headers,
             peer: message::Peer::Address(call.source_ip?),
+            via: message::Via::Direct,
             port: control.settings.gateway_port,
             secure: call.secure,
             client: None,

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::net::IpAddr;
 
 use crate::ids;
-use crate::message::{Head, Peer};
+use crate::message::{Head, Peer, Via};
 use turnpike_http::{FieldValue, Headers, Known, Name};
 
 /// Whether a caller's header is passed on to an `HTTP_PROXY` backend
@@ -82,15 +82,37 @@ pub(crate) fn is_replaced(name: &Name<'_>) -> bool {
     matches!(name.known(), Some(ForwardedFor | ForwardedPort | ForwardedProto | TraceId))
 }
 
+/// Passes the text of each line of `X-Forwarded-For` to `each`, up to the caller's own entry. That
+/// entry and those of trusted proxies are left out, so that the caller is always the last hop that
+/// a backend sees, and appears once.
+#[inline]
+pub(crate) fn earlier_hops(request: &Head, each: impl FnMut(&str)) {
+    match request.via {
+        Via::Proxy { entries } => entries_before(request, entries).into_iter().for_each(each),
+        Via::Direct | Via::Unnamed => {
+            request.headers.all(Known::ForwardedFor).filter_map(FieldValue::text).for_each(each);
+        }
+    }
+}
+
+/// The entries of `X-Forwarded-For` without the `last` ones.
+#[inline(never)]
+fn entries_before(request: &Head, last: u8) -> Vec<&str> {
+    let lines = || request.headers.all(Known::ForwardedFor);
+    let entries = || lines().flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
+    let kept = entries().take(entries().count().saturating_sub(last.into()));
+    kept.filter_map(|entry| FieldValue::trusted(entry.trim_ascii()).text()).collect()
+}
+
 /// Adds the `X-Forwarded-` headers: the caller's address is appended to the chain, port and scheme
-/// are this gateway's. Requests of test invocations get none.
+/// are those that the caller used. Requests of test invocations get none.
 pub(crate) fn forwarded(request: &Head, headers: &mut Headers) {
     let Peer::Address(address) = request.peer else { return };
     headers.append_with(Known::ForwardedFor, |chain| {
-        for value in request.headers.all(Known::ForwardedFor).filter_map(FieldValue::text) {
-            chain.extend_from_slice(value.as_bytes());
+        earlier_hops(request, |hops| {
+            chain.extend_from_slice(hops.as_bytes());
             chain.extend_from_slice(b", ");
-        }
+        });
         write_address(address, chain);
     });
     headers.append_with(Known::ForwardedPort, |port| {

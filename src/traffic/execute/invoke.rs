@@ -21,7 +21,7 @@ use super::monitoring::log_lines::TRACE_ID;
 use super::state::{Admitted, Outcome, Routed};
 use super::{Backends, Owner, Reach, gateway_response, perform};
 use crate::ids;
-use crate::message::{Head, Peer, Refusal, Request};
+use crate::message::{Head, Peer, Refusal, Request, Via};
 use crate::stage::{CompiledAuthorizer, CompiledStage, PathParameters, Side};
 use turnpike_http::client::Upstream;
 use turnpike_http::{Body, FieldValue, Headers, Known, Name, RequestUri};
@@ -264,6 +264,7 @@ fn made_up(method: Verb, uri: RequestUri, headers: Headers, arrived: Duration) -
         host: "testPrefix.testDomainName".into(),
         headers,
         peer: Peer::Test,
+        via: Via::Direct,
         port: 443,
         secure: true,
         client: None,

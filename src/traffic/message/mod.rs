@@ -21,6 +21,7 @@ use turnpike_http::{Body, Headers, Known, RequestUri};
 pub use members::members;
 pub use refusal::{Details, Refusal};
 pub use tls_client::{ClientCertificate, TlsClient};
+pub use turnpike_http::server::Via;
 
 /// A request: its body, and its head, which everything that reads the request shares.
 pub struct Request {
@@ -51,9 +52,11 @@ pub struct Head {
     pub headers: Headers,
     /// Who sent it.
     pub peer: Peer,
-    /// The local port.
+    /// The source of the peer's address.
+    pub via: Via,
+    /// The port that the caller connected to.
     pub port: u16,
-    /// Whether it arrived over TLS.
+    /// Whether the caller used TLS, with this node or with a trusted proxy.
     pub secure: bool,
     /// What the caller has said in the handshake of TLS.
     pub client: Option<Rc<TlsClient>>,

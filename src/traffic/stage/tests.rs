@@ -12,7 +12,7 @@ use super::compiled::CarriedOver;
 use super::compiled::{CompiledStage, Deployed, Sources};
 use super::directory::Directory;
 use crate::ids;
-use crate::message::{Head, Peer};
+use crate::message::{Head, Peer, Via};
 use turnpike_catalog::{Edit, TestCatalog, keys};
 use turnpike_http::client::Upstream;
 use turnpike_http::{Headers, RequestUri};
@@ -163,6 +163,7 @@ pub(crate) fn head(caller: u8) -> Head {
         host: "host".into(),
         headers,
         peer: Peer::Address(IpAddr::from([192, 0, 2, caller])),
+        via: Via::Direct,
         port: 80,
         secure: false,
         client: None,

@@ -92,7 +92,7 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::message::Peer;
+    use crate::message::{Peer, Via};
     use turnpike_http::RequestUri;
 
     fn head(method: &Method, fields: &[(&'static str, &'static str)]) -> Head {
@@ -109,6 +109,7 @@ mod tests {
             host: "".into(),
             headers,
             peer: Peer::Address(IpAddr::from([127, 0, 0, 1])),
+            via: Via::Direct,
             port: 80,
             secure: false,
             client: None,

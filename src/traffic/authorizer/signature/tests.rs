@@ -19,7 +19,7 @@ use uuid::Uuid;
 
 use super::*;
 use crate::authorizer::condition;
-use crate::message::Peer;
+use crate::message::{Peer, Via};
 use turnpike_http::{Headers, RequestUri};
 
 const NOW: i64 = 1_767_225_600;
@@ -192,6 +192,7 @@ impl Sample {
             host: "abc.execute-api.localhost".into(),
             headers,
             peer: Peer::Test,
+            via: Via::Direct,
             port: 80,
             secure: false,
             client: None,

@@ -100,7 +100,7 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::message::{Head, Peer};
+    use crate::message::{Head, Peer, Via};
     use turnpike_http::{Body, Headers, RequestUri};
 
     /// A request to `a.example` that arrives in 2026.
@@ -114,6 +114,7 @@ mod tests {
             host: "a.example".into(),
             headers: Headers::default(),
             peer: Peer::Test,
+            via: Via::Direct,
             port: 443,
             secure: client.is_some(),
             client: client.map(Rc::new),

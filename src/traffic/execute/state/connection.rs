@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::authorizer::{Authorized, Permission};
 use crate::ids;
-use crate::message::{Head, Peer};
+use crate::message::{Head, Peer, Via};
 use crate::usage::KeyAccess;
 use turnpike_http::{Headers, RequestUri};
 use turnpike_iam::KnownCaller;
@@ -170,6 +170,7 @@ impl Connection {
             host: Rc::clone(&self.host),
             headers: Headers::default(),
             peer: Peer::Address(self.source),
+            via: Via::Direct,
             port: self.port,
             secure: self.secure,
             client: None,

@@ -13,7 +13,7 @@ use super::socket_event::SocketEvent;
 use super::trace::Trace;
 use crate::authorizer::{self, Authorized};
 use crate::execute::headers::{is_taken_off, source_ip, trace_id};
-use crate::message::{ClientCertificate, Head, Peer, Request, TlsClient};
+use crate::message::{ClientCertificate, Head, Peer, Request, TlsClient, Via};
 use crate::stage::{BasePaths, CompiledMethod, CompiledStage, Deployed, PathParameters, Side};
 use crate::usage::KeyAccess;
 use turnpike_http::{FieldValue, Headers, Known, Name};
@@ -445,7 +445,8 @@ impl Context {
     /// The private network that the caller is in.
     pub(crate) fn private_network(&self) -> Option<&PrivateNetwork> {
         let Peer::Address(address) = self.head.peer else { return None };
-        self.owner.private_networks.iter().find(|network| network.has(address))
+        let network = self.owner.private_networks.iter().find(|network| network.has(address));
+        network.filter(|_| self.head.via != Via::Unnamed)
     }
 
     /// See [`Owner::excludes`].

@@ -11,7 +11,7 @@ use super::responses::Refusal;
 use super::target::Target;
 use crate::authorizer::{Claim, condition, decide, hash};
 use crate::execute::Owner;
-use crate::message::{Head, Peer};
+use crate::message::{Head, Peer, Via};
 use turnpike_iam::{Caller, CallerCache};
 use turnpike_model::arn;
 
@@ -64,7 +64,9 @@ fn check(caller: &Caller, head: &Head, target: &Target, owner: &Owner) -> Result
 fn is_local(head: &Head) -> bool {
     let is_loopback =
         matches!(head.peer, Peer::Address(address) if address.to_canonical().is_loopback());
-    is_loopback && !FORWARDED.iter().any(|name| head.headers.last_text(name).is_some())
+    is_loopback
+        && head.via == Via::Direct
+        && !FORWARDED.iter().any(|name| head.headers.last_text(name).is_some())
 }
 
 #[cfg(test)]
@@ -101,6 +103,7 @@ mod tests {
                 host: "abc.execute-api.localhost".into(),
                 headers,
                 peer: Peer::Address(from.parse::<IpAddr>().expect("an address")),
+                via: Via::Direct,
                 port: 80,
                 secure: false,
                 client: None,

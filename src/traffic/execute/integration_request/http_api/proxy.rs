@@ -9,7 +9,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::execute::Backends;
 use crate::execute::endpoint::is_path;
-use crate::execute::headers::{is_of_hop, is_replaced, write_address};
+use crate::execute::headers::{earlier_hops, is_of_hop, is_replaced, write_address};
 use crate::execute::integration_request::values::split_uri;
 use crate::execute::state::{Context, Routed};
 use crate::execute::transform::http_mapping::{Changed, Message};
@@ -128,13 +128,12 @@ fn headers(request: &Head, trace: &str) -> Headers {
 
 /// The addresses in `X-Forwarded-For`, and then what the gateway has seen itself (RFC 7239).
 fn write_forwarded(request: &Head, chain: &mut Vec<u8>) {
-    let earlier = request.headers.all(Known::ForwardedFor).filter_map(FieldValue::text);
-    for address in
-        earlier.flat_map(|list| list.split(',')).filter_map(|text| text.trim().parse().ok())
-    {
-        write_client(address, chain);
-        chain.push(b',');
-    }
+    earlier_hops(request, |hops| {
+        for address in hops.split(',').filter_map(|text| text.trim().parse().ok()) {
+            write_client(address, chain);
+            chain.push(b',');
+        }
+    });
     if let Peer::Address(address) = request.peer {
         write_client(address, chain);
     }
