@@ -50,10 +50,14 @@ backup:
   schedule: ""
   claim: ""
 
-# Networks whose callers reach private APIs, each as --private-network has it. Behind an Ingress, a
-# proxy or a NodePort that is its address, and stands for all callers that it lets pass. By default
-# nobody but the pod itself is in one.
+# Networks whose callers reach private APIs, each as --private-network has it. By default only the
+# pod itself is in one. A proxy that is not in trustedProxies stands for all callers that it forwards.
 privateNetworks: [127.0.0.0/8, "::1/128"]
+
+# Addresses or CIDR blocks of the ingress controller or load balancer, which may report a caller's
+# address: in X-Forwarded-For, or with proxyProtocol in a PROXY protocol header.
+trustedProxies: []
+proxyProtocol: false
 
 # Flags of `turnpike serve` without their dashes, such as max-request-mib: 20.
 settings: {}
@@ -75,6 +79,7 @@ service:
   type: ClusterIP
   port: 80
   tlsPort: 443 # with a tlsSecret
+  externalTrafficPolicy: "" # Local keeps the peer's address; for NodePort and LoadBalancer
   annotations: {}
 
 ingress:

@@ -64,6 +64,12 @@ env:
   - {name: TURNPIKE_ENCRYPTION_KEY_FILE, value: /etc/turnpike/encryption/encryption-key}
   {{- end }}
   - {name: TURNPIKE_PRIVATE_NETWORK, value: {{ join "," .Values.privateNetworks | quote }}}
+  {{- with .Values.trustedProxies }}
+  - {name: TURNPIKE_TRUSTED_PROXIES, value: {{ join "," . | quote }}}
+  {{- end }}
+  {{- if .Values.proxyProtocol }}
+  - {name: TURNPIKE_PROXY_PROTOCOL, value: "true"}
+  {{- end }}
   {{- range $flag, $value := .Values.settings }}
   - name: TURNPIKE_{{ $flag | upper | replace "-" "_" }}
     value: {{ if kindIs "float64" $value }}{{ int64 $value | quote }}{{ else }}{{ toString $value | quote }}{{ end }}

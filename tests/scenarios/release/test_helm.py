@@ -52,7 +52,14 @@ VALUES = {
         "nodeSelector": {"kubernetes.io/arch": "amd64"},
         "tolerations": [{"key": "gateways", "operator": "Exists"}],
         "priorityClassName": "high",
-        "service": {"type": "LoadBalancer", "port": 8000, "annotations": {"example.com/a": "b"}},
+        "service": {
+            "type": "LoadBalancer",
+            "port": 8000,
+            "externalTrafficPolicy": "Local",
+            "annotations": {"example.com/a": "b"},
+        },
+        "trustedProxies": ["10.1.0.0/16", "fd00::1"],
+        "proxyProtocol": True,
         "ingress": {
             "enabled": True,
             "className": "nginx",
@@ -77,6 +84,11 @@ REFUSED = {
     "a flag that the chart gives": ({"settings": {"join": "elsewhere:9400"}}, "join"),
     "a variable that has a setting": ({"env": [{"name": "TURNPIKE_ADMIN_AUTH"}]}, "/env/0/name"),
     "no private network": ({"privateNetworks": []}, "/privateNetworks"),
+    "the PROXY protocol without proxies": ({"proxyProtocol": True}, "/trustedProxies"),
+    "a traffic policy without external traffic": (
+        {"service": {"externalTrafficPolicy": "Local"}},
+        "/service/externalTrafficPolicy",
+    ),
     "an Ingress without hosts": ({"ingress": {"enabled": True}}, "/ingress/hosts"),
     "a route without Gateway": ({"httpRoute": {"enabled": True}}, "/httpRoute/parentRefs"),
     "backups that go nowhere": ({"backup": {"schedule": "0 3 * * *"}}, "/backup/claim"),
@@ -361,6 +373,17 @@ def test_private_apis_are_closed_to_what_stands_before_the_nodes(values, expecte
         (node,) = manifest["spec"]["template"]["spec"]["containers"]
         given = {entry["name"]: entry.get("value") for entry in node["env"]}
         assert given["TURNPIKE_PRIVATE_NETWORK"] == expected
+
+
+def test_all_nodes_trust_the_load_balancer():
+    manifests = render(values=VALUES["everything"])
+    for manifest in of_kind(manifests, "StatefulSet"):
+        (node,) = manifest["spec"]["template"]["spec"]["containers"]
+        given = {entry["name"]: entry.get("value") for entry in node["env"]}
+        assert given["TURNPIKE_TRUSTED_PROXIES"] == "10.1.0.0/16,fd00::1"
+        assert given["TURNPIKE_PROXY_PROTOCOL"] == "true"
+    policies = [it["spec"].get("externalTrafficPolicy") for it in of_kind(manifests, "Service")]
+    assert list(filter(None, policies)) == ["Local"]
 
 
 @pytest.mark.parametrize("why", REFUSED)
