@@ -18,6 +18,7 @@ CA, SAN = "basicConstraints=critical,CA:TRUE", "subjectAltName=DNS:localhost"
 PSS = "-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:digest"
 TLS12 = {"maximum_version": ssl.TLSVersion.TLSv1_2}
 UNKNOWN, WRONG_NAME = "add the certificate's authority", "not valid for name"
+FORMAT = "$context.requestId $context.integration.error"
 OLD = "must support TLS 1.3, or TLS 1.2 with ECDHE"
 
 
@@ -156,7 +157,7 @@ def backend_of(directory, name):
         server.socket = context.wrap_socket(
             server.socket, server_side=True, do_handshake_on_connect=False
         )
-        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+        threading.Thread(target=server.serve_forever, args=(0.1,), daemon=True).start()
         try:
             yield f"{case.host}:{server.server_address[1]}"
         finally:
@@ -181,36 +182,45 @@ def trusting(directory, names):
     return lambda _: {"environment": {name: str(path) for name, path in places.items()}}
 
 
+@contextlib.contextmanager
+def calling(directory, home, trusted, names):
+    """Starts a node in `home` and the backends of some cases. Yields a function that checks one."""
+    with contextlib.ExitStack() as stack:
+        (node,) = stack.enter_context(nodes(home, 1, trusting(home, trusted)))
+        paths = {}
+        for number, name in enumerate(names):
+            address = stack.enter_context(backend_of(directory, name))
+            called = {"type": "http_proxy", "httpMethod": "GET", "uri": f"https://{address}/"}
+            insecure = called | {"tlsConfig": {"insecureSkipVerification": True}}
+            paths[f"/{number}/strict"] = {"GET": (called, {})}
+            paths[f"/{number}/lax"] = {"GET": (insecure, {})}
+        url = serve(node, paths)
+        logged = replace("/accessLogSettings/destinationArn", DESTINATION)
+        logged += replace("/accessLogSettings/format", FORMAT)
+        api = url("").split("/")[-2]
+        node.client().update_stage(restApiId=api, stageName="prod", patchOperations=logged)
+
+        def check(name, **reasons):
+            for mode, reason in reasons.items():
+                answer = fetch(url(f"/{names.index(name)}/{mode}"))
+                (line,) = accesses(node, answer.headers["x-amzn-RequestId"])
+                assert answer.status == (500 if reason else 200), (mode, line)
+                assert not reason or reason in line, mode
+
+        yield check
+
+
 @pytest.fixture(scope="module")
-def node(directory):
-    with nodes(directory, 1, trusting(directory, TRUSTED)) as (node,):
-        yield node
-
-
-def check(node, address, strict, lax):
-    called = {"type": "http_proxy", "httpMethod": "GET", "uri": f"https://{address}/"}
-    insecure = called | {"tlsConfig": {"insecureSkipVerification": True}}
-    url = serve(node, {"/strict": {"GET": (called, {})}, "/lax": {"GET": (insecure, {})}})
-    logged = replace("/accessLogSettings/destinationArn", DESTINATION)
-    logged += replace("/accessLogSettings/format", "$context.requestId $context.integration.error")
-    api = url("").split("/")[-2]
-    node.client().update_stage(restApiId=api, stageName="prod", patchOperations=logged)
-    for path, reason in [("/lax", lax), ("/strict", strict)]:
-        answer = fetch(url(path))
-        (line,) = accesses(node, answer.headers["x-amzn-RequestId"])
-        assert answer.status == (500 if reason else 200), (path, line)
-        assert not reason or reason in line, path
+def check(directory):
+    with calling(directory, directory, TRUSTED, list(CASES)) as check:
+        yield check
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_backend_certificates(node, directory, name):
-    with backend_of(directory, name) as address:
-        check(node, address, CASES[name].strict, CASES[name].lax)
+def test_backend_certificates(check, name):
+    check(name, lax=CASES[name].lax, strict=CASES[name].strict)
 
 
 def test_a_node_starts_without_certificate_authorities(directory, tmp_path):
-    with (
-        nodes(tmp_path, 1, trusting(tmp_path, [])) as (node,),
-        backend_of(directory, "usual") as address,
-    ):
-        check(node, address, UNKNOWN, None)
+    with calling(directory, tmp_path, [], ["usual"]) as check:
+        check("usual", lax=None, strict=UNKNOWN)
