@@ -318,6 +318,12 @@ impl Arguments {
         })
     }
 
+    /// The proxies in front of the listeners.
+    fn proxies(&self) -> Proxies {
+        let trusted = TrustedProxies::new(self.trusted_proxies.clone());
+        Proxies { trusted, use_protocol: self.proxy_protocol }
+    }
+
     /// The listeners with TLS, if there are any, or certificates for some.
     fn tls(&self) -> Option<Tls> {
         let Self { tls_gateway: gateway, tls_admin: admin, tls_metrics: metrics, .. } = *self;
@@ -343,6 +349,7 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
     let functions = arguments.functions();
     let connections = arguments.websocket.limits();
     let config = Config {
+        proxies: arguments.proxies(),
         data: arguments.data,
         node_id: arguments.node_id,
         gateway: arguments.gateway,
@@ -351,10 +358,6 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
         cluster: arguments.cluster,
         edge: arguments.edge,
         tls,
-        proxies: Proxies {
-            trusted: TrustedProxies::new(arguments.trusted_proxies),
-            use_protocol: arguments.proxy_protocol,
-        },
         public_url: arguments.public_url,
         advertise: arguments.advertise,
         start,
