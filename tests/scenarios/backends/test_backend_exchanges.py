@@ -301,6 +301,22 @@ def test_an_upload_continues_after_an_early_200(node, start, kind, field):
             assert (response.status, response.read()) == (200, b"200000")
 
 
+def test_events_are_passed_on_while_the_upload_continues(node, start):
+    def duplex(exchange):
+        exchange.start(200, CHUNKED, EVENTS)
+        exchange.chunk(b":\n\n")
+        exchange.chunk(b"%d" % len(exchange.read()))
+        exchange.chunk(b"")
+
+    (target,) = start(duplex)
+    with calling(proxy(node, target.address)("/a"), "POST", "Content-Length: 200000") as caller:
+        caller.sendall(b"x" * 100_000)
+        with response_on(caller) as response:
+            assert response.read(3) == b":\n\n"
+            caller.sendall(b"x" * 100_000)
+            assert response.read() == b"200000"
+
+
 def test_no_request_is_lost_on_a_connection_that_the_backend_is_closing(node, start):
     def closing_after_two_seconds(*fields):
         def behaviour(exchange):
@@ -365,6 +381,19 @@ def test_a_caller_who_leaves_cancels_the_call(node, start, kind, way):
     assert_cancelled(node, url, target)
 
 
+def test_a_caller_who_leaves_while_a_long_response_is_buffered_cancels_the_call(node, start):
+    def stalling(exchange):
+        exchange.start(200, CHUNKED)
+        exchange.chunk(b"x" * 100_000)
+        hanging(exchange)
+
+    (target,) = start(stalling)
+    url = logged(node, target.address, "REST")
+    with calling(url):
+        eventually(lambda: target.requests)
+    assert_cancelled(node, url, target)
+
+
 @pytest.mark.parametrize(("kind", "way"), [("REST", "close"), ("HTTP", "reset")])
 def test_an_http2_caller_who_leaves_cancels_the_call(node, certificate, start, kind, way):
     (target,) = start(hanging)
@@ -397,8 +426,22 @@ def test_a_caller_who_leaves_a_quiet_stream_ends_it(node, start, kind):
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_caller_who_only_half_closes_gets_the_response(node, start, kind):
-    (target,) = start(lambda exchange: (time.sleep(1), ok(exchange)))
+    (target,) = start(lambda exchange: (time.sleep(1.6), ok(exchange)))
     with calling(proxy(node, target.address, kind)("/a")) as caller:
         caller.shutdown(socket.SHUT_WR)
         with response_on(caller) as response:
             assert (response.status, response.read().decode()) == (200, target.host)
+
+
+def test_a_caller_who_half_closes_during_a_long_response_gets_all_of_it(node, start):
+    def pausing(exchange):
+        exchange.start(200, "Content-Length: 200000", body=b"x" * 100_000)
+        exchange.server.released.wait(PATIENCE)
+        time.sleep(1.6)
+        exchange.wfile.write(b"x" * 100_000)
+
+    (target,) = start(pausing)
+    with calling(proxy(node, target.address)("/a")) as caller, response_on(caller) as response:
+        caller.shutdown(socket.SHUT_WR)
+        target.released.set()
+        assert len(response.read()) == 200_000

@@ -151,6 +151,12 @@ def test_the_hosts_file_search_domains_and_name_servers_of_the_system_are_used(t
         url = lambda name: proxy(node, f"{name}:{first.port}")("/a")
         for name in "orders", "orders.shop", "orders.shop.svc.test.":
             wait_until_served_by(url(name), third)
+        # Neither the silent server nor a failing search domain keeps a name at its old address.
+        dns.records |= {"moving.shop.svc.test": SERVFAIL, "moving.svc.test": [first.host]}
+        moving = url("moving")
+        wait_until_served_by(moving, first)
+        dns.records["moving.svc.test"] = [second.host]
+        wait_until_served_by(moving, second)
         listed = url("listed")
         assert set(served_by(listed, 6)) == hosts(first, second)
         (tmp_path / "hosts").write_text(f"{third.host} listed\n")
@@ -245,13 +251,22 @@ def test_at_most_half_of_a_pool_is_ejected(node, dns, start, size, ejected):
     assert served_by(url, 4) == {500: 4} and arrivals(targets) == before + 4
 
 
-def test_an_ejected_target_is_used_when_the_others_refuse_connections(node, dns, start):
+@pytest.mark.parametrize("fault", ["refusing", "dropping"])
+def test_an_ejected_target_is_used_when_the_others_fail(node, dns, start, fault):
     recovered, other = start(failing, ok)
     url = proxy(node, named(dns, [recovered, other]))("/a")
     fail_five_times(url)
     recovered.behaviour = ok
-    other.stop()
+    other.behaviour = dropping
+    if fault == "refusing":
+        other.stop()
     assert served_by(url, 20) == {recovered.host: 20}
+
+
+def test_a_request_that_has_tried_all_targets_reports_a_network_error(node, dns, start):
+    refusing, other = start(ok, dropping)
+    refusing.stop()
+    assert served_by(proxy(node, named(dns, [refusing, other]))("/a"), 4) == {504: 4}
 
 
 @pytest.mark.parametrize("kind", KINDS)
