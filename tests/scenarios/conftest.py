@@ -49,6 +49,7 @@ LONGEST = (
     "test_slow_links",
     "test_console",
     "test_terraform_functions",
+    "test_terraform_pools",
     "test_clocks",
     "test_terraform_websocket",
     "test_terraform_http",

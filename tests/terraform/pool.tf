@@ -9,13 +9,13 @@ locals {
   port = tonumber(split(":", var.backend)[1])
 }
 
+# It stays unchanged: the provider would sleep for 30 seconds after any update.
 resource "aws_lb" "shop" {
   name            = "shop"
   internal        = true
-  subnets         = var.changed ? ["subnet-1", "subnet-3"] : ["subnet-1", "subnet-2"]
-  security_groups = var.changed ? ["sg-2"] : ["sg-1"]
-  idle_timeout    = var.changed ? 30 : 60
-  tags            = var.changed ? { team = "blue" } : { draft = "yes" }
+  subnets         = ["subnet-1", "subnet-2"]
+  security_groups = ["sg-1"]
+  idle_timeout    = 30
 }
 
 resource "aws_lb_target_group" "shop" {
@@ -27,6 +27,7 @@ resource "aws_lb_target_group" "shop" {
   deregistration_delay          = var.changed ? 0 : 10
   slow_start                    = var.changed ? 0 : 30
   load_balancing_algorithm_type = var.changed ? "least_outstanding_requests" : "round_robin"
+  tags                          = var.changed ? { team = "blue" } : { draft = "yes" }
   health_check {
     path     = var.changed ? "/up" : "/"
     matcher  = "200-299"

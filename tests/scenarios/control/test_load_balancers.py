@@ -8,7 +8,7 @@ import types
 import botocore.exceptions
 import pytest
 
-from conftest import build, nodes, plain, refused
+from conftest import build, eventually, fetch, nodes, plain, refused
 from identities import statement, user
 
 PREFIX = "arn:aws:elasticloadbalancing:us-east-1:000000000000:"
@@ -321,6 +321,42 @@ def test_a_target_drains_until_its_delay_has_passed(elb, pool):
     assert health(elb, pool.group) == {}
     assert health(elb, pool.group, **target) == {"localhost": "unused"}
     elb.get_waiter("target_deregistered").wait(**group, **target)
+
+
+def test_health_comes_from_the_checks_of_the_node(elb, pool):
+    group, targets = {"TargetGroupArn": pool.group}, {"Targets": [{"Id": "127.0.0.1"}]}
+    elb.modify_target_group(**group, HealthCheckIntervalSeconds=2, HealthCheckTimeoutSeconds=2)
+    elb.register_targets(**group, **targets)
+    elb.get_waiter("target_in_service").wait(**group, WaiterConfig={"Delay": 1, "MaxAttempts": 60})
+    elb.modify_target_group(**group, HealthCheckPath="/teapot")
+    described = lambda: elb.describe_target_health(**group)["TargetHealthDescriptions"][0]
+    eventually(lambda: described()["TargetHealth"].get("Reason") == "Target.ResponseCodeMismatch")
+    elb.delete_listener(ListenerArn=pool.listener)
+    assert health(elb, pool.group) == {"127.0.0.1": "unused"}
+
+
+def test_a_change_is_live_on_all_nodes_when_the_call_returns(three, port):
+    elb = three[0].client("elbv2")
+    pool = create_pool(elb, port)
+    http = {"type": "HTTP_PROXY", "integrationHttpMethod": "GET", "uri": f"http://{pool.host}/"}
+    api, _ = build(three[0].client(), None, integration=http)
+    three[0].client().create_deployment(restApiId=api, stageName="prod")
+    for status in (201, 202, 203):
+        elb.modify_listener(ListenerArn=pool.listener, DefaultActions=fixed(str(status)))
+        assert [fetch(node.url(api, "prod", "/pets")).status for node in three] == [status] * 3
+    three[0].client().delete_rest_api(restApiId=api)
+    elb.delete_load_balancer(LoadBalancerArn=pool.balancer)
+    elb.delete_target_group(TargetGroupArn=pool.group)
+
+
+def test_network_settings_are_reported_back(elb, pool):
+    balancer = {"LoadBalancerArn": pool.balancer}
+    elb.set_subnets(**balancer, Subnets=["subnet-1"])
+    elb.set_security_groups(**balancer, SecurityGroups=["sg-1"])
+    elb.set_ip_address_type(**balancer, IpAddressType="dualstack")
+    [shown] = elb.describe_load_balancers(Names=[pool.name])["LoadBalancers"]
+    assert [zone["SubnetId"] for zone in shown["AvailabilityZones"]] == ["subnet-1"]
+    assert (shown["SecurityGroups"], shown["IpAddressType"]) == (["sg-1"], "dualstack")
 
 
 def test_a_listener_keeps_certificates_while_it_has_tls(elb, pool):

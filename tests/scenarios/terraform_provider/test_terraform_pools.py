@@ -1,7 +1,8 @@
-"""Terraform's resources for load balancers: they apply, plan empty, change in place, and destroy."""
+"""Load balancers in Terraform: they apply, plan empty, change in place, and destroy."""
 
 import re
 
+from conftest import eventually, fetch
 from terraform import configurations
 
 
@@ -10,10 +11,13 @@ def test_a_pool_applies_plans_empty_changes_in_place_and_destroys(tmp_path, thre
     pool.apply()
     outputs = pool.outputs()
     assert outputs["read"] == ["shop.elb.turnpike.internal", "10", "HTTPS", "5"]
+    status = lambda path: fetch(three[1].url(outputs["api"], "live", path)).status
+    eventually(lambda: (status("/open"), status("/closed")) == (200, 403))
     pool.plans_nothing()
     changed = ("-var", "changed=true")
     replaced = re.findall(r"# (\S+) must be replaced", pool.apply(*changed))
     assert replaced == ["aws_lb_target_group_attachment.shop"]
+    eventually(lambda: (status("/open"), status("/closed")) == (200, 410))
     pool.plans_nothing(*changed)
     pool.destroy(*changed)
     elb = three[2].client("elbv2")
