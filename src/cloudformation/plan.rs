@@ -97,11 +97,7 @@ impl Wanted {
         let kind = text(&declared["Type"]).to_owned();
         let shape = Shape::parse(resource_type(&kind)?.properties).ok_or_else(Error::internal)?;
         let (properties, secrets) = scope.properties(&declared["Properties"])?;
-        let mut properties = shape.conform(&properties, "#").map_err(|why| {
-            Error::validation(format!(
-                "Properties validation failed for resource {name} with message: {why}"
-            ))
-        })?;
+        let mut properties = shape.conform_resource(&properties, name)?;
         shape.add_tags(&mut properties, &definition.tags);
         let mut policies = json!({"Metadata": declared["Metadata"], "CreationPolicy": scope.value(&declared["CreationPolicy"])?});
         for policy in ["DeletionPolicy", "UpdateReplacePolicy"] {
@@ -163,7 +159,9 @@ impl Wanted {
 
     /// What others can know of it beforehand. `kept` is what it is now, unless it is made anew.
     fn target(&self, attributes: &str, kept: Option<&Instance>) -> Target {
-        if let (Some(kept), "*") = (kept.filter(|kept| !self.differs_from(kept)), attributes) {
+        if let Some(kept) =
+            kept.filter(|kept| attributes.ends_with('*') && !self.differs_from(kept))
+        {
             return kept.target();
         }
         let attribute = |name: &str| {

@@ -32,13 +32,38 @@ impl<'a> Phase<'a> {
             });
             // A step that has begun is finished in any case: otherwise nobody knows what it has made.
             if resource.step.is_some() || self.goes_on_with(name)? {
+                self.refresh(&scope, graph[name].iter()).await?;
                 Box::pin(self.converge(&scope, &graph, &mut resource)).await?;
             }
             resource.current.iter().for_each(|current| scope.add(name, current.target()));
             Ok(())
         })
         .await?;
+        self.refresh(&scope, graph.keys()).await?;
         self.conclude(&scope)
+    }
+
+    /// Updates those attributes of finished resources that other resources change. An attribute
+    /// that cannot be read keeps its value.
+    async fn refresh(
+        &self,
+        scope: &Scope<'_>,
+        names: impl Iterator<Item = &String>,
+    ) -> Result<(), Error> {
+        for name in names {
+            let refreshes = |it: &&Resource| resource_type(&it.kind).is_ok_and(|it| it.refreshes);
+            let found = self.resources.borrow().get(name).filter(refreshes).cloned();
+            let Some(mut resource) = found else { continue };
+            let Some(current) = resource.current.take() else { continue };
+            let step = Step::new(self.context, &resource, current.clone());
+            self.reason((resource_type(&resource.kind)?.refresh)(&step).await)?;
+            let next = step.instance();
+            if next != current {
+                scope.add(name, next.target());
+                self.save(&Resource { current: Some(next), ..resource }, Edit::new()).await?;
+            }
+        }
+        Ok(())
     }
 
     fn is_rollback(&self) -> bool {

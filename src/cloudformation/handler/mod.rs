@@ -20,7 +20,10 @@ pub(crate) trait Handler: 'static {
     /// In the notation of [`Shape`].
     const PROPERTIES: &str;
     /// What `Fn::GetAtt` can ask for, separated by blanks; `*` if only the resource itself knows.
+    /// A `*` after some names allows any others.
     const ATTRIBUTES: &str = "";
+    /// Whether other resources change its attributes, so that [`Handler::refresh`] must be called.
+    const REFRESHES: bool = false;
 
     /// Refuses a resource before anything is made. Properties may be [`crate::template::UNKNOWN`].
     fn check(_: &Stacks, _: &Declared<'_>) -> Result<(), Error> {
@@ -45,6 +48,11 @@ pub(crate) trait Handler: 'static {
     async fn read(_: &Step<'_>) -> Result<Option<Value>, Error> {
         Ok(None)
     }
+
+    /// Reads the attributes that other resources change, before the template uses them.
+    async fn refresh(_: &Step<'_>) -> Result<(), Error> {
+        Ok(())
+    }
 }
 
 /// A resource of a template.
@@ -68,6 +76,8 @@ pub(crate) struct ResourceType {
     pub(crate) update: for<'a> fn(&'a Step<'a>, &'a Value) -> Work<'a, ()>,
     pub(crate) delete: for<'a> fn(&'a Step<'a>) -> Work<'a, ()>,
     pub(crate) read: for<'a> fn(&'a Step<'a>) -> Work<'a, Option<Value>>,
+    pub(crate) refreshes: bool,
+    pub(crate) refresh: for<'a> fn(&'a Step<'a>) -> Work<'a, ()>,
 }
 
 /// The row of a handler.
@@ -81,5 +91,7 @@ pub(crate) const fn row<H: Handler>() -> ResourceType {
         update: |step, old| Box::pin(H::update(step, old)),
         delete: |step| Box::pin(H::delete(step)),
         read: |step| Box::pin(H::read(step)),
+        refreshes: H::REFRESHES,
+        refresh: |step| Box::pin(H::refresh(step)),
     }
 }

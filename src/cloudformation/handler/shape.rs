@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::template::{UNKNOWN, members, scalar};
+use turnpike_control::wire::Error;
 use turnpike_model::rest::Strings;
 use turnpike_model::work;
 
@@ -100,6 +101,15 @@ impl Shape {
     /// Whether a change of this property replaces the resource.
     pub(crate) fn replaces(&self, property: &str) -> bool {
         self.member(property).is_some_and(|member| member.replaces)
+    }
+
+    /// The properties of the resource with this logical ID, with the types of this shape.
+    pub(crate) fn conform_resource(&self, properties: &Value, name: &str) -> Result<Value, Error> {
+        self.conform(properties, "#").map_err(|why| {
+            Error::validation(format!(
+                "Properties validation failed for resource {name} with message: {why}"
+            ))
+        })
     }
 
     /// The value with the types of this shape, or what is wrong at `path` or below.

@@ -26,7 +26,7 @@ from botocore.exceptions import ClientError
 from acme_server import AcmeServer
 from cloud_control import CloudControl
 from conftest import Node, free_port, nodes
-from stacks import Stack, client_of, failing, ref, resource
+from stacks import Stack, client_of, failing, pool, ref, resource
 
 CASES = sorted((pathlib.Path(__file__).parents[2] / "stacks" / "services").glob("*.yaml"))
 ROLE = "arn:aws:iam::000000000000:role/any"
@@ -161,6 +161,8 @@ NAMED = [
     resource("SNS::Topic", TopicName="taken"),
     resource("S3::Bucket", BucketName="taken"),
     resource("Kinesis::Stream", Name="taken"),
+    resource("ElasticLoadBalancingV2::LoadBalancer", Name="taken"),
+    resource("ElasticLoadBalancingV2::TargetGroup", Name="taken", Protocol="HTTP", Port=80),
 ]
 
 
@@ -284,6 +286,23 @@ def test_a_request_whose_answer_is_lost_makes_one_resource(node: Node, cloud: Cl
     cloud.loses_answer = True
     Stack(node).create(template(It=resource("Kinesis::Stream", Name="once"))).delete()
     assert not cloud.loses_answer and "once" not in cloud.resources
+
+
+def test_a_pool_that_names_a_network_stays_outside(node: Node, cloud: CloudControl) -> None:
+    def version(**balancer: Any) -> dict:
+        made = pool(balancer, {"VpcId": "vpc-1", "Port": "80"})
+        for name, it in made.items():
+            it["Properties"]["Name"] = f"outside-{name}"
+        return template(**made) | {"Outputs": {"Any": {"Value": ref("Group.VpcId")}}}
+
+    outside = lambda: {name: it for name, it in cloud.resources.items() if "outside-" in name}
+    stack = Stack(node).create(version(Subnets=["subnet-1"]))
+    assert len(outside()) == 4 and outside()["outside-Group"]["Port"] == "80"
+    stack.update(version(IpAddressType="dualstack"))
+    assert outside()["outside-Balancer"]["IpAddressType"] == "dualstack"
+    assert stack.drifts() == {} and stack.outputs() == {"Any": "vpc-1"}
+    stack.delete()
+    assert not outside()
 
 
 REFUSED = [

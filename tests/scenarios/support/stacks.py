@@ -62,6 +62,32 @@ def mock_api(paths: int, word: str = "one") -> dict:
     return {"Resources": made}
 
 
+def pool(balancer: dict, group: dict) -> dict:
+    """A load balancer and a target group with these properties, a listener and a rule."""
+    part = lambda kind, **more: resource(f"ElasticLoadBalancingV2::{kind}", **more)
+    forward = [{"Type": "forward", "TargetGroupArn": ref("Group")}]
+    return {
+        "Balancer": part("LoadBalancer", **balancer),
+        "Group": part(
+            "TargetGroup", **{"Protocol": "HTTP", "Port": 80, "TargetType": "ip"} | group
+        ),
+        "Listener": part(
+            "Listener",
+            LoadBalancerArn=ref("Balancer"),
+            Protocol="HTTP",
+            Port=80,
+            DefaultActions=forward,
+        ),
+        "Rule": part(
+            "ListenerRule",
+            ListenerArn=ref("Listener"),
+            Priority=1,
+            Conditions=[{"Field": "path-pattern", "Values": ["/v2/*"]}],
+            Actions=forward,
+        ),
+    }
+
+
 def upload(node: Node, content: dict | bytes) -> str:
     """Puts a template into a new bucket; gives the URL that it would have at AWS."""
     s3, bucket = client_of(node, "s3"), uuid.uuid4().hex

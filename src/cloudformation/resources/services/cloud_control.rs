@@ -46,6 +46,16 @@ pub(crate) fn is_of_no_service(kind: &str) -> bool {
             || NAMESPACES.split_whitespace().all(|it| it != namespace(kind)))
 }
 
+/// Returns `true` if the node's settings name an endpoint for Cloud Control.
+pub(super) fn is_configured(stacks: &Stacks) -> bool {
+    CLOUD_CONTROL.endpoint(stacks).is_ok()
+}
+
+/// Returns `true` if Cloud Control has created the step's resource.
+pub(super) fn manages(step: &Step<'_>) -> bool {
+    !step.attribute(IDENTIFIER).is_null()
+}
+
 pub(crate) struct Any;
 
 impl Handler for Any {

@@ -8,6 +8,7 @@ mod cloud_control;
 mod cloudwatch;
 mod dynamodb;
 mod ecr;
+mod elbv2;
 mod iam;
 mod lambda;
 mod logs;
@@ -27,6 +28,10 @@ pub(super) const TYPES: &[ResourceType] = &[
     cloudwatch::COMPOSITE_ALARM,
     row::<dynamodb::Table>(),
     row::<ecr::Repository>(),
+    elbv2::LISTENER,
+    elbv2::LISTENER_RULE,
+    elbv2::LOAD_BALANCER,
+    elbv2::TARGET_GROUP,
     row::<iam::access_key::AccessKey>(),
     row::<iam::group::Group>(),
     row::<iam::holder_policy::HolderPolicy>(),

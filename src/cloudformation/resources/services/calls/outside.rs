@@ -45,7 +45,8 @@ impl Service {
         self.endpoint(stacks).map(drop).map_err(|why| refusal(declared, &why))
     }
 
-    fn endpoint(&self, stacks: &Stacks) -> Result<Arc<Endpoint>, String> {
+    /// The endpoint that the settings name, or why there is none.
+    pub(crate) fn endpoint(&self, stacks: &Stacks) -> Result<Arc<Endpoint>, String> {
         let found = stacks.control.aws.endpoint(self.name, &stacks.control.settings.region);
         found.ok().filter(|endpoint| !endpoint.is_aws).ok_or_else(|| {
             format!("its service is outside the cluster. Set {} on every node to the URL of that service at AWS, or of an emulator", self.setting)

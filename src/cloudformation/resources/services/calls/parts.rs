@@ -65,7 +65,7 @@ async fn remove(step: &Step<'_>, unset: Operation) -> Result<(), Error> {
     match if_found(unset.change(step).await) {
         // What has an invalid name was never set, and must not stop the rollback.
         Err(Error::Told {
-            code: "ValidationException" | "ValidationError" | "InvalidInput",
+            code: "ValidationException" | "ValidationError" | "InvalidInput" | "InvalidTarget",
             ..
         }) => Ok(()),
         result => result.map(drop),

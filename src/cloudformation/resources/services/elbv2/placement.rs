@@ -1,0 +1,80 @@
+//! Decides whether a resource is in the cluster, or outside it and managed by Cloud Control.
+//!
+//! The decision is made at creation and never changes. A resource is created outside only if the
+//! node has an endpoint for Cloud Control and the resource [can exist there](Local::fits_outside).
+
+use std::marker::PhantomData;
+
+use serde_json::Value;
+
+use super::super::cloud_control::{self, Any};
+use super::super::properties::refuse;
+use crate::Stacks;
+use crate::handler::{Declared, Handler, Shape, Step};
+use turnpike_control::wire::Error;
+
+/// The handler of a type's resources in the cluster. Its `PROPERTIES` are only validated: handlers
+/// get the values without conversions, and must accept `"80"` for `80`.
+pub(crate) trait Local: Handler {
+    /// The properties in either place: those that replace a resource, and any others. They have no
+    /// types, because a conversion would look like a change of an existing resource outside.
+    const ANY_PROPERTIES: &str;
+    /// The properties that the cluster rejects, in the notation of [`refuse`].
+    const UNSUPPORTED: &str = "";
+
+    /// Returns `true` if the resource names a network, or has a parent outside the cluster.
+    fn fits_outside(step: &Step<'_>) -> Result<bool, Error>;
+}
+
+/// The handler of a type's resources in either place.
+pub(crate) struct Placed<H>(PhantomData<H>);
+
+impl<H: Local> Handler for Placed<H> {
+    const NAME: &str = H::NAME;
+    const PROPERTIES: &str = H::ANY_PROPERTIES;
+    const ATTRIBUTES: &str = H::ATTRIBUTES;
+
+    fn check(stacks: &Stacks, declared: &Declared<'_>) -> Result<(), Error> {
+        if cloud_control::is_configured(stacks) { Ok(()) } else { validate::<H>(declared) }
+    }
+
+    async fn create(step: &Step<'_>) -> Result<(), Error> {
+        if cloud_control::is_configured(step.context.stacks) && H::fits_outside(step)? {
+            return Any::create(step).await;
+        }
+        validate::<H>(&declared(step))?;
+        H::create(step).await
+    }
+
+    async fn update(step: &Step<'_>, old: &Value) -> Result<(), Error> {
+        if cloud_control::manages(step) {
+            return Any::update(step, old).await;
+        }
+        validate::<H>(&declared(step))?;
+        H::update(step, old).await
+    }
+
+    async fn delete(step: &Step<'_>) -> Result<(), Error> {
+        if cloud_control::manages(step) { Any::delete(step).await } else { H::delete(step).await }
+    }
+
+    async fn read(step: &Step<'_>) -> Result<Option<Value>, Error> {
+        if cloud_control::manages(step) { Any::read(step).await } else { H::read(step).await }
+    }
+
+    const REFRESHES: bool = H::REFRESHES;
+
+    async fn refresh(step: &Step<'_>) -> Result<(), Error> {
+        if cloud_control::manages(step) { Ok(()) } else { H::refresh(step).await }
+    }
+}
+
+fn declared<'a>(step: &'a Step<'_>) -> Declared<'a> {
+    Declared { name: &step.name, kind: &step.kind, properties: &step.properties }
+}
+
+fn validate<H: Local>(declared: &Declared<'_>) -> Result<(), Error> {
+    let shape = Shape::parse(H::PROPERTIES).ok_or_else(Error::internal)?;
+    shape.conform_resource(declared.properties, declared.name)?;
+    refuse(declared, H::UNSUPPORTED)
+}
