@@ -7,6 +7,7 @@ mod admin;
 mod alarms;
 mod audit;
 mod backend_metrics;
+mod backends;
 mod backups;
 mod clocks;
 mod config;
@@ -358,6 +359,7 @@ impl DataPlane {
             config.destinations.clone(),
         );
         let balancers = balancers(config, catalog, clock, &tls);
+        backends::serve(cluster, &balancers);
         let listeners: Vec<Box<dyn ChangeListener>> = vec![
             Box::new(balancers.clone()),
             Box::new(plans.clone()),

@@ -11,6 +11,7 @@ use futures_util::{StreamExt, stream};
 
 use crate::node::feeds::Messages;
 use crate::node::shared::Shared;
+use turnpike_control::access::Need;
 use turnpike_control::bodies::Expected;
 use turnpike_control::wire::{Answer, Call, Error};
 use turnpike_control::{Audited, Control, listener, request_id};
@@ -29,6 +30,8 @@ pub(super) enum Permission {
     Read(&'static str),
     /// Recorded in the audit trail.
     Audited(&'static str),
+    /// An action of an AWS service on the resource `*` instead. Not recorded in the audit trail.
+    Service(&'static str),
     /// None: the handler only calls operations that authorize the caller themselves.
     Delegated,
 }
@@ -37,11 +40,14 @@ impl Permission {
     pub(super) fn action(self) -> Option<&'static str> {
         match self {
             Self::Status(action) | Self::Read(action) | Self::Audited(action) => Some(action),
-            Self::Delegated => None,
+            Self::Service(_) | Self::Delegated => None,
         }
     }
 
     fn check(self, control: &Control, caller: &Caller, call: &Call) -> Result<(), Error> {
+        if let Self::Service(action) = self {
+            return Need::new(action, "*").check(caller);
+        }
         self.action().map_or(Ok(()), |it| control.authorize_own(caller, it, &resource(call)))
     }
 }
@@ -141,7 +147,10 @@ pub(super) async fn serve(
     };
     let audited = match permission {
         Permission::Audited(action) => Some(Audited::own(action, &call.method, resource(&call))),
-        Permission::Status(_) | Permission::Read(_) | Permission::Delegated => None,
+        Permission::Status(_)
+        | Permission::Read(_)
+        | Permission::Service(_)
+        | Permission::Delegated => None,
     };
     let response = control.audited((&call, id), audited, work).await;
     response.unwrap_or_else(|error| listener::respond(error.answer().of_request(id)))

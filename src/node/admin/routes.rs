@@ -7,11 +7,13 @@ use serde_json::json;
 
 use super::guard::Context;
 use super::guard::Handler::{self, Buffered, Download, Feed, Live, Upload};
-use super::guard::Permission::{self, Audited, Delegated, Read, Status};
+use super::guard::Permission::{self, Audited, Delegated, Read, Service, Status};
 use super::{logs, members, rollouts, templates};
 use crate::node::service::Order;
 use crate::node::shared::Shared;
-use crate::node::{activity, audit, backups, clocks, functions, health, request_traces, stacks};
+use crate::node::{
+    activity, audit, backends, backups, clocks, functions, health, request_traces, stacks,
+};
 use Method::{Any, Delete, Get, Post, Put};
 use Route::{Public, Signed};
 use turnpike_control::wire::{Answer, Error};
@@ -113,6 +115,11 @@ pub(super) const ROUTES: &[Route] = &[
 
     Signed(Get, "/_turnpike/activity", Status("GetActivity"),
         Live(|it| Box::pin(async { Ok(activity::answer(&it.shared.control.metrics).await) }))),
+    Signed(Get, "/_turnpike/backends", Service("elasticloadbalancing:DescribeTargetHealth"),
+        Buffered(|it| Box::pin(async {
+            let Shared { cluster, reach, .. } = it.shared.get_ref();
+            Ok(backends::health(cluster, &reach.balancers, it.call.parameter("group")).await)
+        }))),
     // Each search needs `logs:FilterLogEvents` on its group.
     Signed(Get, "/_turnpike/logs", Delegated, Feed(logs::feed)),
     Signed(Get, "/_turnpike/digests/{bucket}", Read("GetDigests"),
