@@ -5,6 +5,7 @@ mod audit;
 mod authority;
 mod aws_callers;
 mod backend_flags;
+mod backends;
 mod backup;
 mod canary;
 mod canary_view;
@@ -88,6 +89,7 @@ enum Sub {
     Rollback(deployments::Rollback),
     Template(template::Arguments),
     Connections(connections::Arguments),
+    Backends(backends::Arguments),
     Functions(functions::Arguments),
     /// Supervise one process of a function: for nodes, not for people.
     #[command(hide = true)]
@@ -164,6 +166,7 @@ fn carry_out(
         Sub::Rollback(arguments) => block_on(deployments::roll_back(arguments)),
         Sub::Template(arguments) => template::run(&arguments),
         Sub::Connections(arguments) => block_on(connections::run(arguments)),
+        Sub::Backends(arguments) => block_on(arguments.run()),
         Sub::Functions(arguments) => block_on(functions::run(&arguments)),
         Sub::FunctionProcess(arguments) => return Ok(function_process::run(arguments)),
         Sub::Top(arguments) => top::run(&arguments),

@@ -38,7 +38,7 @@ pub(super) struct Refused {
 impl Refused {
     /// Whether the [operation](Remote::operation) names something that does not exist.
     pub(super) fn is_not_found(&self) -> bool {
-        self.kind == "ResourceNotFoundException"
+        self.kind == "ResourceNotFoundException" || self.kind.ends_with("NotFound")
     }
 }
 
@@ -109,7 +109,17 @@ impl Remote {
         action: &str,
         parameters: &[(&str, &str)],
     ) -> anyhow::Result<Value> {
-        let request = query::request(action, "2010-05-08", &parameters.iter().copied().collect());
+        self.query(action, "2010-05-08", &parameters.iter().copied().collect()).await
+    }
+
+    /// Calls an operation in AWS's query protocol and returns its result.
+    pub(super) async fn query(
+        &self,
+        action: &str,
+        version: &str,
+        input: &Value,
+    ) -> anyhow::Result<Value> {
+        let request = query::request(action, version, input);
         let response = self.exchange(request.header("accept", "application/json"), Some(action));
         Ok(query::result(&read(response.await?).await?).cloned().unwrap_or_default())
     }

@@ -1,0 +1,200 @@
+//! `turnpike backends add`: creates the missing parts of a pool, and registers targets.
+
+use anyhow::{bail, ensure};
+use clap::{Args, ValueEnum, value_parser};
+use serde_json::{Value, json};
+
+use super::api::{Api, Outcome, items, text};
+use super::target::{Target, addresses};
+use crate::cli::output;
+use turnpike_model::balancer::attribute;
+use turnpike_model::json::{members, without_nulls};
+
+/// The interval of a new pool's health checks, in seconds.
+const INTERVAL: u32 = 5;
+/// The timeout of a health check, in seconds, unless the interval is shorter.
+const TIMEOUT: u32 = 5;
+/// The consecutive checks that change a target's state.
+const THRESHOLD: u32 = 2;
+/// The statuses of a successful HTTP check.
+const SUCCESS: &str = "200-399";
+
+/// The settings of a pool.
+#[derive(Args)]
+pub(super) struct Options {
+    /// Check targets with a GET of this path, which must return a status from 200 to 399 [default:
+    /// only open a connection].
+    #[arg(long, value_name = "PATH")]
+    health_path: Option<String>,
+    /// The time between health checks [default: 5].
+    #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u32).range(1..=300))]
+    health_interval: Option<u32>,
+    /// How a node selects a target [default: round-robin].
+    #[arg(long, value_enum)]
+    algorithm: Option<Algorithm>,
+    /// The time in which a new target's share of requests grows to its full size: 30 to 900, or 0
+    /// for none [default: 0].
+    #[arg(long, value_name = "SECONDS")]
+    slow_start: Option<u32>,
+    /// The time for which a drained or removed target may finish its requests [default: 300].
+    #[arg(long, value_name = "SECONDS")]
+    drain_seconds: Option<u32>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Algorithm {
+    /// Each target in turn
+    #[value(alias = "round_robin")]
+    RoundRobin,
+    /// A target with few requests in flight
+    #[value(alias = "least_outstanding_requests")]
+    LeastOutstandingRequests,
+    /// A random target
+    #[value(alias = "weighted_random")]
+    WeightedRandom,
+}
+
+impl Options {
+    /// The members of `ModifyTargetGroup` that change the group's health check.
+    fn health_check(&self, group: &Value) -> Value {
+        let is_new = self.health_path.is_some() && group["HealthCheckProtocol"] == "TCP";
+        let protocol = if is_secure(group) { "HTTPS" } else { "HTTP" };
+        without_nulls(json!({
+            "HealthCheckPath": self.health_path,
+            "HealthCheckProtocol": is_new.then_some(protocol),
+            "Matcher": is_new.then(|| json!({"HttpCode": SUCCESS})),
+            "HealthCheckIntervalSeconds": self.health_interval,
+            "HealthCheckTimeoutSeconds": self.health_interval.map(|it| it.min(TIMEOUT)),
+        }))
+    }
+
+    fn attributes(&self) -> Vec<Value> {
+        let algorithm = self.algorithm.and_then(|it| it.to_possible_value());
+        let all = [
+            (attribute::ALGORITHM, algorithm.map(|it| it.get_name().replace('-', "_"))),
+            (attribute::SLOW_START, self.slow_start.map(|it| it.to_string())),
+            (attribute::DEREGISTRATION_DELAY, self.drain_seconds.map(|it| it.to_string())),
+        ];
+        all.into_iter()
+            .filter_map(|(key, value)| Some(json!({"Key": key, "Value": value?})))
+            .collect()
+    }
+}
+
+/// Each step checks what exists, so running the command again completes an interrupted run.
+pub(super) async fn run(api: &Api, name: &str, targets: &[Target], options: &Options) -> Outcome {
+    let existing = api.named("TargetGroups", name).await?;
+    let protocol = protocol(name, existing.as_ref(), targets)?;
+    let is_attached =
+        existing.as_ref().is_some_and(|it| !items(&it["LoadBalancerArns"]).is_empty());
+    let balancer = if is_attached { None } else { unused_balancer(api, name).await? };
+    let is_new = existing.is_none();
+    let group = match existing {
+        Some(group) => group,
+        None => create_group(api, name, protocol).await?,
+    };
+    let completed = async {
+        configure(api, &group, targets, options).await?;
+        if is_attached { Ok(()) } else { attach(api, name, &group, balancer).await }
+    };
+    if let Err(error) = completed.await {
+        if is_new {
+            // A rejected option or target must not leave an empty pool. If the deletion fails too,
+            // the next run reuses the group.
+            let input = json!({"TargetGroupArn": group["TargetGroupArn"]});
+            let _ = api.call("DeleteTargetGroup", input).await;
+        }
+        return Err(error);
+    }
+    let mut summary = api.summary(&api.pool(name).await?).await?;
+    summary["added"] = addresses(targets).into();
+    let mut lines = vec![format!("added {} to pool {name}", addresses(targets).join(", "))];
+    if let (Some(url), Some(arn)) = (summary["url"].as_str(), summary["listenerArn"].as_str()) {
+        lines.extend([format!("Integration URI: {url}"), format!("Listener ARN:    {arn}")]);
+    }
+    Ok((summary, output::lines(lines)))
+}
+
+fn is_secure(group: &Value) -> bool {
+    matches!(text(&group["Protocol"]), "HTTPS" | "TLS")
+}
+
+/// The protocol that the pool and all targets with a scheme agree on.
+fn protocol(name: &str, group: Option<&Value>, targets: &[Target]) -> anyhow::Result<&'static str> {
+    let current = group.map(|group| if is_secure(group) { "HTTPS" } else { "HTTP" });
+    let protocol = current.or_else(|| targets.iter().find_map(|it| it.protocol)).unwrap_or("HTTP");
+    match targets.iter().find(|target| target.protocol.is_some_and(|it| it != protocol)) {
+        Some(other) => bail!(
+            "pool {name} uses {protocol}, but {other} does not; all targets of a pool must use the same protocol"
+        ),
+        None => Ok(protocol),
+    }
+}
+
+/// The load balancer that an interrupted run has left, if there is one.
+async fn unused_balancer(api: &Api, name: &str) -> anyhow::Result<Option<Value>> {
+    let Some(balancer) = api.named("LoadBalancers", name).await? else { return Ok(None) };
+    ensure!(
+        api.listeners(&balancer).await?.is_empty(),
+        "load balancer {name} already exists and does not forward to a pool of that name; choose another name"
+    );
+    Ok(Some(balancer))
+}
+
+async fn create_group(api: &Api, name: &str, protocol: &str) -> anyhow::Result<Value> {
+    let input = json!({
+        "Name": name,
+        "Protocol": protocol,
+        "Port": if protocol == "HTTPS" { 443 } else { 80 },
+        "TargetType": "ip",
+        "HealthCheckProtocol": "TCP",
+        "HealthCheckIntervalSeconds": INTERVAL,
+        "HealthCheckTimeoutSeconds": TIMEOUT,
+        "HealthyThresholdCount": THRESHOLD,
+        "UnhealthyThresholdCount": THRESHOLD,
+    });
+    Ok(api.call("CreateTargetGroup", input).await?["TargetGroups"][0].clone())
+}
+
+async fn configure(
+    api: &Api,
+    group: &Value,
+    targets: &[Target],
+    options: &Options,
+) -> anyhow::Result<()> {
+    let (arn, attributes) = (&group["TargetGroupArn"], options.attributes());
+    let mut check = options.health_check(group);
+    if members(&check).next().is_some() {
+        check["TargetGroupArn"] = arn.clone();
+        api.call("ModifyTargetGroup", check).await?;
+    }
+    if !attributes.is_empty() {
+        let input = json!({"TargetGroupArn": arn, "Attributes": attributes});
+        api.call("ModifyTargetGroupAttributes", input).await?;
+    }
+    let targets: Value = targets.iter().map(Target::description).collect();
+    api.call("RegisterTargets", json!({"TargetGroupArn": arn, "Targets": targets})).await.map(drop)
+}
+
+/// Creates the listener, and the load balancer unless it is given.
+async fn attach(
+    api: &Api,
+    name: &str,
+    group: &Value,
+    balancer: Option<Value>,
+) -> anyhow::Result<()> {
+    let balancer = match balancer {
+        Some(balancer) => balancer,
+        None => {
+            let input = json!({"Name": name, "Scheme": "internal"});
+            api.call("CreateLoadBalancer", input).await?["LoadBalancers"][0].clone()
+        }
+    };
+    let input = json!({
+        "LoadBalancerArn": balancer["LoadBalancerArn"],
+        "Protocol": "HTTP",
+        "Port": 80,
+        "DefaultActions": [{"Type": "forward", "TargetGroupArn": group["TargetGroupArn"]}],
+    });
+    api.call("CreateListener", input).await.map(drop)
+}

@@ -1,0 +1,102 @@
+//! `turnpike backends`: declared pools of backends, managed through the ELBv2 API.
+//!
+//! A pool is a target group. `add` gives it a load balancer of the same name with one listener.
+
+mod add;
+mod api;
+mod drain;
+mod list;
+mod remove;
+mod target;
+
+use clap::{Args, Subcommand};
+
+use super::endpoint::Admin;
+use super::output::Output;
+use api::Api;
+use target::Target;
+
+/// Maximum length of the name of a target group or a load balancer.
+const MAX_NAME: usize = 32;
+
+/// Manage pools of backends, which integrations reach by one URL.
+#[derive(Args)]
+pub(super) struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+    #[command(flatten)]
+    admin: Admin,
+    /// The output format.
+    #[arg(long, global = true, value_enum, default_value_t = Output::Table)]
+    output: Output,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Create a pool or add targets to it, and print its URL. Omitted options keep their values.
+    Add {
+        /// The pool's name.
+        #[arg(value_parser = pool_name)]
+        name: String,
+        /// HOST:PORT, http://HOST:PORT or https://HOST:PORT. Certificates of targets are not
+        /// verified.
+        #[arg(required = true, value_name = "TARGET")]
+        targets: Vec<Target>,
+        #[command(flatten)]
+        options: add::Options,
+    },
+    /// Show pools with the health of their targets on each node.
+    List {
+        /// Show only this pool.
+        #[arg(value_parser = pool_name)]
+        name: Option<String>,
+    },
+    /// Stop sending requests to targets, and wait until no node has a request in flight to them.
+    Drain {
+        /// The pool's name.
+        #[arg(value_parser = pool_name)]
+        name: String,
+        /// The targets, as HOST:PORT.
+        #[arg(required = true, value_name = "TARGET")]
+        targets: Vec<Target>,
+        /// Do not wait for requests in flight.
+        #[arg(long)]
+        no_wait: bool,
+    },
+    /// Remove targets without waiting for their requests, or delete a whole pool.
+    Remove {
+        /// The pool's name.
+        #[arg(value_parser = pool_name)]
+        name: String,
+        /// The targets, as HOST:PORT [default: delete the pool with its load balancer].
+        #[arg(value_name = "TARGET")]
+        targets: Vec<Target>,
+    },
+}
+
+impl Arguments {
+    pub(super) async fn run(&self) -> anyhow::Result<()> {
+        let api = Api::new(&self.admin)?;
+        let (json, text) = match &self.command {
+            Command::Add { name, targets, options } => add::run(&api, name, targets, options).await,
+            Command::List { name } => list::run(&api, name.as_deref()).await,
+            Command::Drain { name, targets, no_wait } => {
+                drain::run(&api, name, targets, !no_wait).await
+            }
+            Command::Remove { name, targets } if targets.is_empty() => {
+                remove::run(&api, name).await
+            }
+            Command::Remove { name, targets } => drain::run(&api, name, targets, false).await,
+        }?;
+        self.output.print(&json, text)
+    }
+}
+
+fn pool_name(text: &str) -> Result<String, String> {
+    let is_valid = (1..=MAX_NAME).contains(&text.len())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+        && text.trim_matches('-') == text;
+    is_valid.then(|| text.to_owned()).ok_or_else(|| {
+        format!("expected up to {MAX_NAME} letters, digits and inner hyphens, such as orders-v2")
+    })
+}
