@@ -136,7 +136,7 @@ impl Visit {
             "apigateway" => (json!({"limit": 500}), "position", "position"),
             "apigatewayv2" => (json!({"maxResults": 500}), "nextToken", "nextToken"),
             "iam" => (json!({"MaxItems": 1000}), "Marker", "Marker"),
-            "lambda" => (json!({}), "NextMarker", "Marker"),
+            "lambda" | "elbv2" => (json!({}), "NextMarker", "Marker"),
             _ => (json!({}), "NextToken", "NextToken"),
         };
         extend(&mut input, &call.input);

@@ -17,6 +17,7 @@ mod metrics;
 mod nodes;
 mod overview;
 mod plans;
+mod pools;
 mod prelude;
 mod requests;
 mod rest;
@@ -47,6 +48,7 @@ pub(crate) const MENU: &[(&str, &[(&str, &str)])] = &[
             ("Usage plans", "/plans"),
             ("API keys", "/keys"),
             ("Functions", "/functions"),
+            ("Backends", "/backends"),
             ("VPC links", "/vpc-links"),
             ("Client certificates", "/client-certificates"),
             ("Template debugger", "/templates"),
@@ -109,6 +111,8 @@ routes! {
     "/certificates" => certificates::list,
     "/certificates/{CertificateArn}" => certificates::show,
     "/client-certificates/{id?}" => client_certificates::show,
+    "/backends" => pools::list,
+    "/backends/{name}" => pools::show,
     "/vpc-links/rest/{id?}" => vpc_links::of_rest,
     "/vpc-links/{id?}" => vpc_links::of_http,
     "/keys/{id?}" => keys::show,

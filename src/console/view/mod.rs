@@ -58,6 +58,9 @@ pub(crate) fn badge(word: &str) -> Markup {
             "bad"
         }
         _ if is_among("paused drained inactive pending_validation changed implicitDeny") => "warn",
+        _ if is_among("healthy") => "good",
+        _ if is_among("degraded draining unknown") => "warn",
+        _ if is_among("unhealthy ejected") => "bad",
         _ => "plain",
     };
     html! { @if !word.is_empty() { span.badge.(tone) { (clipped(word, SHORT)) } } }

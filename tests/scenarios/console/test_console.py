@@ -17,10 +17,11 @@ from websockets.sync.client import connect
 
 import browser as browsers
 from certificates import self_signed
-from conftest import KEY, SECRET, Node, build, eventually, fetch, nodes, replace
+from conftest import KEY, SECRET, Node, build, eventually, fetch, free_port, nodes, replace
 from console_forms import BUILT, DELETED, HOSTILE, SPECIFICATION
 from consoles import PICTURES, ROOT, Tab, Visitor, attribute, words
 from functions import package
+from identities import statement, user
 
 PROJECT = pathlib.Path(__file__).parents[3]
 AXE = PROJECT / "target/tools/axe/node_modules/axe-core/axe.min.js"
@@ -99,6 +100,9 @@ def world(node: Node, backend: str, tmp_path_factory: pytest.TempPathFactory) ->
     )
     for case in BUILT:
         made.play(*case)
+    made.names["dead"] = f"127.0.0.1:{free_port()}"
+    added = node.command("backends", "add", "orders", backend, made.names["dead"])
+    assert added.returncode == 0, added.stderr
     key = node.client().get_api_key(apiKey=made.names["key.id"], includeValue=True)["value"]
     for path in ["/pets/1"] * 12 + ["/pets"] * 3:
         answer = fetch(node.url(made.names["rest.id"], "prod", path), headers={"x-api-key": key})
@@ -445,6 +449,27 @@ def test_a_reader_sees_pages_and_changes_nothing(node: Node, tab: Tab, pages: di
     iam.delete_access_key(UserName="reader", AccessKeyId=key["key"])
     tab.sees("Sign in", "h1")
     tab.sign_in()
+
+
+def test_backends_show_what_a_user_may_see(node: Node, world: World, backend: str) -> None:
+    shown = lambda visitor, path: words(visitor.page(path).split("<main")[-1])
+    eventually(lambda: "orders degraded 2 1" in shown(world.visitor, "/backends"), what="health")
+    world.play("/backends/orders", None, "<dead>")
+    assert world.visitor.ask(f"{ROOT}/backends/gone").status == 404
+    health, settings, uri = f"{backend} healthy 1", "Health check protocol TCP", "http://orders."
+    for actions, expected in [
+        ("Describe*", {health, settings, uri}),
+        ("DescribeTargetHealth", {health, "Not allowed"}),
+        ("DescribeTargetGroups", {settings, "Not allowed"}),
+    ]:
+        with user(
+            node.client("iam"), actions.strip("*"), statement(f"elasticloadbalancing:{actions}")
+        ) as keys:
+            visitor = Visitor(node)
+            visitor.sign_in(key=keys["key"], secret=keys["secret"])
+            assert "orders" in shown(visitor, "/backends")
+            page = shown(visitor, "/backends/orders")
+            assert {it for it in (health, settings, uri, "Not allowed") if it in page} == expected
 
 
 def test_long_lists_have_pages_and_filters(node: Node) -> None:
