@@ -107,7 +107,7 @@ impl Service for Connection {
         let caller = received.caller.take();
         let mut request = apis.request(received, host, client, self.tls.clone());
         if let Some(proxied) = &client.proxied
-            && let Err(invalid) = use_caller(proxied, &mut request)
+            && let Err(invalid) = use_caller(proxied, &mut request, &apis.execute)
         {
             return invalid.into();
         }
@@ -141,7 +141,7 @@ impl Service for Connection {
         let mut request = apis.request(unread, Rc::default(), client, self.tls.clone());
         if let Some(proxied) = &client.proxied {
             // Without headers, this can't fail.
-            let _ = use_caller(proxied, &mut request);
+            let _ = use_caller(proxied, &mut request, &apis.execute);
         }
         apis.execute.refuse_url(&request)
     }
@@ -150,10 +150,16 @@ impl Service for Connection {
 /// Replaces the proxy's address, scheme and port with the caller's. The headers stay as they
 /// arrived, because a signature may cover them.
 #[inline(never)]
-fn use_caller(proxied: &Proxied, request: &mut Request) -> Result<(), InvalidForwardedFor> {
+fn use_caller(
+    proxied: &Proxied,
+    request: &mut Request,
+    execute: &Execute,
+) -> Result<(), InvalidForwardedFor> {
     let caller = proxied.caller(&request.headers)?;
+    // A node may be in a trusted network, and its integrations can name any caller.
+    let via = if execute.excludes(request) { Via::Unnamed } else { caller.via };
     let head = request.head_mut();
-    (head.peer, head.via) = (Peer::Address(caller.address), caller.via);
+    (head.peer, head.via) = (Peer::Address(caller.address), via);
     head.secure = caller.is_secure.unwrap_or(head.secure);
     head.port = caller.port.unwrap_or(head.port);
     Ok(())

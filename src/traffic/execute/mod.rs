@@ -115,6 +115,11 @@ impl Execute {
         &self.callers.signers
     }
 
+    /// Whether a request comes from an integration of this cluster that may not call private APIs.
+    pub(crate) fn excludes(&self, request: &Request) -> bool {
+        self.owner.excludes(request)
+    }
+
     /// The current time since 1970.
     pub fn now(&self) -> Duration {
         self.backends.clock.since_epoch()

@@ -32,6 +32,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Node]]:
     first.environment |= {
         "TURNPIKE_DENIED_DESTINATIONS": DENIED,
         "TURNPIKE_FUNCTIONS": "on",
+        "TURNPIKE_TRUSTED_PROXIES": "127.0.0.1",
         "AWS_ENDPOINT_URL_SSM": f"http://{first.address('edge')}",
         "AWS_ENDPOINT_URL_STS": first.admin,
         "AWS_ACCESS_KEY_ID": KEY,
@@ -206,6 +207,10 @@ def test_integrations_reach_private_apis_only_with_the_setting(pair):
     assert fetch(private).status == 200
     assert fetch(calling(first, proxy(on(second, private)))).status == 200
     assert fetch(calling(first, proxy(private))).status == 403
+    # The node is a trusted proxy, so its integration names another caller.
+    forwarded = {"X-Forwarded-For": "10.1.2.3"}
+    assert fetch(private, headers=forwarded).status == 200
+    assert fetch(calling(first, proxy(private)), headers=forwarded).status == 403
     http_api = HttpApi([first])
     http_api.route("GET /", http_apis.url(private))
     assert http_api.ask("GET /").status == 403
