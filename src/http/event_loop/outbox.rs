@@ -160,6 +160,14 @@ impl<S: Transport> Batched<S> {
         });
     }
 
+    /// Has the last message sent when the stream is next polled, not at the end of the turn.
+    pub(crate) fn hurry(&mut self) {
+        let state = &mut self.0.borrow_mut().state;
+        if matches!(state, State::Queued) {
+            *state = State::Unsent;
+        }
+    }
+
     /// Pending while the last message waits for the end of the turn and nothing has arrived. It
     /// wakes the task as a read would, and needs no buffer.
     #[inline]

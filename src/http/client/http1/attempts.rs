@@ -95,8 +95,9 @@ impl Attempts<'_> {
     /// Makes attempts one after the other. `side` is 1 for those that run beside a silent one.
     pub(super) async fn run(&self, side: usize) -> Result<Answer, Error> {
         let mut chosen = if side == 0 { self.lane.choose(self.started, &[]) } else { None };
+        let is_repeatable = is_repeatable(self.call);
         loop {
-            let idle = chosen.as_ref().and_then(|slot| match is_repeatable(self.call) {
+            let idle = chosen.as_ref().and_then(|slot| match is_repeatable {
                 true => slot.idle.take(self.started),
                 false => slot.idle.take_safe(self.started),
             });
@@ -107,6 +108,10 @@ impl Attempts<'_> {
             };
             self.wait_for(&lease.0, side);
             connection.start(self.call, self.progress.rare.get().and_then(|rare| rare.body.take()));
+            if !is_repeatable {
+                // The server could close the connection between its check and the end of a long turn.
+                connection.hurry();
+            }
             let terms = Terms { call: self.call, exchange: self.exchange, started: self.started };
             let error = match response::receive(connection, lease, terms).await {
                 Ok(answer) => return Ok(answer),

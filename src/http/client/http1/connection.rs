@@ -148,6 +148,11 @@ impl Connection {
         (self.upload, self.in_step) = (Some(upload), false);
     }
 
+    /// Sends the request without waiting for the end of the event loop's turn.
+    pub(super) fn hurry(&mut self) {
+        self.stream.hurry();
+    }
+
     /// Whether the whole of the last request was sent.
     #[inline]
     pub(super) fn is_in_step(&self) -> bool {
