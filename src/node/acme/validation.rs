@@ -23,7 +23,7 @@ const PATH: &str = "/.well-known/acme-challenge/";
 /// requests are for APIs, whatever their paths.
 pub(in crate::node) fn answer(host: &str, path: &str, catalog: &Catalog) -> Option<String> {
     // Every request passes here, and few paths begin with a dot.
-    if path.as_bytes().get(1) != Some(&b'.') {
+    if !matches!(path.as_bytes(), [_, b'.', ..]) {
         return None;
     }
     let token = path.strip_prefix(PATH)?;

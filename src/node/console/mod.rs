@@ -38,7 +38,7 @@ const FORM_DEADLINE: Duration = Duration::from_secs(60);
 /// Whether browsers send the console's cookies with a request for this path.
 pub(super) fn has_cookies(path: &str) -> bool {
     // Every request passes here, and few have a slash at this place.
-    path.as_bytes().get(ROOT.len()) == Some(&b'/') && path.starts_with(ROOT)
+    path.len() > ROOT.len() && path.as_bytes()[ROOT.len()] == b'/' && path.starts_with(ROOT)
 }
 
 /// Whether a request is for a page, or is that of a browser which has opened the bare address.
