@@ -73,8 +73,8 @@ def arena(kind: str, peers: pathlib.Path) -> Iterator[tuple[list[Server], list[G
         dns = stack.enter_context(DnsServer())
         node = stack.enter_context(node_with(directory, dns_server=dns.address))
         gateways: list[Gateway] = [Declared(node, targets), Named(node, dns, targets)]
-        for peer in HaProxy, Envoy:
-            gateways.append(stack.enter_context(peer(directory, targets).running(peers)))
+        for peer in HaProxy(directory, targets), Envoy(directory, targets):
+            gateways.append(stack.enter_context(peer.running(peers)))
         for gateway in gateways:
             eventually(lambda: send(gateway.url, "GET").host, what=gateway.url, pause=0.2)
         yield targets, gateways

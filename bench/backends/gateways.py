@@ -59,7 +59,7 @@ class Declared:
         return metric(self.node, "backend_attempts_total", pool=self.group.name)
 
 
-class Peer:
+class Peer(Gateway):
     """Another proxy, configured by a file in this directory."""
 
     program: str
@@ -77,7 +77,7 @@ class Peer:
         for name, port in ("PORT", self.port), ("ADMIN", self.admin), ("UPSTREAM", self.upstream):
             text = text.replace(f"@{name}@", str(port))
         (self.directory / self.config).write_text(text)
-        command = [programs / self.program, *self.arguments, self.config]
+        command = [str(programs / self.program), *self.arguments, self.config]
         with subprocess.Popen(command, cwd=self.directory) as process:
             try:
                 yield self

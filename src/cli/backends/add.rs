@@ -26,17 +26,17 @@ pub(super) struct Options {
     /// only open a connection].
     #[arg(long, value_name = "PATH")]
     health_path: Option<String>,
-    /// The time between health checks [default: 5].
+    /// The time between health checks, in seconds [default: 5].
     #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u32).range(1..=300))]
     health_interval: Option<u32>,
     /// How a node selects a target [default: round-robin].
     #[arg(long, value_enum)]
     algorithm: Option<Algorithm>,
-    /// The time in which a new target's share of requests grows to its full size: 30 to 900, or 0
+    /// The seconds in which a new target's share of requests grows to its full size: 30 to 900, or 0
     /// for none [default: 0].
     #[arg(long, value_name = "SECONDS")]
     slow_start: Option<u32>,
-    /// The time for which a drained or removed target may finish its requests [default: 300].
+    /// The seconds for which a drained or removed target may finish its requests [default: 300].
     #[arg(long, value_name = "SECONDS")]
     drain_seconds: Option<u32>,
 }
