@@ -156,6 +156,8 @@ async fn create_group(api: &Api, name: &str, protocol: &str) -> anyhow::Result<V
     Ok(api.call("CreateTargetGroup", input).await?["TargetGroups"][0].clone())
 }
 
+/// Applies the options and registers the targets. If a step is rejected, the options get their
+/// former values again.
 async fn configure(
     api: &Api,
     group: &Value,
@@ -163,17 +165,41 @@ async fn configure(
     options: &Options,
 ) -> anyhow::Result<()> {
     let (arn, attributes) = (&group["TargetGroupArn"], options.attributes());
-    let mut check = options.health_check(group);
-    if members(&check).next().is_some() {
-        check["TargetGroupArn"] = arn.clone();
-        api.call("ModifyTargetGroup", check).await?;
+    let check = options.health_check(group);
+    let mut former = Vec::new();
+    if !attributes.is_empty() {
+        let all = api.call("DescribeTargetGroupAttributes", json!({"TargetGroupArn": arn})).await?;
+        let is_set = |known: &&Value| attributes.iter().any(|it| it["Key"] == known["Key"]);
+        former.extend(items(&all["Attributes"]).iter().filter(is_set).cloned());
     }
+    let applied = async {
+        set_options(api, arn, check.clone(), attributes).await?;
+        let targets: Value = targets.iter().map(Target::description).collect();
+        api.call("RegisterTargets", json!({"TargetGroupArn": arn, "Targets": targets})).await
+    };
+    let Err(error) = applied.await else { return Ok(()) };
+    let check = members(&check).map(|(name, _)| (name.to_owned(), group[name].clone())).collect();
+    match set_options(api, arn, without_nulls(check), former).await {
+        Ok(()) => Err(error),
+        Err(_) => Err(error.context("some options may have been applied")),
+    }
+}
+
+async fn set_options(
+    api: &Api,
+    arn: &Value,
+    mut check: Value,
+    attributes: Vec<Value>,
+) -> anyhow::Result<()> {
     if !attributes.is_empty() {
         let input = json!({"TargetGroupArn": arn, "Attributes": attributes});
         api.call("ModifyTargetGroupAttributes", input).await?;
     }
-    let targets: Value = targets.iter().map(Target::description).collect();
-    api.call("RegisterTargets", json!({"TargetGroupArn": arn, "Targets": targets})).await.map(drop)
+    if members(&check).next().is_some() {
+        check["TargetGroupArn"] = arn.clone();
+        api.call("ModifyTargetGroup", check).await?;
+    }
+    Ok(())
 }
 
 /// Creates the listener, and the load balancer unless it is given.

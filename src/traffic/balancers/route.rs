@@ -89,9 +89,9 @@ impl Balancer {
                 "the listener of {name} on port {port} forwards to no target group"
             ));
         };
-        // TCP passes the integration's own TLS through; all other listeners end it.
-        if listener.protocol != Protocol::Tcp {
-            let secure = group.protocol.is_secure();
+        // TCP on both sides passes the integration's own TLS through.
+        let secure = group.protocol.is_secure();
+        if listener.protocol != Protocol::Tcp || secure {
             call.tls = secure.then(EndpointTls::unverified);
             if call.origin.secure != secure {
                 call.origin = Arc::new(Origin { secure, ..Origin::clone(&call.origin) });

@@ -158,6 +158,17 @@ def test_invalid_commands_change_nothing(one: Node, backend: str, name: str) -> 
         assert message in failure(one, *words).replace("Path", "path"), words
     assert "\x1b" not in failure(one, "add", name, "\x1b[31m:1")
     backends(one, "add", name, backend, "[0::1]:1")
+    elb = client_of(one, "elbv2")
+
+    def settings():
+        (group,) = elb.describe_target_groups(Names=[name])["TargetGroups"]
+        attributes = elb.describe_target_group_attributes(TargetGroupArn=group["TargetGroupArn"])
+        return group, attributes["Attributes"]
+
+    before, options = settings(), ["--health-path", "/new", "--drain-seconds", 7]
+    for rejected in ["i-0123456789abcdef0:80"], [backend, "--slow-start", 5]:
+        failure(one, "add", name, *rejected, *options)
+        assert settings() == before, rejected
     assert "uses HTTP, but" in failure(one, "add", name, "https://127.0.0.1:1")
     assert "127.0.0.1:1 is not in pool" in failure(one, "drain", name, backend, "127.0.0.1:1")
     assert backends(one, "drain", name, "[::1]:1")["deregistered"] == ["[::1]:1"]
