@@ -221,10 +221,14 @@ def test_users_and_roles_as_the_docs_make_them(tmp_path, ports):
         assert '"leader"' in said
 
 
-def test_an_http_api_as_the_docs_make_it(tmp_path, ports):
+def test_an_http_api_as_the_docs_make_it(tmp_path, ports, backend):
     with quickstart(tmp_path, ports):
-        said = run(replaced(block("http") + block("features"), ports), tmp_path)
-        assert "access-control-allow-origin: https://shop.example" in said and "# TYPE" in said
+        script = replaced(
+            block("http") + block("features"), ports | {"7002": backend.split(":")[1]}
+        )
+        said = run(script, tmp_path)
+        assert "access-control-allow-origin: https://shop.example" in said
+        assert '"path": "/"' in said
         assert '{"message":"Forbidden"}' in said
 
 
