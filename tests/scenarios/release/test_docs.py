@@ -114,7 +114,7 @@ def ports():
     return {shown: free_port() for shown in PORTS}
 
 
-def test_the_quickstart_and_what_it_says_to_try(tmp_path, ports):
+def test_the_quickstart_and_what_it_says_to_try(tmp_path, ports, backend):
     with quickstart(tmp_path, ports) as printed:
         assert "Deployed a sample API" in printed and (tmp_path / ".turnpike").is_dir()
         api = re.search(r"sample API \((\w+)\)", printed).group(1)
@@ -157,8 +157,9 @@ def test_the_quickstart_and_what_it_says_to_try(tmp_path, ports):
         assert '{"sky": "grey"}' in said and re.search(r"gold +\S+ +ann +7 +\S+ +1 +9999", said), (
             said
         )
-        said = run(replaced(block("moving") + block("convert"), ports), tmp_path)
-        assert '{"status":"ok"}' in said and "the CORS configuration" in said
+        with_backend = ports | {"7002": backend.split(":")[1]}
+        said = run(replaced(block("moving") + block("convert"), with_backend), tmp_path)
+        assert '"path": "/"' in said and "the CORS configuration" in said
         assert "made status-rest as" in said and zipfile.is_zipfile(tmp_path / "status.zip")
         # For other shells, and for Terraform.
         program = pathlib.Path(BINARY).resolve()
