@@ -1,6 +1,7 @@
 //! Calls an HTTP endpoint: directly, or through a load balancer of the cluster.
 
 use std::cell::RefCell;
+use std::net::SocketAddr;
 
 use tokio::time::Instant;
 
@@ -45,9 +46,7 @@ pub(super) async fn call(
     // The request itself stands for its last attempt.
     outcome.retried = exchange.failures().saturating_sub(result.is_err().into());
     if let Some(attempts) = exchange.attempts.take() {
-        for (target, result) in attempts.into_inner() {
-            outcome.decided("attempt", |_| format!("{target}: {result}"));
-        }
+        explain(&attempts.into_inner(), call, outcome);
     }
     let mut answer = result.map_err(refuse)?;
     if matches!(answer.body, Body::Stream { .. }) {
@@ -57,6 +56,16 @@ pub(super) async fn call(
         result?;
     }
     Ok(answer)
+}
+
+/// Adds the attempts to the request trace. A single one at the URI's own address says nothing new.
+fn explain(attempts: &[(SocketAddr, String)], call: &http1::Call, outcome: &mut Outcome) {
+    if matches!(attempts, [(only, _)] if only.to_string() == call.origin.authority) {
+        return;
+    }
+    for (target, result) in attempts {
+        outcome.decided("attempt", |_| format!("{target}: {result}"));
+    }
 }
 
 fn route(
