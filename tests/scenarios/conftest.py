@@ -97,6 +97,7 @@ def pytest_terminal_summary(terminalreporter, config):
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "alone: needs the machine for itself; see tests/run")
+    config.addinivalue_line("markers", "long: runs only with tests/run --long")
 
 
 def pytest_collection_modifyitems(items):

@@ -13,6 +13,7 @@ def models():
     return Models()
 
 
+@pytest.mark.long
 def test_the_table_is_up_to_date(models):
     written = TABLE.read_text() == text(models)
     assert written, "`python tests/scenarios/support/service_table.py` writes the table anew"
