@@ -1,4 +1,4 @@
-//! Active health checks. Each node checks every target by itself, on a connection of its own.
+//! Active health checks. Each node checks every target independently, on a new connection.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;

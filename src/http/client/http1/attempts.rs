@@ -52,7 +52,7 @@ pub(super) struct Attempts<'a> {
 /// A target, with its number of responses when the wait for it began.
 type Awaited = (Rc<Slot>, u64);
 
-/// What the attempts have done so far.
+/// The progress of the attempts.
 #[derive(Default)]
 pub(super) struct Progress {
     /// The target that the first of the two concurrent attempts waits for.
@@ -60,7 +60,7 @@ pub(super) struct Progress {
     rare: OnceCell<Box<Rare>>,
 }
 
-/// What a call does not need that has a whole body and succeeds on an idle connection.
+/// State that is allocated only for a streamed body, a new connection or a slow or failed attempt.
 #[derive(Default)]
 struct Rare {
     /// The caller's body, until it is being sent.
@@ -362,7 +362,7 @@ impl Attempts<'_> {
     }
 }
 
-/// What a failure to connect says about the target. Trust and destinations are settings of the
+/// The target's failure, if it caused the error. Trust and destinations are settings of the
 /// caller, and other integrations may reach the same target well.
 fn blame(error: &Error) -> Option<Failure> {
     matches!(error, Error::Network(_)).then_some(Failure::Unreachable)

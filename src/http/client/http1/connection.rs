@@ -128,7 +128,7 @@ impl Connection {
     }
 
     /// Starts to send a request, whose body is `streamed` unless the call has it in memory. Reading
-    /// the response goes on with that.
+    /// the response continues the upload.
     #[inline]
     pub(super) fn start(&mut self, call: &Call, streamed: Option<ByteStream>) {
         let mut out = outbox::buffer();

@@ -35,7 +35,7 @@ pub(super) struct Lanes {
     last: RefCell<Option<Rc<Lane>>>,
 }
 
-/// What a connection can be reused for: the same origin, client certificate and pool. Holding them
+/// The key for reusing a connection: its origin, client certificate and pool. Holding them
 /// keeps their addresses unique.
 #[derive(Clone)]
 struct Place {

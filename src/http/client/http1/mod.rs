@@ -123,8 +123,8 @@ impl Exchange {
         self.ended.get().unwrap_or_else(Instant::now)
     }
 
-    /// Whether the request's body is still being read. Reading the response's body goes on with
-    /// that.
+    /// Whether the request's body is still being read. Reading the response's body continues
+    /// the upload.
     #[inline]
     pub fn is_uploading(&self) -> bool {
         self.waiting.as_ref().is_some_and(|waiting| !waiting.has_ended())

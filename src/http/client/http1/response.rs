@@ -31,7 +31,7 @@ pub(super) struct Terms<'a> {
     pub(super) started: Instant,
 }
 
-/// What is to be done at the end of a response.
+/// The state that is needed to complete a response.
 struct Ending {
     lease: Lease,
     status: StatusCode,

@@ -52,7 +52,7 @@ pub struct Policy {
     pub min_healthy: usize,
 }
 
-/// How a target is chosen among those of the best [`Rank`].
+/// How a target is chosen among the targets with the best rank.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Algorithm {
     /// In turn.

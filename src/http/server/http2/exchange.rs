@@ -63,7 +63,7 @@ impl<A: Service + 'static> Exchange<A> {
     }
 }
 
-/// A future that goes on in a task of its own if it is dropped before its end, and then sets the
+/// A future that continues in a separate task if it is dropped before its end, and then sets the
 /// flag.
 struct Finishing<F: Future + 'static>(Option<Pin<Box<F>>>, Rc<Cell<bool>>);
 
