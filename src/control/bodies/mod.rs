@@ -1,4 +1,4 @@
-//! The memory budget for the request bodies of the control plane (docs/operating.md#control-plane-memory).
+//! The memory budget for the request bodies of the control plane (docs/limits.md#control-plane-memory).
 //!
 //! A body is charged twice: for its bytes as they arrive (`uploads`), and then for what decoding it
 //! will take (`cost`). The two have separate halves of the budget, so a call that waits for the

@@ -21,7 +21,7 @@ from networks import mounts
 ROOT = pathlib.Path(__file__).parents[3]
 SOURCES = ROOT / "src/packages"
 TEMPLATE = ROOT / "helm/templates/_pod.tpl"
-# The block of docs/operating.md that installs the tarball.
+# The block of docs/install.md that installs the tarball.
 TARBALL = r"<!-- not run: test_packages.py runs it[^\n]* -->\n```sh\n(.*?)```"
 # Answers what the packages ask of the program, and no more: packing the real one takes a while.
 STAND_IN = r"""
@@ -280,7 +280,7 @@ def test_a_debian_package_runs_a_node_as_a_service(booted, tmp_path):
 
 def test_a_tarball_runs_a_node_as_a_service(booted, packages, tmp_path):
     booted.must("rm", "-rf", "/var/lib/turnpike")
-    [commands] = re.findall(TARBALL, (ROOT / "docs/operating.md").read_text(), re.S)
+    [commands] = re.findall(TARBALL, (ROOT / "docs/install.md").read_text(), re.S)
     name = only(packages, "*.tar.gz").name
     booted.must("sh", "-euc", re.sub(r"turnpike-\S+\.tar\.gz", f"/mnt/{name}", commands))
     node = Node(tmp_path, 1)
