@@ -68,7 +68,8 @@ pub(crate) async fn redeem(
     let (redeemed, outdated) = redemptions(&cluster, clock);
     if redeemed >= MAX_REDEMPTIONS {
         return Err(Refused::Final(format!(
-            "{MAX_REDEMPTIONS} join tokens were used of late; wait until some have expired"
+            "{MAX_REDEMPTIONS} join tokens were used recently, which is the limit; wait until \
+             some have expired"
         )));
     }
     let key = format!("{TOKENS}{:032x}", ticket.id);
@@ -82,12 +83,12 @@ pub(crate) async fn redeem(
         Err(TransactError::Conflict { .. }) if redeemer(&cluster, &key) == Some(instance) => {}
         Err(TransactError::Conflict { .. }) => {
             return Err(Refused::Final(
-                "the join token was used already, by another node; get a new one".to_owned(),
+                "the join token was already used by another node; create a new token".to_owned(),
             ));
         }
         Err(_) => return Err(Refused::NotLeader),
     }
-    tracing::info!("a node redeemed a join token, and was given the cluster's secret");
+    tracing::info!("a node redeemed a join token and received the cluster secret");
     Ok(Handed(cluster.inner.secret.bytes().to_vec()))
 }
 
@@ -96,7 +97,7 @@ fn is_expired(expires: u64, clock: &Clock) -> bool {
 }
 
 fn expired() -> String {
-    "the join token has expired; get a new one".to_owned()
+    "the join token has expired; create a new token".to_owned()
 }
 
 /// The number of redemptions on record that are still needed, and the keys of those that can be
@@ -169,7 +170,7 @@ mod tests {
         ask(&cluster, NOW, 1, expires, 10).await.expect("redeemed");
         ask(&cluster, NOW, 1, expires, 10).await.expect("redeemed again, by the same");
         assert!(
-            ask(&cluster, NOW, 1, expires, 11).await.is_err_and(|why| why.contains("used already"))
+            ask(&cluster, NOW, 1, expires, 11).await.is_err_and(|why| why.contains("already used"))
         );
         assert!(
             ask(&cluster, expires, 1, expires, 10).await.is_err_and(|why| why.contains("expired"))
@@ -179,7 +180,7 @@ mod tests {
         let almost = expires + RETENTION.as_secs() - 1;
         ask(&cluster, almost, 2, almost + HOUR, 10).await.expect("redeemed");
         assert!(
-            ask(&cluster, NOW, 1, expires, 11).await.is_err_and(|why| why.contains("used already"))
+            ask(&cluster, NOW, 1, expires, 11).await.is_err_and(|why| why.contains("already used"))
         );
         assert_eq!(count(&cluster), 2);
         ask(&cluster, almost + 1, 3, almost + HOUR, 10).await.expect("redeemed");

@@ -32,13 +32,13 @@ pub struct BlobId([u8; 32]);
 #[derive(Debug, thiserror::Error)]
 pub enum BlobError {
     /// The blob is larger than [`MAX_BLOB`].
-    #[error("a blob has at most {MAX_BLOB} bytes")]
+    #[error("the blob exceeds the limit of {MAX_BLOB} bytes")]
     TooLarge,
     /// Reading or writing its bytes failed.
     #[error("can't read or write a blob")]
     Io(#[from] io::Error),
     /// Too few voters have stored it in time.
-    #[error("{taken} of {voters} voters have the blob, which is no majority")]
+    #[error("only {taken} of {voters} voters stored the blob; a majority is required")]
     NoMajority {
         /// How many voters have it.
         taken: usize,
@@ -241,7 +241,7 @@ impl fmt::Debug for BlobId {
 
 /// The text is not the id of a blob.
 #[derive(Debug, thiserror::Error)]
-#[error("the name of a blob is 64 hexadecimal digits")]
+#[error("invalid blob name: expected 64 hexadecimal digits")]
 pub struct BlobIdError;
 
 impl FromStr for BlobId {

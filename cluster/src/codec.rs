@@ -12,7 +12,7 @@ const LIMIT: u64 = 4 * 1024 * 1024 * 1024;
 
 /// A value could not be encoded or decoded.
 #[derive(Debug, thiserror::Error)]
-#[error("can't encode or decode")]
+#[error("encoding or decoding failed")]
 pub(crate) struct Error(#[from] bincode::Error);
 
 impl From<Error> for std::io::Error {

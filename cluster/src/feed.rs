@@ -50,7 +50,10 @@ pub enum Kind {
 pub enum WatchError {
     /// The reader is too far behind. It has to read everything again and then watch from this
     /// index.
-    #[error("changes since the last one read are gone; read everything again, from {resume_at}")]
+    #[error(
+        "the change feed no longer has the requested changes; reload all documents and resume \
+         from {resume_at}"
+    )]
     Lagged {
         /// The oldest index from which changes can still be watched.
         resume_at: Index,

@@ -18,22 +18,22 @@ const MAX_FRAME: u32 = 64 * 1024 * 1024;
 #[derive(Debug, thiserror::Error)]
 pub enum FrameError {
     /// The file can't be read.
-    #[error("it can't be read")]
+    #[error("failed to read the file")]
     Read(#[from] io::Error),
     /// The file ends too early.
-    #[error("it is cut off: it ends at byte {0}, inside of a frame or before the last one")]
+    #[error("the file is truncated at byte {0}")]
     Cut(u64),
     /// The content of a frame does not match its checksum.
-    #[error("it is damaged: the frame at byte {0} does not have its checksum")]
+    #[error("the file is damaged: checksum mismatch in the frame at byte {0}")]
     Checksum(u64),
     /// The length of a frame exceeds the maximum.
-    #[error("it is damaged: the frame at byte {0} has an impossible length")]
+    #[error("the file is damaged: the frame at byte {0} has an invalid length")]
     Length(u64),
     /// A frame is intact but can't be decoded, or is in the wrong place.
-    #[error("it is damaged: the frame at byte {0} holds something that does not belong there")]
+    #[error("the file is damaged: the frame at byte {0} has unexpected content")]
     Content(u64),
     /// The file continues after its end.
-    #[error("it is damaged: there is more behind its end at byte {0}")]
+    #[error("the file is damaged: unexpected data after the last frame, at byte {0}")]
     Behind(u64),
 }
 

@@ -178,7 +178,7 @@ pub(crate) async fn watch_leader(inner: Weak<Inner>) {
         // This node counts as well.
         let agree = 1 + ask(&inner, asked, request).await;
         if agree > voters.len() / 2 {
-            tracing::info!(leader, term, "the leader's process has ended; starting an election");
+            tracing::info!(leader, term, "the leader's process has exited; starting an election");
             elect(&inner, term).await;
         }
     }

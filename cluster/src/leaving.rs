@@ -34,7 +34,8 @@ pub(crate) async fn check(inner: &Inner) -> Result<(), MembershipError> {
     }
     if rest.is_empty() {
         return Err(MembershipError::Refused(format!(
-            "node {id} is the only voter, and the learners can't go on without one"
+            "node {id} is the only voter, and the learners can't run without a voter; promote a \
+             learner first"
         )));
     }
     let live = membership::answering(inner, &rest).await;
@@ -42,7 +43,8 @@ pub(crate) async fn check(inner: &Inner) -> Result<(), MembershipError> {
         return Ok(());
     }
     Err(MembershipError::Refused(format!(
-        "without node {id} the cluster would have no majority: {live} of the other {} voters answer",
+        "without node {id} the cluster would have no majority: only {live} of the other {} voters \
+         are reachable",
         rest.len()
     )))
 }
@@ -69,7 +71,9 @@ pub(crate) async fn leave(inner: &Arc<Inner>) -> Result<bool, MembershipError> {
     }
     removal_check::record(inner);
     if let Err(error) = disk::write(&*inner.disk, MARKER_FILE, &inner.id()) {
-        tracing::warn!(%error, "this node has left; its directory can't be used for another one");
+        tracing::warn!(%error,
+            "this node has left its cluster, and its data directory can't be reused; start with \
+             an empty directory");
     }
     Ok(true)
 }

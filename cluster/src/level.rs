@@ -40,8 +40,8 @@ pub fn level_of_data(data: &Path) -> io::Result<Option<u32>> {
 /// Something was written by a later release than this one.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "{what} needs a release of level {level} or later, and this one has level {own}: \
-     start the node with the release that the others run"
+    "{what} needs a release of level {level} or later, but this release has level {own}; start \
+     the node with the release that the other nodes run"
 )]
 pub(crate) struct TooNew {
     what: String,

@@ -60,7 +60,7 @@ pub enum MembershipError {
     #[error("{0}")]
     Refused(String),
     /// No leader could be reached.
-    #[error("no leader answered within {0:?}")]
+    #[error("no leader responded within {0:?}")]
     Unavailable(Duration),
 }
 
@@ -192,15 +192,16 @@ async fn explain(inner: &Arc<Inner>, change: &MembershipChange) -> MembershipErr
     {
         let Some(applied) = applied_by(inner, *node, &address).await else {
             return MembershipError::Refused(format!(
-                "node {node} does not answer at {address}, and gets a vote only when it has caught \
-                 up with the leader; start it, or see why it can't be reached, and try again"
+                "node {node} does not respond at {address}, and must catch up with the leader \
+                 before it can become a voter; start the node or restore its connectivity, then \
+                 try again"
             ));
         };
         let behind = last.saturating_sub(applied);
         if behind > MAX_LEARNER_LAG || inner.log.behind(applied).1 > MAX_LEARNER_LAG_BYTES {
             return MembershipError::Refused(format!(
                 "node {node} has not caught up yet: it is {behind} log entries behind the leader; \
-                 try again when it is closer"
+                 try again later"
             ));
         }
     }
@@ -210,16 +211,16 @@ async fn explain(inner: &Arc<Inner>, change: &MembershipChange) -> MembershipErr
         let live = answering(inner, &rest).await;
         if live <= rest.len() / 2 {
             return MembershipError::Refused(format!(
-                "without node {node} the cluster would have no majority: {live} of the other {} \
-                 voters answer; start them first",
+                "without node {node} the cluster would have no majority: only {live} of the other \
+                 {} voters are reachable; start the missing voters first",
                 rest.len()
             ));
         }
     }
     let live = inner.live_among(&voters);
     MembershipError::Refused(format!(
-        "the change was not complete after {} s: another one may be under way, and a majority of \
-         the voters has to agree, of which {live} of {} answer; try again",
+        "the membership change did not complete within {} s; another change may be in progress, \
+         or there is no majority ({live} of {} voters are reachable); try again",
         CHANGE_TIMEOUT.as_secs(),
         voters.len()
     ))
@@ -355,12 +356,15 @@ pub(crate) async fn allot(
     instance: u128,
 ) -> Result<NodeId, Refused> {
     if wanted.is_some_and(|node| !(1..=MAX_NODE_ID).contains(&node)) {
-        return Err(Refused::Final(format!("a node id is a number from 1 to {MAX_NODE_ID}")));
+        return Err(Refused::Final(format!(
+            "the node id must be a number from 1 to {MAX_NODE_ID}"
+        )));
     }
     match proposal::propose(inner, Command::AllotNode { wanted, instance }, CHANGE_TIMEOUT).await {
         Ok(Outcome::Node(node)) => Ok(node),
         Ok(Outcome::NodeTaken(node)) => Err(Refused::Final(format!(
-            "node id {node} belongs to another node; choose another, or none to be given a free one"
+            "node id {node} belongs to another node; choose a different id, or omit it to have \
+             one assigned"
         ))),
         Err(Failure::NoSpace(why)) => Err(Refused::Final(why.to_string())),
         Ok(_) | Err(Failure::Unavailable | Failure::Unknown | Failure::Stopped) => {
@@ -381,7 +385,7 @@ pub(crate) async fn admit(
         return Err(Refused::NotLeader);
     }
     if !inner.is_allotted(*node, *instance) {
-        return Err(Refused::Final(format!("node id {node} was not given to this node")));
+        return Err(Refused::Final(format!("node id {node} was not assigned to this node")));
     }
     let member = Member { address: address.clone() };
     let known = inner.members().into_iter().find(|(known, _)| known == node);
@@ -449,16 +453,19 @@ pub(crate) async fn ask_members<R, M: Message<Reply = Result<R, Refused>>>(
 /// Joining failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum JoinError {
-    #[error("the cluster refused: {0}")]
+    #[error("the cluster rejected the request: {0}")]
     Refused(String),
     #[error("{0}")]
     Token(String),
     #[error(
-        "who answers at {address} is no node of the cluster whose secret or join token this node has; get one from the cluster that it is to join"
+        "the peer at {address} does not match this node's cluster secret or join token; check the \
+         address, and use the secret or a join token of the cluster that you want to join"
     )]
     Foreign { address: String, source: SendError },
     #[error(
-        "no member of the cluster answered at {addresses} within {within:?}; check the addresses, and that this node has the cluster's secret, or a join token of this cluster"
+        "no member of the cluster responded at {addresses} within {within:?}; check the \
+         addresses, and check that this node has the cluster secret or a join token for this \
+         cluster"
     )]
     Unreachable { addresses: String, within: Duration, source: Option<SendError> },
 }

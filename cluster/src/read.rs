@@ -34,7 +34,7 @@ const MAX_ROUNDS: usize = 32;
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// There is no leader, or it can't be reached.
-    #[error("no leader answered within {seconds} s")]
+    #[error("no leader responded within {seconds} s")]
     Unavailable {
         /// How long the node has tried, in seconds.
         seconds: u64,

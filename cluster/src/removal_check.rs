@@ -62,7 +62,10 @@ pub(crate) async fn watch(inner: Weak<Inner>) {
         if let Ok(Some(Standing::Removed)) =
             inner.peers.send(To::node(node, &address), &question, ANSWER_TIMEOUT).await
         {
-            tracing::error!(node = inner.id(), "this node was removed from its cluster, and stops");
+            tracing::error!(
+                node = inner.id(),
+                "this node was removed from its cluster and is shutting down"
+            );
             record(&inner);
             inner.end().await;
             inner.removed.send_replace(true);

@@ -45,7 +45,7 @@ pub enum RepairError {
         source: io::Error,
     },
     /// The directory holds no node.
-    #[error("{} holds no node", path.display())]
+    #[error("{} contains no node data", path.display())]
     NoNode {
         /// The data directory.
         path: PathBuf,

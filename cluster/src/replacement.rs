@@ -33,8 +33,8 @@ pub(crate) async fn learners_replaced_by(
     for other in &former {
         if !is_silent(inner, *other, address).await {
             return Err(Refused::Final(format!(
-                "node {other} has the address {address} and is live; give this node an address of \
-                 its own with --advertise, or stop node {other} if this one is to replace it"
+                "node {other} is already running at {address}; give this node a different address \
+                 with --advertise, or stop node {other} if this node is its replacement"
             )));
         }
     }
@@ -54,7 +54,8 @@ pub(crate) async fn check_runs_once(
     let (before, now) = tokio::join!(run_at(addresses[0]), run_at(addresses[1]));
     match (before, now) {
         (Ok(before), Ok(now)) if before != now => Err(Refused::Final(format!(
-            "{RUNS_TWICE}node {node} runs at {} already; start this one on an empty directory",
+            "{RUNS_TWICE}node {node} is already running at {}; start this node with an empty data \
+             directory",
             addresses[0]
         ))),
         // It lives at its former address. The process at the other one has to answer first.
@@ -74,7 +75,7 @@ pub(crate) async fn voters_replaced_by(inner: &Inner, node: NodeId) -> BTreeSet<
     let Some(address) = inner.address_of(node) else { return replaced };
     for other in &others_at(inner, node, &address) & &inner.voters() {
         if is_silent(inner, other, &address).await {
-            tracing::info!(node, replaced = other, address, "a new node replaces a voter");
+            tracing::info!(node, replaced = other, address, "a new node is replacing a voter");
             replaced.insert(other);
         }
     }

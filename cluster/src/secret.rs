@@ -11,7 +11,7 @@ pub struct Secret(Vec<u8>);
 
 /// The secret is too short.
 #[derive(Debug, thiserror::Error)]
-#[error("the cluster's secret must have at least {MIN_SECRET} characters")]
+#[error("the cluster secret must have at least {MIN_SECRET} characters")]
 pub struct SecretError;
 
 impl Secret {

@@ -113,7 +113,7 @@ pub(crate) async fn watch(inner: Weak<Inner>) {
         let Err(why) = check(&inner) else { continue };
         let voters_with_space = voters_with_space(&inner).await;
         if !voters_with_space.is_empty() {
-            tracing::warn!(%why, "transferring leadership, as this node accepts no writes");
+            tracing::warn!(%why, "transferring leadership because this node is rejecting writes");
             leadership::hand_over_to_one_of(&inner, &voters_with_space).await;
         }
     }

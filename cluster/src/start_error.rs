@@ -27,7 +27,9 @@ pub enum StartError {
         source: io::Error,
     },
     /// The files in the data directory are damaged.
-    #[error("the store in {} is damaged and is not used; `turnpike cluster repair --data {}` moves it aside, so that the node can join again as a new one", path.display(), path.display())]
+    #[error(
+        "the store in {} is damaged; run `turnpike cluster repair --data {}` to move it aside, \
+         then join the cluster as a new node", path.display(), path.display())]
     Damaged {
         /// The data directory.
         path: PathBuf,
@@ -36,14 +38,19 @@ pub enum StartError {
         source: io::Error,
     },
     /// The directory was repaired, so the node has to join the cluster as a new one.
-    #[error("{} was repaired: its node comes back by joining the others, and can't begin a new cluster; say which members it is to join", path.display())]
+    #[error(
+        "{} was repaired, so this node must rejoin its cluster and can't start a new one; specify \
+         the members to join with --join", path.display())]
     Repaired {
         /// The data directory.
         path: PathBuf,
     },
     /// The data directory is an older copy of the node's: it lacks what the node has acknowledged
     /// to the others since.
-    #[error("the data directory {} is an older copy of node {node}'s, which has forgotten what it told the others since, and is not used; `turnpike cluster repair --data {}` moves its store aside, so that the node can join again as a new one", path.display(), path.display())]
+    #[error(
+        "the data directory {} is an older copy of node {node}'s data and is unsafe to use; run \
+         `turnpike cluster repair --data {}` to move its store aside, then join the cluster as a \
+         new node", path.display(), path.display())]
     OlderCopy {
         /// The data directory.
         path: PathBuf,
@@ -51,7 +58,9 @@ pub enum StartError {
         node: NodeId,
     },
     /// There is not enough free disk space: a node that starts writes a little.
-    #[error("{} MiB are free on the disk of the data directory {}, and the node needs {} MiB to start; make room first", free >> 20, path.display(), wanted.div_ceil(1 << 20))]
+    #[error(
+        "only {} MiB are free on the disk of the data directory {}, but the node needs {} MiB to \
+         start; free some disk space", free >> 20, path.display(), wanted.div_ceil(1 << 20))]
     NoSpace {
         /// The data directory.
         path: PathBuf,
@@ -70,16 +79,21 @@ pub enum StartError {
         source: io::Error,
     },
     /// Joining requires the cluster's secret or a join token.
-    #[error("a node needs the cluster's secret, or a join token, to join")]
+    #[error("joining a cluster requires the cluster secret or a join token")]
     NoSecret,
     /// The directory holds no node that has been a member.
-    #[error("{} holds no node that was let into a cluster; say again which members it is to join", path.display())]
+    #[error(
+        "the node in {} has not joined a cluster yet; specify the members to join with --join",
+        path.display()
+    )]
     NotJoined {
         /// The data directory.
         path: PathBuf,
     },
     /// The cluster has removed the node.
-    #[error("the node in {} was removed from its cluster; to let this machine in again, move the directory aside and join as a new node", path.display())]
+    #[error(
+        "the node in {} was removed from its cluster; to add this machine again, move the \
+         directory aside and join as a new node", path.display())]
     Removed {
         /// The data directory.
         path: PathBuf,

@@ -45,13 +45,15 @@ struct Contents {
 #[derive(Debug, thiserror::Error)]
 pub enum JoinTokenError {
     /// The text is not a join token.
-    #[error("this is not a join token; a whole one begins with {PREFIX} and has no spaces in it")]
+    #[error(
+        "invalid join token: expected a string that starts with {PREFIX} and contains no spaces"
+    )]
     Malformed,
     /// The validity asked for is too long.
-    #[error("a join token is valid for at most {} hours", MAX_VALIDITY.as_secs() / 3600)]
+    #[error("the lifetime of a join token must not exceed {} hours", MAX_VALIDITY.as_secs() / 3600)]
     TooLong,
     /// The token's certificate can't be created or used.
-    #[error("can't make or use a join token's certificate")]
+    #[error("failed to create or use a join token's certificate")]
     Certificate(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 

@@ -90,7 +90,7 @@ pub enum TransactError {
         index: Index,
     },
     /// The transaction exceeds a limit. Nothing was changed.
-    #[error("the transaction's {what} is over the limit of {limit}")]
+    #[error("the transaction's {what} exceeds the limit of {limit}")]
     TooLarge {
         /// What exceeds the limit.
         what: &'static str,
@@ -98,11 +98,12 @@ pub enum TransactError {
         limit: usize,
     },
     /// The transaction would remove all documents: its prefix is empty. Nothing was changed.
-    #[error("documents are removed under a prefix, and this one is empty")]
+    #[error("the prefix of the documents to remove must not be empty")]
     NoPrefix,
     /// A backup is being restored, or its restore was interrupted. Nothing was changed.
     #[error(
-        "a restore is going on, or was cut short: nothing else can be changed until it is finished"
+        "a restore is in progress or was interrupted; other changes are rejected until the \
+         restore finishes"
     )]
     Restoring,
     /// There is no space on a disk, this node's or the leader's. Nothing was changed, and nothing
@@ -110,15 +111,13 @@ pub enum TransactError {
     #[error(transparent)]
     NoSpace(NoSpace),
     /// No leader could be reached. Nothing was changed, and nothing will be.
-    #[error("no majority of the members agreed within {seconds} s")]
+    #[error("no majority of the voters confirmed the change within {seconds} s")]
     Unavailable {
         /// How long the node has tried, in seconds.
         seconds: u64,
     },
     /// The transaction may have been applied, or may still be.
-    #[error(
-        "it is not known whether the transaction was made; the last answer is missing for {seconds} s"
-    )]
+    #[error("the transaction may or may not have been committed: no response within {seconds} s")]
     Unknown {
         /// How long the node has tried, in seconds.
         seconds: u64,
@@ -131,7 +130,8 @@ pub enum TransactError {
 /// A node has too little free disk space to accept writes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error(
-    "node {node} takes no writes: {} MiB are free on the disk of its data directory {directory}, and it needs {} MiB",
+    "node {node} is rejecting writes: only {} MiB are free on the disk of its data directory \
+     {directory}, but it needs {} MiB",
     free >> 20, wanted.div_ceil(1 << 20)
 )]
 pub struct NoSpace {
@@ -261,7 +261,8 @@ mod tests {
     fn a_refusal_says_where_and_how_much() {
         let (directory, free, wanted) = ("/data".to_owned(), (12 << 20) + 5, (64 << 20) + 5);
         let told = NoSpace { node: 2, directory, free, wanted }.to_string();
-        let expected = "node 2 takes no writes: 12 MiB are free on the disk of its data directory /data, and it needs 65 MiB";
+        let expected = "node 2 is rejecting writes: only 12 MiB are free on the disk of its data \
+                        directory /data, but it needs 65 MiB";
         assert_eq!(told, expected);
     }
 }

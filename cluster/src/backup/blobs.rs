@@ -56,10 +56,9 @@ impl BlobParts {
         }
         let Some(id) = self.ids.get(self.next).copied() else { return Ok(None) };
         self.next += 1;
-        let (file, size) = self
-            .store
-            .open(id)?
-            .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("no blob {id}")))?;
+        let (file, size) = self.store.open(id)?.ok_or_else(|| {
+            io::Error::new(io::ErrorKind::NotFound, format!("blob {id} was not found"))
+        })?;
         self.open = Some(Open { id, file, left: size, hash: Context::new(&SHA256) });
         Ok(Some(Part::Blob(id, size)))
     }

@@ -73,14 +73,18 @@ pub enum RestoreError {
     #[error("the backup can't be restored")]
     Backup(#[from] Error),
     /// The backup's documents are too large. Nothing was changed.
-    #[error("its documents have {0} bytes, and at most {MAX_DOCUMENTS} are restored")]
+    #[error(
+        "the backup contains {0} bytes of documents; the limit for a restore is {MAX_DOCUMENTS} \
+         bytes"
+    )]
     TooLarge(u64),
     /// There is no space on this node's disk for the backup's blobs. Nothing was changed.
-    #[error("there is no space for the backup's blobs")]
+    #[error("not enough disk space for the backup's blobs")]
     NoSpace(#[from] NoSpace),
     /// The cluster already holds documents. Nothing was changed.
     #[error(
-        "the cluster holds {documents} documents already, {example} among them, and a backup is restored only into one that holds none: begin a new cluster, in empty data directories"
+        "the cluster already holds {documents} documents, including {example}; a restore requires \
+         an empty cluster, so start a new cluster with empty data directories"
     )]
     NotEmpty {
         /// How many documents there are.
@@ -90,22 +94,23 @@ pub enum RestoreError {
     },
     /// Documents were written at the same time by someone else. Nothing was changed.
     #[error(
-        "documents were written while the restore began, and nothing was restored: run it again"
+        "nothing was restored because documents were written while the restore was starting; run \
+         it again"
     )]
     Overtaken,
     /// Another restore was started after this one.
-    #[error(
-        "another restore was begun meanwhile and took the place of this one: wait for that one"
-    )]
+    #[error("a newer restore has replaced this one; wait for the newer restore to finish")]
     Replaced,
     /// It can't be determined whether the cluster holds documents. Nothing was changed.
     #[error(
-        "can't tell what the cluster holds, and nothing was restored: run it again when it has a leader"
+        "nothing was restored because the cluster's contents could not be read; run the restore \
+         again when the cluster has a leader"
     )]
     Read(#[from] ReadError),
     /// A transaction failed. [`Cluster::restoring`] tells whether part of the backup was restored.
     #[error(
-        "the restore was cut short: run it again; until then nothing else can be changed where it has begun"
+        "the restore was interrupted; run it again (a partially restored cluster rejects all \
+         other changes)"
     )]
     CutShort(#[source] Box<dyn std::error::Error + Send + Sync>),
 }

@@ -39,15 +39,16 @@ enum Next {
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// The latest commit can't be determined.
-    #[error("can't make a backup")]
+    #[error("failed to create a backup")]
     Read(#[from] ReadError),
     /// A backup is being restored, so the documents are incomplete.
     #[error(
-        "a restore is going on, or was cut short: there is nothing whole to back up until it is finished"
+        "a restore is in progress or was interrupted; finish the restore before you create a \
+         backup"
     )]
     Restoring,
     /// A blob that a document registers is on no member that answers.
-    #[error("can't make a backup that is whole")]
+    #[error("failed to create a complete backup")]
     Blob(#[from] BlobError),
 }
 

@@ -238,7 +238,10 @@ impl Disk for Directory {
     }
 
     fn fail(&self, error: &io::Error) {
-        tracing::error!(%error, directory = %self.path.display(), "what was written can't be relied on; ending the process rather than going on without it");
+        tracing::error!(
+            %error, directory = %self.path.display(),
+            "a disk write failed; exiting to avoid running with incomplete data"
+        );
         std::process::abort();
     }
 

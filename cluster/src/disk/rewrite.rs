@@ -53,7 +53,7 @@ impl Growth {
                 size,
                 live,
                 free,
-                "the store has grown, and there is no space to rewrite it"
+                "the store needs to be rewritten, but there is not enough disk space"
             );
             return Ok(None);
         }
@@ -73,7 +73,7 @@ pub(crate) fn rewrite(
     match try_rewrite(disk, engine) {
         Ok(()) => tracing::info!(size = disk.engine_bytes(), "the store was rewritten"),
         Err(error) => {
-            tracing::warn!(%error, "the store could not be rewritten, and is used as it is")
+            tracing::warn!(%error, "failed to rewrite the store; the existing store stays in use")
         }
     }
     disk.engine()

@@ -154,7 +154,7 @@ impl ConnectionPool {
             tracing::warn!(
                 address = to.address(),
                 node = found.node,
-                "another member answers at this address"
+                "a different member is listening at this address"
             );
         }
         self.elsewhere(to).ok_or_else(|| {
@@ -222,7 +222,10 @@ impl Peer {
             Ok(_) => state.logged = false,
             Err(error) if is_refusal(error) && !state.logged => {
                 state.logged = true;
-                tracing::warn!(address = self.address, %error, "the peer at this address refuses this node, or is refused by it");
+                tracing::warn!(
+                    address = self.address, %error,
+                    "the peer at this address rejected this node, or this node rejected the peer"
+                );
             }
             Err(_) => {}
         }
@@ -317,7 +320,7 @@ async fn handshake(stream: TcpStream, credentials: &Credentials) -> io::Result<A
     let theirs = frame::hear_greeting(&mut framed).await?;
     credentials.verify(&theirs, framed.get_ref().get_ref().1.peer_certificates())?;
     let Greeting::Node(Hello { node, .. }) = theirs else {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "this is not a node of a cluster"));
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "the peer is not a Turnpike node"));
     };
     frame::enlarge(&mut framed);
     let (writing, mut reading) = framed.split();

@@ -56,7 +56,10 @@ impl PortService {
             Ok((frames, Greeting::Node(theirs))) => match self.limits.node() {
                 Ok(_permit) => {
                     if let Err(error) = self.answer(frames, theirs.node).await {
-                        tracing::debug!(%from, %error, "a connection to the cluster's port has ended");
+                        tracing::debug!(
+                            %from, %error,
+                            "a connection to the cluster port was closed"
+                        );
                     }
                     return;
                 }
@@ -123,7 +126,7 @@ impl PortService {
         let (number, payload) = match frame::decode(&bytes?)? {
             Frame::Request { number, name, payload } if name == Redeem::NAME => (number, payload),
             Frame::Request { .. } | Frame::Reply { .. } => {
-                return refuse("a join token was used for something else than to join".to_owned());
+                return refuse("a join token was used for a request other than joining".to_owned());
             }
         };
         frame::enlarge(&mut frames);

@@ -67,7 +67,7 @@ impl Credentials {
         let refuse = |what| Err(io::Error::new(io::ErrorKind::PermissionDenied, what));
         if !tls::is_for(shown, &theirs.name()) {
             return refuse(
-                "the other side is not who it says that it is: its certificate has another name",
+                "the peer's certificate does not match the identity that the peer claims",
             );
         }
         match (&self.greeting, theirs) {

@@ -99,14 +99,15 @@ pub(super) async fn hear_greeting(
     let frame = input.next().await.ok_or(io::ErrorKind::UnexpectedEof)??;
     // Magic and version first, on their own: what follows may have another shape in another
     // version.
-    let head = frame.get(..6).ok_or_else(|| invalid("the greeting is too short".to_owned()))?;
+    let head =
+        frame.get(..6).ok_or_else(|| invalid("the peer's greeting is too short".to_owned()))?;
     let (magic, version): ([u8; 4], u16) = codec::decode(head)?;
     if magic != MAGIC {
-        return Err(invalid("this is not a node of a cluster".to_owned()));
+        return Err(invalid("the peer is not a Turnpike node".to_owned()));
     }
     if version != PROTOCOL {
         return Err(invalid(format!(
-            "the other node speaks protocol {version}, this one {PROTOCOL}"
+            "the other node uses protocol version {version}, but this node uses version {PROTOCOL}"
         )));
     }
     Ok(codec::decode(&frame[6..])?)
@@ -162,7 +163,7 @@ pub(super) fn encode(frame: &Frame) -> io::Result<Bytes> {
     if bytes.len() > MAX_FRAME {
         return Err(io::Error::new(
             io::ErrorKind::InvalidInput,
-            "a message is over the limit of a frame",
+            "a message exceeds the frame size limit",
         ));
     }
     Ok(Bytes::from(bytes))

@@ -49,7 +49,7 @@ impl Handlers {
                     async move { codec::encode(&answer.await).map_err(|error| error.to_string()) },
                 )
             }
-            Err(_) => Box::pin(async { Err(format!("a message {} can't be read", M::NAME)) }),
+            Err(_) => Box::pin(async { Err(format!("failed to decode the message {}", M::NAME)) }),
         });
         self.by_name.write().insert(M::NAME, handler);
     }

@@ -87,9 +87,11 @@ impl Limits {
         use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
         let has_left = matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof);
         if !has_left && self.is_news(from, Instant::now()) {
-            tracing::warn!(%from, %error, "refused a connection to the cluster's port; further ones from this address are logged at debug level for a minute");
+            tracing::warn!(%from, %error,
+                "rejected a connection to the cluster port; further rejections for this address \
+                 are logged at debug level for one minute");
         } else {
-            tracing::debug!(%from, %error, "refused a connection to the cluster's port");
+            tracing::debug!(%from, %error, "rejected a connection to the cluster port");
         }
     }
 

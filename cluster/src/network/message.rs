@@ -275,7 +275,7 @@ pub(crate) enum MembershipChange {
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 pub(crate) enum Refused {
     /// The receiver does not lead, or can't carry it out yet; asking again may help.
-    #[error("there is no leader at the moment")]
+    #[error("the cluster currently has no leader")]
     NotLeader,
     /// There is no such member.
     #[error("node {0} is not a member")]

@@ -146,13 +146,13 @@ pub enum SendError {
         source: std::io::Error,
     },
     /// The connection broke: the message may have arrived.
-    #[error("the connection to {0} broke")]
+    #[error("the connection to {0} was lost")]
     Broken(String),
     /// No answer came in time: the message may have arrived.
-    #[error("{0} did not answer in time")]
+    #[error("{0} did not respond in time")]
     Timeout(String),
     /// The other node could not deal with the message.
-    #[error("the other node answered: {0}")]
+    #[error("the other node returned an error: {0}")]
     Failed(String),
 }
 

@@ -68,7 +68,8 @@ impl Peers {
         } else {
             Box::pin(self.call_in_parts(to, M::NAME, payload, within)).await?
         };
-        codec::decode(&response).map_err(|_| SendError::Failed("an invalid response".to_owned()))
+        codec::decode(&response)
+            .map_err(|_| SendError::Failed("the response is invalid".to_owned()))
     }
 
     async fn call(

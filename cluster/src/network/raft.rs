@@ -138,7 +138,12 @@ impl MemberClient {
         };
         let was_rejecting = std::mem::replace(&mut self.is_rejecting, rejection.is_some());
         if let Some(error) = rejection.filter(|_| !was_rejecting) {
-            tracing::warn!(node = self.node, request = M::NAME, error, "a member rejects requests");
+            tracing::warn!(
+                node = self.node,
+                request = M::NAME,
+                error,
+                "a member is rejecting requests"
+            );
         }
         response.map_err(failed)?.map_err(|error| RemoteError::new(self.node, error).into())
     }
@@ -204,7 +209,7 @@ impl MemberClient {
         let mut voters = self.network.voters.lock();
         let is_voter = voters.ids.contains(&self.node);
         if is_voter && voters.is_muted {
-            return Err(Unreachable::new(&io::Error::other("the leader reaches no majority")));
+            return Err(Unreachable::new(&io::Error::other("the leader can't reach a majority")));
         }
         if is_voter && size <= PART_SIZE {
             voters.appended.insert(self.node, Instant::now());

@@ -128,7 +128,7 @@ async fn a_message_that_an_older_release_does_not_know_is_told_apart() {
     // In the words of release e5a54ed.
     assert_eq!(
         error.to_string(),
-        "the other node answered: there is nobody here for messages level"
+        "the other node returned an error: there is nobody here for messages level"
     );
     assert!(error.is_unknown_message());
 }

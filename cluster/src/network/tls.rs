@@ -41,13 +41,13 @@ const ED25519_PKCS8: [u8; 16] = [
 /// TLS could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("can't make a certificate")]
+    #[error("failed to create a certificate")]
     Certificate(#[from] rcgen::Error),
     #[error("can't set up TLS")]
     Tls(#[from] rustls::Error),
-    #[error("can't set up the verification of peers")]
+    #[error("can't set up peer verification")]
     Verifier(#[from] rustls::server::VerifierBuilderError),
-    #[error("the authority's certificate has no usable name")]
+    #[error("the certificate authority has no usable name")]
     Name,
 }
 

@@ -317,7 +317,7 @@ fn a_promotion_that_does_not_succeed_says_why() {
 
         world.cut_power(at);
         let why = refusal(&voter, learner).await;
-        assert!(why.contains(&format!("node {learner} does not answer")), "{why}");
+        assert!(why.contains(&format!("node {learner} does not respond")), "{why}");
 
         // Back, and fast again: the caller waits while it catches up.
         world.set_delay(at, Duration::from_millis(1));

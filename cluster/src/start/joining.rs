@@ -224,7 +224,7 @@ async fn announce_address(inner: Weak<Inner>, address: String) {
             match announced {
                 Ok(()) => {}
                 Err(refused) if replacement::is_of_copy(&refused) => {
-                    tracing::error!(address, "this node stops: {refused}");
+                    tracing::error!(address, "this node is shutting down: {refused}");
                     removal_check::record(&strong);
                     strong.end().await;
                     strong.removed.send_replace(true);
@@ -266,7 +266,7 @@ async fn become_voter(inner: Weak<Inner>) {
             // It has to catch up first, or there is no leader at the moment.
             Ok(()) | Err(Refused::NotLeader) => {}
             Err(why) => {
-                tracing::warn!(%why, "this node does not get a vote");
+                tracing::warn!(%why, "this node was not promoted to voter");
                 return;
             }
         }

@@ -307,7 +307,7 @@ async fn open_stores(
     let stores = open(&platform.disk, platform.growth, platform.level, config.timing.open).await;
     let stores = stores.map_err(in_store)?;
     if !has_identity && stores.log.was_used().map_err(in_store)? {
-        return Err(in_store(disk::damaged("the identity, which is not there,")));
+        return Err(in_store(disk::damaged("the data directory (its identity file is missing)")));
     }
     Ok(stores)
 }
@@ -348,7 +348,7 @@ async fn work_within<T: Send + 'static>(
     tokio::time::timeout(within, disk::work(disk, work)).await.unwrap_or_else(|_| {
         Err(io::Error::new(
             io::ErrorKind::TimedOut,
-            format!("it was not open after {} s", within.as_secs()),
+            format!("timed out after {} s", within.as_secs()),
         ))
     })
 }
@@ -407,7 +407,7 @@ mod tests {
         let slow = Duration::from_secs(10);
         let disk: Arc<dyn Disk> = Arc::new(Platter::new(1, slow..slow).using());
         let error = open(&disk, STORE_GROWTH, LEVEL, slow / 2).await.err().expect("given up");
-        assert_eq!(error.to_string(), "it was not open after 5 s");
+        assert_eq!(error.to_string(), "timed out after 5 s");
         assert!(open(&disk, STORE_GROWTH, LEVEL, slow * 2).await.is_ok());
     }
 }

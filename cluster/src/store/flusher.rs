@@ -62,7 +62,7 @@ impl Flusher {
 }
 
 fn ended() -> io::Error {
-    io::Error::other("the disk did not take what was written")
+    io::Error::other("a disk write failed")
 }
 
 async fn run(

@@ -240,8 +240,10 @@ impl Builder {
             Ok(file)
         });
         self.snapshots.save(written.await?, meta.last_log_id).await?;
-        let mut current =
-            self.snapshots.current()?.ok_or_else(|| io::Error::other("the snapshot is gone"))?;
+        let mut current = self
+            .snapshots
+            .current()?
+            .ok_or_else(|| io::Error::other("the snapshot no longer exists"))?;
         // This may be a later one, installed from the leader meanwhile.
         Ok(Snapshot { meta: self.snapshots.read_meta(&mut current)?, snapshot: Box::new(current) })
     }

@@ -61,7 +61,7 @@ pub(crate) fn open(
     log.check(reached, level)?;
     let (machine, state, feed) = Machine::open(snapshots)?;
     if log.purged()? > machine.applied() {
-        return Err(damaged("the log, whose start was removed before a snapshot took its place,"));
+        return Err(damaged("the log (no snapshot covers its purged entries)"));
     }
     let position = machine.position();
     Ok(Stores { log, machine, state, feed, position })
@@ -149,13 +149,13 @@ mod tests {
         let why = |disk: &Arc<dyn Disk>| open(disk).err().map(|error| error.to_string());
         assert_eq!(why(&with_log(0..=REACHED)), None);
         assert_eq!(why(&with_log(0..=REACHED + 1)), None);
-        let damaged = |what: &str| Some(format!("the log, which {what}, is damaged"));
-        assert_eq!(why(&with_log(0..REACHED)), damaged("reached 5 and ends at 4 now"));
-        assert_eq!(why(&with_log(0..0)), damaged("reached 5 and ends at 0 now"));
-        assert_eq!(why(&with_log(1..=REACHED)), damaged("has a gap before 1"));
+        let damaged = |what: &str| Some(format!("the log ({what}) is damaged"));
+        assert_eq!(why(&with_log(0..REACHED)), damaged("expected entries up to 5, found up to 4"));
+        assert_eq!(why(&with_log(0..0)), damaged("expected entries up to 5, found up to 0"));
+        assert_eq!(why(&with_log(1..=REACHED)), damaged("gap before entry 1"));
         assert_eq!(
             why(&with_log((0..=REACHED).filter(|index| *index != 3))),
-            damaged("has a gap before 4")
+            damaged("gap before entry 4")
         );
     }
 
@@ -164,7 +164,7 @@ mod tests {
         let disk = with_log(0..=REACHED);
         disk::write(&*disk, "vote", &Vote::new(2, 1)).expect("written");
         let error = open(&disk).err().expect("refused");
-        assert_eq!(error.to_string(), "the log, which has lost a vote, is damaged");
+        assert_eq!(error.to_string(), "the log (a vote is missing) is damaged");
     }
 
     /// openraft's own test suite for stores.
@@ -192,8 +192,8 @@ mod tests {
     /// What is said of something that the next release wrote.
     fn needs(what: &str) -> String {
         format!(
-            "{what} needs a release of level {} or later, and this one has level {LEVEL}: \
-             start the node with the release that the others run",
+            "{what} needs a release of level {} or later, but this release has level {LEVEL}; \
+             start the node with the release that the other nodes run",
             LEVEL + 1
         )
     }

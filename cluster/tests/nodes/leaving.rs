@@ -48,8 +48,8 @@ async fn nodes_leave_until_the_last_which_keeps_everything() {
 async fn a_node_without_which_the_others_could_not_go_on_stays() {
     let mut sandbox = Sandbox::three_nodes().await;
     sandbox.nodes.remove(2).stop().await;
-    let expected =
-        "without node 2 the cluster would have no majority: 1 of the other 2 voters answer";
+    let expected = "without node 2 the cluster would have no majority: only 1 of the other 2 \
+                    voters are reachable";
     let refused = sandbox.nodes[1].can_leave().await.expect_err("it is needed");
     assert_eq!(refused.to_string(), expected);
     assert!(sandbox.nodes[1].leave().await.is_err());
@@ -77,10 +77,7 @@ async fn the_address_of_a_live_member_is_taken() {
     match Cluster::start(config).await {
         Err(StartError::Join(error)) => {
             let why = error.to_string();
-            assert!(
-                why.starts_with(&format!("node 2 has the address {taken} and is live")),
-                "{why}"
-            );
+            assert!(why.starts_with(&format!("node 2 is already running at {taken}")), "{why}");
         }
         Err(error) => panic!("{error}"),
         Ok(_) => panic!("two nodes at one address"),

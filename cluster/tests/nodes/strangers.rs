@@ -77,7 +77,7 @@ async fn a_token_lets_one_node_in() {
     let token = sandbox.nodes[0].join_token(HOUR).expect("a token");
     let joined = Cluster::start(with_token(&sandbox, 2, &token)).await.expect("let in");
     let why = refusal(with_token(&sandbox, 3, &token)).await;
-    assert!(why.contains("used already"), "{why}");
+    assert!(why.contains("already used"), "{why}");
     assert!(!sandbox.path(3).join("cluster.secret").exists());
     is_as_it_was(&sandbox, 2).await;
     drop(joined);
@@ -115,7 +115,7 @@ async fn a_node_that_lost_the_answer_asks_again_as_the_same() {
     assert_eq!(joined.id(), 2);
     // Another instance is another node.
     let why = refusal(with_token(&sandbox, 3, &token)).await;
-    assert!(why.contains("used already"), "{why}");
+    assert!(why.contains("already used"), "{why}");
 }
 
 #[tokio::test]
@@ -137,7 +137,7 @@ async fn a_token_that_has_expired_or_is_another_clusters_lets_nobody_in() {
     let refused = tokio::time::timeout(Duration::from_secs(20), refusal(config)).await;
     let why = refused.expect("at once: it would be the same in an hour");
     assert!(
-        why.contains(&format!("who answers at {} is no node of the cluster", node.address())),
+        why.contains(&format!("the peer at {} does not match this node's", node.address())),
         "{why}"
     );
     is_as_it_was(&sandbox, 1).await;

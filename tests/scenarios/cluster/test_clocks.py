@@ -66,7 +66,7 @@ def test_a_node_whose_clock_is_wrong_neither_opens_nor_closes_a_quota(tmp_path, 
         eventually(lambda: ahead(three[2]) is not None, what="a comparison of clocks")
         assert abs(ahead(three[2]) + seconds) < 30
         assert (
-            "clock differs from those of most nodes"
+            "clock differs from the cluster majority"
             in pathlib.Path(f"{three[2].data}.log").read_text()
         )
         assert abs(ahead(three[0]) or 0) < 30

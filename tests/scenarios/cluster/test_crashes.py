@@ -145,7 +145,5 @@ def test_a_node_that_was_removed_ends_and_stays_out(cluster):
     assert gone.process.wait(30) == 1
     assert f"node {gone.number} was removed from its cluster" in gone.tail()
     assert gone.start().process.wait(30) == 1
-    assert (
-        "was removed from its cluster; to let this machine in again" in gone.tail().splitlines()[-1]
-    )
+    assert "was removed from its cluster; to add this machine again" in gone.tail().splitlines()[-1]
     assert len(cluster[1].status()["members"]) == 2

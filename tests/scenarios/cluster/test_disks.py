@@ -49,7 +49,7 @@ def test_a_full_disk_refuses_changes_and_serves_on(tmp_path, backend):
             disk.fill(leave)
             told = refusal(node)
             assert re.search(
-                f"node 1 takes no writes: [0-9]+ MiB are free .* {node.data}, and it needs 64 MiB",
+                f"node 1 is rejecting writes: only [0-9]+ MiB are free .* {node.data}, but it needs 64 MiB",
                 told,
             ), told
             assert names(node) == {"served"}
@@ -77,7 +77,7 @@ def test_quotas_are_counted_while_changes_are_refused(tmp_path):
         key, value = make_key(client, plan)
         for machine in machines:
             machine.fill(20)
-        assert "takes no writes" in refusal(cluster[0])
+        assert "is rejecting writes" in refusal(cluster[0])
         assert [ask(url("/pets"), value).status for _ in range(4)] == [200, 200, 200, 429]
         assert used(client, plan, key) == [[3, 0]]
 
@@ -89,7 +89,7 @@ def test_a_leader_with_a_full_disk_gives_the_lead_away(tmp_path):
         # Nobody is refused but who asks the full one.
         assert cluster[follower].client().create_rest_api(name="led by another")["id"]
         assert cluster[follower].status()["node"]["leader"] != cluster[leader].number
-        assert f"node {cluster[leader].number} takes no writes" in refusal(cluster[leader])
+        assert f"node {cluster[leader].number} is rejecting writes" in refusal(cluster[leader])
         machines[leader].free()
         assert cluster[leader].client().create_rest_api(name="with room again")["id"]
 
@@ -99,7 +99,7 @@ def test_leaders_with_full_disks_refuse_for_all_while_no_voter_has_room(tmp_path
         for machine in machines:
             machine.fill(20)
         for node in cluster:
-            assert "takes no writes" in refusal(node)
+            assert "is rejecting writes" in refusal(node)
         machines[0].free()
         # The lead comes to the one that has room.
         eventually(lambda: cluster[0].status()["node"]["leader"] == cluster[0].number)
@@ -110,7 +110,7 @@ def test_a_follower_whose_disk_is_full_ends_and_the_others_go_on(tmp_path):
     with disks(tmp_path, 3, MEGABYTES) as machines, nodes(tmp_path, 3) as cluster:
         leader, full, other = leader_first(cluster)
         machines[full].fill(20)
-        assert f"node {cluster[full].number} takes no writes" in refusal(cluster[full])
+        assert f"node {cluster[full].number} is rejecting writes" in refusal(cluster[full])
         with Workload([cluster[leader], cluster[other]]) as workload:
             workload.progress(20)
             # It follows for as long as it can.
@@ -121,7 +121,7 @@ def test_a_follower_whose_disk_is_full_ends_and_the_others_go_on(tmp_path):
             assert "No space left on device" in last_line(cluster[full])
             cluster[full].start()
             assert cluster[full].process.wait(30) == 1
-            assert "make room first" in last_line(cluster[full]) and str(
+            assert "free some disk space" in last_line(cluster[full]) and str(
                 cluster[full].data
             ) in last_line(cluster[full])
             machines[full].free()
@@ -139,7 +139,7 @@ def test_a_node_whose_disk_fails_ends_and_the_others_go_on(tmp_path):
                 machines[place].cut()
                 # A sync that failed is not tried again: the process ends.
                 assert cluster[place].process.wait(30) == -signal.SIGABRT
-                assert "ending the process rather than going on" in cluster[place].tail()
+                assert "a disk write failed; exiting" in cluster[place].tail()
                 workload.progress(20)
                 machines[place].leave()
                 machines[place].use()

@@ -41,7 +41,7 @@ def test_nodes_leave_one_after_the_other_and_the_last_keeps_everything(tmp_path)
 
         second.kill()
         refused = leave(first).stderr
-        assert "without node 1 the cluster would have no majority: 0 of the other 1" in refused
+        assert "without node 1 the cluster would have no majority: only 0 of the other 1" in refused
         second.start().wait_ready()
         eventually(lambda: leave(second).returncode == 0, what="the second node's end")
         assert second.process.wait(20) == 0

@@ -66,7 +66,7 @@ def test_a_damaged_node_comes_back_as_a_new_one(tmp_path, damage):
             first.kill()
             damage(first.data / "store" / "db")
             why = refusal(first)
-            assert "is damaged and is not used" in why
+            assert "is damaged; run" in why
             assert f"turnpike cluster repair --data {first.data}" in why
             workload.progress(20)
 
@@ -81,7 +81,7 @@ def test_a_damaged_node_comes_back_as_a_new_one(tmp_path, damage):
             assert "turnpike cluster remove 1" in done.stdout and "--join" in done.stdout
             assert (first.data / "damaged-1" / "store").is_dir()
             again = cluster_command(first, "repair", "--data", str(first.data))
-            assert again.returncode == 1 and "holds no node" in again.stderr
+            assert again.returncode == 1 and "contains no node data" in again.stderr
 
             assert "was repaired" in refusal(first)
             first.join = f"{second.address('cluster')},{third.address('cluster')}"
@@ -113,7 +113,9 @@ def test_what_is_repaired_is_told_to_scripts(tmp_path):
         assert json.loads(done.stdout) == {"aside": f"{node.data}/damaged-1", "node": 1}
         nowhere = tmp_path / "nowhere"
         done = cluster_command(node, "repair", "--data", str(nowhere))
-        assert done.returncode == 1 and "holds no node" in done.stderr and not nowhere.exists()
+        assert (
+            done.returncode == 1 and "contains no node data" in done.stderr and not nowhere.exists()
+        )
 
 
 @pytest.mark.parametrize("name", ["identity", "vote", "reach"])
@@ -129,7 +131,7 @@ def test_a_store_without_its_identity_is_not_used(tmp_path):
     with nodes(tmp_path, 1) as (node,):
         node.kill()
         (node.data / "identity").unlink()
-        assert "the identity, which is not there, is damaged" in refusal(node)
+        assert "(its identity file is missing) is damaged" in refusal(node)
 
 
 def test_a_damaged_snapshot_is_found_at_the_start(tmp_path):
@@ -142,7 +144,7 @@ def test_a_damaged_snapshot_is_found_at_the_start(tmp_path):
             first.kill()
             flip(snapshot)
             why = refusal(first)
-            assert "is damaged and is not used" in why and "the snapshot can't be used" in why
+            assert "is damaged; run" in why and "the snapshot can't be used" in why
             assert f"turnpike cluster repair --data {first.data}" in why
             assert cluster_command(first, "repair", "--data", str(first.data)).returncode == 0
             first.join = f"{second.address('cluster')},{third.address('cluster')}"

@@ -99,7 +99,7 @@ def test_a_node_joins_with_a_token_and_restarts_without(cluster, come):
 
     # The token was good for one node: another with it is refused, and nothing changes.
     fourth = come(4, cluster[1], token)
-    assert "used already" in refusal(fourth)
+    assert "already used" in refusal(fourth)
     assert not (fourth.data / "cluster.secret").exists()
     assert members(cluster[0]) == [1, 2, 3]
     # The node itself may repeat its command, token and all.
@@ -111,7 +111,7 @@ def test_a_node_joins_with_a_token_and_restarts_without(cluster, come):
         with open(f"{node.data}.log", encoding="utf-8", errors="replace") as log:
             text = log.read()
         assert token not in text and token[5:60] not in text and CLUSTER_SECRET not in text
-    eventually(lambda: "used already" in cluster[1].tail(), what="the warning")
+    eventually(lambda: "already used" in cluster[1].tail(), what="the warning")
 
 
 def test_a_token_that_has_expired_lets_nobody_in(cluster, come):
@@ -134,7 +134,7 @@ def test_a_node_that_is_killed_while_it_joins_gets_in_with_the_same_token(cluste
 
 def test_what_is_no_token_is_told_at_once(one, come):
     for token in ("nonsense", "tpj1.nonsense", token_of(one)[:-1]):
-        assert "this is not a join token" in refusal(come(2, one, token))
+        assert "invalid join token" in refusal(come(2, one, token))
 
 
 def test_tokens_are_made_for_whoever_may_change_the_cluster(one):

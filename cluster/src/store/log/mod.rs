@@ -83,7 +83,7 @@ impl LogStore {
             let Read { index: kept, entry, bytes } = read?;
             let index = entry.log_id.index;
             if kept != index || index != last.map_or(0, |last| last + 1) {
-                return Err(damaged(&format!("the log, which has a gap before {index},")));
+                return Err(damaged(&format!("the log (gap before entry {index})")));
             }
             if let EntryPayload::Normal(command) = &entry.payload {
                 level::check("the log", command.level(), level)?;
@@ -94,7 +94,7 @@ impl LogStore {
         let last = last.unwrap_or_default();
         if last < reached {
             return Err(damaged(&format!(
-                "the log, which reached {reached} and ends at {last} now,"
+                "the log (expected entries up to {reached}, found up to {last})"
             )));
         }
         self.durable_index.appended(last);
@@ -147,7 +147,7 @@ impl LogStore {
         let beside: Option<Vote> = disk::read(&*self.disk, VOTE_FILE)?;
         // The copy in the engine is on disk before the other one is written, and votes only grow.
         if beside > inside {
-            return Err(damaged("the log, which has lost a vote,"));
+            return Err(damaged("the log (a vote is missing)"));
         }
         Ok(inside)
     }
