@@ -65,7 +65,7 @@ impl Delivery {
             if self.cluster.leads()
                 && let Err(error) = self.round().await
             {
-                tracing::warn!(%error, "the audit trail can't be delivered or trimmed at the moment");
+                tracing::warn!(%error, "failed to deliver or trim the audit trail");
             }
         }
     }

@@ -52,7 +52,7 @@ impl Signer {
     pub(crate) async fn of(catalog: &Catalog, now: i64) -> Result<Self, Failure> {
         if let Some(found) = catalog.read(|documents| documents.get(&keys::audit_signer()))? {
             let private =
-                catalog.unseal(&found.value).ok_or("the key for digests can't be decrypted")?;
+                catalog.unseal(&found.value).ok_or("failed to decrypt the digest signing key")?;
             return Ok(Self(KeyPair::from_pkcs8(&private)?));
         }
         let signer =

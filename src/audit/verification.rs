@@ -103,7 +103,7 @@ pub fn verify(
             .iter()
             .find(|key| digest["digestPublicKeyFingerprint"] == *key.fingerprint);
         if !signer.is_some_and(|key| key.verifies(&signed_text(&digest, &hash), &signature)) {
-            report.problems.push((key, "has a wrong signature"));
+            report.problems.push((key, "has an invalid signature"));
             continue;
         }
         report.digests += 1;
@@ -123,7 +123,7 @@ pub fn verify(
         .iter()
         .map(|path| path.display().to_string())
         .filter(|key| !expected.unwritten.contains(key));
-    report.problems.extend(others.map(|key| (key, "is named by no valid digest")));
+    report.problems.extend(others.map(|key| (key, "is not listed in any valid digest")));
     report
 }
 

@@ -215,7 +215,9 @@ impl Document for ApiKey {
         // JSON never contains a zero byte.
         let end = bytes.iter().position(|byte| *byte == 0);
         let end = end.ok_or_else(|| {
-            std::io::Error::other("an API key of a release before the first, without a value")
+            std::io::Error::other(
+                "the API key has no value: it is stored in an unsupported pre-release format",
+            )
         })?;
         let mut key: Self = serde_json::from_slice(&bytes[..end])?;
         key.value.bytes = bytes[end + 1..].to_vec();
@@ -342,6 +344,6 @@ mod tests {
         assert_eq!(key.encode().expect("encoded"), first, "as the first release has it");
         key.value.data_key = Some("d".to_owned());
         assert_eq!(ApiKey::decode(&key.encode().expect("encoded")).expect("a key"), key);
-        assert!(ApiKey::decode(json).expect_err("refused").to_string().contains("without a value"));
+        assert!(ApiKey::decode(json).expect_err("refused").to_string().contains("has no value"));
     }
 }

@@ -141,7 +141,7 @@ impl Exporter<LogEvent> for Firehose {
             !region.is_empty() && region.bytes().all(|byte| is_name_byte(byte) && byte != b'.');
         if !is_region || !name.starts_with(STREAM_PREFIX) {
             return Err(Failure::Permanent(format!(
-                "a stream's ARN needs a region, and a name like {STREAM_PREFIX}*"
+                "the stream's ARN must include a region and a name that matches {STREAM_PREFIX}*"
             )));
         }
         let records =

@@ -71,7 +71,7 @@ pub(crate) async fn run<T: Item>(
                 && Instant::now() >= quiet_until
             {
                 quiet_until = Instant::now() + WARN_EVERY;
-                tracing::warn!(destination = ?queue, why, "{} are dropped", T::SIGNAL);
+                tracing::warn!(destination = ?queue, why, "dropping {}", T::SIGNAL);
             }
         }
     }

@@ -40,7 +40,7 @@ impl Printer {
             // Not a thread of the runtime, whose end would wait for a pipe that nobody reads.
             let thread = std::thread::Builder::new().name("access log".to_owned());
             if let Err(error) = thread.spawn(move || own.run(&runtime)) {
-                tracing::error!(%error, "access logs can't be written to standard error");
+                tracing::error!(%error, "failed to write access logs to standard error");
             }
         });
         printer

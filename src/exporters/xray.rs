@@ -27,8 +27,9 @@ impl Exporter<Arc<Sampled>> for Daemon {
     async fn send(&self, requests: &[Arc<Sampled>]) -> Result<usize, Failure> {
         // The daemon listens on IPv4 unless it is told otherwise.
         let address = lookup_host(&self.0).await?.min_by_key(SocketAddr::is_ipv6);
-        let address = address
-            .ok_or_else(|| Failure::Transient("the host has no address".to_owned(), None))?;
+        let address = address.ok_or_else(|| {
+            Failure::Transient("the host name did not resolve to an address".to_owned(), None)
+        })?;
         let any: IpAddr = if address.is_ipv4() {
             Ipv4Addr::UNSPECIFIED.into()
         } else {

@@ -55,7 +55,7 @@ pub enum Error {
     #[error("The zip file has an encrypted entry: {0}")]
     Encrypted(String),
     /// An entry would be written outside the target directory.
-    #[error("The zip file has an entry that leads out of it: {0}")]
+    #[error("The zip file has an entry that points outside the archive: {0}")]
     Outside(String),
     /// An entry's name is too deep, or has a component that is too long.
     #[error(
@@ -63,7 +63,9 @@ pub enum Error {
     )]
     LongPath(String),
     /// An entry needs a path that another entry uses in another way.
-    #[error("The zip file uses one path for more than one of file, directory and link: {0}")]
+    #[error(
+        "The zip file has conflicting entries (file, directory or link) for the same path: {0}"
+    )]
     Conflict(String),
     /// The package could not be written to disk.
     #[error("can't unpack a function's package")]

@@ -25,7 +25,7 @@ impl FromStr for CredentialsOf {
             "none" => Ok(Self::Cluster),
             "node" => Ok(Self::Node),
             "role" => Ok(Self::Role),
-            _ => Err("none, node or role is wanted".to_owned()),
+            _ => Err("expected none, node or role".to_owned()),
         }
     }
 }

@@ -28,7 +28,8 @@ pub(super) fn prepare(path: &Path, user: Option<User>) -> io::Result<(PathBuf, F
     let mut options = File::options();
     options.create(true).truncate(true).write(true).mode(0o600);
     let lock = options.open(path.join("lock"))?;
-    lock.try_lock().map_err(|_| io::Error::other("another node's functions work in it"))?;
+    lock.try_lock()
+        .map_err(|_| io::Error::other("another node is using this directory for its functions"))?;
     restrict(&path.join("lock"), 0o600);
     if let Err(error) = fs::remove_dir_all(path.join(RUN))
         && error.kind() != io::ErrorKind::NotFound
@@ -59,13 +60,14 @@ pub(super) fn restrict(path: &Path, mode: u32) {
 /// Checks that functions can run as the configured user.
 fn check_user(user: User, directory: &Path) -> io::Result<()> {
     if !rustix::process::geteuid().is_root() {
-        return Err(io::Error::other("only a node that is root can run functions as another user"));
+        return Err(io::Error::other("the node must run as root to run functions as another user"));
     }
     match user.first_inaccessible(directory)? {
         Some(place) => {
             let place = place.display();
             let why = format!(
-                "the functions' user may not enter {place}; choose another directory, or chmod o+x it"
+                "the user that runs functions can't access {place}; choose another directory, or \
+                 run chmod o+x on it"
             );
             Err(io::Error::other(why))
         }

@@ -82,7 +82,7 @@ async fn run(spec: Arc<EnvironmentSpec>, mut calls: mpsc::Receiver<Call>, guard:
     let mut running = match Running::start(&spec).await {
         Ok(running) => running,
         Err(error) => {
-            tracing::error!(function = %spec.name, %error, "the process of a function can't be started");
+            tracing::error!(function = %spec.name, %error, "failed to start a function's process");
             let outcome = Err(fault::invalid_entrypoint(&job.request, &error.to_string()));
             let _ = done.send(JobResult { outcome, tail: Bytes::new(), reusable: false });
             return;

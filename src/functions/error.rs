@@ -94,7 +94,7 @@ impl InvokeError {
 
     /// The function's AWS credentials can't be had.
     pub(super) fn credentials(why: String) -> Self {
-        Self::service(format!("The function's AWS credentials can't be had: {why}"))
+        Self::service(format!("Failed to get the function's AWS credentials: {why}"))
     }
 
     /// An internal error of this node.
@@ -105,8 +105,8 @@ impl InvokeError {
 
 impl From<turnpike_catalog::Error> for InvokeError {
     fn from(error: turnpike_catalog::Error) -> Self {
-        tracing::error!(%error, "a function can't be read");
-        Self::service("The function can't be read at the moment.")
+        tracing::error!(%error, "failed to read a function");
+        Self::service("The function is temporarily unavailable. Try again.")
     }
 }
 

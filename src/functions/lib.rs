@@ -228,7 +228,8 @@ impl Functions {
             let queued_kib = self.inner.queue.queued_kib();
             if queued_kib > 0 {
                 tracing::warn!(
-                    "{queued_kib} KiB of events are lost: their functions had not finished"
+                    "discarding {queued_kib} KiB of events that their functions had not finished \
+                     processing"
                 );
             }
             self.inner.pool.clear();
@@ -327,7 +328,7 @@ impl Inner {
                 // another one.
                 if is_new {
                     return Err(InvokeError::service(
-                        "The function's process ended before it took the call.",
+                        "The function's process exited before it accepted the invocation.",
                     ));
                 }
                 continue;
@@ -399,9 +400,8 @@ impl Inner {
         let read = opened.and_then(|text| serde_json::from_slice(&text).ok());
         read.ok_or_else(|| {
             InvokeError::service(
-                "The function's environment variables can't be opened: they were sealed with another cluster's secret \
-                 or encryption key. \
-                 Set them again.",
+                "The function's environment variables can't be decrypted: they were encrypted \
+                 with a different cluster secret or encryption key. Set them again.",
             )
         })
     }

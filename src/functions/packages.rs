@@ -68,9 +68,10 @@ impl Packages {
 
     async fn fetch(&self, sha256: &str, place: &Path) -> Result<(), InvokeError> {
         let failed = |why: &dyn std::fmt::Display| {
-            tracing::error!(sha256, %why, "a function's package can't be fetched");
+            tracing::error!(sha256, %why, "failed to fetch a function's package");
             InvokeError::service(format!(
-                "The function's package can't be had on this node: {why}. If no node has it, upload the code again."
+                "The function's package is not available on this node: {why}. If no node has it, \
+                 upload the code again."
             ))
         };
         let id: BlobId = sha256.parse().map_err(|error| failed(&error))?;
@@ -115,7 +116,7 @@ impl Packages {
                 && !is_needed
                 && let Err(error) = fs::remove_dir_all(entry.path())
             {
-                tracing::warn!(%error, "a function's package can't be removed");
+                tracing::warn!(%error, "failed to remove a function's package");
             }
         }
     }

@@ -41,7 +41,10 @@ impl Policies {
                 Ok(is_allowed)
             }
             Err(error) => {
-                tracing::error!(%error, arn, "a function's policy can't be read, and allows nothing");
+                tracing::error!(
+                    %error, arn,
+                    "failed to parse a function's policy; the policy grants no access"
+                );
                 Ok(false)
             }
         }

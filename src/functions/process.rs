@@ -132,7 +132,7 @@ impl Process {
     pub(super) async fn end(mut self) {
         drop(self.leash.take());
         if tokio::time::timeout(END_TIMEOUT, self.child.wait()).await.is_err() {
-            tracing::warn!("the process of a function does not end; killing its supervisor");
+            tracing::warn!("a function's process did not exit; killing its supervisor");
             let _ = self.child.kill().await;
         }
     }

@@ -68,14 +68,20 @@ async fn deliver(
         let target = match inner.resolve(&invocation) {
             Ok(target) => target,
             Err(error) => {
-                return tracing::warn!(function = invocation.function, request, %error, "an event is dropped");
+                return tracing::warn!(
+                    function = invocation.function, request, %error,
+                    "dropped an event"
+                );
             }
         };
         let job = inner.job(&target, request.clone(), event.clone(), invocation.trace.clone());
         match inner.run(&target, job).await {
             Ok(invoked) if invoked.function_error.is_none() => return,
             Ok(_) if failures >= RETRIES => {
-                return tracing::warn!(function = %target.name, request, "an event is dropped: the function failed on it");
+                return tracing::warn!(
+                    function = %target.name, request,
+                    "dropped an event: the function failed to process it"
+                );
             }
             Ok(_) => {
                 failures += 1;
@@ -86,9 +92,13 @@ async fn deliver(
                 backoff = (backoff * 2).min(MAX_BACKOFF);
             }
             Err(error) => {
-                return tracing::warn!(function = %target.name, request, %error, "an event is dropped");
+                return tracing::warn!(function = %target.name, request, %error, "dropped an event");
             }
         }
     }
-    tracing::warn!(function = invocation.function, request, "an event is dropped: it is too old");
+    tracing::warn!(
+        function = invocation.function,
+        request,
+        "dropped an event: it exceeded the maximum age"
+    );
 }

@@ -70,7 +70,8 @@ impl ArnScope {
     pub fn parse(&self, text: &str, qualifier: Option<&str>) -> Result<Reference, InvokeError> {
         let malformed = || {
             InvokeError::invalid(format!(
-                "{text} is not a function's name, partial ARN or ARN; names have letters, digits, - and _"
+                "{text} is not a valid function name, partial ARN or ARN; names may contain only \
+                 letters, digits, - and _"
             ))
         };
         let parts: Vec<&str> = text.split(':').collect();

@@ -74,7 +74,7 @@ impl ResponseStream {
 
 /// The error for an invocation that the node's end has cut off.
 pub(super) fn ending() -> InvokeError {
-    InvokeError::service("The node is ending.")
+    InvokeError::service("The node is shutting down.")
 }
 
 #[cfg(test)]

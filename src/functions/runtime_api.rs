@@ -167,7 +167,7 @@ impl Handler {
             return error(
                 StatusCode::FORBIDDEN,
                 "Forbidden",
-                "the Runtime API serves only its function",
+                "only the function's own processes may call its Runtime API",
             );
         }
         let path = request.uri().path().to_owned();
@@ -205,7 +205,11 @@ impl Handler {
     async fn next(&self) -> Response<Full<Bytes>> {
         let _ = self.messages.send(RuntimeMessage::Ready).await;
         let Some(invocation) = self.events.lock().await.recv().await else {
-            return error(StatusCode::INTERNAL_SERVER_ERROR, "Ended", "the environment is ending");
+            return error(
+                StatusCode::INTERNAL_SERVER_ERROR,
+                "Ended",
+                "the execution environment is shutting down",
+            );
         };
         let NextInvocation { job, deadline_ms } = invocation;
         let outstanding = Outstanding { request: job.request.clone(), writer: job.writer };
@@ -221,7 +225,11 @@ impl Handler {
             response = response.header("lambda-runtime-client-context", context);
         }
         response.body(Full::new(job.event)).unwrap_or_else(|_| {
-            error(StatusCode::INTERNAL_SERVER_ERROR, "BadTrace", "the trace id is no header")
+            error(
+                StatusCode::INTERNAL_SERVER_ERROR,
+                "BadTrace",
+                "the trace id is not a valid header value",
+            )
         })
     }
 

@@ -135,8 +135,9 @@ impl Runtimes {
     pub(super) async fn find(&self, runtime: &str) -> Result<Launch, String> {
         let family = family(runtime).ok_or_else(|| {
             format!(
-                "This node can't run {runtime}: it runs provided.al2023, provided.al2, python3.x and nodejs functions. A \
-                 program of any language can be a bootstrap of provided.al2023."
+                "This node can't run {runtime}. The supported runtimes are provided.al2023, \
+                 provided.al2, python3.x and nodejs. For other languages, use provided.al2023 \
+                 with a bootstrap executable."
             )
         })?;
         let mut found = self.found.lock().await;
@@ -175,7 +176,9 @@ impl Runtimes {
         for name in names {
             let Some((program, version)) = detect(name, arguments).await else { continue };
             if !wanted.is_empty() && version != wanted {
-                tracing::warn!(runtime, program = %program.display(), version, "another version of the interpreter runs the functions of this runtime");
+                tracing::warn!(runtime, program = %program.display(), version,
+                    "the installed interpreter's version differs from the runtime's version; \
+                     using it anyway");
             }
             return Ok(Launch::Interpreter {
                 program,

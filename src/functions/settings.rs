@@ -65,7 +65,7 @@ pub struct User {
 
 /// The user does not exist.
 #[derive(Debug, thiserror::Error)]
-#[error("{0} is no user of this machine: a name, or UID:GID, is wanted")]
+#[error("user {0} does not exist on this machine; expected a user name or UID:GID")]
 pub struct NoUser(String);
 
 impl User {

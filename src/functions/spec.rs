@@ -159,7 +159,10 @@ impl EnvironmentSpec {
 
     pub(super) fn remove_directory(&self, directory: &Path) {
         if let Err(error) = fs::remove_dir_all(directory) {
-            tracing::warn!(function = %self.name, %error, "the directory of a function's environment can't be removed");
+            tracing::warn!(
+                function = %self.name, %error,
+                "failed to remove the directory of a function's execution environment"
+            );
         }
     }
 

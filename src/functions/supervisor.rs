@@ -103,7 +103,7 @@ fn prepare(confinement: &Confinement) -> std::io::Result<()> {
         // The calls below affect the calling thread only.
         if procfs::tasks(std::process::id()).len() > 1 {
             return Err(std::io::Error::other(
-                "the supervisor has a thread that would remain root",
+                "can't drop root privileges: the supervisor has more than one thread",
             ));
         }
         set_thread_groups(&[])?;
@@ -122,7 +122,7 @@ fn read_program() -> std::io::Result<Program> {
 /// Runs a program with a memory limit in MB, and returns how it ended.
 fn start(program: &Program, memory: u32) -> std::io::Result<WaitStatus> {
     let [executable, arguments @ ..] = program.command.as_slice() else {
-        return Err(std::io::Error::other("there is nothing to start"));
+        return Err(std::io::Error::other("the command is empty"));
     };
     let child = Command::new(executable)
         .args(arguments)

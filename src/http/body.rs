@@ -25,14 +25,14 @@ pub enum BodyError {
     #[error("the sender stopped sending")]
     Stalled,
     /// The connection broke, or the framing is malformed.
-    #[error("the body broke off: {0}")]
+    #[error("the body is incomplete: {0}")]
     Broken(String),
 }
 
 impl BodyError {
     /// A body is longer or shorter than it was announced.
     pub(crate) fn other_length() -> Self {
-        Self::Broken("it is not as long as it said".to_owned())
+        Self::Broken("its size differs from the declared length".to_owned())
     }
 }
 

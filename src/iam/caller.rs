@@ -145,7 +145,11 @@ fn parsed((name, text): (String, String)) -> Named {
         .map_err(|error| error.to_string())
         .and_then(|document| Policy::parse(&document).map_err(|error| error.to_string()));
     let policy = policy.unwrap_or_else(|error| {
-        tracing::error!(policy = name, error, "a policy can't be read, and denies everything");
+        tracing::error!(
+            policy = name,
+            error,
+            "failed to parse a policy; the policy denies all access"
+        );
         Policy::that_denies_everything()
     });
     Named { name: name.into(), policy: Arc::new(policy) }
@@ -327,6 +331,6 @@ pub(super) fn is_over(expires: Option<i64>, at: Option<i64>) -> bool {
 
 /// Who can't be looked up is nobody; the log says why.
 pub(super) fn unreadable(error: &turnpike_catalog::Error) -> Refusal {
-    tracing::error!(%error, "a caller can't be looked up");
+    tracing::error!(%error, "failed to look up a caller");
     Refusal::UnknownKey
 }

@@ -53,7 +53,9 @@ pub fn policy(partition: &str, arn: &str) -> Option<ManagedPolicy> {
     }
     let known = POLICIES.get(path);
     let description = known.is_none().then(|| {
-        "Turnpike doesn't have the document of this policy of AWS's: it allows nothing.".to_owned()
+        "Turnpike does not include the document of this AWS managed policy, so the policy grants \
+         no access."
+            .to_owned()
     });
     let document = known.map_or(NOTHING, String::as_str).to_owned();
     // The same on every node, and as long as AWS's.

@@ -68,10 +68,10 @@ pub struct PasswordHash {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PasswordError {
     /// It is wrong, or there is no such user or profile.
-    #[error("The user name or the password is wrong.")]
+    #[error("The user name or password is incorrect.")]
     Wrong,
     /// It was not looked at.
-    #[error("There were too many attempts. Try again in five minutes.")]
+    #[error("Too many sign-in attempts. Try again in five minutes.")]
     Throttled,
 }
 

@@ -16,7 +16,8 @@ pub struct UnreadableTrust(String);
 /// Why a service may not assume a role.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the role {role} does not trust {service}: allow it sts:AssumeRole in the role's trust policy"
+    "the role {role} does not trust {service}; allow sts:AssumeRole for that service in the \
+     role's trust policy"
 )]
 pub struct Untrusted {
     /// The role's name.

@@ -97,7 +97,7 @@ impl Writer {
             if let Err(error) = self.write(&mut store, events, self.clock.millis())
                 && !self.has_warned.swap(true, Ordering::Relaxed)
             {
-                tracing::warn!(%error, "log events are dropped");
+                tracing::warn!(%error, "dropping log events");
             }
         }
         store

@@ -6,5 +6,5 @@ pub(crate) const MAX_DEPTH: usize = 127;
 
 /// A value that was asked for has arrays and objects that are nested too deep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the body has more than {MAX_DEPTH} arrays and objects in each other")]
+#[error("the body is nested more than {MAX_DEPTH} levels deep")]
 pub struct TooDeep;

@@ -146,7 +146,7 @@ fn body(expression: &str) -> Option<Option<Option<Path>>> {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BodyError {
     /// The body starts like JSON but is not valid JSON.
-    #[error("the body starts like JSON and is none")]
+    #[error("the body looks like JSON but is not valid JSON")]
     NotJson,
     /// The path meets a limit.
     #[error(transparent)]

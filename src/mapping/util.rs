@@ -39,8 +39,8 @@ impl Object for Util {
                 Ok(out.into())
             }
             "parseJson" => {
-                let json: serde_json::Value =
-                    serde_json::from_str(&text).map_err(|error| format!("no JSON: {error}"))?;
+                let json: serde_json::Value = serde_json::from_str(&text)
+                    .map_err(|error| format!("invalid JSON: {error}"))?;
                 Ok(Value::from(&json))
             }
             "urlEncode" => {
@@ -56,8 +56,9 @@ impl Object for Util {
             }
             "base64Encode" => Ok(BASE64.encode(text.as_bytes()).into()),
             "base64Decode" => {
-                let bytes =
-                    BASE64.decode(text.trim()).map_err(|error| format!("no base64: {error}"))?;
+                let bytes = BASE64
+                    .decode(text.trim())
+                    .map_err(|error| format!("invalid base64: {error}"))?;
                 Ok(String::from_utf8_lossy(&bytes).into_owned().into())
             }
             _ => Ok(Value::Null),

@@ -125,7 +125,7 @@ impl TryFrom<Vec<u8>> for Latencies {
             let skipped = read_number(&mut rest)?;
             let count = read_number(&mut rest)?;
             if skipped >= (BUCKETS - counts.len()) as u64 {
-                return Err("a histogram of latencies has too many buckets");
+                return Err("a latency histogram has too many buckets");
             }
             counts.resize(counts.len() + skipped as usize, 0);
             counts.push(count);
@@ -145,7 +145,7 @@ fn write_number(bytes: &mut Vec<u8>, mut number: u64) {
 fn read_number(bytes: &mut &[u8]) -> Result<u64, &'static str> {
     let mut number = 0;
     for shift in (0..u64::BITS).step_by(7) {
-        let (byte, rest) = bytes.split_first().ok_or("a histogram of latencies is cut off")?;
+        let (byte, rest) = bytes.split_first().ok_or("a latency histogram is truncated")?;
         *bytes = rest;
         let bits = u64::from(byte & 0x7f);
         if (bits << shift) >> shift != bits {
@@ -156,7 +156,7 @@ fn read_number(bytes: &mut &[u8]) -> Result<u64, &'static str> {
             return Ok(number);
         }
     }
-    Err("a histogram of latencies has a number that is too large")
+    Err("a latency histogram contains a number that is too large")
 }
 
 #[cfg(test)]

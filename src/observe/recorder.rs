@@ -146,7 +146,7 @@ impl Default for Recorder {
 
 /// The process has a recorder already.
 #[derive(Debug, thiserror::Error)]
-#[error("the metrics of this process are recorded already")]
+#[error("this process already has a metrics recorder")]
 pub struct AlreadyInstalled;
 
 impl Recorder {

@@ -50,7 +50,7 @@ fn text(name: &str, value: &Value) -> Result<String, PlanError> {
 }
 
 fn wrong(name: &str, value: &Value) -> PlanError {
-    PlanError::Value { name: name.to_owned(), value: value.to_string(), why: "a text is wanted" }
+    PlanError::Value { name: name.to_owned(), value: value.to_string(), why: "expected a string" }
 }
 
 /// `maxErrorRate` as `max-error-rate`.
@@ -159,10 +159,16 @@ mod tests {
     fn what_is_wrong_with_a_document_is_told() {
         for (document, expected) in [
             (json!({}), "deploymentId is missing"),
-            (json!({"deploymentId": "a", "speed": 1}), "a rollout has no setting speed"),
-            (json!({"deploymentId": "a", "hold": {}}), "hold can't be \"{}\": a text is wanted"),
+            (json!({"deploymentId": "a", "speed": 1}), "unknown rollout setting speed"),
+            (
+                json!({"deploymentId": "a", "hold": {}}),
+                "invalid value \"{}\" for hold: expected a string",
+            ),
             (json!({"deploymentId": 5}), "deploymentId is missing"),
-            (json!({"deploymentId": "a", "stageVariableOverrides": {"x": 1}}), "x can't be \"1\""),
+            (
+                json!({"deploymentId": "a", "stageVariableOverrides": {"x": 1}}),
+                "invalid value \"1\" for x",
+            ),
         ] {
             let told = read(document.clone()).expect_err("refused").to_string();
             assert!(told.starts_with(expected), "{document}: {told}");

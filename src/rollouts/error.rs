@@ -8,28 +8,30 @@ use crate::plan::PlanError;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The stage or its API does not exist.
-    #[error("there is no such stage")]
+    #[error("the stage does not exist")]
     NoStage,
     /// The API has no such deployment.
     #[error("the API has no deployment {0}")]
     NoDeployment(DeploymentId),
     /// Some nodes run an earlier release.
-    #[error("nodes of an earlier release know no rollouts: upgrade all nodes first")]
+    #[error(
+        "some nodes run an earlier release that does not support rollouts; upgrade all nodes first"
+    )]
     EarlierRelease,
     /// A rollout goes on.
-    #[error("a rollout of this stage is under way: promote it, or roll it back, first")]
+    #[error("a rollout of this stage is in progress; promote it or roll it back first")]
     UnderWay,
     /// No rollout goes on.
-    #[error("no rollout of this stage is under way")]
+    #[error("no rollout of this stage is in progress")]
     NoneUnderWay,
     /// The stage serves the deployment already.
-    #[error("the stage serves deployment {0} already")]
+    #[error("the stage already serves deployment {0}")]
     Served(DeploymentId),
     /// There is nothing to go back to.
-    #[error("the stage has served nothing else that still exists; choose a deployment")]
+    #[error("the stage has no earlier deployment that still exists; specify a deployment")]
     NothingBefore,
     /// The stage has a canary of another deployment.
-    #[error("the stage has a canary already, deployment {0}: promote or remove it first")]
+    #[error("the stage already has a canary (deployment {0}); promote or remove it first")]
     OtherCanary(DeploymentId),
     /// A share that is none.
     #[error("{0} is not a percentage from 0 to 100")]

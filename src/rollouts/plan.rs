@@ -56,11 +56,13 @@ pub enum OnFailure {
 pub enum PlanError {
     /// There is no such setting.
     #[error(
-        "a rollout has no setting {0}; the settings are steps, hold, interval, max-error-rate, max-client-error-rate, max-integration-error-rate, max-p50, max-p90, max-p95, max-p99, watch, min-requests, on-failure and webhook"
+        "unknown rollout setting {0}; the settings are steps, hold, interval, max-error-rate, \
+         max-client-error-rate, max-integration-error-rate, max-p50, max-p90, max-p95, max-p99, \
+         watch, min-requests, on-failure and webhook"
     )]
     Unknown(String),
     /// A setting has a value that it can't have.
-    #[error("{name} can't be {value:?}: {why}")]
+    #[error("invalid value {value:?} for {name}: {why}")]
     Value {
         /// The setting.
         name: String,
@@ -70,7 +72,7 @@ pub enum PlanError {
         why: &'static str,
     },
     /// A word is not a setting with a value.
-    #[error("{0:?} is not a setting: name=value is wanted, such as steps=1/5/25/50")]
+    #[error("invalid setting {0:?}: expected name=value, such as steps=1/5/25/50")]
     Word(String),
 }
 
@@ -155,25 +157,25 @@ impl Plan {
                 for one in value.split(',') {
                     let (field, tolerance) = watched(one.trim()).map_err(refused)?;
                     let place = criteria.max_counted.get_mut(self.failure_fields.len());
-                    *place.ok_or(refused("at most 8 variables are watched"))? = Some(tolerance);
+                    *place.ok_or(refused("at most 8 variables can be watched"))? = Some(tolerance);
                     self.failure_fields.push(field);
                 }
             }
             "min-requests" => {
                 let count = value.parse().ok().filter(|count| *count > 0);
-                criteria.min_requests = count.ok_or(refused("a number above 0 is wanted"))?;
+                criteria.min_requests = count.ok_or(refused("expected a number greater than 0"))?;
             }
             "on-failure" => {
                 self.on_failure = match value {
                     "rollback" => OnFailure::Rollback,
                     "pause" => OnFailure::Pause,
-                    _ => return Err(refused("rollback or pause is wanted")),
+                    _ => return Err(refused("expected rollback or pause")),
                 }
             }
             "webhook" => {
                 let is_address = value.starts_with("https://") || value.starts_with("http://");
                 if !is_address || value.len() > MAX_TEXT || value.contains(char::is_whitespace) {
-                    return Err(refused("an address that begins with https:// is wanted"));
+                    return Err(refused("expected a URL that starts with https:// or http://"));
                 }
                 self.webhook = Some(value.to_owned());
             }
@@ -185,14 +187,14 @@ impl Plan {
 
 /// Reads the shares of steps, `1,5,25,50`; in tags, which can't have commas, `1/5/25/50`.
 fn steps(text: &str) -> Result<Vec<f64>, &'static str> {
-    const WANTED: &str = "percentages above 0 and up to 100 are wanted, each above the one before";
+    const WANTED: &str = "expected increasing percentages, each greater than 0 and at most 100";
     let steps: Option<Vec<f64>> =
         text.split([',', '/']).map(|step| step.trim().trim_end_matches('%').parse().ok()).collect();
     let steps = steps.ok_or(WANTED)?;
     let is_rising = steps.iter().zip(steps.iter().skip(1)).all(|(one, next)| one < next);
     let is_in_range = steps.iter().all(|step| *step > 0.0 && *step <= 100.0);
     match is_rising && is_in_range {
-        true if steps.len() > MAX_STEPS => Err("at most 50 steps are possible"),
+        true if steps.len() > MAX_STEPS => Err("at most 50 steps are allowed"),
         true => Ok(steps),
         false => Err(WANTED),
     }
@@ -202,7 +204,7 @@ fn steps(text: &str) -> Result<Vec<f64>, &'static str> {
 fn seconds(text: &str) -> Result<u64, &'static str> {
     duration::seconds(text)
         .filter(|seconds| (1..=MAX_HOLD).contains(seconds))
-        .ok_or("a time from 1s to 7d is wanted, such as 90s, 2m or 1h30m")
+        .ok_or("expected a duration from 1s to 7d, such as 90s, 2m or 1h30m")
 }
 
 /// Reads by how much the canary's figure may be above the base's, `+0.5%` or `0.5`.
@@ -211,7 +213,7 @@ fn tolerance(text: &str) -> Result<f64, &'static str> {
     number
         .ok()
         .filter(|number| (0.0..=10_000.0).contains(number))
-        .ok_or("how much more than the base's is tolerated is wanted, such as +0.5%")
+        .ok_or("expected the tolerated increase over the base, such as +0.5%")
 }
 
 /// Reads a variable and its tolerance, `$context.error.responseType:+0.1%`. Tags can't have dollar
@@ -221,9 +223,8 @@ fn watched(text: &str) -> Result<(String, f64), &'static str> {
     let field = field.strip_prefix('$').unwrap_or(field);
     let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
     if !field.starts_with("context.") || !field.bytes().all(legal) || field.len() > MAX_TEXT {
-        return Err(
-            "a variable of access logs is wanted, such as $context.error.responseType:+0.1%",
-        );
+        return Err("expected an access log variable and a tolerance, such as \
+            $context.error.responseType:+0.1%");
     }
     Ok((format!("${field}"), tolerance(excess)?))
 }
@@ -271,24 +272,30 @@ mod tests {
     #[test]
     fn what_is_wrong_with_a_plan_is_told() {
         for (text, expected) in [
-            ("steps=5/1", "steps can't be \"5/1\": percentages above 0"),
-            ("steps=", "steps can't be \"\""),
-            ("steps=0/1", "steps can't be"),
-            ("steps=1/101", "steps can't be"),
-            ("steps=NaN", "steps can't be"),
-            ("hold=0", "hold can't be \"0\": a time from 1s to 7d"),
-            ("hold=8d", "hold can't be"),
-            ("hold=2x", "hold can't be"),
-            ("hold=99999999999999999999d", "hold can't be"),
-            ("hold=9999999999999999999d", "hold can't be"),
-            ("max-error-rate=-1", "max-error-rate can't be \"-1\""),
-            ("max-client-error-rate=off", "max-client-error-rate can't be \"off\": in a tag"),
-            ("min-requests=0", "min-requests can't be"),
-            ("watch=status", "watch can't be \"status\": a variable of access logs"),
-            ("on-failure=stop", "on-failure can't be \"stop\": rollback or pause"),
-            ("webhook=ftp://x", "webhook can't be"),
-            ("speed=1", "a rollout has no setting speed"),
-            ("steps", "\"steps\" is not a setting"),
+            ("steps=5/1", "invalid value \"5/1\" for steps: expected increasing percentages"),
+            ("steps=", "invalid value \"\" for steps"),
+            ("steps=0/1", "invalid value \"0/1\" for steps"),
+            ("steps=1/101", "invalid value \"1/101\" for steps"),
+            ("steps=NaN", "invalid value \"NaN\" for steps"),
+            ("hold=0", "invalid value \"0\" for hold: expected a duration from 1s to 7d"),
+            ("hold=8d", "invalid value \"8d\" for hold"),
+            ("hold=2x", "invalid value \"2x\" for hold"),
+            ("hold=99999999999999999999d", "invalid value \"99999999999999999999d\" for hold"),
+            ("hold=9999999999999999999d", "invalid value \"9999999999999999999d\" for hold"),
+            ("max-error-rate=-1", "invalid value \"-1\" for max-error-rate"),
+            (
+                "max-client-error-rate=off",
+                "invalid value \"off\" for max-client-error-rate: in a tag",
+            ),
+            ("min-requests=0", "invalid value \"0\" for min-requests"),
+            ("watch=status", "invalid value \"status\" for watch: expected an access log variable"),
+            (
+                "on-failure=stop",
+                "invalid value \"stop\" for on-failure: expected rollback or pause",
+            ),
+            ("webhook=ftp://x", "invalid value \"ftp://x\" for webhook"),
+            ("speed=1", "unknown rollout setting speed"),
+            ("steps", "invalid setting \"steps\""),
         ] {
             let told = Plan::of_tag(text).expect_err(text).to_string();
             assert!(told.starts_with(expected), "{text}: {told}");

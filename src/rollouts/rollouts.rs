@@ -221,7 +221,7 @@ impl Rollouts {
             // Somebody was faster, so there is something new to look at.
             Err(turnpike_catalog::Error::Conflict { .. }) => Some(PAUSE),
             Err(error) => {
-                tracing::warn!(%api, %stage, %error, "a rollout can't go on at the moment");
+                tracing::warn!(%api, %stage, %error, "failed to advance a rollout");
                 Some(RETRY)
             }
         }
@@ -292,10 +292,13 @@ impl Rollouts {
         if let Err(error) = webhook::tell(&self.inner.destinations, address, api, stage, over).await
         {
             if turn::is_recent(over, self.now()) {
-                tracing::warn!(%api, %stage, %error, "a rollout's webhook does not answer");
+                tracing::warn!(%api, %stage, %error, "failed to call a rollout's webhook");
                 return Ok(Some(RETRY));
             }
-            tracing::error!(%api, %stage, %error, "a rollout's webhook was not reached in time");
+            tracing::error!(
+                %api, %stage, %error,
+                "giving up on a rollout's webhook: it was not reached in time"
+            );
         }
         // The stage may have changed meanwhile.
         let seen = self.look(api, stage)?;

@@ -132,7 +132,11 @@ pub(crate) fn adapt(stage: &Stage, rollouts: &StageRollouts, now: u64) -> Option
     let mut rollout = open.clone();
     let is_promoted = stage.deployment() == Some(&open.canary.deployment);
     let over = match stage.canary() {
-        _ if is_promoted => Some((State::Promoted, Action::Promoted, "the stage was set to it")),
+        _ if is_promoted => Some((
+            State::Promoted,
+            Action::Promoted,
+            "the stage was switched to the canary's deployment",
+        )),
         None => Some((State::Ended, Action::Ended, "the canary was removed")),
         Some(canary)
             if canary.deployment != open.canary.deployment || stage.waits_for_rollout() =>
@@ -162,7 +166,7 @@ pub(crate) fn adapt(stage: &Stage, rollouts: &StageRollouts, now: u64) -> Option
         let mut reason = "the stage was changed by another call".to_owned();
         if canary.percent_traffic == 0.0 {
             rollout.state = State::Paused;
-            reason += "; without requests the rollout is paused";
+            reason += "; the rollout is paused because the canary receives no traffic";
         }
         note(&mut rollout, Action::Set, reason, None, now);
         change = Some(Change::Try(rollout.canary.clone()));
@@ -260,7 +264,7 @@ fn reason(judgement: &Judgement, gathered: &Gathered) -> String {
     let deciding = judgement.findings.iter().filter(|one| one.verdict == judgement.verdict);
     let told: Vec<String> = deciding.map(ToString::to_string).collect();
     match told.is_empty() {
-        true => format!("after {} requests of the canary", gathered.figures.canary.requests),
+        true => format!("after {} requests to the canary", gathered.figures.canary.requests),
         false => told.join("; "),
     }
 }
@@ -276,7 +280,8 @@ pub(crate) fn held_by(silent: &[NodeId]) -> Option<String> {
     let names: Vec<String> = silent.iter().map(ToString::to_string).collect();
     (!silent.is_empty()).then(|| {
         format!(
-            "no figures of this share come from node {}: it can't be reached, is behind, or runs an earlier release",
+            "no measurements for this step from node {}: the node is unreachable, is lagging, or \
+             runs an earlier release",
             names.join(", node ")
         )
     })

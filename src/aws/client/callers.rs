@@ -42,7 +42,7 @@ pub enum Unproved {
     #[error("The token must be signed for {0}.")]
     Elsewhere(String),
     /// STS has refused it with this code.
-    #[error("AWS has refused the token, which may be for another cluster: {0}.")]
+    #[error("AWS rejected the token, which may have been signed for another cluster: {0}.")]
     Refused(String),
     /// STS can't be asked, for this reason.
     #[error("{0}")]
@@ -112,7 +112,9 @@ impl Callers {
 
     async fn ask(&self, url: String, audience: &str) -> Result<(StatusCode, String), String> {
         let turn = Arc::clone(&self.calls).try_acquire_owned();
-        let turn = turn.map_err(|_| format!("{MAX_CALLS} calls of STS are under way"))?;
+        let turn = turn.map_err(|_| {
+            format!("the limit of {MAX_CALLS} concurrent STS calls has been reached")
+        })?;
         let request = self.sts.fetcher.client()?.get(url).header(AUDIENCE_HEADER, audience);
         let asked = self.runtime.spawn(async move {
             // Held by the call, which goes on if its caller leaves.
@@ -135,7 +137,7 @@ fn read(status: StatusCode, text: &str) -> Result<AwsCaller, Unproved> {
     let member = |name: &str| {
         let found = result.and_then(|result| result.text_of(name)).map(str::trim);
         found.filter(|text| text.len() <= MAX_MEMBER).map(str::to_owned).ok_or_else(|| {
-            Unproved::Unavailable(format!("STS answered with status {status}, and no {name}"))
+            Unproved::Unavailable(format!("the STS response (status {status}) has no {name}"))
         })
     };
     Ok(AwsCaller { account: member("Account")?, arn: member("Arn")?, user_id: member("UserId")? })

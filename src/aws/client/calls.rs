@@ -49,8 +49,9 @@ impl Aws {
             }
         };
         Box::pin(async move {
-            let answer =
-                tokio::time::timeout(timeout, asking).await.map_err(|_| "AWS does not answer")?;
+            let answer = tokio::time::timeout(timeout, asking)
+                .await
+                .map_err(|_| "the request to AWS timed out")?;
             answer.map_err(|error: Box<dyn std::error::Error>| error.to_string())
         })
     }

@@ -68,13 +68,12 @@ impl Chain {
             let found = metadata::of_instance(&self.environment, &profiles, &self.fetcher).await;
             found.map_err(|why| {
                 Error::NoCredentials(format!(
-                    "neither the environment nor profile {profile} has any, and of the instance there are none: {why}"
+                    "checked the environment, profile {profile} and the instance metadata: {why}"
                 ))
             })
         };
-        let late = |_| {
-            Error::NoCredentials(format!("looking for them took longer than {SEARCH_TIMEOUT:?}"))
-        };
+        let late =
+            |_| Error::NoCredentials(format!("the search timed out after {SEARCH_TIMEOUT:?}"));
         tokio::time::timeout(SEARCH_TIMEOUT, search).await.map_err(late)?
     }
 
@@ -109,7 +108,7 @@ impl Chain {
     ) -> Result<Option<Session>, String> {
         match profiles.profile(name) {
             Some(section) => self.of_section(profiles, name, section, MAX_SOURCE_PROFILES).await,
-            None if named => Err("there is no such profile".to_owned()),
+            None if named => Err("the profile does not exist".to_owned()),
             None => Ok(None),
         }
     }
@@ -140,9 +139,10 @@ impl Chain {
                 (Some(source), _) => {
                     let section = profiles
                         .profile(source)
-                        .ok_or_else(|| format!("there is no profile {source}"))?;
-                    let depth =
-                        depth.checked_sub(1).ok_or_else(|| "its sources have no end".to_owned())?;
+                        .ok_or_else(|| format!("the source profile {source} does not exist"))?;
+                    let depth = depth.checked_sub(1).ok_or_else(|| {
+                        "the source_profile chain is circular or too long".to_owned()
+                    })?;
                     self.of_section(profiles, source, section, depth).await?
                 }
                 (None, Some("Environment")) => self.of_environment()?,
@@ -153,9 +153,15 @@ impl Chain {
                     let (environment, fetcher) = (&self.environment, &self.fetcher);
                     Some(metadata::of_instance(environment, profiles, fetcher).await?)
                 }
-                (None, _) => return Err("it has a role, and nobody who may assume it".to_owned()),
+                (None, _) => {
+                    return Err("the profile sets role_arn without a usable source_profile or \
+                        credential_source"
+                        .to_owned());
+                }
             };
-            let by = by.ok_or_else(|| "who may assume its role has no credentials".to_owned())?;
+            let by = by.ok_or_else(|| {
+                "the profile's source has no credentials to assume the role with".to_owned()
+            })?;
             self.sts.assume(&by, &role).await.map(Some)
         })
     }
@@ -172,7 +178,7 @@ fn keys<'v>(
 ) -> Result<Option<Session>, String> {
     let [key, secret, token] = names;
     let Some(id) = get(key) else { return Ok(None) };
-    let secret = get(secret).ok_or_else(|| format!("there is {key}, but no {secret}"))?;
+    let secret = get(secret).ok_or_else(|| format!("{key} is set, but {secret} is missing"))?;
     Ok(Some(Session::new(id, secret, get(token).map(str::to_owned), None)))
 }
 
@@ -191,7 +197,7 @@ async fn said(section: &Section) -> Result<Option<Session>, String> {
 
 /// Runs a credential process. It is killed when the search ends.
 async fn process(command: &str) -> Result<Session, String> {
-    let failed = |error: std::io::Error| format!("credential_process can't be run: {error}");
+    let failed = |error: std::io::Error| format!("failed to run credential_process: {error}");
     let mut child = Command::new("sh")
         .args(["-c", command])
         .stdin(Stdio::null())
@@ -206,7 +212,7 @@ async fn process(command: &str) -> Result<Session, String> {
     }
     let status = child.wait().await.map_err(failed)?;
     if !status.success() {
-        return Err(format!("credential_process ended with {status}"));
+        return Err(format!("credential_process failed with {status}"));
     }
     metadata::read(&printed)
 }
@@ -268,42 +274,45 @@ mod tests {
             (
                 "",
                 ("E", ""),
-                "the AWS credentials of the environment can't be had: there is AWS_ACCESS_KEY_ID, but no \
-                 AWS_SECRET_ACCESS_KEY",
+                "failed to get AWS credentials from the environment: AWS_ACCESS_KEY_ID is set, but \
+                 AWS_SECRET_ACCESS_KEY is missing",
             ),
             ("printed", both, "E"),
             ("printed", none, "P"),
             (
                 "half",
                 none,
-                "the AWS credentials of the profile half can't be had: there is aws_access_key_id, but no \
-                 aws_secret_access_key",
+                "failed to get AWS credentials from the profile half: aws_access_key_id is set, \
+                 but aws_secret_access_key is missing",
             ),
             (
                 "failing",
                 none,
-                "the AWS credentials of the profile failing can't be had: credential_process ended with exit status: 3",
+                "failed to get AWS credentials from the profile failing: credential_process \
+                 failed with exit status: 3",
             ),
             (
                 "endless",
                 none,
-                "the AWS credentials of the profile endless can't be had: its sources have no end",
+                "failed to get AWS credentials from the profile endless: the source_profile chain \
+                 is circular or too long",
             ),
             (
                 "alone",
                 none,
-                "the AWS credentials of the profile alone can't be had: it has a role, and nobody who may assume it",
+                "failed to get AWS credentials from the profile alone: the profile sets role_arn \
+                 without a usable source_profile or credential_source",
             ),
             (
                 "none",
                 none,
-                "the AWS credentials of the profile none can't be had: there is no such profile",
+                "failed to get AWS credentials from the profile none: the profile does not exist",
             ),
             (
                 "empty",
                 none,
-                "no AWS credentials were found: neither the environment nor profile empty has any, and of the instance \
-                 there are none: its metadata service is switched off",
+                "no AWS credentials were found: checked the environment, profile empty and the \
+                 instance metadata: the instance metadata service is disabled",
             ),
         ] {
             let environment = Environment::from([

@@ -123,7 +123,9 @@ impl Inner {
         let result = result.and_then(|session| {
             match left(&session, fetched, fetched) > UNUSED_BEFORE_EXPIRY {
                 true => Ok(session),
-                false => Err(Error::NoCredentials("those that came have ended already".to_owned())),
+                false => Err(Error::NoCredentials(
+                    "the fetched credentials have already expired".to_owned(),
+                )),
             }
         });
         let state = match result {

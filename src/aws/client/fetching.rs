@@ -84,7 +84,7 @@ async fn read(sent: reqwest::Result<Response>) -> Result<(StatusCode, String), S
     let mut body = Vec::new();
     while let Some(piece) = response.chunk().await.map_err(failed)? {
         if body.len() + piece.len() > MAX_RESPONSE {
-            return Err(format!("the answer is longer than {MAX_RESPONSE} bytes"));
+            return Err(format!("the response is longer than {MAX_RESPONSE} bytes"));
         }
         body.extend_from_slice(&piece);
     }

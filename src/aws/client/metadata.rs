@@ -39,11 +39,10 @@ struct Written {
 /// Parses credentials in JSON. Errors don't quote the text.
 pub(super) fn read(text: &str) -> Result<Session, String> {
     let written: Written = serde_json::from_str(text)
-        .map_err(|_| "what was answered are no credentials".to_owned())?;
+        .map_err(|_| "the response does not contain valid credentials".to_owned())?;
     let ends = written.expiration.as_deref().filter(|text| !text.is_empty());
     let ends = ends.map(|text| OffsetDateTime::parse(text, &Rfc3339)).transpose();
-    let ends =
-        ends.map_err(|_| "the time at which the credentials end can't be read".to_owned())?;
+    let ends = ends.map_err(|_| "the expiration time of the credentials is invalid".to_owned())?;
     let expires = ends.map(OffsetDateTime::unix_timestamp);
     Ok(Session::new(written.access_key_id, written.secret_access_key, written.token, expires))
 }
@@ -59,7 +58,8 @@ pub(super) async fn of_container(
         (None, Some(uri)) if may_be_asked(uri) => uri.to_owned(),
         (None, Some(_)) => {
             return Err(
-                "AWS_CONTAINER_CREDENTIALS_FULL_URI must be https, or this machine's".to_owned()
+                "AWS_CONTAINER_CREDENTIALS_FULL_URI must use https or point to a local address"
+                    .to_owned(),
             );
         }
         (None, None) => return Ok(None),
@@ -96,7 +96,7 @@ pub(super) async fn of_instance(
     fetcher: &Fetcher,
 ) -> Result<Session, String> {
     if environment.is_on("AWS_EC2_METADATA_DISABLED") {
-        return Err("its metadata service is switched off".to_owned());
+        return Err("the instance metadata service is disabled".to_owned());
     }
     let service = instance_service(environment, profiles);
     let client = fetcher.direct()?;
@@ -128,7 +128,7 @@ fn instance_service<'s>(environment: &'s Environment, profiles: &'s Profiles) ->
 fn fine(answer: (StatusCode, String)) -> Result<String, String> {
     match answer {
         (StatusCode::OK, text) => Ok(text),
-        (status, _) => Err(format!("the answer's status is {status}")),
+        (status, _) => Err(format!("the server responded with status {status}")),
     }
 }
 
@@ -144,11 +144,11 @@ mod tests {
         for (text, expected) in [
             (instance, Ok(Some(1_767_225_600))),
             (process, Ok(None)),
-            (r#"{"AccessKeyId": "A"}"#, Err("what was answered are no credentials")),
-            ("nonsense", Err("what was answered are no credentials")),
+            (r#"{"AccessKeyId": "A"}"#, Err("the response does not contain valid credentials")),
+            ("nonsense", Err("the response does not contain valid credentials")),
             (
                 r#"{"AccessKeyId": "A", "SecretAccessKey": "S", "Expiration": "soon"}"#,
-                Err("the time at which the credentials end can't be read"),
+                Err("the expiration time of the credentials is invalid"),
             ),
         ] {
             let found = read(text);

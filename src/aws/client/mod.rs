@@ -86,7 +86,7 @@ pub enum Error {
     #[error("no AWS credentials were found: {0}")]
     NoCredentials(String),
     /// The node has a source of credentials, which failed.
-    #[error("the AWS credentials of {place} can't be had: {why}")]
+    #[error("failed to get AWS credentials from {place}: {why}")]
     Credentials {
         /// The source.
         place: String,
@@ -108,7 +108,7 @@ pub enum Error {
     #[error("the request's body could not be read: {0}")]
     Body(String),
     /// A header can't be signed, because it is not text.
-    #[error("the call can't be signed: {0} is not text")]
+    #[error("failed to sign the request: {0} is not valid text")]
     Unsignable(String),
     /// The node is stopping.
     #[error("the node is stopping")]

@@ -99,12 +99,13 @@ impl PrivateTarget {
             return found.any();
         }
         let server = timeout(TIMEOUT, Box::pin(self.look_up(aws, client, pools))).await;
-        let server =
-            server.unwrap_or_else(|_| Err("AWS does not answer".to_owned())).or_else(|why| {
+        let server = server
+            .unwrap_or_else(|_| Err("the request to AWS timed out".to_owned()))
+            .or_else(|why| {
                 tracing::warn!(
                     uri = self.uri,
                     why,
-                    "the servers of a private integration can't be looked up"
+                    "failed to look up the targets of a private integration"
                 );
                 known.and_then(|known| known.server.clone().ok()).ok_or(why)
             });
@@ -161,7 +162,7 @@ impl Service<'_> {
             ))
         };
         let member = |body: &str, name: &str| {
-            xml::text(body, name).ok_or_else(|| format!("AWS's answer has no {name}"))
+            xml::text(body, name).ok_or_else(|| format!("the AWS response has no {name}"))
         };
         // A redirection has a port too, but that is nested more deeply.
         let listener = describe("DescribeListeners", "ListenerArns", arn).await?;

@@ -103,7 +103,7 @@ impl Sts {
             |text: &str| xml::text(text, "Code").is_some_and(|code| BUSY.contains(&&*code));
         let (status, text) = answer(request.body(body), is_busy)
             .await
-            .map_err(|error| format!("STS gave no answer: {error}"))?;
+            .map_err(|error| format!("STS did not respond: {error}"))?;
         if status == StatusCode::OK {
             session(&text)
         } else {
@@ -114,11 +114,11 @@ impl Sts {
 
 /// Reads the session in a response.
 fn session(answer: &str) -> Result<Session, String> {
-    let need =
-        |name: &str| xml::text(answer, name).ok_or_else(|| format!("STS's answer has no {name}"));
+    let need = |name: &str| {
+        xml::text(answer, name).ok_or_else(|| format!("the STS response has no {name}"))
+    };
     let ends = OffsetDateTime::parse(&need("Expiration")?, &Rfc3339);
-    let ends =
-        ends.map_err(|_| "STS's answer says no time at which the session ends".to_owned())?;
+    let ends = ends.map_err(|_| "the STS response has no valid expiration time".to_owned())?;
     let token = Some(need("SessionToken")?);
     Ok(Session::new(
         need("AccessKeyId")?,
@@ -132,7 +132,7 @@ fn session(answer: &str) -> Result<Session, String> {
 pub(super) fn refusal(service: &str, status: u16, body: &str) -> String {
     let ServiceError { code, message, .. } = ServiceError::parse(status, None, body.as_bytes());
     if code.is_empty() {
-        return format!("{service} answered with status {status}");
+        return format!("{service} responded with status {status}");
     }
     // Logs get the first line only; the rest may quote secrets of the request.
     let line = message.lines().next().unwrap_or_default();
@@ -154,18 +154,18 @@ mod tests {
         assert_eq!((read.access_key_id.as_str(), read.secret_access_key.as_str()), ("A", "S/+"));
         assert_eq!((read.token.as_deref(), read.expires), (Some("T="), Some(1_767_225_600)));
         for (broken, expected) in [
-            ("", "STS's answer has no Expiration"),
+            ("", "the STS response has no Expiration"),
+            ("<Expiration>soon</Expiration>", "the STS response has no valid expiration time"),
             (
-                "<Expiration>soon</Expiration>",
-                "STS's answer says no time at which the session ends",
+                "<Expiration>2026-01-01T00:00:00Z</Expiration>",
+                "the STS response has no SessionToken",
             ),
-            ("<Expiration>2026-01-01T00:00:00Z</Expiration>", "STS's answer has no SessionToken"),
-            (&good[..good.len() / 2], "STS's answer has no Expiration"),
+            (&good[..good.len() / 2], "the STS response has no Expiration"),
         ] {
             assert_eq!(session(broken).err().as_deref(), Some(expected), "{broken}");
         }
         let refused = "<ErrorResponse><Error><Type>Sender</Type><Code>AccessDenied</Code><Message>no\nway</Message></Error></ErrorResponse>";
         assert_eq!(refusal("STS", 403, refused), "AccessDenied: no");
-        assert_eq!(refusal("STS", 403, "nonsense"), "STS answered with status 403");
+        assert_eq!(refusal("STS", 403, "nonsense"), "STS responded with status 403");
     }
 }

@@ -35,7 +35,7 @@ impl Message {
 
 /// The reason why a stream is invalid.
 #[derive(Debug, thiserror::Error)]
-#[error("the event stream is not well formed: {0}")]
+#[error("the event stream is malformed: {0}")]
 pub struct Malformed(&'static str);
 
 /// Encodes an event.

@@ -31,7 +31,7 @@ impl FromStr for Collector {
             |path: &str| !path.contains(['?', '#']) && path.parse::<PathAndQuery>().is_ok();
         let (origin, path) = Origin::parse(of_grpc.as_deref().unwrap_or(url).trim_end_matches('/'))
             .filter(|(_, path)| path.is_empty() || (of_grpc.is_none() && is_path(path)))
-            .ok_or("a URL is wanted, such as http://collector:4318 or grpc://collector:4317")?;
+            .ok_or("expected a URL such as http://collector:4318 or grpc://collector:4317")?;
         Ok(Self {
             origin: Arc::new(origin),
             base: path.to_owned(),
@@ -49,7 +49,7 @@ impl Collector {
                 Some((name.trim().parse().ok()?, HeaderValue::from_str(value.trim()).ok()?))
             });
             let (name, mut value) =
-                header.ok_or_else(|| format!("line {} is not `Name: value`", at + 1))?;
+                header.ok_or_else(|| format!("line {}: expected `Name: value`", at + 1))?;
             value.set_sensitive(true);
             self.headers.push((name, value));
         }

@@ -22,7 +22,7 @@ impl Close {
             [_] => {
                 return Err(FrameError {
                     code: PROTOCOL_ERROR,
-                    reason: "Close frame with half a status code",
+                    reason: "Close frame has an incomplete status code",
                 });
             }
             [first, second, ..] => u16::from_be_bytes([first, second]),

@@ -103,7 +103,7 @@ impl PartialHeader {
         if length >> 63 != 0 {
             return Err(FrameError {
                 code: PROTOCOL_ERROR,
-                reason: "Frame length with its highest bit set",
+                reason: "Frame length has its highest bit set",
             });
         }
         let [.., a, b, c, d] = self.bytes[..end + 4] else {
@@ -179,7 +179,7 @@ mod tests {
             (&[], Ok(None)),
             (
                 &[0x81, 0xff, 0x80, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3, 4],
-                Err("Frame length with its highest bit set"),
+                Err("Frame length has its highest bit set"),
             ),
             (&[0xc1], Err("Reserved bits are set")),
             (&[0xa1], Err("Reserved bits are set")),

@@ -109,10 +109,16 @@ impl Reader {
         if !opcode.is_control() {
             match (opcode, &self.message) {
                 (Opcode::Continuation, None) => {
-                    return Err(FrameError::protocol("Continuation of no message"));
+                    return Err(FrameError::protocol(
+                        "Continuation frame without a preceding message",
+                    ));
                 }
                 (Opcode::Continuation, Some(_)) => {}
-                (_, Some(_)) => return Err(FrameError::protocol("Message within another message")),
+                (_, Some(_)) => {
+                    return Err(FrameError::protocol(
+                        "New message before the previous one was complete",
+                    ));
+                }
                 (Opcode::Binary, None) if !limits.takes_binary => {
                     return Err(FrameError {
                         code: UNSUPPORTED_DATA,

@@ -36,9 +36,8 @@ impl Fields {
         }
         runs.push(run);
         match runs.iter().find_map(Run::unknown_name) {
-            Some(name) => {
-                Err(scanner.expected(format_args!("a field {name} beside its condition")))
-            }
+            Some(name) => Err(scanner
+                .expected(format_args!("a field named {name}, which a condition refers to,"))),
             None => Ok(Self(runs)),
         }
     }

@@ -57,7 +57,11 @@ impl Pattern {
             terms(&mut scanner)?
         };
         let steps = 1 + scanner.size / 8;
-        if scanner.is_done() { Ok(Self { kind, steps }) } else { Err(scanner.expected("the end")) }
+        if scanner.is_done() {
+            Ok(Self { kind, steps })
+        } else {
+            Err(scanner.expected("the end of the pattern"))
+        }
     }
 
     /// Whether a message matches. The match is charged to the work budget, and always finishes.

@@ -92,7 +92,7 @@ impl<'a> Scanner<'a> {
                 _ => text.push(c),
             }
         }
-        Err(self.expected("an end of the quotation"))
+        Err(self.expected("a closing quote"))
     }
 
     /// Reads a regular expression between percent signs, if one is next.

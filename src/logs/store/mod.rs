@@ -81,7 +81,10 @@ impl Store {
         self.follow(name, listed);
         if !self.groups.contains_key(name) {
             if !LogGroup::is_name(name) || self.groups.len() >= MAX_GROUPS {
-                return Err(io::Error::other(format!("there can be no log group {name:?}")));
+                return Err(io::Error::other(format!(
+                    "can't create the log group {name:?}: the name is invalid or there are too \
+                     many log groups"
+                )));
             }
             let id = listed.group.as_ref().map(|group| group.id);
             let label = Label { name: name.to_owned(), id, commit: listed.commit };

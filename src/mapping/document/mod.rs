@@ -100,7 +100,7 @@ pub(super) struct Part<'d> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unread {
     /// It is not JSON.
-    #[error("the body is not JSON")]
+    #[error("the body is not valid JSON")]
     NotJson,
     /// It has arrays and objects that are nested too deep, and repeats a name.
     #[error(transparent)]

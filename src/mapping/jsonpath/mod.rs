@@ -95,13 +95,13 @@ pub struct Error {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Limit {
     /// A step finds too many values.
-    #[error("a JSONPath finds more than {MAX_RESULTS} values")]
+    #[error("the JSONPath matches more than {MAX_RESULTS} values")]
     Results,
     /// The path visits, compares or copies too much.
-    #[error("a JSONPath takes more than {MAX_WORK} steps")]
+    #[error("the JSONPath takes more than {MAX_WORK} steps")]
     Work,
     /// `..` descends too deep.
-    #[error("a JSONPath descends into more than {MAX_DEPTH} arrays and objects")]
+    #[error("the JSONPath descends more than {MAX_DEPTH} levels")]
     Depth,
     /// The path needs a part of the body that is nested too deep.
     #[error(transparent)]

@@ -93,8 +93,7 @@ impl<'t> Parser<'t> {
                     return Err(self.error("expected a name"));
                 }
                 if self.eat("()") {
-                    let function =
-                        function(name).ok_or_else(|| self.error("there is no such function"))?;
+                    let function = function(name).ok_or_else(|| self.error("unknown function"))?;
                     return Ok(Path { steps, function: Some(function) });
                 }
                 steps.push(Step::Members(vec![name.to_owned()]));
@@ -167,7 +166,7 @@ impl<'t> Parser<'t> {
     fn quoted(&mut self) -> Result<String, Error> {
         let mut signs = self.rest().char_indices();
         let quote = signs.next().map(|(_, sign)| sign).filter(|sign| matches!(sign, '\'' | '"'));
-        let quote = quote.ok_or_else(|| self.error("expected a text in quotes"))?;
+        let quote = quote.ok_or_else(|| self.error("expected a quoted string"))?;
         let mut text = String::new();
         while let Some((at, sign)) = signs.next() {
             match sign {
@@ -179,13 +178,13 @@ impl<'t> Parser<'t> {
                 sign => text.push(sign),
             }
         }
-        Err(self.error("this text has no end"))
+        Err(self.error("unterminated string"))
     }
 
     fn any(&mut self) -> Result<Filter, Error> {
         self.nesting += 1;
         if self.nesting > MAX_NESTING {
-            return Err(self.error("nested too deep"));
+            return Err(self.error("nested too deeply"));
         }
         let mut all = vec![self.all()?];
         while self.operator("||") {
@@ -213,7 +212,7 @@ impl<'t> Parser<'t> {
         if self.eat("!") {
             self.nesting += 1;
             if self.nesting > MAX_NESTING {
-                return Err(self.error("nested too deep"));
+                return Err(self.error("nested too deeply"));
             }
             let inner = self.condition()?;
             self.nesting -= 1;
@@ -255,12 +254,12 @@ impl<'t> Parser<'t> {
             escaped = sign == '\\' && !escaped;
             ends
         });
-        let end = end.ok_or_else(|| self.error("this pattern has no end"))?;
+        let end = end.ok_or_else(|| self.error("unterminated regular expression"))?;
         self.at += end + 2;
         let flags = self.flags();
         let pattern = format!("{flags}{}", rest[..end].replace("\\/", "/"));
         let compiled = Pattern::whole(&pattern);
-        compiled.map(Operand::pattern).map_err(|_| self.error("this pattern can't be used"))
+        compiled.map(Operand::pattern).map_err(|_| self.error("invalid regular expression"))
     }
 
     /// The flags behind a pattern, as the pattern itself would set them.

@@ -74,7 +74,7 @@ impl Parser {
             None => return Err(self.error("`]` is missing")),
         };
         if last < first {
-            return Err(self.error("this range ends before it begins"));
+            return Err(self.error("the character range is out of order"));
         }
         Ok(folded(set(&[(first, last)]), self.flags))
     }
@@ -95,7 +95,7 @@ impl Parser {
             }
         }
         let found = property(&name, self.flags);
-        let mut class = found.ok_or_else(|| self.error("this property is not available"))?;
+        let mut class = found.ok_or_else(|| self.error("unsupported character property"))?;
         if letter == 'P' {
             class.negate();
         }
@@ -119,7 +119,7 @@ impl Parser {
                 let sign = self.escaped()?;
                 let sign = if self.flags.ecma { sign.to_ascii_uppercase() } else { sign };
                 char::from_u32(u32::from(sign) ^ 64)
-                    .ok_or_else(|| self.error("there is no such character"))?
+                    .ok_or_else(|| self.error("invalid character code or name"))?
             }
             'x' | 'u' if (sign == 'x' || self.flags.ecma) && self.eat('{') => {
                 let mut code = 0_u32;
@@ -129,15 +129,15 @@ impl Parser {
                         digit => code = code.saturating_mul(16).saturating_add(self.hex(digit)?),
                     }
                 }
-                char::from_u32(code).ok_or_else(|| self.error("there is no such character"))?
+                char::from_u32(code).ok_or_else(|| self.error("invalid character code or name"))?
             }
             'x' => {
                 let code = self.digits(2)?;
-                char::from_u32(code).ok_or_else(|| self.error("there is no such character"))?
+                char::from_u32(code).ok_or_else(|| self.error("invalid character code or name"))?
             }
             'u' => self.utf16()?,
             sign if sign.is_ascii_alphanumeric() => {
-                return Err(self.error("this escape sequence is not available"));
+                return Err(self.error("unsupported escape sequence"));
             }
             sign => sign,
         })
@@ -169,7 +169,7 @@ impl Parser {
         }
         let text = String::from_utf16(&units).ok();
         let sign = text.and_then(|text| text.chars().next());
-        sign.ok_or_else(|| self.error("there is no such character"))
+        sign.ok_or_else(|| self.error("invalid character code or name"))
     }
 
     fn digits(&mut self, count: usize) -> Result<u32, Error> {

@@ -62,7 +62,7 @@ fn parse_with(pattern: &str, flags: Flags) -> Result<Parsed, Error> {
         Parser { signs, at: 0, nesting: 0, flags, groups: 0, names: Vec::new(), ranges: 0 };
     let node = parser.alternatives()?;
     if parser.peek().is_some() {
-        return Err(parser.error("this `)` closes nothing"));
+        return Err(parser.error("unmatched `)`"));
     }
     Ok(Parsed { node, groups: parser.groups, names: parser.names, ranges: parser.ranges })
 }
@@ -123,7 +123,7 @@ impl Parser {
     /// The character behind a backslash, where blanks count.
     pub(super) fn escaped(&mut self) -> Result<char, Error> {
         let Some(Sign::Open(sign) | Sign::Quoted(sign)) = self.signs.get(self.at).copied() else {
-            return Err(self.error("a character is missing behind `\\`"));
+            return Err(self.error("expected a character after `\\`"));
         };
         self.at += 1;
         Ok(sign)
@@ -140,7 +140,7 @@ impl Parser {
         parse: impl FnOnce(&mut Self) -> Result<T, Error>,
     ) -> Result<T, Error> {
         if self.nesting == MAX_NESTING {
-            return Err(self.error("nested too deep"));
+            return Err(self.error("nested too deeply"));
         }
         self.nesting += 1;
         let parsed = parse(self)?;
@@ -232,7 +232,7 @@ impl Parser {
             }
             _ => {
                 self.at = begin;
-                Err(self.error("this `{` begins no repetition; a brace is written `\\{`"))
+                Err(self.error("invalid repetition; write `\\{` for a literal brace"))
             }
         }
     }
@@ -269,7 +269,7 @@ impl Parser {
             Some(Sign::Open('<')) => {
                 let name = self.name()?;
                 if self.names.iter().any(|(known, _)| *known == name) {
-                    return Err(self.error("two groups have this name"));
+                    return Err(self.error("duplicate group name"));
                 }
                 self.groups += 1;
                 let number = self.groups;
@@ -358,7 +358,7 @@ impl Parser {
             'Z' => Node::At(Place::LastLineEnd { unix }),
             'z' => Node::At(Place::End),
             'b' if self.follows(0, '{') => {
-                return Err(self.error("boundaries of grapheme clusters are not available"));
+                return Err(self.error("grapheme cluster boundaries are not supported"));
             }
             'b' => Node::At(Place::WordBoundary),
             'R' => {
@@ -370,7 +370,7 @@ impl Parser {
                 let name = self.name()?;
                 let found = self.names.iter().find(|(known, _)| *known == name);
                 let Some((_, group)) = found else {
-                    return Err(self.error("no group before this has that name"));
+                    return Err(self.error("no earlier group has this name"));
                 };
                 Node::Back { group: *group, folds: self.flags.ignore_case }
             }

@@ -40,10 +40,10 @@ fn expressions_match_as_in_java() {
 #[test]
 fn what_is_not_available_is_told() {
     for (pattern, expected) in [
-        (r"\X", "this escape sequence is not available (character 3)"),
-        (r"\p{InGreek}", "this property is not available (character 12)"),
-        (r"a\b{g}", "boundaries of grapheme clusters are not available (character 4)"),
-        ("a{b", r"this `{` begins no repetition; a brace is written `\{` (character 2)"),
+        (r"\X", "unsupported escape sequence (character 3)"),
+        (r"\p{InGreek}", "unsupported character property (character 12)"),
+        (r"a\b{g}", "grapheme cluster boundaries are not supported (character 4)"),
+        ("a{b", r"invalid repetition; write `\{` for a literal brace (character 2)"),
         (&"a".repeat(65_537), "the expression is longer than 65536 characters"),
         (
             &r"\pL".repeat(1000),

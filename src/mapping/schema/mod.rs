@@ -57,7 +57,7 @@ const CHECKS_PER_BYTE: u64 = 20;
 /// AWS's message for a body that is not JSON.
 const UNKNOWN: &str = "Unknown error parsing request body";
 /// The message for a body that exceeds the budget.
-const TOO_MUCH: &str = "the body takes more checks than are allowed for its length";
+const TOO_MUCH: &str = "validating the body exceeds the work limit for its size";
 
 /// A compiled model of an API.
 #[derive(Debug)]
@@ -75,10 +75,10 @@ pub enum Error {
     #[error("there is no model {0}")]
     NoModel(String),
     /// Its schema is not JSON.
-    #[error("the schema of model {0} is not JSON")]
+    #[error("the schema of model {0} is not valid JSON")]
     NotJson(String),
     /// Its schema, or one that it refers to, is not a valid schema of draft 4.
-    #[error("the schema of model {model} is no JSON Schema of draft 4, at {place:?}")]
+    #[error("the schema of model {model} is not a valid JSON Schema (draft 4), at {place:?}")]
     NotDraft4 {
         /// The model.
         model: String,
@@ -89,7 +89,7 @@ pub enum Error {
     #[error("the reference {0} can't be resolved")]
     Reference(String),
     /// References form a circle or a chain that is too long.
-    #[error("the reference {0} leads through more than {MAX_REFERENCES} others")]
+    #[error("the reference {0} resolves through more than {MAX_REFERENCES} other references")]
     References(String),
     /// A regular expression is invalid or too large.
     #[error("the pattern \"{pattern}\" can't be used: {reason}")]
@@ -106,7 +106,7 @@ pub enum Error {
     )]
     PatternsTooLarge,
     /// A keyword's value can't be used.
-    #[error("the value of {keyword} can't be used: {value}")]
+    #[error("invalid value for {keyword}: {value}")]
     Keyword {
         /// The keyword.
         keyword: &'static str,

@@ -263,7 +263,7 @@ fn unusable_patterns_are_found_wherever_a_schema_can_be() {
         r#"{"patternProperties":{"\\p{Nothing}":{}}}"#,
         r##"{"items":{"$ref":"#/elsewhere/0"},"elsewhere":[BAD]}"##,
     ] {
-        let expected = "the pattern \"\\p{Nothing}\" can't be used: this property is not available \
+        let expected = "the pattern \"\\p{Nothing}\" can't be used: unsupported character property \
                         (character 12)";
         assert_eq!(check(schema), Err(expected.to_owned()), "{schema}");
     }

@@ -30,7 +30,7 @@ impl Parser<'_> {
                 Err(Error::at(self.source, start, format!("this `#{what}` has no `#end`")))
             }
             (_, Terminator::Else | Terminator::ElseIf) => {
-                Err(self.error(format!("expected `#end` of a `#{what}`")))
+                Err(self.error(format!("expected `#end` to close `#{what}`")))
             }
         }
     }

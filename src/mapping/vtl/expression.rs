@@ -188,7 +188,7 @@ impl<'s> Parser<'s> {
             Some(b'0'..=b'9' | b'-') => self.number(),
             Some(b'$') => match self.reference()? {
                 Some(shown) => Ok(Expression::Reference(shown.reference)),
-                None => Err(self.error("expected a name behind `$`")),
+                None => Err(self.error("expected a name after `$`")),
             },
             Some(b'(') => {
                 self.at += 1;
@@ -221,7 +221,7 @@ impl<'s> Parser<'s> {
         let mut end = start;
         loop {
             match self.source[end..self.until].find(quote) {
-                None => return Err(self.error("this text has no end")),
+                None => return Err(self.error("unterminated string")),
                 Some(found) => end += found,
             }
             if !self.source[end + 1..self.until].starts_with(quote) {
@@ -272,9 +272,8 @@ impl<'s> Parser<'s> {
             end += 1 + sign + digits;
         }
         let text = &rest[..end];
-        let floating = || {
-            text.parse().map(Constant::Double).map_err(|_| self.error("this number can't be read"))
-        };
+        let floating =
+            || text.parse().map(Constant::Double).map_err(|_| self.error("invalid number"));
         let number = match text.parse() {
             Ok(whole) if !is_floating && !has_exponent => Constant::Int(whole),
             _ => floating()?,

@@ -151,7 +151,7 @@ impl Template {
             return Err(Error::at(
                 source,
                 0,
-                format!("a template has at most {MAX_TEMPLATE} bytes"),
+                format!("the template exceeds the limit of {MAX_TEMPLATE} bytes"),
             ));
         }
         parser::parse(source)

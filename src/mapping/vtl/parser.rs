@@ -11,7 +11,7 @@ pub(super) fn parse(source: &str) -> Result<Template, Error> {
     let mut parser = Parser::new(source);
     let (body, end) = parser.block()?;
     if end != Terminator::Text {
-        return Err(parser.error("there is no directive open that this could belong to"));
+        return Err(parser.error("this directive has no matching opening directive"));
     }
     let Parser { slots, macros, .. } = parser;
     let (foreach, velocity_count) =
@@ -171,7 +171,7 @@ impl<'s> Parser<'s> {
         let outer = std::mem::replace(&mut self.until, until);
         let (block, end) = self.block()?;
         if end != Terminator::Text {
-            return Err(self.error("there is no directive open that this could belong to"));
+            return Err(self.error("this directive has no matching opening directive"));
         }
         self.until = outer;
         Ok(block)
@@ -332,13 +332,13 @@ impl<'s> Parser<'s> {
             self.eat_line_end();
             pieces.flush();
         } else if rest.starts_with("#*") {
-            let end = rest.find("*#").ok_or_else(|| self.error("this comment has no end"))?;
+            let end = rest.find("*#").ok_or_else(|| self.error("unterminated comment"))?;
             self.at += end + 2;
             pieces.flush();
         } else if rest.starts_with("#[[") {
             let end = rest
                 .find("]]#")
-                .ok_or_else(|| self.error("this text has no end: `]]#` is missing"))?;
+                .ok_or_else(|| self.error("unterminated literal block: `]]#` is missing"))?;
             pieces.push(Node::Text(rest[3..end].to_owned()));
             self.at += end + 3;
         } else {

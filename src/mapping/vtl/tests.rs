@@ -119,14 +119,14 @@ fn limits_end_what_would_not_end() {
     let small = Limits { steps: 10_000, iterations: 100, depth: 50, output: 10_000 };
     let long = format!("#set($a = 1{})$a", " + 1".repeat(70_000));
     for (template, expected) in [
-        ("#macro(m)#m()#end#m()", "blocks and expressions in each other"),
-        ("#macro(m)#if($t)x#m()#end#end#m()", "blocks and expressions in each other"),
-        ("#define($d)$d#end$d", "blocks and expressions in each other"),
-        ("#define($a)$b#end#define($b)$a#end$a", "blocks and expressions in each other"),
-        ("#foreach($i in [1..101])x#end", "a range has at most 100 numbers"),
+        ("#macro(m)#m()#end#m()", "the template is nested more than"),
+        ("#macro(m)#if($t)x#m()#end#end#m()", "the template is nested more than"),
+        ("#define($d)$d#end$d", "the template is nested more than"),
+        ("#define($a)$b#end#define($b)$a#end$a", "the template is nested more than"),
+        ("#foreach($i in [1..101])x#end", "the range exceeds the limit of 100 numbers"),
         (
             "#foreach($i in $s.repeat(101).toCharArray())x#end",
-            "a `#foreach` runs at most 100 times",
+            "`#foreach` exceeds the limit of 100 iterations",
         ),
         (
             "#foreach($i in [1..100])#foreach($j in [1..100])#set($x = $i)#end#end",
@@ -134,19 +134,19 @@ fn limits_end_what_would_not_end() {
         ),
         ("#foreach($i in [1..100])#foreach($j in [1..100])$s.repeat(9)#end#end", "more than 10000"),
         ("$s.repeat(10000)", "more than 10000 bytes"),
-        ("#foreach($i in [1..100])#set($s = $s + $s)#end", "a text has more than 10000 bytes"),
+        ("#foreach($i in [1..100])#set($s = $s + $s)#end", "a string has more than 10000 bytes"),
         ("#foreach($i in [1..100])#set($s = \"$s$s\")#end", "more than 10000 bytes"),
         (
             "#foreach($i in [1..100])#set($s = $s.concat($s))#end",
-            "a text has more than 10000 bytes",
+            "a string has more than 10000 bytes",
         ),
         (
             "#foreach($i in [1..100])#set($s = $s.replace(\"s\", \"sss\"))#end",
-            "a text has more than 10000 bytes",
+            "a string has more than 10000 bytes",
         ),
         (
             "#foreach($i in [1..100])#set($s = $s.replaceAll(\"(s)\", '$1$1$1$1'))#end",
-            "a text has more than 10000 bytes",
+            "a string has more than 10000 bytes",
         ),
         (
             "#foreach($i in [1..100])#set($x = $l.addAll($l))#end",
@@ -256,7 +256,7 @@ fn nothing_holds_itself() {
     ] {
         let body = r#"{"a": [], "o": {"a": {}}}"#;
         let error = render(template, &variables(body, ""), &Limits::default()).expect_err(template);
-        assert_eq!(error.message, "a list or map can't hold itself", "{template}");
+        assert_eq!(error.message, "a list or map can't contain itself", "{template}");
     }
     for template in [
         "$l.addAll($l)",
@@ -390,7 +390,7 @@ fn templates_that_are_too_large_or_deep_are_refused() {
         format!("{}{inner}{}", open.repeat(depth), close.repeat(depth))
     };
     for (template, expected) in [
-        ("x".repeat(MAX_TEMPLATE + 1), "a template has at most 307200 bytes"),
+        ("x".repeat(MAX_TEMPLATE + 1), "the template exceeds the limit of 307200 bytes"),
         (format!("#set($a = {})", nested("(", "1", ")", 50_000)), "nested deeper than 100 levels"),
         (format!("#set($a = {})", nested("[", "1", "]", 50_000)), "nested deeper than 100 levels"),
         (format!("#set($a = {}true)", "!".repeat(50_000)), "nested deeper than 100 levels"),

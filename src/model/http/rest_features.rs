@@ -50,8 +50,8 @@ impl ResponseCache {
         for word in value.split_whitespace() {
             cache.set(word).ok_or_else(|| {
                 format!(
-                    "The tag {CACHE_TAG} can't have {word:?}. It takes ttl=SECONDS (1 to {MAX_TTL}), \
-                     size=GIGABYTES (up to {MAX_SIZE}) and headers=NAME+NAME."
+                    "Invalid setting {word:?} in the tag {CACHE_TAG}. Expected ttl=SECONDS (1 to \
+                     {MAX_TTL}), size=GIGABYTES (up to {MAX_SIZE}) or headers=NAME+NAME."
                 )
             })?;
         }

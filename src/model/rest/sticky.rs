@@ -19,7 +19,7 @@ pub enum Sticky {
 
 impl Sticky {
     /// What the tag's value may be, for people.
-    pub const VALUES: &str = "source-ip, api-key, principal, or header: and a header's name";
+    pub const VALUES: &str = "source-ip, api-key, principal or header:NAME";
 
     /// Parses the tag's value.
     pub fn parse(text: &str) -> Option<Self> {

@@ -197,9 +197,9 @@ impl fmt::Display for Criterion {
             Self::IntegrationErrorRate => f.write_str("failed integrations"),
             Self::Counted(index) => write!(f, "failures by field {}", index + 1),
             Self::P50 => f.write_str("median latency"),
-            Self::P90 => f.write_str("90th percentile of the latency"),
-            Self::P95 => f.write_str("95th percentile of the latency"),
-            Self::P99 => f.write_str("99th percentile of the latency"),
+            Self::P90 => f.write_str("90th percentile latency"),
+            Self::P95 => f.write_str("95th percentile latency"),
+            Self::P99 => f.write_str("99th percentile latency"),
         }
     }
 }

@@ -147,18 +147,18 @@ impl fmt::Display for Finding {
         };
         let (canary, base) = (value(self.canary), value(self.base));
         let tolerated = value(self.tolerated);
-        write!(f, "{}: {canary} of the canary, {base} of the base, ", self.criterion)?;
+        write!(f, "{}: canary {canary}, base {base}, ", self.criterion)?;
         match self.verdict {
-            Verdict::Worse => write!(f, "more than the tolerated {tolerated} and not by chance"),
+            Verdict::Worse => write!(f, "significantly above the limit of {tolerated}"),
             Verdict::NotWorse if self.canary > self.tolerated => {
-                f.write_str("no more than chance makes it")
+                f.write_str("within random variation")
             }
-            Verdict::NotWorse => write!(f, "which is tolerated up to {tolerated}"),
+            Verdict::NotWorse => write!(f, "within the limit of {tolerated}"),
             Verdict::NotEnoughYet if self.canary > self.tolerated => {
-                write!(f, "more than the tolerated {tolerated}, but that may be chance")
+                write!(f, "above the limit of {tolerated}, but not yet statistically significant")
             }
             Verdict::NotEnoughYet => {
-                write!(f, "too early to say after {} requests of this step", self.requests)
+                write!(f, "inconclusive after {} requests in this step", self.requests)
             }
         }
     }

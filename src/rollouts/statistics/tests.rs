@@ -118,14 +118,14 @@ fn findings_are_sentences() {
     let mut finding = decision.findings[0].clone();
     assert_eq!(
         finding.to_string(),
-        "5xx responses: 4.00 % of the canary, 1.00 % of the base, more than the tolerated 1.50 % \
-         and not by chance"
+        "5xx responses: canary 4.00 %, base 1.00 %, significantly above the limit \
+         of 1.50 %"
     );
     for (verdict, canary, end) in [
-        (Verdict::NotWorse, 1.1, "which is tolerated up to 1.50 %"),
-        (Verdict::NotWorse, 1.6, "no more than chance makes it"),
-        (Verdict::NotEnoughYet, 1.6, "more than the tolerated 1.50 %, but that may be chance"),
-        (Verdict::NotEnoughYet, 1.1, "too early to say after 1000 requests of this step"),
+        (Verdict::NotWorse, 1.1, "within the limit of 1.50 %"),
+        (Verdict::NotWorse, 1.6, "within random variation"),
+        (Verdict::NotEnoughYet, 1.6, "1.50 %, but not yet statistically significant"),
+        (Verdict::NotEnoughYet, 1.1, "inconclusive after 1000 requests in this step"),
     ] {
         (finding.verdict, finding.canary) = (verdict, canary);
         assert!(finding.to_string().ends_with(end), "{finding}");

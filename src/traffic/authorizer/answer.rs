@@ -43,25 +43,25 @@ pub struct Permission {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     /// It is not a JSON object, or what it says is nested too deep to be read.
-    #[error("Invalid JSON in response: it is no object, or nested too deep")]
+    #[error("Invalid JSON in response: not an object, or nested too deeply")]
     Json,
     /// It should be a simple answer, and is none.
-    #[error("the authorizer's answer has no isAuthorized that is true or false")]
+    #[error("the authorizer's response has no boolean isAuthorized")]
     Verdict,
     /// It has no principal id.
-    #[error("the authorizer's answer has no principalId")]
+    #[error("the authorizer's response has no principalId")]
     Principal,
     /// Its policy is missing or malformed.
-    #[error("the authorizer's answer has no policy: {0}")]
+    #[error("the authorizer's response has no valid policy: {0}")]
     Policy(#[from] policy::Error),
     /// Its policy has a resource that is too long.
-    #[error("the authorizer's policy names a resource by more than {MAX_RESOURCE} bytes")]
+    #[error("a resource in the authorizer's policy is longer than {MAX_RESOURCE} bytes")]
     Resource,
     /// A value in its context is not a text, a number or a boolean.
-    #[error("the authorizer's context has a value that is no text, number or boolean: {0}")]
+    #[error("the authorizer's context has a value that is not a string, number or boolean: {0}")]
     Context(String),
     /// Its usage identifier is not a text.
-    #[error("the authorizer's usageIdentifierKey is no text")]
+    #[error("the authorizer's usageIdentifierKey is not a string")]
     UsageKey,
 }
 

@@ -25,7 +25,7 @@ pub use user_pool::{Candidate, Issuer, UserPools};
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub enum Denied {
     /// An identity source has no value.
-    #[error("The identity source {0} is missing, or empty.")]
+    #[error("The identity source {0} is missing or empty.")]
     Missing(String),
     /// The token does not match the authorizer's expression.
     #[error("The token does not match the identity validation expression {0}.")]
@@ -40,7 +40,7 @@ pub enum Denied {
     #[error("The incoming token has expired.")]
     Expired,
     /// The authorizer's function answered `Unauthorized`.
-    #[error("The authorizer's function answered Unauthorized.")]
+    #[error("The authorizer's function returned Unauthorized.")]
     Unknown,
     /// The authorizer can't be asked, or its answer can't be used.
     #[error("Execution failed due to configuration error: {0}")]

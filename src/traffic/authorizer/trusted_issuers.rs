@@ -35,10 +35,12 @@ impl TrustedIssuers {
         let token = Unverified::parse(token)
             .map_err(|_| Denied::Unfit("The incoming token is not a signed token"))?;
         if !self.configuration.algorithms.iter().any(|known| known == token.algorithm()) {
-            return Err(Denied::Unfit("The incoming token is signed with another algorithm"));
+            return Err(Denied::Unfit(
+                "The incoming token is signed with an algorithm that is not allowed",
+            ));
         }
         if token.brings_keys() {
-            return Err(Denied::Unfit("The incoming token names keys of its own"));
+            return Err(Denied::Unfit("The incoming token specifies its own signing keys"));
         }
         let issuer = self.issuer_of(&token).ok_or(Denied::Unfit(
             "The incoming token was not issued by one of the authorizer's issuers",
@@ -71,7 +73,9 @@ impl TrustedIssuers {
         let rules = self.issuer_of(token).map(|issuer| issuer.rules.as_slice());
         match rules.unwrap_or_default().iter().all(|rule| holds(rule, token)) {
             true => Ok(()),
-            false => Err(Denied::Forbidden("A claim of the incoming token is not as required")),
+            false => Err(Denied::Forbidden(
+                "A claim of the incoming token does not have the required value",
+            )),
         }
     }
 

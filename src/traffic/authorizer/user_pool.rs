@@ -59,7 +59,7 @@ impl UserPools {
             return Err(Denied::Unfit("The incoming token is not signed with RS256"));
         }
         if token.brings_keys() {
-            return Err(Denied::Unfit("The incoming token names keys of its own"));
+            return Err(Denied::Unfit("The incoming token specifies its own signing keys"));
         }
         let issuer = self.issuer_of(&token, stand_in).ok_or(Denied::Unfit(
             "The incoming token was not issued by one of the authorizer's user pools",
@@ -181,7 +181,7 @@ mod tests {
         let foreign = "The incoming token was not issued by one of the authorizer's user pools";
         let future = "The incoming token is not valid yet";
         let algorithm = "The incoming token is not signed with RS256";
-        let keys = "The incoming token names keys of its own";
+        let keys = "The incoming token specifies its own signing keys";
         let other_use = "The incoming token is not an identity token";
         let other_pool = "https://cognito-idp.us-east-1.amazonaws.com/us-east-1_Own";
         for (header, claims, expected) in [

@@ -50,7 +50,7 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
                 outcome.was_cached = Some(false);
                 let reservation = policy.cache.reserve(key);
                 outcome.decided("cache", |_| {
-                    "passed over: the caller wants a fresh answer".to_owned()
+                    "bypassed: the caller requested a fresh response".to_owned()
                 });
                 return Ok(Found::Nothing(accepted, Some(reservation)));
             }
@@ -67,7 +67,7 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
         Lookup::Hit(entry) => {
             policy.hits.increment(1);
             outcome.was_cached = Some(true);
-            outcome.decided("cache", |_| "hit: the endpoint is not asked".to_owned());
+            outcome.decided("cache", |_| "hit: the endpoint was not called".to_owned());
             Ok(Found::Answer(Reply {
                 status: entry.status,
                 headers: entry.headers.clone(),
@@ -165,7 +165,7 @@ fn unauthorized() -> Refusal {
         status: StatusCode::FORBIDDEN,
         error_type: "AccessDeniedException",
         message: Cow::Borrowed("User is not authorized to access this resource"),
-        reason: Cow::Borrowed("the caller may not have a cached answer computed anew"),
+        reason: Cow::Borrowed("the caller is not allowed to invalidate the cached response"),
         validation: None,
     })
 }

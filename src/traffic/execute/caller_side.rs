@@ -32,7 +32,7 @@ pub(super) async fn choose(
 fn on_side(located: Located, side: Side, outcome: &mut Outcome) -> Result<Located, Refusal> {
     outcome.context_mut().changed_side(side);
     outcome.decided("canary", |_| match side {
-        Side::Base => "the caller stays with the stage's own deployment".to_owned(),
+        Side::Base => "the caller is served by the base deployment".to_owned(),
         Side::Canary => "the caller is served by the canary".to_owned(),
     });
     check_entrance(&located.stage, side, located.form, outcome)?;

@@ -20,8 +20,9 @@ pub(super) fn preflight(located: &Located, outcome: &mut Outcome) -> Option<Repl
     if api.find(&located.path, "OPTIONS").is_some_and(|found| takes_it(found.method)) {
         return None;
     }
-    outcome
-        .decided("CORS", |_| "a preflight request, answered by the API's configuration".to_owned());
+    outcome.decided("CORS", |_| {
+        "preflight request, handled by the API's CORS configuration".to_owned()
+    });
     Some(Reply { status: StatusCode::NO_CONTENT, headers: Headers::default(), body: Body::Empty })
 }
 

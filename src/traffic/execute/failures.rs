@@ -34,8 +34,10 @@ pub(crate) fn refuse(error: http1::Error) -> Refusal {
         http1::Error::Malformed(what) => Refusal::from(Details {
             response: Some(GatewayResponseType::IntegrationFailure),
             status: StatusCode::BAD_GATEWAY,
-            ..Refusal::configuration(format_args!("the endpoint's answer is not HTTP/1.1, {what}"))
-                .into_details()
+            ..Refusal::configuration(format_args!(
+                "the endpoint's response is not valid HTTP/1.1: {what}"
+            ))
+            .into_details()
         }),
         http1::Error::Timeout(_) => Refusal::timeout(),
         http1::Error::RequestBody(error) => Refusal::body(error),
@@ -68,16 +70,18 @@ pub(crate) fn refused(error: lambda::Error) -> Refusal {
 pub(crate) fn nobody(rights: &Rights, context: &Context) -> Refusal {
     match rights {
         Rights::Caller if context.caller.is_some() => Refusal::configuration(
-            "the integration is called by the rights of its caller, whom AWS does not know: only functions that run \
-             on this cluster can be",
+            "the integration uses the caller's credentials, which are not valid at AWS; caller \
+             credentials work only for functions that run on this cluster",
         ),
         Rights::Caller => Refusal::configuration(
-            "the integration is called by the rights of its caller, and no caller is known: the method must be \
-             authorized by AWS_IAM",
+            "the integration uses the caller's credentials, but the caller is anonymous; set the \
+             method's authorization type to AWS_IAM",
         ),
         Rights::Nobody(arn) => {
             Refusal::configuration(format_args!("Invalid credentials ARN: {arn}"))
         }
-        Rights::Node | Rights::Role(_) => Refusal::configuration("nobody's rights can be taken"),
+        Rights::Node | Rights::Role(_) => {
+            Refusal::configuration("the integration has no usable credentials")
+        }
     }
 }

@@ -139,7 +139,8 @@ impl BodyMemory {
             Ok(Err(_)) | Err(_) => {
                 metrics::counter_of(metrics::BODIES_REFUSED).increment(1);
                 Err(Refusal::busy(
-                    "the bodies of other requests take all the memory that --bodies-mib gives them",
+                    "the bodies of other requests are using all the memory that --bodies-mib \
+                     allows",
                 ))
             }
         }

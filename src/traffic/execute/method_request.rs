@@ -43,8 +43,9 @@ pub(super) async fn accept(
         let is_checked = method.is_some_and(|method| {
             method.model(context.head().headers.last_text(Known::ContentType)).is_some()
         });
-        let body = if is_checked { "the body fits its model" } else { "the body is not checked" };
-        format!("{required} required parameters are there, {body}")
+        let body =
+            if is_checked { "the body matches its model" } else { "the body is not validated" };
+        format!("{required} required parameters are present, {body}")
     });
     Ok(Accepted { routed, document })
 }

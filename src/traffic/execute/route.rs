@@ -34,7 +34,7 @@ pub(super) fn look_up(
                 .find(path, request.method.as_str())
                 .filter(|found| found.method.target().is_some());
             found.ok_or_else(|| {
-                Refusal::not_found("no route with an integration is for this path and verb")
+                Refusal::not_found("no route with an integration matches this path and HTTP method")
             })?
         }
         None => {
@@ -81,7 +81,7 @@ fn unknown_route(request: &Request) -> Refusal {
             status: StatusCode::FORBIDDEN,
             error_type,
             message,
-            reason: Cow::Borrowed("the API has no method for this path and verb"),
+            reason: Cow::Borrowed("no method of the API matches this path and HTTP method"),
             validation: None,
         })
     };

@@ -57,7 +57,9 @@ impl Validator {
             return Ok(Validated::new(model, body));
         }
         let free = timeout(MAX_WAIT, Arc::clone(&self.free).acquire_owned()).await;
-        let free = free.map_err(|_| Refusal::busy("other long bodies are being validated"))?;
+        let free = free.map_err(|_| {
+            Refusal::busy("timed out while waiting for other large bodies to be validated")
+        })?;
         let permit = free.map_err(Refusal::configuration)?;
         let (model, body) = (Arc::clone(model), body.clone());
         let validating = spawn_blocking(move || {

@@ -170,7 +170,8 @@ impl StageActor {
                 %api,
                 %stage,
                 certificate = %certificate.id,
-                "a client certificate's key can't be read: it came with another cluster's backup"
+                "failed to decrypt a client certificate's key: it was restored from a cluster \
+                 with a different secret"
             );
         }
         Ok(identity)
@@ -229,7 +230,8 @@ impl Handler<Compile> for StageActor {
             Err(error) => {
                 let (api, stage) = (&self.observed.api, &self.observed.stage);
                 tracing::error!(
-                    %api, %stage, %error, "a stage can't be compiled; it is served as before"
+                    %api, %stage, %error,
+                    "failed to compile a stage; its previous configuration stays in use"
                 );
                 self.observed.failure = Some(error.to_string());
                 return;
@@ -250,7 +252,7 @@ impl Handler<Flush> for StageActor {
         let (api, stage) = (&self.observed.api, &self.observed.stage);
         match self.catalog.read(|documents| flushes(documents, api, stage)) {
             Ok(flushes) => self.carried_over.flush(flushes),
-            Err(error) => tracing::error!(%api, %stage, %error, "a flush of a cache can't be read"),
+            Err(error) => tracing::error!(%api, %stage, %error, "failed to read a cache flush"),
         }
     }
 }

@@ -159,7 +159,7 @@ impl StageSupervisor {
         };
         let names = names.iter().filter_map(|name| {
             read(name.read()).unwrap_or_else(|error: turnpike_catalog::Error| {
-                tracing::error!(%error, "a domain name can't be read, and is not served");
+                tracing::error!(%error, "failed to read a domain name; it is not served");
                 None
             })
         });
@@ -179,7 +179,8 @@ impl StageSupervisor {
             Ok(base_paths) => self.directory.names().publish(label, base_paths),
             Err(error) => {
                 tracing::error!(
-                    label, %error, "a domain name can't be read; it is served as before"
+                    label, %error,
+                    "failed to read a domain name; its previous configuration stays in use"
                 );
             }
         }
@@ -254,7 +255,7 @@ impl StageSupervisor {
             // Actors don't end by themselves, so this one has panicked. The new one starts from the
             // catalog alone.
             let (api, stage) = key;
-            tracing::error!(%api, %stage, "a stage actor has ended; starting another");
+            tracing::error!(%api, %stage, "a stage actor has stopped; restarting it");
             self.actors.remove(key);
             self.open(vec![key.clone()]);
             if let Some(actor) = self.actors.get(key) {

@@ -290,7 +290,7 @@ impl Handler<Close> for PlanActor {
         let recording = async move {
             let Some(store) = store else { return };
             if !(Ledger { store: &*store, plan: &plan }).record_last(last).await {
-                tracing::warn!(%plan, "the plan's last usage could not be recorded in time");
+                tracing::warn!(%plan, "timed out while recording a usage plan's final usage");
             }
         };
         Box::pin(

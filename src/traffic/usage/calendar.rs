@@ -128,8 +128,8 @@ impl Calendar {
                 let seconds = ahead / 1_000_000_000;
                 tracing::warn!(
                     %seconds,
-                    "this node's clock differs from those of most nodes; quotas follow theirs, \
-                     which are ahead by this"
+                    "this node's clock differs from the cluster majority; using the majority's \
+                     time for quotas"
                 );
             }
         } else if own.abs_diff(clock) > nanos(SMALL_STEP) {
@@ -137,8 +137,8 @@ impl Calendar {
                 let seconds = (i128::from(clock) - i128::from(own)) / 1_000_000_000;
                 tracing::warn!(
                     %seconds,
-                    "the clock was set; quotas follow it when the difference has lasted for \
-                     {STEP_DELAY:?}"
+                    "the system clock changed; quotas will use the new time if the change lasts \
+                     for {STEP_DELAY:?}"
                 );
                 Instant::now()
             });

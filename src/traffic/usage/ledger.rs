@@ -52,5 +52,5 @@ impl<S: LeaseStore> Ledger<'_, S> {
 }
 
 pub(super) fn log_unavailable(error: &turnpike_catalog::Error) {
-    tracing::warn!(%error, "quotas can't be read or written at the moment");
+    tracing::warn!(%error, "failed to read or write quotas");
 }

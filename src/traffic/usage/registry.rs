@@ -250,7 +250,7 @@ impl PlanRegistry {
         let closing = join_all(closing.collect::<Vec<_>>());
         let within = CLOSE_TIMEOUT + self.shared.store.cluster.allowance();
         if tokio::time::timeout(within, closing).await.is_err() {
-            tracing::warn!("not all tokens of quotas could be given back within {within:?}");
+            tracing::warn!("failed to return all unused quota tokens within {within:?}");
         }
     }
 }
@@ -363,7 +363,7 @@ async fn refresh(shared: Weak<Shared>) {
                     compared = Some(Instant::now());
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "the day of quotas can't be agreed on at the moment")
+                    tracing::debug!(%error, "the cluster could not agree on the current quota day")
                 }
             }
         }

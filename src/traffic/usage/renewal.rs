@@ -244,7 +244,7 @@ impl<S: LeaseStore> Ledger<'_, S> {
         tracing::warn!(
             plan = %self.plan,
             key = %quota.key,
-            "could not find out whether a lease was committed; its tokens may be lost"
+            "could not determine whether a quota lease was committed; its tokens may be lost"
         );
         false
     }

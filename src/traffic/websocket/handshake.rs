@@ -33,21 +33,21 @@ pub(super) fn check(head: &Head) -> Result<String, Refusal> {
         })
     };
     if head.method != Method::GET {
-        return Err(bad("the method of a WebSocket handshake is GET"));
+        return Err(bad("a WebSocket handshake must use the GET method"));
     }
     if !head.headers.lists(Known::Connection, "upgrade") {
         return Err(bad("the Connection header does not contain upgrade"));
     }
     if single_value(head, Known::WebSocketVersion) != Some(VERSION) {
         return Err(Refusal::from(Details {
-            reason: Cow::Borrowed("the version of the WebSocket protocol is not 13"),
+            reason: Cow::Borrowed("Sec-WebSocket-Version must be 13"),
             ..Refusal::bad_request(StatusCode::UPGRADE_REQUIRED, "Upgrade Required").into_details()
         }));
     }
     let key = single_value(head, Known::WebSocketKey).unwrap_or_default();
     match BASE64.decode(key) {
         Ok(bytes) if bytes.len() == KEY_LENGTH => Ok(accept(key)),
-        _ => Err(bad("Sec-WebSocket-Key is not 16 bytes in base64")),
+        _ => Err(bad("Sec-WebSocket-Key must be 16 bytes encoded in base64")),
     }
 }
 

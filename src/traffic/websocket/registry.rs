@@ -208,7 +208,8 @@ impl Registration {
             let owned = registry.inner.replication_log.is_ours(removal);
             timeout(OWNERSHIP_TIMEOUT, owned).await.unwrap_or_else(|_| {
                 tracing::warn!(
-                    "$disconnect is not run: another node may have run it, and none can be asked"
+                    "skipping $disconnect: another node may have run it, and no node is reachable \
+                     to confirm that"
                 );
                 false
             })

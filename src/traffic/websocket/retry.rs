@@ -46,7 +46,10 @@ where
         }
         let limit = if detector.is_silent(node) { SILENT_TIMEOUT } else { TIMEOUT };
         if started.elapsed() >= limit {
-            tracing::warn!(node, %error, "a node did not answer a request about its connections");
+            tracing::warn!(
+                node, %error,
+                "a node did not respond to a request about its connections"
+            );
             return Err(CommandError::Unknown);
         }
         sleep(RETRY_PAUSE).await;

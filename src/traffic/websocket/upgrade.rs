@@ -78,9 +78,7 @@ impl Upgrader {
             return Err(unavailable("the node is draining or stopping"));
         }
         let permit = self.limiter.acquire(&self.context.limits).map_err(|limit| match limit {
-            LimitExceeded::Connections => {
-                unavailable("the node has its maximum number of connections")
-            }
+            LimitExceeded::Connections => unavailable("the node has reached its connection limit"),
             LimitExceeded::Pending => too_many("too many connections are being opened"),
             LimitExceeded::Rate => too_many("too many connections were requested in this second"),
         })?;

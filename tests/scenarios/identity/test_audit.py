@@ -220,7 +220,7 @@ def tamper(node: Node, bucket: pathlib.Path) -> None:
             (log, empty, "was changed"),
             (log, log.read_bytes() + empty, "was changed"),
             (log, None, "is missing"),
-            (log.with_name("forged.json.gz"), empty, "is named by no valid digest"),
+            (log.with_name("forged.json.gz"), empty, "is not listed in any valid digest"),
             (digests[0], empty, "was changed"),
             (digests[-1], None, "is missing"),
         ]

@@ -178,7 +178,7 @@ def test_explain_says_who_has_called(one):
         for step in story(one, answer)["story"]["phases"]
         if step["phase"] == "access"
     ]
-    assert access == [f"signed by {ROOT_ARN} ({KEY}), who may do everything"]
+    assert access == [f"signed by {ROOT_ARN} ({KEY}), who has full access"]
     wrong = botocore.credentials.Credentials(KEY, "wrong")
     refusal = story(one, signed(url("/x"), by=wrong, headers={name: value}))["story"]["refusal"]
     assert refusal["responseType"] == "INVALID_SIGNATURE"

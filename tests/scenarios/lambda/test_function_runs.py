@@ -701,7 +701,7 @@ if event["fails"]: raise ValueError("as told")
     # What fails is tried twice more, under the same id.
     client.invoke(FunctionName="event", InvocationType="Event", Payload=b'{"fails": true}')
     eventually(lambda: len(lines()) == 4, what="three tries")
-    eventually(lambda: "an event is dropped" in node.tail(), what="the word of it")
+    eventually(lambda: "dropped an event" in node.tail(), what="the word of it")
     assert len(set(lines()[1:])) == 1 and len(lines()) == 4
     refused(
         lambda: client.invoke(FunctionName="event", InvocationType="Event", Payload=b"x"),
@@ -854,7 +854,8 @@ done
                 },
             ).start()
             assert (
-                other.process.wait(60) == 1 and "the functions' user may not enter" in other.tail()
+                other.process.wait(60) == 1
+                and "the user that runs functions can't access" in other.tail()
             )
             group = subprocess.run(
                 ["id", "-g", "nobody"], capture_output=True, text=True, check=True

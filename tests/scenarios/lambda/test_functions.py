@@ -534,7 +534,7 @@ def test_two_nodes_do_not_share_a_directory(node, tmp_path):
     assert other.process.wait(60) == 1
     assert (
         "can't set up functions in" in other.tail()
-        and "another node's functions work in it" in other.tail()
+        and "another node is using this directory" in other.tail()
     )
 
 

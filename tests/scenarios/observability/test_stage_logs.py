@@ -204,4 +204,4 @@ def test_logs_are_sent_on_until_the_node_has_stopped(tmp_path: pathlib.Path, mot
 @pytest.mark.parametrize("flag", ["--logs-to=syslog", "--traces-to=udp://localhost"])
 def test_destinations_are_checked(one: Node, flag: str) -> None:
     done = one.command("config", "print", flag)
-    assert done.returncode == 2 and "a URL is wanted" in done.stderr
+    assert done.returncode == 2 and "expected a URL" in done.stderr

@@ -298,7 +298,7 @@ def test_what_the_authorizer_says_is_context(cluster, functions):
         f": ann may call arn:aws:execute-api:us-east-1:000000000000:{api}/prod/GET/pets"
         ", in statement 1"
     )
-    assert re.match(r"its function answered after \d+ ms", phases["authorizer"])
+    assert re.match(r"the function responded after \d+ ms", phases["authorizer"])
     assert '{"type":"TOKEN","authorizationToken":"***ow"' in "".join(told_["log"])
     assert "key-0123456789" not in json.dumps(told_) and "********456789" in json.dumps(told_)
     refused = story(cluster[1], fetch(url("/pets"), headers={"Authorization": "Deny"}))["story"]
@@ -307,7 +307,7 @@ def test_what_the_authorizer_says_is_context(cluster, functions):
     assert "The client is not authorized to perform this operation." in refused["log"]
     kept = story(cluster[1], fetch(url("/pets"), headers={"Authorization": "Allow"}))["story"]
     assert {step["phase"]: step["decision"] for step in kept["phases"]}["authorizer"] == (
-        "its answer is kept: its function is not asked"
+        "cached result; the function was not invoked"
     )
 
 
@@ -383,7 +383,7 @@ def test_tests_of_authorizers_ask_their_functions(cluster, functions):
     unknown = test("unknown")
     assert unknown["clientStatus"] == 401 and "policy" not in plain(unknown)
     assert told(unknown)[-2:] == [
-        "The authorizer's function answered Unauthorized.",
+        "The authorizer's function returned Unauthorized.",
         "Unauthorized request: ID",
     ]
     api, identifier, _ = guarded(cluster[0], "nowhere")

@@ -918,7 +918,7 @@ def test_what_fails_says_why(signing, receiver):
             "sqs:path/q",
             role("half"),
             29000,
-            (500, internal, f"{denied}{role('half')} (STS's answer has no Expiration)"),
+            (500, internal, f"{denied}{role('half')} (the STS response has no Expiration)"),
         ),
         (
             "sqs:path/q",
@@ -927,7 +927,8 @@ def test_what_fails_says_why(signing, receiver):
             (
                 500,
                 internal,
-                configuration + "no AWS credentials were found: those that came have ended already",
+                configuration
+                + "no AWS credentials were found: the fetched credentials have already expired",
             ),
         ),
         (
@@ -938,7 +939,7 @@ def test_what_fails_says_why(signing, receiver):
                 500,
                 internal,
                 configuration
-                + "the integration is called by the rights of its caller, and no caller is known: the method must be authorized by AWS_IAM",
+                + "the integration uses the caller's credentials, but the caller is anonymous; set the method's authorization type to AWS_IAM",
             ),
         ),
         (
@@ -1115,7 +1116,7 @@ def test_functions(signing, receiver):
     assert why == {
         "forbidden": f"{configuration}Invalid permissions on Lambda function",
         "busy": f"{configuration}Rate Exceeded.",
-        "broken": f"{configuration}Lambda answered with status 500",
+        "broken": f"{configuration}Lambda responded with status 500",
     }
 
 
@@ -1189,8 +1190,8 @@ def test_credentials_come_from_where_sdks_look(receiver, tmp_path):
     )
     uri = "lambda:path/2015-03-31/functions/f/invocations"
     nowhere = (
-        "Execution failed due to configuration error: no AWS credentials were found: neither the environment nor profile "
-        "default has any, and of the instance there are none: its metadata service is switched off"
+        "Execution failed due to configuration error: no AWS credentials were found: checked the environment, profile "
+        "default and the instance metadata: the instance metadata service is disabled"
     )
     for number, (environment, expected) in enumerate(
         [

@@ -537,7 +537,7 @@ def test_authorizers_are_asked_where_nothing_answers(three):
             by_token,
             {"headers": {}},
             401,
-            [f"The identity source {token} is missing, or empty.", *unauthorized],
+            [f"The identity source {token} is missing or empty.", *unauthorized],
         ),
         (
             by_token,
@@ -558,7 +558,7 @@ def test_authorizers_are_asked_where_nothing_answers(three):
             by_request,
             {"pathWithQueryString": "/?q=1", "additionalContext": {"accountId": "1"}},
             401,
-            ["The identity source stageVariables.v is missing, or empty.", *unauthorized],
+            ["The identity source stageVariables.v is missing or empty.", *unauthorized],
         ),
         (
             by_request,

@@ -493,8 +493,8 @@ def test_test_invocations_and_stories_show_no_secret(node, functions):
     whole = story(node, got)["story"]
     assert "secret-01" not in json.dumps(whole) and "AKIDEXAMPLE" not in json.dumps(whole)
     phases = {step["phase"]: step["decision"] for step in whole["phases"]}
-    assert phases["integration"].startswith("Lambda's status 200 after ")
-    assert phases["integration response"] == "the function's, status 200"
+    assert phases["integration"].startswith("Lambda returned status 200 after ")
+    assert phases["integration response"] == "returned by the function, status 200"
 
 
 def test_answers_come_piece_by_piece(node, functions):

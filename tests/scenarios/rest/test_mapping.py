@@ -454,7 +454,7 @@ def test_bodies_must_be_like_their_models(one):
         (b"{", "[Unknown error parsing request body]"),
         (
             b"[" * 200 + b"]" * 200,
-            "[the body has more than 127 arrays and objects in each other]",
+            "[the body is nested more than 127 levels deep]",
         ),
     ]:
         answer = post(plainly("/pets"), body)
@@ -668,4 +668,4 @@ def test_a_limit_of_templates_is_named(one):
     answer = fetch(url("/?q=" + "," * 1001 + "x"), headers={name: value})
     assert answer.status == 500
     reason = story(one, answer)["story"]["refusal"]["reason"]
-    assert "a `#foreach` runs at most 1000 times (line 1, column 1)" in reason
+    assert "`#foreach` exceeds the limit of 1000 iterations (line 1, column 1)" in reason

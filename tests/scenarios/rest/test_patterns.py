@@ -64,10 +64,10 @@ def test_selection_patterns_count_repetitions(one):
 @pytest.mark.parametrize(
     ("part", "reason"),
     [
-        ({"pattern": r"\p{Nothing}"}, "this property is not available (character 12)"),
+        ({"pattern": r"\p{Nothing}"}, "unsupported character property (character 12)"),
         ({"pattern": "(a"}, "`)` is missing"),
         ({"pattern": "a++"}, "not a valid ECMA 262 regular expression"),
-        ({"patternProperties": {"[b-a]": {}}}, "this range ends before it begins"),
+        ({"patternProperties": {"[b-a]": {}}}, "the character range is out of order"),
     ],
 )
 def test_every_operation_rejects_an_unusable_pattern_with_the_reason(one, part, reason):

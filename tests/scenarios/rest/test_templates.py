@@ -203,7 +203,7 @@ def test_the_control_plane_renders_templates_too(one):
         ),
         (
             "#macro(m)#m()#end\n#m()",
-            "more than 200 blocks and expressions in each other (line 1, column 10)\n#macro(m)#m()#end\n         ^",
+            "the template is nested more than 200 levels deep (line 1, column 10)\n#macro(m)#m()#end\n         ^",
         ),
     ],
 )

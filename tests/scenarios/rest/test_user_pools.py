@@ -206,12 +206,12 @@ def test_authorizers_are_tried(node, issuer):
     answer = ask(issuer.token())
     assert (answer["clientStatus"], answer["claims"]["sub"]) == (200, "ann")
     assert "principalId" not in answer and "policy" not in answer
-    broken = f"Execution failed due to configuration error: the keys of {issuer.url}/broken"
+    broken = f"Execution failed due to configuration error: failed to fetch the keys of {issuer.url}/broken"
     for token, status, line in [
         ("nonsense", 401, "The incoming token is not a signed token."),
         (issuer.token(exp=1), 401, "The incoming token has expired."),
         (issuer.token(token_use="access"), 401, "The incoming token is not an identity token."),
-        (issuer.token("broken"), 500, f"{broken} can't be fetched: it answered 500 Internal"),
+        (issuer.token("broken"), 500, f"{broken}: the server responded with status 500 Internal"),
     ]:
         answer = ask(token)
         assert (answer["clientStatus"], "claims" in answer) == (status, False)

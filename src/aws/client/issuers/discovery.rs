@@ -43,15 +43,15 @@ pub(super) async fn address(destinations: &Destinations, issuer: &str) -> Result
 /// fetch than its metadata.
 fn place(issuer: &str, metadata: &str) -> Result<String, String> {
     let metadata: serde_json::Value = serde_json::from_str(metadata)
-        .map_err(|_| "the issuer's metadata are not JSON".to_owned())?;
+        .map_err(|_| "the issuer's metadata is not valid JSON".to_owned())?;
     let text = |name: &str| metadata[name].as_str().unwrap_or_default();
     if text("issuer") != issuer {
-        return Err(format!("the metadata are those of {:?}", text("issuer")));
+        return Err(format!("the metadata belongs to a different issuer, {:?}", text("issuer")));
     }
     let place = text("jwks_uri");
-    check_url(place).map_err(|why| format!("its jwks_uri {place:?} can't be used: {why}"))?;
+    check_url(place).map_err(|why| format!("the issuer's jwks_uri {place:?} is invalid: {why}"))?;
     if issuer.starts_with("https:") && !place.starts_with("https:") {
-        return Err(format!("its jwks_uri {place:?} does not begin with https://"));
+        return Err(format!("the issuer's jwks_uri {place:?} must start with https://"));
     }
     Ok(place.to_owned())
 }
@@ -63,7 +63,11 @@ async fn get(destinations: &Destinations, url: &str) -> Result<(StatusCode, Stri
 }
 
 fn whole((status, text): (StatusCode, String)) -> Result<String, String> {
-    if status.is_success() { Ok(text) } else { Err(format!("it answered {status}")) }
+    if status.is_success() {
+        Ok(text)
+    } else {
+        Err(format!("the server responded with status {status}"))
+    }
 }
 
 #[cfg(test)]

@@ -116,7 +116,9 @@ impl Inner {
             Found::Known(keys) | Found::Aging(keys) => Ok(Some(keys)),
             Found::Unknown => Ok(None),
             Found::Failed(why) => Err(why),
-            Found::Missing => Err("the clock was set while they were fetched".to_owned()),
+            Found::Missing => {
+                Err("the system clock changed while the keys were being fetched".to_owned())
+            }
         }
     }
 

@@ -37,7 +37,7 @@ struct Inner {
 
 /// Why the keys of an issuer can't be had.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
-#[error("the keys of {issuer} can't be fetched: {why}")]
+#[error("failed to fetch the keys of {issuer}: {why}")]
 pub struct Unavailable {
     /// The issuer's URL.
     pub issuer: String,

@@ -19,10 +19,9 @@ impl FromStr for StandIn {
 
     /// Parses `ARN=ISSUER`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let (pool, issuer) =
-            text.split_once('=').ok_or("it is the ARN of a user pool, = and an issuer's URL")?;
+        let (pool, issuer) = text.split_once('=').ok_or("expected USER_POOL_ARN=ISSUER_URL")?;
         if !pool.starts_with("arn:") || !pool.contains(":userpool/") {
-            return Err("before the = stands the ARN of a user pool, arn:…:userpool/…");
+            return Err("expected a user pool ARN (arn:…:userpool/…) before the =");
         }
         check_url(issuer)?;
         Ok(Self { pool: pool.to_owned(), issuer: issuer.to_owned() })
@@ -32,9 +31,9 @@ impl FromStr for StandIn {
 /// Checks that nobody can replace on the way what is fetched from a URL: it comes by HTTPS, or from
 /// this machine.
 pub fn check_url(text: &str) -> Result<(), &'static str> {
-    let url = Url::parse(text).map_err(|_| "it is not a URL")?;
+    let url = Url::parse(text).map_err(|_| "expected a valid URL")?;
     if url.query().is_some() || url.fragment().is_some() || !url.username().is_empty() {
-        return Err("the URL has no user, no query and no fragment");
+        return Err("the URL must not contain a user name, query or fragment");
     }
     let host = url.host_str().unwrap_or_default();
     let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
@@ -42,7 +41,9 @@ pub fn check_url(text: &str) -> Result<(), &'static str> {
     match url.scheme() {
         "https" => Ok(()),
         "http" if is_here => Ok(()),
-        _ => Err("the URL begins with https://; only on this machine http:// will do"),
+        _ => {
+            Err("the URL must start with https://; http:// is allowed only for loopback addresses")
+        }
     }
 }
 

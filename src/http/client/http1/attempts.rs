@@ -253,8 +253,9 @@ impl Attempts<'_> {
         slower: &[Rc<Slot>],
         failed: &[(Rc<Slot>, Option<Failure>, String)],
     ) {
-        let slower =
-            slower.iter().map(|slot| (slot, Some(Failure::Unreachable), "no connection in time"));
+        let slower = slower
+            .iter()
+            .map(|slot| (slot, Some(Failure::Unreachable), "the connection timed out"));
         let all = failed.iter().map(|(slot, failure, why)| (slot, *failure, why.as_str()));
         let (mut is_other_family, target) = (false, &winner.target);
         for (slot, failure, why) in all.chain(slower) {
@@ -283,7 +284,7 @@ impl Attempts<'_> {
             let Some(left) = self.call.timeout.checked_sub(spent).filter(|it| !it.is_zero()) else {
                 let is_silent = self.silent(&mut heard).is_some();
                 self.abandon(
-                    "no response in time",
+                    "the response timed out",
                     if is_silent { Failure::Unreachable } else { Failure::Request },
                 );
                 return Err(Error::Timeout(self.call.timeout));

@@ -39,18 +39,20 @@ impl Framing {
         }
         let mut length = None;
         for value in head.headers.all(Known::ContentLength) {
-            let parsed = value.number().ok_or(Error::Malformed("its length is no number"))?;
+            let parsed = value.number().ok_or(Error::Malformed("invalid Content-Length"))?;
             if length.is_some_and(|known| known != parsed) {
-                return Err(Error::Malformed("it has two lengths"));
+                return Err(Error::Malformed("conflicting Content-Length values"));
             }
             length = Some(parsed);
         }
         match (head.headers.last(Known::TransferEncoding), length) {
-            (Some(_), Some(_)) => Err(Error::Malformed("it has a length and a transfer encoding")),
+            (Some(_), Some(_)) => {
+                Err(Error::Malformed("both Content-Length and Transfer-Encoding are present"))
+            }
             (Some(encoding), None) if encoding.as_bytes().eq_ignore_ascii_case(b"chunked") => {
                 Ok(Self::Chunked)
             }
-            (Some(_), None) => Err(Error::Malformed("its transfer encoding is not known")),
+            (Some(_), None) => Err(Error::Malformed("unsupported Transfer-Encoding")),
             (None, Some(0)) => Ok(Self::None),
             (None, Some(length)) => Ok(Self::Length(length)),
             (None, None) => Ok(Self::UntilClose),
@@ -166,7 +168,7 @@ impl Reading {
                 Ok(httparse::Status::Partial) if self.connection.buffer.len() <= MAX_CHUNK_LINE => {
                     self.connection.read_more().await?;
                 }
-                Ok(_) | Err(_) => return Err(Error::Malformed("a chunk's size can't be read")),
+                Ok(_) | Err(_) => return Err(Error::Malformed("invalid chunk size")),
             }
         }
     }
@@ -176,7 +178,7 @@ impl Reading {
             self.connection.read_more().await?;
         }
         if !self.connection.buffer.starts_with(b"\r\n") {
-            return Err(Error::Malformed("a chunk is longer than it says"));
+            return Err(Error::Malformed("a chunk is longer than its declared size"));
         }
         self.connection.buffer.advance(2);
         Ok(())
@@ -188,7 +190,7 @@ impl Reading {
             let buffer = &mut self.connection.buffer;
             let end = buffer.iter().position(|byte| *byte == b'\n');
             if read + end.map_or(buffer.len(), |end| end + 1) > MAX_CHUNK_LINE {
-                return Err(Error::Malformed("its trailers are too long"));
+                return Err(Error::Malformed("the trailers are too long"));
             }
             if let Some(end) = end {
                 let is_empty = buffer[..end].iter().all(|byte| *byte == b'\r');

@@ -161,7 +161,7 @@ impl Connection {
 
     /// Reads the head of a response. Informational ones such as `100 Continue` are skipped.
     pub(super) async fn read_head(&mut self) -> Result<wire::Head, Error> {
-        let too_long = || Error::Malformed("its head is too long");
+        let too_long = || Error::Malformed("the headers are too long");
         poll_fn(|task| self.stream.poll_answer(task)).await;
         loop {
             let mut before = self.buffer.len();

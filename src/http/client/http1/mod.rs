@@ -165,16 +165,16 @@ pub struct Answer {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The host name could not be resolved.
-    #[error("the host {0} is not known")]
+    #[error("failed to resolve the host {0}")]
     UnknownHost(String),
     /// The endpoint's certificate is invalid.
-    #[error("the endpoint's certificate was refused")]
+    #[error("the endpoint's certificate was rejected")]
     Certificate(#[source] std::io::Error),
     /// Connecting failed, or the connection broke.
     #[error("network error")]
     Network(#[source] std::io::Error),
     /// The response is not valid HTTP/1.1.
-    #[error("the endpoint's answer is not HTTP/1.1: {0}")]
+    #[error("the endpoint's response is not valid HTTP/1.1: {0}")]
     Malformed(&'static str),
     /// The response's head did not arrive in time.
     #[error("the endpoint took longer than {0:?}")]
@@ -189,7 +189,9 @@ pub enum Error {
     #[error("the pool {0} has no targets; register one")]
     NoTarget(String),
     /// The pool has too many requests in flight.
-    #[error("the pool {0} has {1} requests in flight, the limit of --backend-max-requests")]
+    #[error(
+        "the pool {0} has reached its limit of {1} requests in flight (--backend-max-requests)"
+    )]
     Overloaded(String, u32),
     /// The caller has closed its connection.
     #[error("the caller closed its connection before the endpoint responded")]

@@ -96,15 +96,15 @@ fn read_any_head(buffer: &mut BytesMut) -> Result<Option<Head>, Error> {
         Ok(httparse::Status::Complete(length)) => length,
         Ok(httparse::Status::Partial) => return Ok(None),
         Err(httparse::Error::TooManyHeaders) => {
-            return Err(Error::Malformed("it has too many header fields"));
+            return Err(Error::Malformed("too many header fields"));
         }
-        Err(_) => return Err(Error::Malformed("its head can't be read")),
+        Err(_) => return Err(Error::Malformed("malformed status line or headers")),
     };
     let status = parsed.code.and_then(|code| StatusCode::from_u16(code).ok());
-    let status = status.ok_or(Error::Malformed("its status is none"))?;
+    let status = status.ok_or(Error::Malformed("invalid status code"))?;
     // No call asks for another protocol, and what follows would be none of HTTP (RFC 9110, 15.2.2).
     if status == StatusCode::SWITCHING_PROTOCOLS {
-        return Err(Error::Malformed("it switches to another protocol"));
+        return Err(Error::Malformed("unexpected 101 Switching Protocols"));
     }
     let headers = Headers::parsed(parsed.headers, buffer);
     let head = Head::new(status, headers, parsed.version == Some(1));

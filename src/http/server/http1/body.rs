@@ -25,7 +25,9 @@ pub(super) fn of<S: Socket>(shared: &Rc<RefCell<Connection<S>>>) -> Body {
         let _held = &reader;
         match shared.upgrade().filter(|it| it.borrow().answered() == answered) {
             Some(connection) => connection.borrow_mut().poll_body(task),
-            None => Poll::Ready(Some(Err(BodyError::Broken("it was answered".to_owned())))),
+            None => Poll::Ready(Some(Err(BodyError::Broken(
+                "the response has already been sent".to_owned(),
+            )))),
         }
     });
     Body::Stream { length, bytes: Box::pin(pieces) }

@@ -254,7 +254,7 @@ impl<S: Socket> Connection<S> {
                 Some(piece) => return Poll::Ready(Some(Ok(piece))),
                 None if self.framing.is_at_end() => return Poll::Ready(None),
                 None if self.framing.is_broken() => {
-                    break BodyError::Broken("its end can't be found".to_owned());
+                    break BodyError::Broken("the chunked encoding is invalid".to_owned());
                 }
                 None => {}
             }

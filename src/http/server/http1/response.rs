@@ -182,7 +182,7 @@ impl<'c, S: Socket> Writer<'c, S> {
                 Some(Ok(_)) | None => break BodyError::other_length(),
             }
         };
-        tracing::warn!(%error, "a response ends early");
+        tracing::warn!(%error, "a response ended early");
         self.flush(&[]).await?;
         Err(io::Error::other(error))
     }

@@ -50,7 +50,7 @@ impl Stream for Arriving {
                 // To hyper a request that was given up without an error is one that has ended.
                 Ok(None) if !this.body.is_end_stream() => {
                     return Poll::Ready(Some(Err(BodyError::Broken(
-                        "it was taken back".to_owned(),
+                        "the client canceled the request".to_owned(),
                     ))));
                 }
                 Ok(None) => return Poll::Ready(None),
@@ -109,7 +109,7 @@ impl Body for Sent {
             let piece = match piece {
                 Some(Ok(piece)) => piece,
                 Some(Err(error)) => {
-                    tracing::warn!(%error, "a response ends early");
+                    tracing::warn!(%error, "a response ended early");
                     // hyper drops what it has not written when a body fails: it gets the time to
                     // write that first.
                     this.failure = Some(error);

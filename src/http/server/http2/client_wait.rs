@@ -54,7 +54,7 @@ pub(super) async fn limited(task: impl Future<Output = ()>) {
         }
         let Some(since) = wait.0.get() else { return Poll::Pending };
         ready!(timer.poll_until(since + TIMEOUT, context));
-        tracing::debug!("a client does not take a response, which is given up");
+        tracing::debug!("aborting a response because the client is not reading it");
         Poll::Ready(())
     })
     .await;

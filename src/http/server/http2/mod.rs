@@ -72,7 +72,7 @@ where
         let has_ended = tokio::select! {
             ended = connection.as_mut() => {
                 if let Err(error) = ended {
-                    tracing::debug!(%error, "a connection with HTTP/2 ended");
+                    tracing::debug!(%error, "an HTTP/2 connection was closed");
                 }
                 true
             }

@@ -47,7 +47,7 @@ impl Rendering<'_> {
     #[inline]
     pub(super) fn weigh_text(&mut self, bytes: usize) -> Result<(), Failure> {
         if bytes > self.limits.output {
-            return Err(self.too_long(self.here, "a text"));
+            return Err(self.too_long(self.here, "a string"));
         }
         self.charge((bytes / BYTES_PER_STEP) as u64)
     }
@@ -60,7 +60,7 @@ impl Rendering<'_> {
         let most = (self.limits.steps - self.meter.steps).saturating_mul(ITEMS_PER_STEP as u64);
         let mut budget = most;
         match value.holds(holder, &mut budget) {
-            Some(true) => Err(self.error(self.here, "a list or map can't hold itself")),
+            Some(true) => Err(self.error(self.here, "a list or map can't contain itself")),
             Some(false) => self.charge((most - budget) / ITEMS_PER_STEP as u64),
             None => self.charge(self.limits.steps),
         }

@@ -75,9 +75,10 @@ impl<'t> Rendering<'t> {
             return Ok(Value::Null);
         };
         if first.abs_diff(last) >= self.limits.iterations as u64 {
-            return Err(
-                self.error(at, format!("a range has at most {} numbers", self.limits.iterations))
-            );
+            return Err(self.error(
+                at,
+                format!("the range exceeds the limit of {} numbers", self.limits.iterations),
+            ));
         }
         let up = first.min(last)..=first.max(last);
         let numbers: Vec<Value> = if first <= last {
@@ -382,7 +383,7 @@ impl<'t> Rendering<'t> {
                 self.charge_text(&index)?;
                 methods::set(&holder, &index, value)
             }
-            Step::Call(..) => Err("what a method gives can't be set".to_owned()),
+            Step::Call(..) => Err("can't assign to the result of a method call".to_owned()),
         };
         assigned.map_err(|message| self.error(target.at, message))
     }

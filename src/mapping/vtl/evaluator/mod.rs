@@ -148,7 +148,7 @@ impl<'t> Rendering<'t> {
     fn too_deep(&self) -> Failure {
         self.error(
             self.here,
-            format!("more than {} blocks and expressions in each other", self.limits.depth),
+            format!("the template is nested more than {} levels deep", self.limits.depth),
         )
     }
 
@@ -238,8 +238,10 @@ impl<'t> Rendering<'t> {
     ) -> Result<Flow, Failure> {
         let mut items = Items::of(self.value(list)?);
         if items.len() > self.limits.iterations {
-            return Err(self
-                .error(at, format!("a `#foreach` runs at most {} times", self.limits.iterations)));
+            return Err(self.error(
+                at,
+                format!("`#foreach` exceeds the limit of {} iterations", self.limits.iterations),
+            ));
         }
         let places = [Some(variable), self.template.foreach, self.template.velocity_count];
         let before = places.map(|place| place.map(|slot| self.slots[slot].clone()));

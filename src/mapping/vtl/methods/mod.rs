@@ -144,7 +144,7 @@ fn list(parts: impl Iterator<Item = Value>) -> Result<Value, String> {
 }
 
 fn too_long(limit: usize) -> String {
-    format!("a text has more than {limit} bytes")
+    format!("a string has more than {limit} bytes")
 }
 
 #[inline(never)]

@@ -48,7 +48,7 @@ pub(super) fn call(
         }
         ("repeat", [Value::Int(count)]) => {
             let count = usize::try_from(*count)
-                .map_err(|_| "a text can't be repeated less than 0 times".to_owned())?;
+                .map_err(|_| "the repeat count must not be negative".to_owned())?;
             if text.len().saturating_mul(count) > limit {
                 return Err(too_long(limit));
             }
@@ -86,7 +86,7 @@ fn substring(text: &str, from: i64, to: i64) -> Result<Value, String> {
     match (offset(text, from), offset(text, to)) {
         (Some(start), Some(end)) if start <= end => Ok(text[start..end].into()),
         _ => Err(format!(
-            "there is no part from {from} to {to} in a text of {} characters",
+            "the range {from} to {to} is out of bounds for a string of {} characters",
             length(text)
         )),
     }

@@ -59,7 +59,8 @@ pub(crate) fn identify(
         return Err(forbidden(match value {
             "" => "the request has no API key",
             _ => {
-                "the API key is not known, not enabled, or in no usage plan that is associated with the stage"
+                "the API key is unknown, disabled, or not in a usage plan that is associated with \
+                 the stage"
             }
         }));
     };
@@ -85,7 +86,7 @@ pub(crate) fn shown_early(
     let found =
         if value.is_empty() { Ok(None) } else { key_cache.access(value, &stage.api, &stage.name) };
     found.unwrap_or_else(|error| {
-        tracing::error!(%error, "an API key can't be looked up");
+        tracing::error!(%error, "failed to look up an API key");
         None
     })
 }
@@ -109,10 +110,11 @@ pub(crate) fn of_message(
         other => other.map(Arc::clone),
     };
     let key = key.ok_or_else(|| match shown {
-        Some(_) => {
-            forbidden("the API key that was shown when the connection was made is not good for the stage any more")
-        }
-        None => forbidden("no API key that is good for the stage was shown when the connection was made"),
+        Some(_) => forbidden(
+            "the API key that was sent when the connection was opened is no longer valid for \
+             the stage",
+        ),
+        None => forbidden("no valid API key for the stage was sent when the connection was opened"),
     });
     key.map(Some)
 }
@@ -129,7 +131,7 @@ fn shown<'a>(head: &'a Head, permission: Option<&'a Permission>, outcome: &Outco
 }
 
 fn unreadable(error: turnpike_catalog::Error) -> Refusal {
-    tracing::error!(%error, "an API key can't be looked up");
+    tracing::error!(%error, "failed to look up an API key");
     Refusal::configuration("Usage Plan check failed due to an internal error")
 }
 

@@ -111,7 +111,7 @@ async fn permit(
     match cache.look_up(cache_key("", identity.values())).await {
         Lookup::Hit(permission) => {
             outcome.decided("authorizer", |_| {
-                "its answer is kept: its function is not asked".to_owned()
+                "cached result; the function was not invoked".to_owned()
             });
             Ok(Authorized { permission, latency: Duration::ZERO })
         }
@@ -137,7 +137,7 @@ async fn invoke(
     let rights = &step.authorizer.rights;
     let by_right_of = rights
         .identity()
-        .ok_or_else(|| configuration("the authorizer's credentials name nobody"))?;
+        .ok_or_else(|| configuration("the authorizer's credentials are not a valid role ARN"))?;
     let trace = context.trace_header();
     let event = |reader| event(step, identity, &context, &trace, reader);
     let variable = |name: &str| context.variable(name).unwrap_or_default();
@@ -177,7 +177,7 @@ async fn invoke(
     }
     let permission = read(&answer, step.authorizer, outcome)?;
     outcome
-        .decided("authorizer", |_| format!("its function answered after {} ms", took.as_millis()));
+        .decided("authorizer", |_| format!("the function responded after {} ms", took.as_millis()));
     Ok(Authorized { permission: Arc::new(permission), latency: took })
 }
 
@@ -209,7 +209,9 @@ fn read(
     outcome: &mut Outcome,
 ) -> Result<Permission, Denied> {
     let Body::Whole(payload) = &answer.body else {
-        return Err(Denied::Configuration("no answer".to_owned()));
+        return Err(Denied::Configuration(
+            "the authorizer's function returned no response".to_owned(),
+        ));
     };
     if !answer.status.is_success() {
         if let Some(log) = outcome.log() {
@@ -250,7 +252,10 @@ fn without_key(payload: &[u8]) -> String {
         let text = String::from_utf8_lossy(payload);
         // What can't be read can't be masked either.
         return match text.contains(KEY) {
-            true => format!("({} bytes that are not JSON, or nested too deep)", payload.len()),
+            true => format!(
+                "({} bytes that are not valid JSON or are nested too deeply)",
+                payload.len()
+            ),
             false => text.into_owned(),
         };
     };
@@ -293,7 +298,8 @@ mod tests {
     #[test]
     fn logs_never_show_the_key() {
         let deep = "[".repeat(200) + &"]".repeat(200);
-        let unreadable = |length| format!("({length} bytes that are not JSON, or nested too deep)");
+        let unreadable =
+            |length| format!("({length} bytes that are not valid JSON or are nested too deeply)");
         for (answer, expected) in [
             (
                 r#"{"usageIdentifierKey":"0123456789abcdef","a":1}"#.to_owned(),

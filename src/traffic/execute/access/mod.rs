@@ -61,7 +61,7 @@ async fn authorize(
         permission(routed, &authorizer, "", backends, outcome).await?;
         return resource_policy::admit(
             routed,
-            "whoever has a token that the authorizer accepts",
+            "any caller with a token that the authorizer accepts",
             outcome,
         );
     }

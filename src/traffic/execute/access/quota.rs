@@ -38,15 +38,15 @@ pub(crate) async fn spend_of(key: &KeyAccess, outcome: &mut Outcome) -> Result<(
             error_type: "LimitExceededException",
             message: Cow::Borrowed("Limit Exceeded"),
             reason: Cow::Owned(format!(
-                "the quota of API key {} in usage plan {} is used up",
+                "the quota of API key {} in usage plan {} is exhausted",
                 key.id(),
                 key.plan()
             )),
             validation: None,
         })),
-        Err(Denied::Gone) => Err(forbidden("the usage plan of the API key was deleted just now")),
+        Err(Denied::Gone) => Err(forbidden("the API key's usage plan has just been deleted")),
         Err(Denied::Unknown) => Err(too_many(Cow::Borrowed(
-            "the cluster could not say in time whether the quota has anything left",
+            "timed out while checking the remaining quota with the cluster",
         ))),
     }
 }

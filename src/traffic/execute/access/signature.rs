@@ -84,10 +84,9 @@ fn rule(
 pub(crate) fn refresh(callers: &CallerCache, outcome: &mut Outcome) -> Result<(), Refusal> {
     let Some(caller) = outcome.context().caller.as_ref() else { return Ok(()) };
     let found = callers.again(caller);
-    let refusal = found
-        .as_ref()
-        .err()
-        .map(|error| Refusal::forbidden(format!("the caller is not known any more: {error}")));
+    let refusal = found.as_ref().err().map(|error| {
+        Refusal::forbidden(format!("the caller's credentials are no longer valid: {error}"))
+    });
     outcome.context_mut().caller = found.ok();
     refusal.map_or(Ok(()), Err)
 }
@@ -166,7 +165,7 @@ fn refused(error: &sigv4::Refusal) -> Refusal {
     };
     let reason = match error {
         sigv4::Refusal::Missing => {
-            Cow::Borrowed("the method wants a signature and the request has none")
+            Cow::Borrowed("the method requires a signature, but the request is not signed")
         }
         error => Cow::Owned(error.to_string()),
     };
@@ -208,7 +207,7 @@ fn why(ruling: &Ruling) -> String {
         (Some(name), _) => format!("allowed by the policy {name}{statement}"),
         (None, Layer::Resource) => format!("allowed by the API's resource policy{statement}"),
         (None, Layer::Identity | Layer::Boundary | Layer::Session) => {
-            "who may do everything".to_owned()
+            "who has full access".to_owned()
         }
     }
 }

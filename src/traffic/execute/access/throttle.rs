@@ -51,7 +51,7 @@ pub(crate) fn pass_stage(method: &CompiledMethod, outcome: &mut Outcome) -> Resu
     let Some(bucket) = &method.staged.throttle else { return Ok(()) };
     if bucket.take() {
         outcome.decided("throttle", |_| {
-            format!("{:.2} a second, {} at once: let through", bucket.rate(), bucket.burst())
+            format!("allowed (rate {:.2} per second, burst {})", bucket.rate(), bucket.burst())
         });
         return Ok(());
     }

@@ -24,7 +24,9 @@ pub(super) async fn permit(
         None => Box::pin(verify(authorizer, scopes, token, backends)).await?.0,
         Some((cache, longest)) => match cache.look_up(token).await {
             Lookup::Hit(permission) => {
-                outcome.decided("authorizer", |_| "the token was verified before".to_owned());
+                outcome.decided("authorizer", |_| {
+                    "cached result; the token was verified earlier".to_owned()
+                });
                 // Another method may want another kind of token.
                 permission.claims.suit(scopes)?;
                 permission
@@ -63,12 +65,12 @@ async fn verify(
         None => authorizer.pools.check(token, scopes, stand_in, now)?,
     };
     let Candidate { token, issuer, claims, expires } = candidate;
-    let key = token.key_id().ok_or(Denied::Unfit("The incoming token names no key"))?;
+    let key = token.key_id().ok_or(Denied::Unfit("The incoming token has no key ID"))?;
     let keys = backends.issuers.keys(&issuer.url, issuer.has_metadata, key).await;
     let keys = keys.map_err(|error| Denied::Configuration(error.to_string()))?;
-    let keys = keys.ok_or(Denied::Unfit("The incoming token names a key that is not known"))?;
+    let keys = keys.ok_or(Denied::Unfit("The incoming token has an unknown key ID"))?;
     if !keys.verifies(&token) {
-        return Err(Denied::Unfit("The incoming token has a wrong signature"));
+        return Err(Denied::Unfit("The incoming token has an invalid signature"));
     }
     if let Some(issuers) = &authorizer.issuers {
         // Not before: nobody is told what a token lacks who could have made it up.

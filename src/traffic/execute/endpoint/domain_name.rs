@@ -26,7 +26,7 @@ pub(crate) fn find<'a>(
     match base_paths {
         Some(base_paths) => mapped(base_paths, request),
         None => of_other(names, host, path)
-            .ok_or_else(|| Refusal::forbidden("neither the host nor the path names an API")),
+            .ok_or_else(|| Refusal::forbidden("neither the host nor the path identifies an API")),
     }
 }
 
@@ -40,7 +40,9 @@ fn mapped<'a>(base_paths: &'a BasePaths, request: &'a Request) -> Result<Address
         Some(Destination { api, stage, path }) => {
             Ok(Address { api: Cow::Borrowed(api), stage, path, form: Form::DomainName })
         }
-        None => Err(Refusal::forbidden("no rule or mapping of the domain name covers the request")),
+        None => Err(Refusal::forbidden(
+            "no routing rule or API mapping of the domain name matches the request",
+        )),
     }
 }
 
@@ -63,7 +65,7 @@ fn check_connection(base_paths: &BasePaths, request: &Request) -> Result<(), Ref
     if base_paths.needs_certificate() {
         let Some(certificate) = request.certificate() else {
             return Err(Refusal::forbidden(
-                "the domain name asks for mutual TLS, and the caller has no certificate",
+                "the domain name requires mutual TLS, but the caller sent no certificate",
             ));
         };
         // Connections may last longer than the certificates that they began with.
@@ -78,7 +80,8 @@ fn check_connection(base_paths: &BasePaths, request: &Request) -> Result<(), Ref
 /// (docs/aws-behaviour/certificates.md#connections-for-another-host).
 fn misdirected(client: Option<&TlsClient>) -> Refusal {
     let refusal = Refusal::forbidden(
-        "the domain name asks for mutual TLS or strict access, and the connection was opened for another host",
+        "the domain name requires mutual TLS or strict access, but the connection was opened for \
+         another host",
     );
     match client.is_some_and(TlsClient::shares_connections) {
         true => Refusal::from(Details {

@@ -77,11 +77,11 @@ fn find_stage(
         }
     };
     if found.is_none() && !directory.is_http_api(api) {
-        return Err(Refusal::forbidden("there is no such API, or it has no such stage"));
+        return Err(Refusal::forbidden("the API or the stage does not exist"));
     }
     outcome.context_mut().kind = ApiKind::Http;
     let (stage, path) =
-        found.ok_or_else(|| Refusal::not_found("the API has no such stage with a deployment"))?;
+        found.ok_or_else(|| Refusal::not_found("the stage does not exist or has no deployment"))?;
     // Integrations get the path decoded, so routes and policies must see all its spellings as one.
     Ok((stage, normalized(&path).unwrap_or(path).into()))
 }
@@ -114,7 +114,7 @@ pub(super) fn check_entrance(
     }
     if outcome.context().private_network().is_none() {
         return Err(Refusal::forbidden(
-            "the API is private, and the caller's address is in none of the private networks",
+            "the API is private, and the caller's address is not in any of the private networks",
         ));
     }
     if outcome.context().is_excluded() {
@@ -154,7 +154,7 @@ pub(super) fn of_methods(located: &Located) -> Result<(), Refusal> {
             error_type: "BadRequestException",
             message: Cow::Borrowed("Upgrade Required"),
             reason: Cow::Borrowed(
-                "the API is a WebSocket API, and the request does not ask for a connection",
+                "the API is a WebSocket API, but the request is not a WebSocket handshake",
             ),
             validation: None,
         })),

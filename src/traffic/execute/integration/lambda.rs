@@ -83,7 +83,7 @@ pub(crate) fn error_message(payload: &[u8]) -> String {
 /// The message of an error of Lambda itself.
 pub(crate) fn lambda_message(status: StatusCode, payload: &[u8]) -> String {
     let message = member(payload, &["Message", "message"]);
-    message.unwrap_or_else(|| format!("Lambda answered with status {}", status.as_u16()))
+    message.unwrap_or_else(|| format!("Lambda responded with status {}", status.as_u16()))
 }
 
 fn member(payload: &[u8], names: &[&str]) -> Option<String> {
@@ -127,7 +127,7 @@ mod tests {
                 500,
                 "nonsense",
                 500,
-                "Execution failed due to configuration error: Lambda answered with status 500",
+                "Execution failed due to configuration error: Lambda responded with status 500",
             ),
         ] {
             let status = StatusCode::from_u16(status).expect("a status");

@@ -111,7 +111,7 @@ async fn invoke(
     };
     let status = answer.status.as_u16();
     outcome.decided("integration", |_| {
-        format!("Lambda's status {status} after {} ms{error}", took.as_millis())
+        format!("Lambda returned status {status} after {} ms{error}", took.as_millis())
     });
     lambda::answered(&answer, &payload, outcome)?;
     Ok(payload)
@@ -144,7 +144,7 @@ async fn stream(
         mapped.body = Body::Whole(mapped.body.whole(MAX_TESTED).await.map_err(broken)?);
     }
     outcome.decided("integration", |_| {
-        format!("the head of the answer after {} ms", took.as_millis())
+        format!("response headers received after {} ms", took.as_millis())
     });
     Ok(mapped)
 }

@@ -26,7 +26,7 @@ pub(crate) async fn call(
     outcome: &mut Outcome,
 ) -> Result<http1::Answer, Refusal> {
     let CompiledIntegration::Aws(service) = &routed.method.integration else {
-        return Err(Refusal::configuration("the integration is of another kind than its call"));
+        return Err(Refusal::configuration("the request does not match the integration type"));
     };
     match call.function {
         Some(function) => {
@@ -84,7 +84,9 @@ async fn send(
     signed.map_err(|_| Refusal::timeout())?.map_err(Refusal::configuration)?;
     outcome.decided("signature", |_| match identity_name(&service.rights) {
         Some(role) => format!("as {role}, for {} in {}", place.service, place.region),
-        None => format!("by the node's own credentials, for {} in {}", place.service, place.region),
+        None => {
+            format!("with the node's own credentials, for {} in {}", place.service, place.region)
+        }
     });
     call.timeout = service.call.timeout.saturating_sub(started.elapsed());
     log_lines::call(outcome, &call);

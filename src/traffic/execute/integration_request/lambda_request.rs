@@ -32,7 +32,7 @@ pub(crate) async fn prepare(
         return Err(Refusal::from(Details {
             response: Some(GatewayResponseType::IntegrationFailure),
             ..Refusal::configuration(
-                "functions are invoked by POST, and the integration has another verb",
+                "the integration's HTTP method must be POST to invoke a function",
             )
             .into_details()
         }));

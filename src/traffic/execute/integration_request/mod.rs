@@ -81,7 +81,7 @@ pub(super) async fn prepare(
         ),
         CompiledIntegration::Unsupported(kind) => {
             return Err(Refusal::configuration(format_args!(
-                "integrations of type {kind} like this one are not available yet"
+                "this form of {kind} integration is not supported"
             )));
         }
     };
@@ -125,7 +125,7 @@ fn described(call: &Call) -> String {
         Body::Empty => "without a body".to_owned(),
         Body::Whole(bytes) => format!("{} bytes", bytes.len()),
         Body::Stream { length, .. } => {
-            format!("{} bytes, as they come", length.unwrap_or_default())
+            format!("{} bytes, streamed", length.unwrap_or_default())
         }
     };
     format!("{} {}, {bytes}", call.method, call.uri())

@@ -48,7 +48,7 @@ pub(super) async fn map(
         mapped.body = Body::Stream { length: Some(length), bytes: Box::pin(stream::empty()) };
     }
     let status = mapped.status.as_u16();
-    outcome.decided("integration response", |_| format!("passed on with status {status}"));
+    outcome.decided("integration response", |_| format!("passed through with status {status}"));
     Ok(mapped)
 }
 
@@ -74,7 +74,8 @@ async fn apply(
 fn final_status(text: &str) -> Result<StatusCode, Refusal> {
     let status =
         text.parse().ok().filter(|status: &StatusCode| (200..600).contains(&status.as_u16()));
-    status.ok_or_else(|| Refusal::configuration("the mapped status is no number from 200 to 599"))
+    status
+        .ok_or_else(|| Refusal::configuration("the mapped status is not a number from 200 to 599"))
 }
 
 /// Reads a function's answer. Members that its format does not have are ignored.

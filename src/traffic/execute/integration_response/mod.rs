@@ -133,7 +133,7 @@ async fn sort<'r>(
         }
         _ => {
             return Err(Refusal::configuration(
-                "the integration gave another kind of answer than it was asked for",
+                "the integration returned an unexpected type of response",
             ));
         }
     };
@@ -153,7 +153,7 @@ async fn sort<'r>(
 fn of_function(mapped: Mapped, outcome: &mut Outcome) -> Mapped {
     outcome.function_status = Some(mapped.status);
     outcome.decided("integration response", |_| {
-        format!("the function's, status {}", mapped.status.as_u16())
+        format!("returned by the function, status {}", mapped.status.as_u16())
     });
     mapped
 }

@@ -23,7 +23,7 @@ const IDLE: Duration = Duration::from_secs(300);
 /// Returns the response as soon as its head has arrived. The whole body has until the deadline.
 pub(crate) async fn read(body: Body, deadline: Instant) -> Result<Mapped, Refusal> {
     let mut bytes: ByteStream = match body {
-        Body::Empty => return Err(wrong("nothing came")),
+        Body::Empty => return Err(wrong("the response is empty")),
         Body::Whole(bytes) => Box::pin(futures_util::stream::once(async { Ok(bytes) })),
         Body::Stream { bytes, .. } => bytes,
     };
@@ -35,20 +35,21 @@ pub(crate) async fn read(body: Body, deadline: Instant) -> Result<Mapped, Refusa
             break end;
         }
         if start.len() > MAX_HEAD + DELIMITER.len() {
-            return Err(wrong("the delimiter is not within its first 16 KB"));
+            return Err(wrong("the delimiter is not within the first 16 KB"));
         }
         match next(&mut bytes, deadline).await {
             Ok(Some(piece)) => start.extend_from_slice(&piece),
-            Ok(None) => return Err(wrong("it ends before its delimiter")),
+            Ok(None) => return Err(wrong("the response ends before the delimiter")),
             Err(BodyError::Stalled) => return Err(Refusal::timeout()),
             Err(error) => return Err(wrong(&error.to_string())),
         }
     };
     let mut rest = start.split_off(end).freeze();
     rest.advance(DELIMITER.len());
-    let head = ProxyAnswer::read_head(&start).map_err(|_| wrong("its head is none"))?;
+    let head = ProxyAnswer::read_head(&start)
+        .map_err(|_| wrong("the metadata before the delimiter is invalid"))?;
     let (status, headers) =
-        (head.status(), head.fields().map_err(|_| wrong("its header fields are none"))?);
+        (head.status(), head.fields().map_err(|_| wrong("the headers are invalid"))?);
     let body = try_unfold((Some(rest), bytes), move |(rest, mut bytes)| async move {
         if let Some(rest) = rest.filter(|rest| !rest.is_empty()) {
             return Ok(Some((rest, (None, bytes))));
@@ -106,8 +107,8 @@ mod tests {
             (vec![], "ends before"),
             (vec![&br#"{"statusCode": 200, "body": "x"}"#[..]], "ends before"),
             (vec![&b"{}"[..], &nul[..7]], "ends before"),
-            (vec![&br#"{"body": "x"}"#[..], nul], "its head is none"),
-            (vec![&b"text"[..], nul], "its head is none"),
+            (vec![&br#"{"body": "x"}"#[..], nul], "before the delimiter is invalid"),
+            (vec![&b"text"[..], nul], "before the delimiter is invalid"),
             (vec![&long[..]], "16 KB"),
         ] {
             let error = shown(&pieces).await.expect_err(what);

@@ -74,7 +74,7 @@ impl Explain {
                 );
             }
             if context.side() == Some(Side::Canary) {
-                decision.push_str(", the canary's");
+                decision.push_str(" (canary)");
             }
             decision
         });

@@ -117,8 +117,9 @@ impl Execute {
         let routes = stage.deployed(side).routes.as_ref();
         let route = routes.and_then(|routes| routes.of_connection(CONNECT));
         let Some(route) = route.map(Arc::clone) else {
-            outcome
-                .decided("route", |_| "there is no $connect: whoever asks may connect".to_owned());
+            outcome.decided("route", |_| {
+                "the API has no $connect route, so any client may connect".to_owned()
+            });
             return connected(outcome, Headers::default(), Vec::new());
         };
         outcome.routed_event(&route);
@@ -132,7 +133,7 @@ impl Execute {
         let Admitted(routed) = quota::spend(keyed, outcome).await?;
         if !route.has_target {
             outcome.decided("integration", |_| {
-                "$connect has none: the connection is opened".to_owned()
+                "$connect has no integration; the connection is accepted".to_owned()
             });
             return connected(outcome, Headers::default(), Vec::new());
         }
@@ -141,7 +142,7 @@ impl Execute {
                 .await?;
         let groups = groups::take(&mut mapped.headers);
         outcome.decided("connection", |_| {
-            format!("the integration's status is {}", mapped.status.as_u16())
+            format!("the integration returned status {}", mapped.status.as_u16())
         });
         if !mapped.status.is_success() {
             return Ok(Decision::Answered(method_response::finish(mapped, outcome)));
@@ -160,7 +161,9 @@ fn check_address(located: &Located) -> Result<(), Refusal> {
     }
     match &*located.path {
         "" | "/" => Ok(()),
-        _ => Err(Refusal::forbidden("a WebSocket API has nothing below its stage")),
+        _ => Err(Refusal::forbidden(
+            "the URL of a WebSocket API must not have a path after the stage",
+        )),
     }
 }
 

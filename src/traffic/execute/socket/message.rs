@@ -155,7 +155,9 @@ fn select(routes: Option<&Routes>, outcome: &mut Outcome) -> Result<Arc<Compiled
         (route, told)
     };
     let Some(route) = route else {
-        return Err(Refusal::forbidden("no route is for the message, and there is no $default"));
+        return Err(Refusal::forbidden(
+            "no route matches the message, and there is no $default route",
+        ));
     };
     outcome.routed_event(&route);
     outcome.decided("route", |_| match (&route.method.resource_path, key) {
@@ -183,10 +185,10 @@ async fn validate(
             let document = event.map_or(Err(Unread::NotJson), |event| event.document());
             validator.problems(model, &body, document.map(|document| &**document)).await?
         }
-        None => vec![format!("there is no model for {key:?}, and none for all others")],
+        None => vec![format!("the route has no model for {key:?} and no $default model")],
     };
     if problems.is_empty() {
-        outcome.decided("model", |_| "the message fits its model".to_owned());
+        outcome.decided("model", |_| "the message matches its model".to_owned());
         return Ok(());
     }
     let problems = format!("[{}]", problems.join(", "));
@@ -204,8 +206,8 @@ fn said(body: Bytes, is_bytes: bool) -> Result<Message, Refusal> {
     match simdutf8::basic::from_utf8(&body) {
         _ if is_bytes => Ok(Message::Bytes(body)),
         Ok(_) => Ok(Message::Text(body)),
-        Err(_) => {
-            Err(Refusal::configuration("the answer is not text, and nothing else can be sent back"))
-        }
+        Err(_) => Err(Refusal::configuration(
+            "the response is not valid UTF-8, and only text messages can be sent to the client",
+        )),
     }
 }

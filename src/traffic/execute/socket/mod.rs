@@ -50,7 +50,7 @@ impl Execute {
         });
         let found = found.filter(|(stage, _)| stage.base.routes.is_some());
         let (stage, side) =
-            found.ok_or_else(|| Refusal::forbidden("the stage is not there any more"))?;
+            found.ok_or_else(|| Refusal::forbidden("the stage no longer exists"))?;
         outcome.context_mut().located(&stage, side, None);
         self.monitor.begin(outcome);
         Ok((stage, side))

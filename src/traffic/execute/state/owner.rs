@@ -70,10 +70,12 @@ impl FromStr for PrivateNetwork {
         let network = network
             .parse()
             .or_else(|_| network.parse::<IpAddr>().map(IpNet::from))
-            .map_err(|_| format!("{network:?} is no network, such as 10.0.0.0/8"))?;
+            .map_err(|_| {
+                format!("invalid network {network:?}: expected a CIDR block such as 10.0.0.0/8")
+            })?;
         for (id, kind) in [(endpoint, "vpce-"), (vpc, "vpc-")] {
             if !id.is_empty() && !id.starts_with(kind) {
-                return Err(format!("{id:?} does not begin with {kind}"));
+                return Err(format!("{id:?} must start with {kind}"));
             }
         }
         let id = |id: &str| Some(id.to_owned()).filter(|id| !id.is_empty());

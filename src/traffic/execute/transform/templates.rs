@@ -39,7 +39,7 @@ pub(crate) fn render<'t>(
     pause: Option<&dyn Fn()>,
 ) -> Result<Cow<'t, str>, String> {
     if !content.is_text {
-        return Err("the body is not text".to_owned());
+        return Err("the body is binary, but the template requires text".to_owned());
     }
     let language = match template {
         Template::Literal(text) => return Ok(Cow::Borrowed(text)),

@@ -29,7 +29,7 @@ pub(super) fn unframed(body: Body) -> Body {
             let message = event_stream::read(&mut buffer);
             let Some(message) = message.map_err(|error| BodyError::Broken(error.to_string()))?
             else {
-                let early = || BodyError::Broken("the event stream ends early".to_owned());
+                let early = || BodyError::Broken("the event stream ended early".to_owned());
                 buffer.extend_from_slice(&events.next().await.ok_or_else(early)??);
                 continue;
             };

@@ -97,7 +97,7 @@ pub enum Error {
     #[error("Invalid permissions on Lambda function: {0}")]
     Denied(String),
     /// The event exceeds Lambda's limit.
-    #[error("the event has {0} bytes, and Lambda takes at most {MAX_PAYLOAD}")]
+    #[error("the event has {0} bytes, but Lambda accepts at most {MAX_PAYLOAD}")]
     TooLong(u64),
 }
 

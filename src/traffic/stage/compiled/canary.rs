@@ -44,8 +44,8 @@ impl CompiledCanary {
                 tracing::warn!(
                     %api,
                     %stage,
-                    "the tag {STICKY_TAG} has the value {value:?}, and can be {}; the canary's \
-                     requests are drawn at random",
+                    "invalid value {value:?} for the tag {STICKY_TAG}: expected {}; requests are \
+                     assigned to the canary at random",
                     Sticky::VALUES
                 );
             }

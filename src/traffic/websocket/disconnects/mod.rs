@@ -144,7 +144,9 @@ impl DisconnectCoordinator {
     pub async fn stop(&self) {
         let flushed = self.inner.registry.replication_log().flushed();
         if timeout(FLUSH_TIMEOUT, flushed).await.is_err() {
-            tracing::warn!("the last ended connections could not be replicated to another node");
+            tracing::warn!(
+                "failed to replicate the most recently closed connections to another node"
+            );
         }
         self.inner.replicas.close().await;
     }
@@ -164,7 +166,10 @@ impl DisconnectCoordinator {
         if changed.is_err() {
             return;
         }
-        tracing::warn!(by, "this node was cut off, and another one took over its connections");
+        tracing::warn!(
+            by,
+            "this node was cut off from the cluster, and another node took over its connections"
+        );
         let kept = inner.registry.replication_log().yield_all();
         for connections in inner.registry.stages() {
             close(&connections, true, |id| !kept.contains(id));

@@ -77,7 +77,7 @@ fn parse_parameters(query: &Query<'_>) -> Result<Parameters, Refusal> {
     let text = |name: &str| query.last(name).filter(|value| !value.is_empty());
     let audience = match (text("group"), text("principal")) {
         (Some(_), Some(_)) => {
-            return Err(Refusal::bad_request("group and principal can't be given together."));
+            return Err(Refusal::bad_request("Specify either group or principal, not both."));
         }
         (Some(group), None) => Audience::Group(Box::from(group)),
         (None, Some(principal)) => Audience::Principal(Box::from(principal)),

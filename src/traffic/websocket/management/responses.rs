@@ -78,7 +78,8 @@ impl Refusal {
             CommandError::Unknown => Self::new(
                 StatusCode::INTERNAL_SERVER_ERROR,
                 "InternalServerErrorException",
-                "The node that has the connection did not answer: this may have been done or not.",
+                "The node that holds the connection did not respond. The operation may or may not \
+                 have been performed.",
             ),
         }
     }

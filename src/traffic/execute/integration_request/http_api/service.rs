@@ -39,7 +39,7 @@ pub(in crate::execute) async fn called(
             }
             REGION => {
                 return Err(Refusal::configuration(
-                    "Region must be a region's name, or a stage variable with one",
+                    "Region must be a region name, or a stage variable that contains one",
                 ));
             }
             name => values.push((name, value)),
