@@ -12,27 +12,27 @@ use super::remote::encoded;
 use turnpike_audit::{Expected, files_in};
 use turnpike_model::json::items;
 
-/// Show who has changed what, and who was refused; the newest first.
+/// Show the audit trail of changes and denied calls, newest first.
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(super) struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// Only the calls of this user or session.
-    #[arg(long, group = "attribute")]
+    /// Show only calls by this user or session.
+    #[arg(long, value_name = "NAME", group = "attribute")]
     user: Option<String>,
-    /// Only the calls of this operation, such as DeleteRestApi.
-    #[arg(long, group = "attribute")]
+    /// Show only calls to this operation, such as DeleteRestApi.
+    #[arg(long, value_name = "NAME", group = "attribute")]
     operation: Option<String>,
-    /// Only the changes of what has this id or name.
+    /// Show only changes to the resource with this ID or name.
     #[arg(long, group = "attribute")]
     resource: Option<String>,
-    /// How many events to show.
-    #[arg(long, default_value_t = 50)]
+    /// Maximum number of events to show.
+    #[arg(long, value_name = "N", default_value_t = 50)]
     limit: usize,
     #[command(flatten)]
     admin: Admin,
-    /// How to print them.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
@@ -42,17 +42,17 @@ enum Command {
     Verify(Verify),
 }
 
-/// Check that no file of a trail was changed, removed or added.
+/// Verify that no file of a trail was modified, removed or added.
 #[derive(Args)]
 struct Verify {
-    /// A bucket's folder in the nodes' --audit-directory, or a copy of a bucket of S3.
+    /// A bucket's subdirectory of --audit-directory, or a local copy of an S3 bucket.
     directory: PathBuf,
-    /// The bucket's name, if the folder has another.
-    #[arg(long)]
+    /// Name of the bucket, if it differs from the directory's name.
+    #[arg(long, value_name = "NAME")]
     bucket: Option<String>,
     #[command(flatten)]
     admin: Admin,
-    /// How to print the result.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
@@ -121,16 +121,16 @@ async fn verify(Verify { directory, bucket, admin, output }: &Verify) -> anyhow:
     let expected: Expected = serde_json::from_value(expected)?;
     ensure!(
         !expected.is_empty(),
-        "no trail has written to the bucket {bucket} yet; --bucket names another"
+        "no trail has written to the bucket {bucket} yet; use --bucket to specify a different \
+         bucket"
     );
     let (progress, all) = (Progress::new(), files.len());
     let report = turnpike_audit::verify(directory, files, expected, move |report| {
         progress.show(format!("{} of {all} files", report.digests + report.logs))
     });
     let problems = report.problems.iter().map(|(file, problem)| format!("{file} {problem}"));
-    let intact =
-        format!("{} digests and {} logs are as they were written", report.digests, report.logs);
+    let intact = format!("{} digests and {} logs are intact", report.digests, report.logs);
     output.print(&report, output::lines(problems.chain([intact])))?;
-    ensure!(report.problems.is_empty(), "{} files can't be trusted", report.problems.len());
+    ensure!(report.problems.is_empty(), "{} files failed verification", report.problems.len());
     Ok(())
 }

@@ -2,27 +2,27 @@
 
 use clap::Args;
 
+use super::headings::TLS;
 use crate::node::Authority;
 use turnpike_aws::client::issuers::check_url;
 
-/// Where requested certificates come from.
+/// The certificate authority that issues requested certificates.
 #[derive(Args)]
 pub(super) struct AcmeAuthority {
-    /// URL of the ACME directory of a certificate authority, such as
-    /// `https://acme-v02.api.letsencrypt.org/directory`: certificates that are requested with
-    /// `aws acm request-certificate` come from it, and are renewed by themselves. With this you
-    /// agree to the authority's terms of service. Give it to all nodes.
-    #[arg(long, env = "TURNPIKE_ACME_DIRECTORY", value_name = "URL", value_parser = directory)]
+    /// ACME directory URL of a certificate authority.
+    ///
+    /// For example, `https://acme-v02.api.letsencrypt.org/directory`. This authority issues the
+    /// certificates that you request with `aws acm request-certificate`, and the cluster renews
+    /// them automatically. By setting this flag you agree to the authority's terms of service. Use
+    /// the same value on all nodes.
+    #[arg(long, help_heading = TLS, env = "TURNPIKE_ACME_DIRECTORY", value_name = "URL",
+        value_parser = directory)]
     acme_directory: Option<String>,
-    /// Whom the authority writes to, as in `mailto:admin@example.com`. It is told when the
-    /// cluster's account there is made.
-    #[arg(
-        long,
-        env = "TURNPIKE_ACME_CONTACT",
-        value_name = "URL",
-        value_parser = contact,
-        requires = "acme_directory"
-    )]
+    /// Contact for the ACME account, such as `mailto:admin@example.com`.
+    ///
+    /// The contact is sent to the certificate authority when the cluster's account is created.
+    #[arg(long, help_heading = TLS, env = "TURNPIKE_ACME_CONTACT", value_name = "URL",
+        value_parser = contact, requires = "acme_directory")]
     acme_contact: Option<String>,
 }
 
@@ -41,6 +41,6 @@ fn contact(text: &str) -> Result<String, &'static str> {
     let address = text.strip_prefix("mailto:").and_then(|address| address.split_once('@'));
     match address {
         Some((name, host)) if !name.is_empty() && !host.is_empty() => Ok(text.to_owned()),
-        _ => Err("it is mailto: and an address, such as mailto:admin@example.com"),
+        _ => Err("expected a mailto: URL, such as mailto:admin@example.com"),
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use rustix::process::{Resource, getrlimit};
 
+use super::headings::BACKENDS;
 use crate::node::Backends;
 
 /// The default limit of requests in flight to one pool, on a node with enough files.
@@ -17,16 +18,26 @@ const DNS_PORT: u16 = 53;
 
 #[derive(Args)]
 pub(super) struct BackendFlags {
-    /// Time after which an idle connection to a backend is closed, in seconds. A shorter time in the
-    /// backend's `Keep-Alive` header takes precedence; 0 disables reuse.
-    #[arg(long, env = "TURNPIKE_BACKEND_IDLE_TIMEOUT", value_name = "SECONDS", default_value_t = 50, value_parser = clap::value_parser!(u64).range(..=86_400))]
+    /// Time after which an idle backend connection is closed.
+    ///
+    /// A shorter timeout in the backend's `Keep-Alive` header takes precedence. 0 disables
+    /// connection reuse.
+    #[arg(long, help_heading = BACKENDS, env = "TURNPIKE_BACKEND_IDLE_TIMEOUT",
+        value_name = "SECONDS", default_value_t = 50,
+        value_parser = clap::value_parser!(u64).range(..=86_400))]
     backend_idle_timeout: u64,
-    /// Maximum number of requests in flight from this node to one backend pool; further ones get 503.
-    /// The default is 8192, or a quarter of the limit on open files if that is less.
-    #[arg(long, env = "TURNPIKE_BACKEND_MAX_REQUESTS", value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    /// Maximum number of requests in flight to one backend pool.
+    ///
+    /// The limit applies per node. Additional requests get 503. The default is 8192 or a quarter of
+    /// the open file limit, whichever is less.
+    #[arg(long, help_heading = BACKENDS, env = "TURNPIKE_BACKEND_MAX_REQUESTS", value_name = "N",
+        value_parser = clap::value_parser!(u32).range(1..))]
     backend_max_requests: Option<u32>,
-    /// Name servers for the host names of backends, instead of those in /etc/resolv.conf.
-    #[arg(long, env = "TURNPIKE_DNS_SERVER", value_name = "ADDRESS[:PORT]", value_delimiter = ',', value_parser = name_server)]
+    /// DNS servers that resolve the host names of backends.
+    ///
+    /// By default, the node uses the servers in /etc/resolv.conf.
+    #[arg(long, help_heading = BACKENDS, env = "TURNPIKE_DNS_SERVER",
+        value_name = "ADDRESS[:PORT]", value_delimiter = ',', value_parser = name_server)]
     dns_server: Vec<SocketAddr>,
 }
 

@@ -18,53 +18,58 @@ use turnpike_model::json::without_nulls;
 /// Pause between two polls of a node that offers no feed.
 const POLL: Duration = Duration::from_secs(2);
 
-/// Roll a deployment out step by step, and back if it is worse.
+/// Roll out a deployment in steps, and roll it back if it performs worse.
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
     admin: Admin,
-    /// How to print the answer.
+    /// Output format.
     #[arg(long, global = true, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Begin a rollout: the cluster raises the canary's share, compares it with what the stage
-    /// served before, and promotes it or rolls it back by itself.
+    /// Start a rollout.
+    ///
+    /// The cluster increases the canary's share of traffic in steps and compares the canary with
+    /// the base, which is the stage's current deployment. It then promotes the canary or rolls it
+    /// back automatically.
     Start(Box<Start>),
-    /// Show how a rollout stands, what was decided and why; on a terminal until it is over.
+    /// Show a rollout's progress and decisions.
+    ///
+    /// On a terminal, the display refreshes until the rollout finishes.
     Status {
         #[command(flatten)]
         stage: Stage,
-        /// Show it once.
+        /// Print the status once and exit.
         #[arg(long)]
         once: bool,
     },
-    /// Keep the canary's share until the rollout is resumed.
+    /// Pause a rollout, keeping the canary's current share of traffic.
     Pause(Stage),
-    /// Go on with the plan.
+    /// Resume a paused rollout.
     Resume(Stage),
-    /// Give the canary another share, and go on from there.
+    /// Set the canary's share of traffic, and continue the rollout from that share.
     Set {
         #[command(flatten)]
         stage: Stage,
-        /// The share in percent, from 0 to 100.
+        /// Share of traffic in percent, from 0 to 100.
         percent: f64,
     },
-    /// Serve the canary's deployment to everybody now.
+    /// Send all traffic to the canary's deployment now.
     Promote(Stage),
-    /// Serve what was served before to everybody now.
+    /// Send all traffic back to the base deployment now.
     Rollback(Stage),
 }
 
 #[derive(Args)]
 struct Stage {
-    /// The API: its id, or its name if no other has it.
+    /// ID of the API, or its name if the name is unique.
     api: String,
-    /// The stage.
+    /// Name of the stage.
     stage: String,
 }
 
@@ -72,70 +77,76 @@ struct Stage {
 struct Start {
     #[command(flatten)]
     stage: Stage,
-    /// The deployment to roll out: one of the API's.
-    #[arg(long)]
+    /// ID of the deployment to roll out.
+    #[arg(long, value_name = "ID")]
     deployment: String,
-    /// The canary's shares in percent [default: 1,5,25,50]; after the last one it is promoted.
-    #[arg(long)]
+    /// Traffic share of each step, in percent. The canary is promoted after the last step [default:
+    /// 1,5,25,50].
+    #[arg(long, value_name = "PERCENT,...")]
     steps: Option<String>,
-    /// How long each share is held at least, such as 90s or 1h [default: 2m].
-    #[arg(long)]
+    /// Minimum duration of each step, such as 90s or 1h [default: 2m].
+    #[arg(long, value_name = "DURATION")]
     hold: Option<String>,
     /// Interval between comparisons [default: 10s].
-    #[arg(long)]
+    #[arg(long, value_name = "DURATION")]
     interval: Option<String>,
-    /// How far the canary's rate of 5xx responses may be above the base's, in percentage points,
-    /// such as +0.5%. Without any --max-… or --watch it is +0%.
-    #[arg(long)]
+    /// Allowed increase in the 5xx rate over the base, in percentage points, such as +0.5%.
+    ///
+    /// If no --max-… or --watch flag is set, the default is +0%.
+    #[arg(long, value_name = "MARGIN")]
     max_error_rate: Option<String>,
-    /// The same for 4xx responses, or `off`. They are compared even if other criteria are named
-    /// [default: +10%].
-    #[arg(long)]
+    /// Allowed increase in the 4xx rate over the base, in percentage points, or `off` [default:
+    /// +10%].
+    ///
+    /// The 4xx rate is compared even if you set other criteria.
+    #[arg(long, value_name = "MARGIN")]
     max_client_error_rate: Option<String>,
-    /// The same for requests whose integration failed.
-    #[arg(long)]
+    /// Allowed increase in the rate of failed integrations over the base, in percentage points.
+    #[arg(long, value_name = "MARGIN")]
     max_integration_error_rate: Option<String>,
-    /// How far the canary's median latency may be above the base's, in percent of that.
-    #[arg(long)]
+    /// Allowed increase in median latency, as a percentage of the base's latency.
+    #[arg(long, value_name = "MARGIN")]
     max_p50: Option<String>,
-    /// The same for the latency that 90 percent of the requests stay under.
-    #[arg(long)]
+    /// Allowed increase in 90th-percentile latency, as a percentage of the base's latency.
+    #[arg(long, value_name = "MARGIN")]
     max_p90: Option<String>,
-    /// The same for 95 percent.
-    #[arg(long)]
+    /// Allowed increase in 95th-percentile latency, as a percentage of the base's latency.
+    #[arg(long, value_name = "MARGIN")]
     max_p95: Option<String>,
-    /// The same for 99 percent.
-    #[arg(long)]
+    /// Allowed increase in 99th-percentile latency, as a percentage of the base's latency.
+    #[arg(long, value_name = "MARGIN")]
     max_p99: Option<String>,
-    /// A variable of access logs whose value says that a request failed, and how far the canary's
-    /// rate may be above the base's: '$context.authorizer.failed:+0.1%'. Empty, -, 0 and false mean
-    /// that it did not.
-    #[arg(long)]
+    /// Access log variable that marks a request as failed, and the allowed increase in its rate.
+    ///
+    /// For example, '$context.authorizer.failed:+0.1%'. A request counts as failed unless the value
+    /// is empty, -, 0 or false.
+    #[arg(long, value_name = "VARIABLE:MARGIN")]
     watch: Vec<String>,
-    /// Requests that the canary must have had before its share is raised [default: 200].
-    #[arg(long)]
+    /// Minimum number of requests that the canary must serve before its share increases [default:
+    /// 200].
+    #[arg(long, value_name = "N")]
     min_requests: Option<u64>,
-    /// What happens to a canary that is worse [default: rollback].
-    #[arg(long, value_enum)]
+    /// Action to take if the canary performs worse than the base [default: rollback].
+    #[arg(long, value_name = "ACTION", value_enum)]
     on_failure: Option<OnFailure>,
-    /// An address that gets a JSON document by POST when the canary was promoted or rolled back.
-    #[arg(long)]
+    /// URL that receives a JSON POST request when the canary is promoted or rolled back.
+    #[arg(long, value_name = "URL")]
     webhook: Option<String>,
-    /// A stage variable that the canary has another value of, as NAME=VALUE.
-    #[arg(long, value_parser = variable)]
+    /// Override a stage variable for the canary.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
     variable: Vec<(String, String)>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum OnFailure {
-    /// The stage serves what it served before.
+    /// Send all traffic back to the base.
     Rollback,
-    /// The canary keeps its share until somebody decides.
+    /// Keep the canary's share until an operator intervenes.
     Pause,
 }
 
 fn variable(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("NAME=VALUE is wanted")?;
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 

@@ -19,11 +19,11 @@ const SHOWN: usize = 12;
 pub(super) fn text(standing: &Value) -> String {
     let rollout = &standing["rollout"];
     if rollout.is_null() {
-        return "no rollout of this stage has begun; see turnpike canary start --help".to_owned();
+        return "this stage has had no rollout; see turnpike canary start --help".to_owned();
     }
     let text = |value: &Value| value.as_str().unwrap_or("-").to_owned();
     let mut out = format!(
-        "rollout {}: {}, deployment {} gets {} % of the requests, {} the others\n",
+        "rollout {}: {}, deployment {} gets {} % of the requests, {} gets the rest\n",
         rollout["number"],
         text(&rollout["state"]),
         text(&rollout["deploymentId"]),
@@ -33,7 +33,7 @@ pub(super) fn text(standing: &Value) -> String {
     if let Some(steps) = rollout["plan"]["steps"].as_array() {
         let steps: Vec<String> = steps.iter().map(ToString::to_string).collect();
         let hold = &rollout["plan"]["holdSeconds"];
-        let _ = writeln!(out, "plan: {} %, each for {hold} s at least", steps.join(", "));
+        let _ = writeln!(out, "plan: {} %, each for at least {hold} s", steps.join(", "));
     }
     if standing["now"].is_object() {
         out += &comparison(&standing["now"]);
@@ -44,7 +44,7 @@ pub(super) fn text(standing: &Value) -> String {
 
 /// Both sides beside each other, as bars.
 fn comparison(now: &Value) -> String {
-    let mut out = format!("\nthis share, for {} s:\n", now["heldSeconds"]);
+    let mut out = format!("\ncurrent step, running for {} s:\n", now["heldSeconds"]);
     let (base, canary) = (&now["base"], &now["canary"]);
     let count = |side: &Value, name: &str| side[name].as_f64().unwrap_or_default();
     let rate = |side: &Value, name| 100.0 * count(side, name) / count(side, "requests").max(1.0);

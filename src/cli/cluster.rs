@@ -13,116 +13,124 @@ use super::{backup, cluster_status, drain, encryption, members};
 use turnpike_identity::sigv4;
 use turnpike_model::json::text;
 
-/// Show and change the members of a cluster; back up and restore its documents.
+/// Manage cluster members, and back up or restore the cluster.
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
     admin: Admin,
-    /// How to print the answer.
+    /// Output format.
     #[arg(long, global = true, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Show whether the cluster can commit changes, and each member's role, last applied log entry,
-    /// release level and round-trip time.
+    /// Show the status of the cluster and its members.
+    ///
+    /// The output shows whether the cluster can commit changes, and lists each member's role, last
+    /// applied log entry, release level and round-trip time.
     Status {
         /// Exit with status 1 if the node has no majority, changes are stalled, or a member does
         /// not respond or is far behind.
         #[arg(long)]
         check: bool,
     },
-    /// Print a token with which one node can join, once, without the cluster's secret: start the
-    /// node with --join and with the token in TURNPIKE_JOIN_TOKEN. Keep the token secret until
-    /// then.
+    /// Create a single-use token that lets a node join without the cluster secret.
+    ///
+    /// Start the new node with --join, and set TURNPIKE_JOIN_TOKEN to the token. Keep the token
+    /// secret until the node has joined.
     Token {
-        /// How long the token can be used; at most a day.
-        #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=MAX_VALIDITY.as_secs() / 60))]
+        /// Lifetime of the token, up to one day.
+        #[arg(long, value_name = "MINUTES", default_value_t = 60,
+            value_parser = clap::value_parser!(u64).range(1..=MAX_VALIDITY.as_secs() / 60))]
         valid_minutes: u64,
     },
-    /// Give a learner a vote.
+    /// Promote a learner to a voter.
     Promote {
-        /// The node's number, address, or name, such as turnpike-4 of turnpike-4.peers:9400.
+        /// Node ID, address or host name, such as turnpike-4 for turnpike-4.peers:9400.
         node: String,
     },
-    /// Remove a member for good.
+    /// Permanently remove a member from the cluster.
     Remove {
-        /// The node's number, address, or name, such as turnpike-4 of turnpike-4.peers:9400.
+        /// Node ID, address or host name, such as turnpike-4 for turnpike-4.peers:9400.
         node: String,
     },
-    /// Have a node end, and leave its cluster for good.
+    /// Shut down a node and permanently remove it from the cluster.
     ///
-    /// The node that is asked (--admin-url, by default the one on this machine) hands leadership
-    /// over, closes its WebSocket connections, finishes its requests, is removed from the members,
-    /// and ends with success. It refuses if the others would have no majority. The last member ends
-    /// and keeps its data. The data directory of a node that has left can be used for a new one.
+    /// The command acts on the node at --admin-url, which defaults to the local node. The node
+    /// hands over leadership, closes its WebSocket connections, finishes its requests, leaves the
+    /// cluster and exits with status 0. The command fails if the remaining members would have no
+    /// majority. The last member of a cluster exits but keeps its data. After a node has left, you
+    /// can reuse its data directory for a new node.
     Leave {
-        /// Leave when the node is told to stop, and not now. That includes a restart.
+        /// Leave the next time the node is stopped or restarted, instead of now.
         #[arg(long)]
         when_stopped: bool,
-        /// Take --when-stopped back.
+        /// Cancel an earlier --when-stopped.
         #[arg(long, conflicts_with = "when_stopped")]
         undo: bool,
     },
-    /// Take a node out of service while it runs, before it is upgraded or removed.
+    /// Take a running node out of service before an upgrade or removal.
     ///
-    /// The node reports that it is not ready (/health/ready), hands over leadership, takes no new
-    /// WebSocket connections, and closes those that it has with 1001. The command ends when none is
-    /// left; the drain continues if the command is interrupted. Requests that still reach the node
-    /// are answered. It stays drained until it is restarted.
+    /// The node reports that it is not ready (/health/ready), hands over leadership, rejects new
+    /// WebSocket connections, and closes existing ones with code 1001. The command exits when all
+    /// connections are closed. Interrupting the command does not stop the drain. The node still
+    /// serves any requests that reach it, and stays drained until you restart it or use --undo.
     Drain {
-        /// The node's number, address, or name, such as turnpike-4 of turnpike-4.peers:9400.
+        /// Node ID, address or host name, such as turnpike-4 for turnpike-4.peers:9400.
         node: String,
-        /// Seconds over which its WebSocket connections are closed, one after the other; without it
-        /// the node's own --websocket-drain-seconds. At least twenty are closed a second, so a few
-        /// connections take less time.
-        #[arg(long, value_parser = clap::value_parser!(u32).range(..=3600))]
+        /// Period over which WebSocket connections are gradually closed [default: the node's
+        /// --websocket-drain-seconds].
+        ///
+        /// The node closes at least 20 connections per second, so it finishes early if it has only
+        /// a few.
+        #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(..=3600))]
         over_seconds: Option<u32>,
-        /// Let the node serve again.
+        /// Return the node to service.
         #[arg(long, conflicts_with = "over_seconds")]
         undo: bool,
     },
-    /// Protect the cluster's secrets with the operator's new key, while all nodes run.
+    /// Switch the cluster to a new encryption key without stopping any node.
     ///
-    /// Give all nodes the new key first, in the file or by the command that their settings name,
-    /// and leave the former key in the line below: a node that starts before this is done needs it.
-    /// This has them read both again, and changes nothing if a live one lacks the new key.
+    /// First add the new key to each node's key file or key command. Keep the old key on the line
+    /// below it, because a node that starts before the switch still needs the old key. This command
+    /// makes all nodes reload their keys. It changes nothing if a live node does not have the new
+    /// key.
     Rekey,
-    /// Write all documents of the cluster, and the packages of its functions, into a file, while it
-    /// works.
+    /// Back up a running cluster's data and function packages to a file.
     ///
-    /// The file holds everything that was acknowledged before, on any node. Secrets in it are
-    /// encrypted with the operator's key, or else with the cluster's secret. Neither is in it: keep
-    /// both as well.
+    /// The backup contains every change that any node acknowledged before the backup started. Its
+    /// secrets are encrypted with the encryption key, or with the cluster secret if no key is set.
+    /// The backup contains neither the key nor the cluster secret, so store both separately.
     Backup {
-        /// The file to write; readable by its owner alone.
+        /// File to write. Only its owner can read it.
         file: PathBuf,
-        /// Replace the file if it exists.
+        /// Overwrite the file if it exists.
         #[arg(long)]
         force: bool,
     },
-    /// Check a whole backup; no node is needed.
+    /// Verify the integrity of a backup file, without a running node.
     Verify {
-        /// The backup.
+        /// Backup file to verify.
         file: PathBuf,
     },
     /// Restore a backup into an empty cluster.
     ///
-    /// The cluster must be a new one, started on empty data directories. It keeps its own members
-    /// and root credentials. An interrupted restore can be run again; until it is finished, nothing
-    /// else can be changed.
+    /// The cluster must be newly started from empty data directories. It keeps its own members and
+    /// root credentials. If a restore is interrupted, run it again. The cluster rejects all other
+    /// changes until the restore completes.
     Restore {
-        /// The backup.
+        /// Backup file to restore.
         file: PathBuf,
     },
-    /// Move a damaged store aside, so that the node can join again as a new one. Run it on the
-    /// node's machine while the node is stopped.
+    /// Move a damaged store aside so that the node can rejoin as a new member.
+    ///
+    /// Stop the node first, then run this command on the node's host.
     Repair {
-        /// The node's data directory.
-        #[arg(long, env = "TURNPIKE_DATA")]
+        /// Data directory of the node.
+        #[arg(long, env = "TURNPIKE_DATA", value_name = "DIR")]
         data: PathBuf,
     },
 }
@@ -144,7 +152,7 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             (remote()?.call("POST", "/_turnpike/cluster/rekey", None).await?, encryption::rekeyed)
         }
         Command::Promote { node } => {
-            return change(&arguments, node, "promote", "has a vote").await;
+            return change(&arguments, node, "promote", "is now a voter").await;
         }
         Command::Remove { node } => {
             return change(&arguments, node, "remove", "is no longer a member").await;
@@ -173,15 +181,14 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
 /// Needs no other node: the one that is repaired is down, and the others need not be up.
 fn repair(data: &Path, output: Output) -> anyhow::Result<()> {
     let Repaired { aside, node, has_secret } = turnpike_cluster::repair(data)?;
-    let was =
-        node.map_or("a node whose number can't be read".to_owned(), |it| format!("node {it}"));
+    let was = node.map_or("a node with an unreadable ID".to_owned(), |it| format!("node {it}"));
     let number = node.map_or("N".to_owned(), |it| it.to_string());
-    let secret = if has_secret { "; the cluster's secret stays here" } else { "" };
+    let secret = if has_secret { "; the cluster secret was left in place" } else { "" };
     let text = format!(
         "moved the damaged store of {was} to {}{secret}\n\
-         next, start it again: turnpike serve --data {} --join ADDRESS …\n\
-         it joins under a new number, and takes its former place once it has everything\n\
-         if its address is another one now, let the others forget the old one: \
+         next, restart the node: turnpike serve --data {} --join ADDRESS …\n\
+         the node joins with a new ID and replaces the old member after it has caught up\n\
+         if the node's address has changed, remove the old member: \
          turnpike cluster remove {number}",
         aside.display(),
         data.display()
@@ -208,9 +215,11 @@ async fn leave(remote: &Remote, when_stopped: bool, undo: bool) -> anyhow::Resul
 fn left(answer: &Value) -> String {
     let node = &answer["node"];
     match answer["state"].as_str() {
-        Some("last") => format!("node {node} was the last member; it ends, and keeps its data"),
-        Some("stays") => format!("node {node} stays in the cluster when it is told to stop"),
-        Some("when-stopped") => format!("node {node} leaves the cluster when it is told to stop"),
-        _ => format!("node {node} has left the cluster, and ends"),
+        Some("last") => {
+            format!("node {node} was the last member; it is shutting down and keeps its data")
+        }
+        Some("stays") => format!("node {node} will stay in the cluster when it is stopped"),
+        Some("when-stopped") => format!("node {node} will leave the cluster when it is stopped"),
+        _ => format!("node {node} has left the cluster and is shutting down"),
     }
 }

@@ -30,18 +30,19 @@ pub(super) fn table(answer: &Value) -> String {
     let head = ["NODE", "ROLE", "LIVE", "APPLIED", "BEHIND", "LEVEL", "ADDRESS", "RTT"];
     let restoring = match answer["restoring"]["documents"].as_u64() {
         Some(documents) => format!(
-            "\na backup of {documents} documents is being restored; if nobody does, it was cut short: run the restore again"
+            "\na backup of {documents} documents is being restored; if the restore was \
+             interrupted, run it again"
         ),
         None => String::new(),
     };
     let drained = answer["drained"].as_array().into_iter().flatten();
     let drained: String =
-        drained.map(|node| format!("\nnode {node} is drained, until it starts again")).collect();
+        drained.map(|node| format!("\nnode {node} is drained until it restarts")).collect();
     let encryption = encryption::state(&answer["encryption"]);
     let encryption = encryption.map(|state| format!("\n{state}")).unwrap_or_default();
     let problems: String = problems(answer).iter().map(|it| format!("\nWARNING: {it}")).collect();
     format!(
-        "{}\n\nterm {}, as node {} sees it{drained}{restoring}{encryption}{problems}",
+        "{}\n\nterm {}, as reported by node {}{drained}{restoring}{encryption}{problems}",
         output::table(&head, &rows),
         answer["node"]["term"],
         answer["node"]["id"]

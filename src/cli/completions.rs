@@ -9,18 +9,18 @@ use clap_complete::Shell;
 
 use super::{Command, output};
 
-/// Print the completions of a shell.
+/// Print a shell completion script.
 #[derive(Args)]
 pub(super) struct Completions {
-    /// The shell.
+    /// Shell to generate the script for.
     #[arg(value_enum)]
     shell: Shell,
 }
 
-/// Write the manual pages of all commands into a directory.
+/// Write man pages for all commands to a directory.
 #[derive(Args)]
 pub(super) struct Manual {
-    /// The directory; it is made if it does not exist.
+    /// Output directory. It is created if it does not exist.
     directory: PathBuf,
 }
 
@@ -37,6 +37,6 @@ impl Manual {
     pub(super) fn run(&self) -> anyhow::Result<()> {
         std::fs::create_dir_all(&self.directory)
             .and_then(|()| clap_mangen::generate_to(Command::command(), &self.directory))
-            .with_context(|| format!("can't write pages into {}", self.directory.display()))
+            .with_context(|| format!("can't write man pages to {}", self.directory.display()))
     }
 }

@@ -14,7 +14,7 @@ use turnpike_model::json::written;
 /// What is shown of a secret.
 const MASK: &str = "********";
 
-/// Show the settings of a node.
+/// Inspect a node's settings.
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
@@ -23,12 +23,11 @@ pub(super) struct Arguments {
 
 #[derive(Subcommand)]
 enum Sub {
-    /// Print the settings that `turnpike serve` would have, and where each comes from; secrets are
-    /// masked.
+    /// Print the effective settings of `turnpike serve` and their sources, with secrets masked.
     Print {
         #[command(flatten)]
         serve: Box<serve::Arguments>,
-        /// How to print them.
+        /// Output format.
         #[arg(long, value_enum, default_value_t = Output::Table)]
         output: Output,
     },

@@ -16,13 +16,13 @@ const COLUMNS: [&str; 8] =
 /// Connections that are asked for at a time.
 const PAGE: usize = 1000;
 
-/// List the WebSocket connections of a stage, send to them, close them.
+/// List, inspect, send messages to or close a stage's WebSocket connections.
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = false, subcommand_negates_reqs = false)]
 pub(super) struct Arguments {
-    /// The API's id.
+    /// ID of the API.
     api: String,
-    /// The stage's name.
+    /// Name of the stage.
     stage: String,
     #[command(flatten)]
     filter: Filter,
@@ -30,7 +30,7 @@ pub(super) struct Arguments {
     command: Option<Sub>,
     #[command(flatten)]
     gateway: Gateway,
-    /// How to print the answer.
+    /// Output format.
     #[arg(long, global = true, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
@@ -38,55 +38,55 @@ pub(super) struct Arguments {
 /// Which connections are listed.
 #[derive(Args)]
 struct Filter {
-    /// Only those in this group.
+    /// List only connections in this group.
     #[arg(long, conflicts_with = "principal")]
     group: Option<String>,
-    /// Only those that an authorizer identified as this principal.
+    /// List only connections that an authorizer assigned to this principal.
     #[arg(long)]
     principal: Option<String>,
-    /// Only those from this address.
-    #[arg(long)]
+    /// List only connections from this IP address.
+    #[arg(long, value_name = "ADDRESS")]
     source: Option<String>,
     /// Maximum number of connections to list.
-    #[arg(long)]
+    #[arg(long, value_name = "N")]
     limit: Option<usize>,
 }
 
 #[derive(Subcommand)]
 enum Sub {
-    /// Show one connection.
+    /// Show the details of a connection.
     Show {
-        /// Its id.
+        /// ID of the connection.
         id: String,
     },
-    /// Send a text message; "-" reads it from standard input.
+    /// Send a text message.
     Send {
-        /// The message.
+        /// Message to send, or "-" to read it from standard input.
         message: String,
         #[command(flatten)]
         audience: Audience,
     },
     /// Close a connection.
     Close {
-        /// Its id.
+        /// ID of the connection.
         id: String,
     },
 }
 
-/// Whom a message is for.
+/// The recipients of a message.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 struct Audience {
-    /// One connection, by its id.
-    #[arg(long)]
+    /// Send to the connection with this ID.
+    #[arg(long, value_name = "ID")]
     to: Option<String>,
-    /// All in a group.
+    /// Send to all connections in this group.
     #[arg(long = "to-group")]
     group: Option<String>,
-    /// All of a principal.
+    /// Send to all connections of this principal.
     #[arg(long = "to-principal")]
     principal: Option<String>,
-    /// All of the stage.
+    /// Send to all connections of the stage.
     #[arg(long)]
     all: bool,
 }
@@ -99,17 +99,18 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         Some(Sub::Send { audience, .. }) => audience.to.as_deref().unwrap_or_default(),
         None => "",
     };
-    // These refusals say little by themselves.
-    let meaning = match error.downcast_ref::<Refused>().map(|refused| refused.status) {
-        Some(StatusCode::GONE) => {
-            format!("there is no connection {id} to stage {stage} of API {api}, or none any more")
-        }
-        Some(StatusCode::FORBIDDEN) => format!(
-            "is {api} a WebSocket API, is its stage {stage} deployed, and are the credentials right?"
-        ),
-        _ => return Err(error),
-    };
-    Err(error.context(meaning))
+    // The node's own messages for these statuses are too terse.
+    match error.downcast_ref::<Refused>().map(|refused| refused.status) {
+        Some(StatusCode::GONE) => Err(anyhow::anyhow!(
+            "there is no connection {id} to stage {stage} of API {api}; it may have closed \
+             (410 Gone)"
+        )),
+        Some(StatusCode::FORBIDDEN) => Err(error.context(format!(
+            "can't access the connections of stage {stage}; check that the stage is deployed and \
+             that {api} is a WebSocket API"
+        ))),
+        _ => Err(error),
+    }
 }
 
 async fn talk(arguments: &Arguments) -> anyhow::Result<()> {
@@ -235,7 +236,7 @@ fn table(answer: &Value) -> String {
         .collect();
     let mut said = output::table(&COLUMNS, &rows);
     for node in answer["unreachable"].as_array().into_iter().flatten() {
-        said.push_str(&format!("\nnode {node} could not be asked"));
+        said.push_str(&format!("\nnode {node} did not respond"));
     }
     said
 }
@@ -247,7 +248,7 @@ fn sent(answer: &Value) -> String {
         Some(error) => format!("node {node}: {error}"),
         None => {
             let mut line = format!("node {node}: delivered {}", told["delivered"]);
-            for (name, what) in [("full", "too slow"), ("gone", "gone meanwhile")] {
+            for (name, what) in [("full", "too slow"), ("gone", "already closed")] {
                 if told[name].as_u64().is_some_and(|count| count > 0) {
                     line.push_str(&format!(", {} {what}", told[name]));
                 }
@@ -297,7 +298,7 @@ mod tests {
             ),
             "{said}"
         );
-        assert!(said.ends_with("\nnode 3 could not be asked"), "{said}");
+        assert!(said.ends_with("\nnode 3 did not respond"), "{said}");
         let mut one = listed["connections"][0].clone();
         one["userAgent"] = json!("x\u{1b}[2J");
         one["bytes"] = json!({"in": 3, "out": 4});

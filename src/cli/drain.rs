@@ -31,19 +31,18 @@ pub(super) async fn make(remote: &Remote, node: u64, over: Option<u32>) -> anyho
     while connections(&state) > 0 {
         let left = connections(&state);
         progress.show(format!(
-            "closing the WebSocket connections of node {node}: {left} of {all} are left"
+            "closing the WebSocket connections of node {node}: {left} of {all} remaining"
         ));
         if Instant::now() >= deadline {
             bail!(
-                "node {node} takes no more work, but {left} WebSocket connections are still being closed"
+                "node {node} no longer accepts new work, but {left} WebSocket connections are \
+                 still being closed"
             );
         }
         sleep(LOOK).await;
         state = remote.call("GET", &place, None).await?;
         if state["phase"] != "drained" {
-            bail!(
-                "node {node} is not drained any more: somebody has undone it, or the node has started again"
-            );
+            bail!("node {node} is no longer drained: the drain was undone, or the node restarted");
         }
     }
     let milliseconds = u64::try_from(began.elapsed().as_millis())?;
@@ -59,7 +58,7 @@ pub(super) async fn undo(remote: &Remote, node: u64) -> anyhow::Result<Value> {
 pub(super) fn told(answer: &Value) -> String {
     let node = &answer["node"];
     match answer["closed"].as_u64() {
-        None => format!("node {node} serves"),
+        None => format!("node {node} is in service"),
         Some(closed) => {
             let seconds = answer["milliseconds"].as_u64().unwrap_or_default() as f64 / 1000.0;
             let connections = if closed == 1 { "connection was" } else { "connections were" };

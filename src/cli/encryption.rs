@@ -8,15 +8,17 @@ use turnpike_model::json::{items, text};
 pub(super) fn rekeyed(answer: &Value) -> String {
     let key = text(&answer["key"]);
     let told = match answer["changed"].as_bool() {
-        Some(true) => format!("the cluster's secrets need the encryption key {key} from now on"),
-        _ => format!("nothing had to be changed: the newest encryption key is {key}"),
+        Some(true) => {
+            format!("the cluster's secrets are now protected by the encryption key {key}")
+        }
+        _ => format!("no change was needed: the newest encryption key is {key}"),
     };
     let absent: Vec<String> = items(&answer["absent"]).iter().map(Value::to_string).collect();
     if absent.is_empty() {
         return told;
     }
     format!(
-        "{told}\nnodes that did not answer, and need it before they start: {}",
+        "{told}\nthese nodes did not respond and need the key before they start: {}",
         absent.join(", ")
     )
 }
@@ -26,7 +28,10 @@ pub(super) fn state(encryption: &Value) -> Option<String> {
     let key = encryption["key"].as_str()?;
     let unreadable = encryption["unreadable"].as_u64().filter(|count| *count > 0);
     let unreadable = unreadable.map(|count| {
-        format!("; {count} can't be decrypted: they came with a backup, and need its cluster's key")
+        format!(
+            "; {count} can't be decrypted: they were restored from a backup and need the original \
+             cluster's key"
+        )
     });
     let unreadable = unreadable.unwrap_or_default();
     Some(match encryption["state"].as_str() {
@@ -38,10 +43,10 @@ pub(super) fn state(encryption: &Value) -> Option<String> {
             let lacking: Vec<String> =
                 lacking.map(|one| format!("node {}: {}", one["node"], text(&one["why"]))).collect();
             let why = if lacking.is_empty() { "the leader".to_owned() } else { lacking.join("; ") };
-            format!("the encryption key {key} is not used yet; waiting for {why}")
+            format!("the encryption key {key} is not in use yet; waiting for {why}")
         }
         Some("encrypting") => format!(
-            "secrets are being encrypted with the encryption key {key}; {} are left{unreadable}",
+            "secrets are being encrypted with the encryption key {key}; {} remaining{unreadable}",
             encryption["left"]
         ),
         _ if unreadable.is_empty() => {
@@ -62,12 +67,12 @@ mod tests {
         for (answer, expected) in [
             (
                 json!({"key": "ab", "changed": true, "absent": []}),
-                "the cluster's secrets need the encryption key ab from now on",
+                "the cluster's secrets are now protected by the encryption key ab",
             ),
             (
                 json!({"key": "ab", "changed": false, "absent": [2, 3]}),
-                "nothing had to be changed: the newest encryption key is ab\n\
-                 nodes that did not answer, and need it before they start: 2, 3",
+                "no change was needed: the newest encryption key is ab\n\
+                 these nodes did not respond and need the key before they start: 2, 3",
             ),
         ] {
             assert_eq!(rekeyed(&answer), expected);
@@ -76,18 +81,16 @@ mod tests {
 
     #[test]
     fn the_status_says_what_is_left_and_for_whom_it_waits() {
-        let lacking = json!([{"node": 2, "live": true, "why": "it is given no encryption key"}]);
+        let lacking = json!([{"node": 2, "live": true, "why": "no response"}]);
         for (encryption, expected) in [
             (Value::Null, None),
             (
                 json!({"key": "ab", "state": "waiting", "lacking": lacking}),
-                Some(
-                    "the encryption key ab is not used yet; waiting for node 2: it is given no encryption key",
-                ),
+                Some("the encryption key ab is not in use yet; waiting for node 2: no response"),
             ),
             (
                 json!({"key": "ab", "state": "encrypting", "left": 7}),
-                Some("secrets are being encrypted with the encryption key ab; 7 are left"),
+                Some("secrets are being encrypted with the encryption key ab; 7 remaining"),
             ),
             (
                 json!({"key": "ab", "state": "complete", "left": 0, "unreadable": 0}),
@@ -96,7 +99,7 @@ mod tests {
             (
                 json!({"key": "ab", "state": "complete", "left": 0, "unreadable": 2}),
                 Some(
-                    "secrets are encrypted with the encryption key ab; 2 can't be decrypted: they came with a backup, and need its cluster's key",
+                    "secrets are encrypted with the encryption key ab; 2 can't be decrypted: they were restored from a backup and need the original cluster's key",
                 ),
             ),
             (

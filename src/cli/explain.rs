@@ -10,36 +10,36 @@ use super::output;
 use super::remote::{Remote, encoded};
 use turnpike_model::json::written;
 
-/// Show why a request was answered as it was: what each phase decided, and how long it took.
+/// Show a request trace: what each phase decided and how long it took.
 ///
-/// Traces are kept for methods whose data trace is on (the stage's setting logging/dataTrace), and
-/// for requests that show a pass: see --allow. The last hundred of each stage are kept, on the node
-/// that answered; any node finds them.
+/// A request is traced if its method has data tracing enabled (the stage setting
+/// logging/dataTrace), or if it carries the header that --allow prints. Each node keeps its last
+/// 100 request traces per stage. You can look up a trace through any node.
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// The request's id, which its answer has in x-amzn-RequestId or apigw-requestid, and a frame of
-    /// a WebSocket connection in requestId.
+    /// Request ID, from the x-amzn-RequestId or apigw-requestid response header, or from the
+    /// requestId field of a WebSocket message.
     #[arg(required_unless_present = "allow", conflicts_with = "allow")]
     request: Option<String>,
-    /// Print a header instead, with which the requests of a stage's callers are traced: API/STAGE,
-    /// the API by id or name.
+    /// Print a header that enables tracing for requests to this stage. API is an ID or a name.
     #[arg(long, value_name = "API/STAGE")]
     allow: Option<String>,
-    /// How long the header is valid; at most a day.
-    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(i64).range(1..=1440))]
+    /// Lifetime of the header, up to one day.
+    #[arg(long, value_name = "MINUTES", default_value_t = 10,
+        value_parser = clap::value_parser!(i64).range(1..=1440))]
     valid_minutes: i64,
     #[command(flatten)]
     admin: Admin,
-    /// How to print the trace.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Text)]
     output: Output,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 enum Output {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// For scripts.
+    /// JSON, for scripts.
     Json,
 }
 
@@ -59,7 +59,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
 
 async fn allow(remote: &Remote, place: &str, minutes: i64) -> anyhow::Result<()> {
     let Some((api, stage)) = place.rsplit_once('/') else {
-        bail!("--allow wants API/STAGE, not {place}")
+        bail!("invalid value '{place}' for --allow: expected API/STAGE")
     };
     let (kind, api) = find_typed(remote, api).await?;
     // So that a wrong name is told here.
@@ -87,7 +87,7 @@ fn text(told: &Value) -> String {
     )];
     if let Some(refusal) = trace["refusal"].as_object() {
         let (kind, reason) = (written(&refusal["responseType"]), written(&refusal["reason"]));
-        lines.push(format!("refused, {kind}: {reason}"));
+        lines.push(format!("rejected, {kind}: {reason}"));
     }
     lines.push(String::new());
     for step in trace["phases"].as_array().into_iter().flatten() {

@@ -7,16 +7,16 @@ use clap::Args;
 use turnpike_functions::User;
 use turnpike_functions::supervisor::{self, Confinement};
 
-/// Supervise one process of a function.
+/// Supervise a function process.
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// MB of memory that it may have.
+    /// Memory limit, in MB.
     #[arg(long)]
     memory: u32,
-    /// MB that a file of it may have.
+    /// File size limit, in MB.
     #[arg(long)]
     file: u32,
-    /// UID:GID that it runs as.
+    /// UID:GID to run the process as.
     #[arg(long, value_parser = User::find)]
     user: Option<User>,
 }

@@ -10,7 +10,7 @@ use super::endpoint::Admin;
 use super::output;
 use super::remote::encoded;
 
-/// Show what functions print.
+/// Show function logs.
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
@@ -21,9 +21,9 @@ pub(super) struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Print the latest lines of a function's log, from all nodes.
+    /// Print the most recent lines of a function's log, from all nodes.
     Log {
-        /// The function's name.
+        /// Name of the function.
         function: String,
     },
 }
@@ -40,7 +40,8 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 fn shown(line: &Value) -> anyhow::Result<String> {
-    let millis = line["timestamp"].as_i64().context("a line without its time")?;
+    let millis =
+        line["timestamp"].as_i64().context("the node returned a log line without a timestamp")?;
     let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(millis) * 1_000_000)?
         .format(&Rfc3339)?;
     Ok(format!("{time} {}", line["message"].as_str().unwrap_or_default()))

@@ -19,33 +19,33 @@ use turnpike_model::logs::{rest_execution_group, socket_execution_group};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::log_event::Destination;
 
-/// Show the access log and the execution log of a stage, from all nodes.
+/// Show a stage's access log and execution log, from all nodes.
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// The API, by id or name.
+    /// ID or name of the API.
     api: String,
-    /// The stage's name.
+    /// Name of the stage.
     stage: String,
-    /// Go on showing events as they come.
+    /// Keep printing new events as they arrive.
     #[arg(long, short)]
     follow: bool,
-    /// Show only events that match a filter pattern of CloudWatch Logs: `timeout`, or
-    /// `{ $.status >= 500 }`.
+    /// Show only events that match a CloudWatch Logs filter pattern, such as `timeout` or `{
+    /// $.status >= 500 }`.
     #[arg(long, value_name = "PATTERN", allow_hyphen_values = true)]
     filter: Option<String>,
-    /// How far back to begin, as in 90s, 2h or 7d.
+    /// Show events newer than this, such as 90s, 2h or 7d.
     #[arg(long, default_value = "10m", value_name = "DURATION", value_parser = millis)]
     since: i64,
     #[command(flatten)]
     admin: Admin,
-    /// How to print events; each is one line.
+    /// Output format. Each event is printed on one line.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
 
 fn millis(text: &str) -> Result<i64, &'static str> {
     let millis = duration::seconds(text).and_then(|it| i64::try_from(it).ok()?.checked_mul(1000));
-    millis.ok_or("a duration is wanted, such as 90s, 2h or 7d")
+    millis.ok_or("expected a duration, such as 90s, 2h or 7d")
 }
 
 pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -110,7 +110,8 @@ async fn groups(remote: &Remote, arguments: &Arguments) -> anyhow::Result<BTreeS
         stage["accessLogSettings"]["destinationArn"].as_str().and_then(Destination::of_arn);
     if access.is_none() && !has_level(&stage) {
         output::mention(
-            "turnpike: the stage has neither accessLogSettings nor a loggingLevel, so it logs nothing",
+            "turnpike: the stage has neither accessLogSettings nor a loggingLevel, so it logs \
+             nothing",
         );
     }
     Ok(access.map(|it| it.group.clone()).into_iter().chain([execution]).collect())
@@ -125,7 +126,7 @@ fn has_level(settings: &Value) -> bool {
 fn show(batch: Batch, missing: &mut Vec<u64>, output: Output) -> anyhow::Result<()> {
     if !batch.missing_nodes.is_empty() && batch.missing_nodes != *missing {
         output::mention(format!(
-            "turnpike: nodes {:?} don't answer: their events are missing",
+            "turnpike: nodes {:?} do not respond, so their events are missing",
             batch.missing_nodes
         ));
     }

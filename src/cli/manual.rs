@@ -22,7 +22,7 @@ fn the_page_of_settings_is_complete() {
 #[test]
 fn the_page_of_metrics_is_complete() {
     let mut page =
-        "| metric | kind | labels | what it says |\n| --- | --- | --- | --- |\n".to_owned();
+        "| metric | kind | labels | description |\n| --- | --- | --- | --- |\n".to_owned();
     for metric in metrics::ALL {
         let kind = format!("{:?}", metric.kind).to_lowercase();
         let labels: Vec<String> = metric.labels.iter().map(|label| format!("`{label}`")).collect();
@@ -45,7 +45,7 @@ fn compare(page: &str, generated: &str) {
     assert!(
         committed.trim() == generated.trim(),
         "docs/{page} is out of date: `TURNPIKE_WRITE_EXPECTED=1 cargo test -p turnpike --lib \
-         cli::manual` writes it anew"
+         cli::manual` regenerates it"
     );
 }
 
@@ -62,16 +62,33 @@ fn settings(name: &str, command: &Command, page: &mut String) {
         let is_list = command.get_name() == "serve"
             || !command.get_arguments().any(|argument| argument.get_id() == "config");
         if !is_list {
-            *page += "It takes the flags of [`turnpike serve`](#turnpike-serve), and these:\n\n";
+            *page += "This command accepts all flags of [`turnpike serve`](#turnpike-serve), \
+                      plus the following:\n\n";
         }
         let arguments = command.get_arguments().filter(|argument| is_list || !is_setting(argument));
-        let arguments: Vec<String> = arguments.map(row).collect();
-        if !arguments.is_empty() {
-            let head = "| flag or argument | variable | default | what it says |\n| --- | --- | --- | --- |\n";
-            *page += &format!("{head}{}\n", arguments.concat());
-        }
+        *page += &tables(&arguments.collect::<Vec<_>>());
         settings(&name, command, page);
     }
+}
+
+/// A table for each heading of the help, in the order in which the help shows them.
+fn tables(arguments: &[&Arg]) -> String {
+    const HEAD: &str =
+        "| flag or argument | variable | default | description |\n| --- | --- | --- | --- |\n";
+    let mut groups: Vec<(Option<&str>, String)> = vec![(None, String::new())];
+    for argument in arguments {
+        let heading = argument.get_help_heading();
+        match groups.iter().position(|(known, _)| *known == heading) {
+            Some(index) => groups[index].1.push_str(&row(argument)),
+            None => groups.push((heading, row(argument))),
+        }
+    }
+    let mut tables = String::new();
+    for (heading, rows) in groups.into_iter().filter(|(_, rows)| !rows.is_empty()) {
+        let title = heading.map(|heading| format!("### {heading}\n\n")).unwrap_or_default();
+        tables += &format!("{title}{HEAD}{rows}\n");
+    }
+    tables
 }
 
 fn row(argument: &Arg) -> String {

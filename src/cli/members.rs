@@ -35,8 +35,8 @@ fn choose(name: &str, members: &Value) -> anyhow::Result<u64> {
     };
     match found[..] {
         [node] => Ok(node),
-        [] => bail!("no member is called {name}; the members are {}", listed()),
-        _ => bail!("several members are called {name}; say the number of one of {}", listed()),
+        [] => bail!("no member is named {name}; the members are {}", listed()),
+        _ => bail!("several members are named {name}; specify a node ID instead: {}", listed()),
     }
 }
 

@@ -27,6 +27,7 @@ mod export;
 mod feed;
 mod function_process;
 mod functions;
+mod headings;
 mod import;
 mod log;
 mod logs;
@@ -42,6 +43,7 @@ mod remote;
 mod secrets;
 mod serve;
 mod serve_console;
+mod serve_flags;
 mod settings;
 mod settings_file;
 mod telemetry;
@@ -59,9 +61,10 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use settings_file::SettingsFile;
 
-/// Amazon API Gateway as software that you run yourself.
+/// A self-hosted implementation of Amazon API Gateway.
 ///
-/// What speaks to Amazon API Gateway (AWS CLI, SDKs, Terraform) speaks to Turnpike unchanged.
+/// The AWS CLI, the AWS SDKs and Terraform work with Turnpike unchanged. To get started, run
+/// `turnpike quickstart`.
 #[derive(Parser)]
 #[command(name = "turnpike", version, propagate_version = true)]
 struct Command {
@@ -91,7 +94,7 @@ enum Sub {
     Connections(connections::Arguments),
     Backends(backends::Arguments),
     Functions(functions::Arguments),
-    /// Supervise one process of a function: for nodes, not for people.
+    /// Supervise a function process (used internally by nodes).
     #[command(hide = true)]
     FunctionProcess(function_process::Arguments),
     Top(top::Arguments),
@@ -210,12 +213,14 @@ mod tests {
         for (words, expected) in [
             (
                 &["serve", "--gateway", "x"][..],
-                "invalid value 'x' for '--gateway <GATEWAY>': an address and a port are wanted, such as 127.0.0.1:8080; see --help",
+                "invalid value 'x' for '--gateway <IP:PORT>': expected an IP address and a port, \
+                 such as 127.0.0.1:8080; see --help",
             ),
             (&["serve", "--xyzzy"], "unexpected argument '--xyzzy' found; see --help"),
             (
                 &["cluster", "status", "--output", "xml"],
-                "invalid value 'xml' for '--output <OUTPUT>' [possible values: table, json]; see --help",
+                "invalid value 'xml' for '--output <OUTPUT>' [possible values: table, json]; see \
+                 --help",
             ),
         ] {
             let error =

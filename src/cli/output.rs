@@ -19,12 +19,12 @@ static INCOMPLETE: AtomicBool = AtomicBool::new(false);
 /// Whether a write to standard output has failed for any reason.
 static CLOSED: AtomicBool = AtomicBool::new(false);
 
-/// How an answer is printed.
+/// The output format of a command.
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 pub(super) enum Output {
-    /// For people
+    /// Human-readable text
     Table,
-    /// For scripts
+    /// JSON, for scripts
     Json,
 }
 
@@ -87,7 +87,7 @@ fn write(text: &str) {
     let Err(error) = out.write_all(text.as_bytes()).and_then(|()| out.flush()) else { return };
     CLOSED.store(true, Ordering::Relaxed);
     if error.kind() != ErrorKind::BrokenPipe && !INCOMPLETE.swap(true, Ordering::Relaxed) {
-        mention(format!("turnpike: can't write the answer: {error}"));
+        mention(format!("turnpike: can't write the output: {error}"));
     }
 }
 

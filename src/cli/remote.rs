@@ -21,21 +21,51 @@ const DEADLINE: Duration = Duration::from_secs(60);
 /// Where a node tells of the cluster.
 pub(super) const STATUS: &str = "/_turnpike/cluster/status";
 
-/// A call that a node answered with an error's status.
+/// Maximum length of a quotation from a response that is not a node's, in characters.
+const MAX_QUOTE: usize = 200;
+
+/// A call that failed with an error status.
 #[derive(Debug, thiserror::Error)]
-#[error("{call}: {status}{}{message}", if message.is_empty() { "" } else { ": " })]
+#[error("{message}")]
 pub(super) struct Refused {
-    /// Verb and path.
-    call: String,
     /// The status.
     pub(super) status: StatusCode,
-    /// What the node says, if it says something.
+    /// The node's reason, with advice where the reason alone is not enough.
     message: String,
     /// The error's type in AWS's JSON protocol.
     kind: String,
 }
 
 impl Refused {
+    /// Describes an error response from `url`. `is_typed` is whether the response has the header
+    /// `x-amzn-ErrorType`, and `listener` names the address that the command needs.
+    fn new(url: &str, status: StatusCode, is_typed: bool, body: &str, listener: &str) -> Self {
+        let error = ServiceError::parse(status.as_u16(), None, body.as_bytes());
+        let reason = error.message.as_str();
+        // A node's errors always have a type, in a header or in the body. A proxy's do not.
+        let is_from_node = is_typed || !error.code.is_empty();
+        let message = if !is_from_node || reason.is_empty() {
+            let quote = quote(if reason.is_empty() { body } else { reason });
+            format!(
+                "{url} returned {status}{quote}; check that this is the {listener} address of a \
+                 running node, and that any proxy in between can reach the node"
+            )
+        } else if status == StatusCode::FORBIDDEN {
+            format!(
+                "{reason} ({status} from {url}; check your credentials and their permissions, and \
+                 that this is the {listener} address)"
+            )
+        } else if status == StatusCode::NOT_FOUND && reason.starts_with("Invalid ") {
+            // AWS's "Invalid API identifier specified" does not name the identifier; the URL does.
+            format!("{reason} (nothing exists at {url}; check the IDs and names in the command)")
+        } else if status == StatusCode::INTERNAL_SERVER_ERROR {
+            format!("{reason} ({status} from {url}; see the node's log)")
+        } else {
+            reason.to_owned()
+        };
+        Self { status, message, kind: error.code }
+    }
+
     /// Whether the [operation](Remote::operation) names something that does not exist.
     pub(super) fn is_not_found(&self) -> bool {
         self.kind == "ResourceNotFoundException" || self.kind.ends_with("NotFound")
@@ -64,8 +94,9 @@ impl Remote {
     ) -> anyhow::Result<Self> {
         let endpoint = endpoint.trim_end_matches('/').to_owned();
         let authority = endpoint.split_once("://").map(|(_, authority)| authority.to_owned());
-        let authority = authority
-            .with_context(|| format!("{endpoint} is not a URL like http://127.0.0.1:9000"))?;
+        let authority = authority.with_context(|| {
+            format!("{endpoint} is not a URL; expected a URL such as http://127.0.0.1:9000")
+        })?;
         // Direct: admin addresses are internal, and a proxy would see plain HTTP with secrets.
         let client = builder(Proxy::Direct).connect_timeout(DEADLINE).build()?;
         let region = region.to_owned();
@@ -100,7 +131,7 @@ impl Remote {
     ) -> anyhow::Result<Value> {
         let body = body.map(|body| body.to_string()).unwrap_or_default();
         let request = Request::new(method, target).header("content-type", "application/json");
-        read(self.exchange(request.body(body), None).await?).await
+        read(self.exchange(request.body(body)).await?).await
     }
 
     /// Calls an operation of IAM and gives its result.
@@ -120,14 +151,14 @@ impl Remote {
         input: &Value,
     ) -> anyhow::Result<Value> {
         let request = query::request(action, version, input);
-        let response = self.exchange(request.header("accept", "application/json"), Some(action));
+        let response = self.exchange(request.header("accept", "application/json"));
         Ok(query::result(&read(response.await?).await?).cloned().unwrap_or_default())
     }
 
     /// Calls an operation in AWS's JSON protocol, by its name in `X-Amz-Target`.
     pub(super) async fn operation(&self, target: &str, input: &Value) -> anyhow::Result<Value> {
         let request = Request::aws_json(target, input).header("content-type", JSON_1_1);
-        read(self.exchange(request, Some(&format!("POST {target}"))).await?).await
+        read(self.exchange(request).await?).await
     }
 
     /// Makes a call whose body is a document of its own.
@@ -139,19 +170,19 @@ impl Remote {
     ) -> anyhow::Result<Value> {
         let request =
             Request::new(method, target).header("content-type", "application/octet-stream");
-        read(self.exchange(request.body(document), None).await?).await
+        read(self.exchange(request.body(document)).await?).await
     }
 
     /// Makes a call whose answer is read piece by piece, for as long as it takes.
     pub(super) async fn download(&self, target: &str) -> anyhow::Result<Response> {
         let request = Request::new("GET", target);
-        self.send(&name(&request), self.signed(&request, &sigv4::hex_sha256(b""))?).await
+        self.send(self.signed(&request, &sigv4::hex_sha256(b""))?).await
     }
 
     /// Makes a call whose answer is a document in this notation.
     pub(super) async fn document(&self, target: &str, accept: &str) -> anyhow::Result<Vec<u8>> {
         let request = Request::new("GET", target).header("accept", accept);
-        Ok(self.exchange(request, None).await?.bytes().await?.to_vec())
+        Ok(self.exchange(request).await?.bytes().await?.to_vec())
     }
 
     /// Opens a WebSocket connection.
@@ -163,7 +194,10 @@ impl Remote {
             .header("sec-websocket-version", "13")
             .header("sec-websocket-key", BASE64.encode(rand::random::<[u8; 16]>()));
         let response = tokio::time::timeout(DEADLINE, request.send()).await??;
-        anyhow::ensure!(response.status() == StatusCode::SWITCHING_PROTOCOLS, "not upgraded");
+        anyhow::ensure!(
+            response.status() == StatusCode::SWITCHING_PROTOCOLS,
+            "the node rejected the WebSocket upgrade"
+        );
         Ok(response.upgrade().await?)
     }
 
@@ -192,14 +226,13 @@ impl Remote {
     ) -> anyhow::Result<Value> {
         let request =
             Request::new("POST", target).header("content-type", "application/octet-stream");
-        read(self.send(&name(&request), self.signed(&request, hash)?.body(body)).await?).await
+        read(self.send(self.signed(&request, hash)?.body(body)).await?).await
     }
 
-    /// Sends a request with its body, within the deadline. `call` replaces its name in errors.
-    async fn exchange(&self, request: Request, call: Option<&str>) -> anyhow::Result<Response> {
+    /// Sends a request with its body, within the deadline.
+    async fn exchange(&self, request: Request) -> anyhow::Result<Response> {
         let signed = self.signed(&request, &sigv4::hex_sha256(&request.body))?.timeout(DEADLINE);
-        let call = call.map_or_else(|| name(&request), str::to_owned);
-        self.send(&call, signed.body(request.body)).await
+        self.send(signed.body(request.body)).await
     }
 
     /// The head of a request, signed for a body with this hash.
@@ -219,26 +252,58 @@ impl Remote {
         Ok(signed.into_iter().fold(builder, |all, (name, value)| all.header(name, value)))
     }
 
-    /// Sends a request; what is answered with an error's status is an error.
-    async fn send(&self, call: &str, request: RequestBuilder) -> anyhow::Result<Response> {
+    /// Sends a request. A response with an error status is returned as [`Refused`].
+    async fn send(&self, request: RequestBuilder) -> anyhow::Result<Response> {
         let sent = request.send().await;
         let response = sent
-            .with_context(|| format!("no answer from {}; is the node running?", self.endpoint))?;
+            .with_context(|| format!("no response from {}; is the node running?", self.endpoint))?;
         let status = response.status();
         if status.is_success() {
             return Ok(response);
         }
-        let text = response.text().await?;
-        let error = ServiceError::parse(status.as_u16(), None, text.as_bytes());
-        let message = if error.message.is_empty() { text } else { error.message };
-        bail!(Refused { call: call.to_owned(), status, message, kind: error.code });
+        let url = response.url();
+        let url = format!("{}{}", url.origin().ascii_serialization(), url.path());
+        let is_typed = response.headers().contains_key("x-amzn-errortype");
+        let listener = if self.service == "execute-api" { "gateway" } else { "admin" };
+        let body = response.text().await?;
+        bail!(Refused::new(&url, status, is_typed, &body, listener));
     }
 }
 
-fn name(request: &Request) -> String {
-    format!("{} {}", request.method, request.path)
+/// A short line of plain text in parentheses; nothing for an HTML page or another document.
+fn quote(text: &str) -> String {
+    let text = text.trim();
+    let is_short = (1..=MAX_QUOTE).contains(&text.chars().count());
+    if is_short && !text.contains(['<', '\n']) { format!(" ({text})") } else { String::new() }
 }
 
 async fn read(response: Response) -> anyhow::Result<Value> {
     Ok(serde_json::from_slice(&response.bytes().await?).unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_shows_the_reason_or_what_to_check() {
+        let message = |status, is_typed, body: &str| {
+            let status = StatusCode::from_u16(status).expect("a status");
+            Refused::new("http://node/a", status, is_typed, body, "admin").to_string()
+        };
+        assert_eq!(message(400, true, r#"{"message":"no such node"}"#), "no such node");
+        assert_eq!(message(404, false, r#"{"Error":{"Code":"A","Message":"no user"}}"#), "no user");
+        for (status, is_typed, body, start) in [
+            (403, true, r#"{"message":"No"}"#, "No (403 Forbidden from http://node/a; check your"),
+            (404, true, r#"{"message":"Invalid ID"}"#, "Invalid ID (nothing exists at http://node"),
+            (500, true, r#"{"message":"Failed"}"#, "Failed (500 Internal Server Error from"),
+            (502, false, "<html>Down</html>", "http://node/a returned 502 Bad Gateway; check"),
+            (404, false, "no page\n", "http://node/a returned 404 Not Found (no page); check"),
+            (404, false, r#"{"message":"No"}"#, "http://node/a returned 404 Not Found (No); check"),
+            (409, true, "", "http://node/a returned 409 Conflict; check that this is the admin"),
+        ] {
+            let message = message(status, is_typed, body);
+            assert!(message.starts_with(start), "{message}");
+        }
+    }
 }

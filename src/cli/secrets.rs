@@ -11,6 +11,7 @@ use anyhow::{Context, bail};
 use clap::Args;
 use turnpike_cluster::{JoinToken, Secret};
 
+use super::headings::SECRETS;
 use super::settings_file::{Entry, SettingsFile};
 use super::unflagged::{
     ADMIN_AUTH, CLUSTER_SECRET, ENCRYPTION_KEY, JOIN_TOKEN, ROOT_ACCESS_KEY_ID,
@@ -24,31 +25,45 @@ use turnpike_identity::sigv4::Credentials;
 /// Maximum size of a file with a secret, in bytes.
 const MAX_SIZE: u64 = 64 << 10;
 
-/// The files that secrets are in.
+/// The files that contain secrets.
 #[derive(Args, Clone, Debug, Default)]
 pub(super) struct SecretFiles {
-    /// File with the secret that all nodes of the cluster share; or give it in
-    /// TURNPIKE_CLUSTER_SECRET.
-    #[arg(long, env = "TURNPIKE_CLUSTER_SECRET_FILE")]
+    /// File that contains the cluster secret, which all nodes share.
+    ///
+    /// Alternatively, set TURNPIKE_CLUSTER_SECRET.
+    #[arg(long, help_heading = SECRETS, env = "TURNPIKE_CLUSTER_SECRET_FILE", value_name = "FILE")]
     cluster_secret_file: Option<PathBuf>,
-    /// File with the token that the node joins with; or give it in TURNPIKE_JOIN_TOKEN.
-    #[arg(long, env = "TURNPIKE_JOIN_TOKEN_FILE")]
+    /// File that contains the node's join token.
+    ///
+    /// Alternatively, set TURNPIKE_JOIN_TOKEN.
+    #[arg(long, help_heading = SECRETS, env = "TURNPIKE_JOIN_TOKEN_FILE", value_name = "FILE")]
     join_token_file: Option<PathBuf>,
-    /// File with the ID of the root access key; or give it in TURNPIKE_ROOT_ACCESS_KEY_ID.
-    #[arg(long, env = "TURNPIKE_ROOT_ACCESS_KEY_ID_FILE")]
+    /// File that contains the root access key ID.
+    ///
+    /// Alternatively, set TURNPIKE_ROOT_ACCESS_KEY_ID.
+    #[arg(long, help_heading = SECRETS, env = "TURNPIKE_ROOT_ACCESS_KEY_ID_FILE",
+        value_name = "FILE")]
     root_access_key_id_file: Option<PathBuf>,
-    /// File with the secret of the root access key; or give it in TURNPIKE_ROOT_SECRET_ACCESS_KEY.
-    #[arg(long, env = "TURNPIKE_ROOT_SECRET_ACCESS_KEY_FILE")]
+    /// File that contains the root secret access key.
+    ///
+    /// Alternatively, set TURNPIKE_ROOT_SECRET_ACCESS_KEY.
+    #[arg(long, help_heading = SECRETS, env = "TURNPIKE_ROOT_SECRET_ACCESS_KEY_FILE",
+        value_name = "FILE")]
     root_secret_access_key_file: Option<PathBuf>,
-    /// File with the key that protects the cluster's secrets at rest, or several, one a line and
-    /// the newest first; or give it in TURNPIKE_ENCRYPTION_KEY. Without one, who has the cluster's
-    /// secret and a copy of a data directory can read them.
-    #[arg(long, env = "TURNPIKE_ENCRYPTION_KEY_FILE")]
+    /// File that contains the key for encrypting secrets at rest.
+    ///
+    /// The file can list several keys, one per line, newest first. Alternatively, set
+    /// TURNPIKE_ENCRYPTION_KEY. Without an encryption key, anyone who has the cluster secret and a
+    /// copy of a data directory can read the stored secrets.
+    #[arg(long, help_heading = SECRETS, env = "TURNPIKE_ENCRYPTION_KEY_FILE", value_name = "FILE")]
     encryption_key_file: Option<PathBuf>,
-    /// Command that prints that key, as in `vault kv get -field=key secret/turnpike`, or several,
-    /// one a line and the newest first. It is run without a shell: quotes and backslashes keep
-    /// words together, and nothing else is special.
-    #[arg(long, env = "TURNPIKE_ENCRYPTION_KEY_COMMAND", value_name = "COMMAND")]
+    /// Command that prints the encryption key.
+    ///
+    /// For example, `vault kv get -field=key secret/turnpike`. The command can print several keys,
+    /// one per line, newest first. It runs without a shell: quotes and backslashes group words, and
+    /// no other character is special.
+    #[arg(long, help_heading = SECRETS, env = "TURNPIKE_ENCRYPTION_KEY_COMMAND",
+        value_name = "COMMAND")]
     encryption_key_command: Option<KeyCommand>,
 }
 
@@ -119,11 +134,11 @@ impl Secrets {
             // The first release took the variable, and nodes were set up with both.
             (Some(text), Some(file)) if *setting == CLUSTER_SECRET => {
                 let (variable, file) = (setting.variable(), file.display());
-                tracing::warn!("{variable} is set, so the secret in {file} is not used");
+                tracing::warn!("{variable} is set, so the secret in {file} is ignored");
                 Place::Variable(text)
             }
             (Some(_), Some(file)) => bail!(
-                "{} is set, and {} is named as the file with the same: leave one of the two out",
+                "both {} and the file {} provide the same secret; set only one of them",
                 setting.variable(),
                 file.display()
             ),
@@ -173,7 +188,8 @@ impl Secrets {
             }
             (None, None) => Ok(None),
             _ => bail!(
-                "TURNPIKE_ROOT_ACCESS_KEY_ID and TURNPIKE_ROOT_SECRET_ACCESS_KEY belong together: set both or none"
+                "TURNPIKE_ROOT_ACCESS_KEY_ID and TURNPIKE_ROOT_SECRET_ACCESS_KEY must be set \
+                 together; set both or neither"
             ),
         }
     }
@@ -187,12 +203,12 @@ impl Secrets {
             Place::Variable(_) | Place::Settings(_) => {
                 let text = self.text(&ENCRYPTION_KEY)?.unwrap_or_default();
                 let keys = OperatorKeys::parse(&text);
-                Some(KeySource::Given(keys.context("can't use the encryption-key")?))
+                Some(KeySource::Given(keys.context("invalid encryption-key")?))
             }
         };
         match (given, self.files.encryption_key_command.clone()) {
             (Some(_), Some(_)) => bail!(
-                "the encryption key is given, and encryption-key-command as well: leave one of the two out"
+                "both an encryption key and encryption-key-command are set; set only one of them"
             ),
             (given, command) => Ok(given.or(command.map(KeySource::Command))),
         }
@@ -203,7 +219,7 @@ impl Secrets {
         match self.text(&ADMIN_AUTH)?.as_deref() {
             None | Some("on") => Ok(true),
             Some("off") => Ok(false),
-            Some(other) => bail!("{} is on or off, not {other}", ADMIN_AUTH.variable()),
+            Some(other) => bail!("{} must be on or off, not {other}", ADMIN_AUTH.variable()),
         }
     }
 }
@@ -213,7 +229,7 @@ pub(super) fn contents(path: &Path) -> anyhow::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     File::open(path)?.take(MAX_SIZE + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > MAX_SIZE {
-        bail!("the file has more than {MAX_SIZE} bytes");
+        bail!("the file is larger than {MAX_SIZE} bytes");
     }
     Ok(bytes)
 }

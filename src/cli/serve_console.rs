@@ -4,42 +4,34 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::headings::CONSOLE;
 use turnpike_aws::client::issuers::check_url;
 use turnpike_console::OpenId;
 
 /// The console's OpenID provider.
 #[derive(Args)]
 pub(super) struct ConsoleProvider {
-    /// URL of the OpenID Connect provider at which people can sign in to the console. IAM must have
-    /// it as a provider too. Give it to all nodes.
-    #[arg(long, env = "TURNPIKE_CONSOLE_ISSUER", value_name = "URL", value_parser = issuer,
-          requires_all = ["console_client_id", "console_role"])]
+    /// URL of the OpenID Connect provider for console sign-in.
+    ///
+    /// The provider must also be registered in IAM. Use the same value on all nodes.
+    #[arg(long, help_heading = CONSOLE, env = "TURNPIKE_CONSOLE_ISSUER", value_name = "URL",
+        value_parser = issuer, requires_all = ["console_client_id", "console_role"])]
     console_issuer: Option<String>,
-    /// The console's client ID at that provider.
-    #[arg(
-        long,
-        env = "TURNPIKE_CONSOLE_CLIENT_ID",
-        value_name = "ID",
-        requires = "console_issuer"
-    )]
+    /// Client ID of the console at the OpenID Connect provider.
+    #[arg(long, help_heading = CONSOLE, env = "TURNPIKE_CONSOLE_CLIENT_ID", value_name = "ID",
+        requires = "console_issuer")]
     console_client_id: Option<String>,
-    /// File with that client's secret, unless it is a public client.
-    #[arg(
-        long,
-        env = "TURNPIKE_CONSOLE_CLIENT_SECRET_FILE",
-        value_name = "FILE",
-        requires = "console_issuer"
-    )]
+    /// File that contains the console's client secret.
+    ///
+    /// Omit this flag for a public client.
+    #[arg(long, help_heading = CONSOLE, env = "TURNPIKE_CONSOLE_CLIENT_SECRET_FILE",
+        value_name = "FILE", requires = "console_issuer")]
     console_client_secret_file: Option<PathBuf>,
-    /// A role for people who sign in at that provider. Can be given several times: a person gets the
-    /// first whose trust policy accepts them.
-    #[arg(
-        long,
-        env = "TURNPIKE_CONSOLE_ROLE",
-        value_name = "ARN",
-        value_delimiter = ',',
-        requires = "console_issuer"
-    )]
+    /// Role for users who sign in through the OpenID Connect provider.
+    ///
+    /// This flag can be repeated. Each user gets the first role whose trust policy accepts them.
+    #[arg(long, help_heading = CONSOLE, env = "TURNPIKE_CONSOLE_ROLE", value_name = "ARN",
+        value_delimiter = ',', requires = "console_issuer")]
     console_role: Vec<String>,
 }
 

@@ -61,7 +61,10 @@ impl SettingsFile {
         let mut bytes = Vec::new();
         file.take(MAX_SIZE + 1).read_to_end(&mut bytes).with_context(reading)?;
         if bytes.len() as u64 > MAX_SIZE {
-            bail!("{} has more than {MAX_SIZE} bytes: it is no settings file", path.display());
+            bail!(
+                "the settings file {} is larger than the limit of {MAX_SIZE} bytes",
+                path.display()
+            );
         }
         let text = text_file::decode(&bytes).with_context(reading)?;
         let entries = entries(&text, flags)
@@ -103,11 +106,8 @@ impl SettingsFile {
     /// What is wrong with who can read the file, if something is.
     pub(super) fn warning(&self) -> Option<String> {
         let path = self.path.display();
-        self.shows_secrets.then(|| {
-            format!(
-                "{path} has secrets, and everybody on this machine can read it: chmod o-r {path}"
-            )
-        })
+        self.shows_secrets
+            .then(|| format!("{path} contains secrets and is world-readable; run chmod o-r {path}"))
     }
 }
 
@@ -139,7 +139,8 @@ fn entries(text: &str, flags: &Command) -> Result<Vec<Entry>, Vec<String>> {
     for Entry { key, line, .. } in &entries {
         let file = format!("{key}-file");
         if is_secret(key) && entries.iter().any(|other| other.key == file) {
-            problems.push(format!("line {line}: {key} and {file} are both given: leave one out"));
+            problems
+                .push(format!("line {line}: {key} and {file} are both set; remove one of them"));
         }
     }
     if problems.is_empty() { Ok(entries) } else { Err(problems) }
@@ -154,7 +155,7 @@ fn values(key: &str, value: &DeValue<'_>, flags: &Command) -> Result<Vec<String>
         None => return Err(unknown(key, flags)),
     };
     let values = kind.read(value).ok_or_else(|| {
-        format!("{key} takes {}, and this is of the type {}", kind.words(), value.type_str())
+        format!("{key} must be {}, but its type is {}", kind.words(), value.type_str())
     })?;
     match flag {
         Some(flag) => check(key, flag, &values, flags).map(|()| values),
@@ -180,9 +181,9 @@ impl Kind {
     fn words(self) -> &'static str {
         match self {
             Self::Boolean => "true or false",
-            Self::Number => "a whole number without quotes",
-            Self::Text => "a text in quotes",
-            Self::List => "a list of texts in quotes",
+            Self::Number => "an unquoted integer",
+            Self::Text => "a quoted string",
+            Self::List => "a list of quoted strings",
         }
     }
 
@@ -245,8 +246,8 @@ fn unknown(key: &str, flags: &Command) -> String {
     let similar = all.map(|name| (strsim::jaro(&asked, name), name));
     let nearest = similar.max_by(|one, other| one.0.total_cmp(&other.0));
     match nearest.filter(|(similarity, _)| *similarity > SIMILAR) {
-        Some((_, name)) => format!("there is no setting {key}; did you mean {name}?"),
-        None => format!("there is no setting {key}; `turnpike config print` lists all"),
+        Some((_, name)) => format!("unknown setting {key}; did you mean {name}?"),
+        None => format!("unknown setting {key}; `turnpike config print` lists all settings"),
     }
 }
 
@@ -307,20 +308,23 @@ mod tests {
         for (text, expected) in [
             (
                 "\nmax-reqest-mib = 1",
-                "line 2: there is no setting max-reqest-mib; did you mean max-request-mib?",
+                "line 2: unknown setting max-reqest-mib; did you mean max-request-mib?",
             ),
             (
                 "max_request_mib = 1",
-                "line 1: there is no setting max_request_mib; did you mean max-request-mib?",
+                "line 1: unknown setting max_request_mib; did you mean max-request-mib?",
             ),
-            ("[xyz]\na = 1", "line 1: there is no setting xyz; `turnpike config print` lists all"),
+            (
+                "[xyz]\na = 1",
+                "line 1: unknown setting xyz; `turnpike config print` lists all settings",
+            ),
             (
                 "max-request-mib = '1'",
-                "line 1: max-request-mib takes a whole number without quotes, and this is of the type string",
+                "line 1: max-request-mib must be an unquoted integer, but its type is string",
             ),
             (
                 "account = 123456789012",
-                "line 1: account takes a text in quotes, and this is of the type integer",
+                "line 1: account must be a quoted string, but its type is integer",
             ),
             (
                 "max-request-mib = 0",
@@ -333,7 +337,7 @@ mod tests {
             ("workers = 1\n\nworkers = 2", "line 3: workers: duplicate key"),
             (
                 "join-token = 'a'\njoin-token-file = 'b'",
-                "line 1: join-token and join-token-file are both given: leave one out",
+                "line 1: join-token and join-token-file are both set; remove one of them",
             ),
         ] {
             assert_eq!(entries(text, &flags()), Err(vec![expected.to_owned()]), "{text}");

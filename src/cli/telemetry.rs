@@ -6,46 +6,71 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, value_parser};
 
+use super::headings::TELEMETRY;
 use super::secrets::contents;
 use crate::node::TelemetryConfig;
 use turnpike_control::text_file;
 use turnpike_exporters::{Collector, LogDestination, TraceDestination};
 use turnpike_http::client::Origin;
 
-/// How much a node keeps of what has happened, and where it sends logs and traces.
+/// The retention and export of logs, traces, metrics and the audit trail.
 #[derive(Args)]
 pub(super) struct TelemetryFlags {
-    /// Maximum size of the events of log groups on this node, in MiB; with 0 it keeps none.
-    #[arg(long, env = "TURNPIKE_LOGS_MIB", default_value_t = TelemetryConfig::LOG_MIB)]
+    /// Maximum size of the log events stored on the node.
+    ///
+    /// With 0, the node stores no log events.
+    #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_LOGS_MIB", value_name = "MIB",
+        default_value_t = TelemetryConfig::LOG_MIB)]
     logs_mib: u32,
-    /// Maximum time for which this node keeps events, in days, whatever their group's retention is.
-    #[arg(long, env = "TURNPIKE_LOGS_DAYS", default_value_t = TelemetryConfig::LOG_DAYS, value_parser = value_parser!(u16).range(1..))]
+    /// Maximum age of the log events stored on the node.
+    ///
+    /// This limit applies even if a log group has a longer retention period.
+    #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_LOGS_DAYS", value_name = "DAYS",
+        default_value_t = TelemetryConfig::LOG_DAYS, value_parser = value_parser!(u16).range(1..))]
     logs_days: u16,
-    /// Also send the events of log groups to `stdout`, to `file:PATH`, to Amazon's `cloudwatch` or
-    /// `firehose`, or to the URL of an OpenTelemetry collector. Can be given several times.
-    #[arg(long, env = "TURNPIKE_LOGS_TO", value_name = "DESTINATION", value_delimiter = ',', value_parser = for_logs)]
+    /// Also send log group events to this destination.
+    ///
+    /// The destination is `stdout`, `file:PATH`, `cloudwatch` (Amazon CloudWatch Logs), `firehose`
+    /// (Amazon Data Firehose), or the URL of an OpenTelemetry collector. This flag can be repeated.
+    #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_LOGS_TO", value_name = "DESTINATION",
+        value_delimiter = ',', value_parser = for_logs)]
     logs_to: Vec<LogDestination>,
-    /// Send traces to an OpenTelemetry collector (`http://HOST:4318`, `grpc://HOST:4317`, with TLS
-    /// `https` and `grpcs`), to the X-Ray daemon (`udp://HOST:2000`), or to Amazon's `xray`. Can be
-    /// given several times. Without it nothing is traced.
-    #[arg(long, env = "TURNPIKE_TRACES_TO", value_name = "DESTINATION", value_delimiter = ',', value_parser = for_traces)]
+    /// Send distributed traces to this destination.
+    ///
+    /// The destination is an OpenTelemetry collector (`http://HOST:4318` or `grpc://HOST:4317`; use
+    /// `https` or `grpcs` for TLS), the X-Ray daemon (`udp://HOST:2000`), or `xray` (AWS X-Ray).
+    /// This flag can be repeated. Without this flag, distributed tracing is disabled.
+    #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_TRACES_TO", value_name = "DESTINATION",
+        value_delimiter = ',', value_parser = for_traces)]
     traces_to: Vec<TraceDestination>,
-    /// File with headers for all OpenTelemetry collectors, one `Name: value` a line.
-    #[arg(long, env = "TURNPIKE_OTLP_HEADERS_FILE", value_name = "FILE")]
+    /// File of headers to send to all OpenTelemetry collectors.
+    ///
+    /// Write one `Name: value` pair per line.
+    #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_OTLP_HEADERS_FILE", value_name = "FILE")]
     otlp_headers_file: Option<PathBuf>,
-    /// MiB of the disk for this node's CloudWatch metrics; the oldest go first. 0 collects none.
-    #[arg(long, env = "TURNPIKE_CLOUDWATCH_MIB", default_value_t = TelemetryConfig::default().metrics_size >> 20, value_parser = value_parser!(u64).range(..=1 << 24))]
+    /// Disk space for the node's CloudWatch metrics.
+    ///
+    /// The oldest data is deleted first. With 0, the node collects no CloudWatch metrics.
+    #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_CLOUDWATCH_MIB", value_name = "MIB",
+        default_value_t = TelemetryConfig::default().metrics_size >> 20,
+        value_parser = value_parser!(u64).range(..=1 << 24))]
     cloudwatch_mib: u64,
-    /// Number of changes that the audit trail keeps for look-ups, for up to 90 days. 0 records
-    /// nothing. Give it to all nodes.
-    #[arg(long, env = "TURNPIKE_AUDIT_EVENTS", default_value_t = TelemetryConfig::default().audit_events)]
+    /// Number of changes that the audit trail keeps for lookups.
+    ///
+    /// Events are kept for up to 90 days. With 0, nothing is recorded. Use the same value on all
+    /// nodes.
+    #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_AUDIT_EVENTS", value_name = "N",
+        default_value_t = TelemetryConfig::default().audit_events)]
     audit_events: u64,
-    /// Write the files of trails into this directory, a folder for each bucket, instead of to S3.
-    /// Give it to all nodes.
-    #[arg(long, env = "TURNPIKE_AUDIT_DIRECTORY", value_name = "DIRECTORY")]
+    /// Write audit trail files to this directory instead of S3.
+    ///
+    /// Each bucket gets its own subdirectory. Use the same value on all nodes.
+    #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_AUDIT_DIRECTORY", value_name = "DIR")]
     audit_directory: Option<PathBuf>,
-    /// Seconds between deliveries of the files of trails.
-    #[arg(long, env = "TURNPIKE_AUDIT_SECONDS", default_value_t = TelemetryConfig::default().audit_interval.as_secs(), value_parser = value_parser!(u64).range(1..=3600))]
+    /// Interval between deliveries of audit trail files.
+    #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_AUDIT_SECONDS", value_name = "SECONDS",
+        default_value_t = TelemetryConfig::default().audit_interval.as_secs(),
+        value_parser = value_parser!(u64).range(1..=3600))]
     audit_seconds: u64,
 }
 
@@ -90,10 +115,11 @@ fn for_logs(text: &str) -> Result<LogDestination, String> {
         ("cloudwatch", _) => LogDestination::CloudWatch,
         ("firehose", _) => LogDestination::Firehose,
         (_, Some(path)) if !path.is_empty() => LogDestination::File(path.into()),
-        _ => LogDestination::Otlp(
-            text.parse()
-                .map_err(|url| format!("stdout, file:PATH, cloudwatch, firehose or {url}"))?,
-        ),
+        _ => {
+            LogDestination::Otlp(text.parse().map_err(|url| {
+                format!("{url}, or one of: stdout, file:PATH, cloudwatch, firehose")
+            })?)
+        }
     })
 }
 
@@ -106,7 +132,7 @@ fn for_traces(text: &str) -> Result<TraceDestination, String> {
         ("xray", _) => TraceDestination::XRay,
         (_, Some(address)) if has_port(address) => TraceDestination::Daemon(address.to_owned()),
         _ => TraceDestination::Otlp(
-            text.parse().map_err(|url| format!("xray, udp://HOST:PORT or {url}"))?,
+            text.parse().map_err(|url| format!("{url}, or one of: xray, udp://HOST:PORT"))?,
         ),
     })
 }

@@ -17,7 +17,7 @@ use turnpike_mapping::vtl::Error;
 /// Maximum number of characters shown before an error in a long line of a template, and behind it.
 const SHOWN: usize = 60;
 
-/// Try a mapping template out.
+/// Test a mapping template.
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
@@ -26,31 +26,31 @@ pub(super) struct Arguments {
 
 #[derive(Subcommand)]
 enum Sub {
-    /// Render a template as an integration would, and print the result; no node is needed.
+    /// Render a template as an integration would and print the result, without a running node.
     Eval(Eval),
 }
 
 #[derive(Args)]
 struct Eval {
-    /// The template's file; `-` is standard input.
+    /// Template file, or `-` for standard input.
     template: PathBuf,
-    /// A file with the body that `$input` reads.
-    #[arg(long)]
+    /// File that contains the body for `$input`.
+    #[arg(long, value_name = "FILE")]
     input: Option<PathBuf>,
-    /// A file with `$context`, as JSON.
-    #[arg(long)]
+    /// JSON file that contains `$context`.
+    #[arg(long, value_name = "FILE")]
     context: Option<PathBuf>,
-    /// A file with what `$input.params()` returns, as JSON: path, querystring and header, each with
-    /// names and values.
-    #[arg(long)]
+    /// JSON file that contains the result of `$input.params()`: the objects path, querystring and
+    /// header, each mapping names to values.
+    #[arg(long, value_name = "FILE")]
     parameters: Option<PathBuf>,
-    /// `$stageVariables`, as JSON: {"name": "value"}.
-    #[arg(long)]
+    /// Value of `$stageVariables`, such as {"name": "value"}.
+    #[arg(long, value_name = "JSON")]
     stage_variables: Option<String>,
-    /// A file with further variables by their names, as JSON.
-    #[arg(long)]
+    /// JSON file that maps the names of additional variables to their values.
+    #[arg(long, value_name = "FILE")]
     variables: Option<PathBuf>,
-    /// Show each step with its value, on standard error, before the output.
+    /// Print each evaluation step and its value to standard error, before the output.
     #[arg(long)]
     trace: bool,
 }
@@ -97,7 +97,7 @@ fn object_of(file: &Path) -> anyhow::Result<Members<String, Json>> {
 }
 
 fn members(text: &str) -> anyhow::Result<Members<String, Json>> {
-    serde_json::from_str(text).context("a JSON object is wanted")
+    serde_json::from_str(text).context("expected a JSON object")
 }
 
 /// The body of a request. What a template can't read of it is told, as the output alone would not
@@ -108,14 +108,14 @@ fn body(file: &Path) -> anyhow::Result<String> {
     let text = match text_file::decode(&bytes) {
         Ok(text) => text.into_owned(),
         Err(why) => {
-            output::mention(format!("{name} is read in part: {why}"));
+            output::mention(format!("{name} was only partly decoded: {why}"));
             return Ok(String::from_utf8_lossy(&bytes).into_owned());
         }
     };
     let is_meant_as_json = text.trim_start().starts_with(['{', '['])
         || file.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("json"));
     if is_meant_as_json && let Err(error) = serde_json::from_str::<IgnoredAny>(&text) {
-        output::mention(format!("{name} is no JSON, and so it has no fields: {error}"));
+        output::mention(format!("{name} is not valid JSON, so it has no fields: {error}"));
     }
     Ok(text)
 }

@@ -23,20 +23,21 @@ const FIGURES: [(&str, &str); 5] = [
     ("p99Millis", "P99 MS"),
 ];
 
-/// Show the requests, errors and latencies of the last five seconds, by node and by stage.
+/// Show live request rates, errors and latencies by node and by stage.
 ///
-/// On a terminal the table is renewed every second, until Ctrl-C.
+/// The values cover the last five seconds. On a terminal, the table refreshes every second until
+/// you press Ctrl-C.
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// Print it once, also on a terminal.
+    /// Print the table once and exit, even on a terminal.
     #[arg(long)]
     once: bool,
-    /// How many of the busiest stages the table has.
-    #[arg(long, default_value_t = 20)]
+    /// Number of stages to show, busiest first.
+    #[arg(long, value_name = "N", default_value_t = 20)]
     stages: usize,
     #[command(flatten)]
     admin: Admin,
-    /// How to print it.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
@@ -81,7 +82,7 @@ fn tables(activity: &Value, stages: usize) -> String {
         .as_array()
         .into_iter()
         .flatten()
-        .map(|node| format!("\nnode {node} does not answer"));
+        .map(|node| format!("\nnode {node} does not respond"));
     let stages = of("stages", &[("api", "API"), ("name", "NAME"), ("stage", "STAGE")], stages);
     format!(
         "{}{}\n\n{stages}",

@@ -30,7 +30,7 @@ const COLUMNS: [&str; 10] = [
     "remaining",
 ];
 
-/// Report what holders of API keys have used.
+/// Report API key usage.
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
@@ -39,22 +39,22 @@ pub(super) struct Arguments {
 
 #[derive(Subcommand)]
 enum Sub {
-    /// Print what was used, a row for each plan, key and day with requests.
+    /// Print one row of usage for each plan, key and day that had requests.
     Report(Report),
 }
 
 #[derive(Args)]
 struct Report {
-    /// One plan's id; all plans without it.
-    #[arg(long)]
+    /// ID of the usage plan [default: all plans].
+    #[arg(long, value_name = "ID")]
     plan: Option<String>,
-    /// The first day, as YYYY-MM-DD [default: the first of this month].
-    #[arg(long, value_parser = day)]
+    /// First day of the report [default: the first day of this month].
+    #[arg(long, value_name = "YYYY-MM-DD", value_parser = day)]
     from: Option<Date>,
-    /// The last day [default: today]. A report covers at most 90 days.
-    #[arg(long, value_parser = day)]
+    /// Last day of the report [default: today]. A report covers at most 90 days.
+    #[arg(long, value_name = "YYYY-MM-DD", value_parser = day)]
     to: Option<Date>,
-    /// How to print it.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
     #[command(flatten)]
@@ -63,16 +63,16 @@ struct Report {
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 enum Output {
-    /// For people.
+    /// Human-readable table.
     Table,
-    /// For spreadsheets.
+    /// CSV, for spreadsheets.
     Csv,
-    /// For scripts: one JSON object per row.
+    /// One JSON object per row, for scripts.
     Json,
 }
 
 fn day(text: &str) -> Result<Date, String> {
-    Date::parse(text, DATE).map_err(|_| "a day is written as 2026-11-25".to_owned())
+    Date::parse(text, DATE).map_err(|_| "expected a date such as 2026-11-25".to_owned())
 }
 
 pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {

@@ -14,53 +14,53 @@ const PAGE: &str = "1000";
 /// Where AWS's own policies are.
 const OF_AWS: &str = "arn:aws:iam::aws:policy/";
 
-/// Make users with access keys, so that nobody needs the root credentials.
+/// Manage users and access keys, to avoid sharing the root credentials.
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
     admin: Admin,
-    /// How to print the answer.
+    /// Output format.
     #[arg(long, global = true, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Create a user with an access key, whose secret is shown once.
+    /// Create a user with an access key. The secret key is shown only once.
     Create {
-        /// The user's name.
+        /// Name of the user.
         name: String,
-        /// A managed policy for the user: its ARN, or the name of one of AWS's, such as
+        /// Managed policy to attach: an ARN, or the name of an AWS-managed policy such as
         /// AdministratorAccess.
         #[arg(long)]
         policy: Vec<String>,
-        /// How long the access key is valid, such as 12h or 30d [default: until it is deleted].
-        #[arg(long, value_parser = lifetime)]
+        /// Lifetime of the access key, such as 12h or 30d [default: no expiry].
+        #[arg(long, value_name = "DURATION", value_parser = lifetime)]
         expires: Option<String>,
     },
-    /// Show all users with their access keys.
+    /// List all users and their access keys.
     List,
-    /// Make another access key for a user, whose secret is shown once.
+    /// Create another access key for a user. The secret key is shown only once.
     CreateKey {
-        /// The user's name.
+        /// Name of the user.
         name: String,
-        /// How long it is valid, such as 12h or 30d [default: until it is deleted].
-        #[arg(long, value_parser = lifetime)]
+        /// Lifetime of the access key, such as 12h or 30d [default: no expiry].
+        #[arg(long, value_name = "DURATION", value_parser = lifetime)]
         expires: Option<String>,
     },
-    /// Show the access keys of a user.
+    /// List a user's access keys.
     Keys {
-        /// The user's name.
+        /// Name of the user.
         name: String,
     },
-    /// Delete an access key of a user, or the user with all keys.
+    /// Delete a user and all of the user's access keys, or delete a single key.
     Delete {
-        /// The user's name.
+        /// Name of the user.
         name: String,
-        /// The access key's id.
-        #[arg(long)]
+        /// Delete only the access key with this ID.
+        #[arg(long, value_name = "ID")]
         key: Option<String>,
     },
 }
@@ -69,7 +69,7 @@ enum Command {
 fn lifetime(text: &str) -> Result<String, String> {
     match duration::seconds(text) {
         Some(seconds) if seconds >= 60 => Ok(seconds.to_string()),
-        _ => Err("a time of a minute or more is wanted, such as 12h or 30d".to_owned()),
+        _ => Err("expected a duration of at least one minute, such as 12h or 30d".to_owned()),
     }
 }
 
@@ -180,7 +180,7 @@ async fn all(
         parameters.extend(marker.as_deref().map(|marker| ("Marker", marker)));
         let page = remote.iam(action, &parameters).await?;
         let Some(found) = page[list].as_array() else {
-            bail!("{action} was answered without {list}")
+            bail!("the response to {action} does not contain {list}")
         };
         items.extend(found.iter().cloned());
         marker = page["Marker"].as_str().map(str::to_owned);

@@ -4,60 +4,89 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
+use super::headings::WEBSOCKET;
 use crate::node::Connections;
 
-/// What WebSocket connections may do; AWS's figures by default, where it has any.
+/// The limits of WebSocket connections. Where AWS has a limit, it is the default.
 #[derive(Args)]
 pub(super) struct WebSocket {
-    /// Maximum size of a frame from a WebSocket client, in KiB; a longer one closes its connection
-    /// with 1009.
-    #[arg(long, env = "TURNPIKE_WEBSOCKET_FRAME_KIB", default_value_t = 32, value_parser = clap::value_parser!(u32).range(1..=1 << 20))]
+    /// Maximum size of a frame from a client.
+    ///
+    /// A larger frame closes the connection with code 1009.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_FRAME_KIB", value_name = "KIB",
+        default_value_t = 32, value_parser = clap::value_parser!(u32).range(1..=1 << 20))]
     websocket_frame_kib: u32,
-    /// Maximum size of a message from a WebSocket client, and of an answer to one, in KiB.
-    #[arg(long, env = "TURNPIKE_WEBSOCKET_MESSAGE_KIB", default_value_t = 128, value_parser = clap::value_parser!(u32).range(1..=1 << 20))]
+    /// Maximum size of a message from a client, or of the response to it.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_MESSAGE_KIB",
+        value_name = "KIB", default_value_t = 128,
+        value_parser = clap::value_parser!(u32).range(1..=1 << 20))]
     websocket_message_kib: u32,
-    /// Seconds without a message in either direction after which a WebSocket connection is closed,
-    /// with 1001.
-    #[arg(long, env = "TURNPIKE_WEBSOCKET_IDLE_SECONDS", default_value_t = 600, value_parser = clap::value_parser!(u32).range(1..))]
+    /// Time after which an idle connection is closed.
+    ///
+    /// A connection is idle while no message is sent in either direction. The close code is 1001.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_IDLE_SECONDS",
+        value_name = "SECONDS", default_value_t = 600,
+        value_parser = clap::value_parser!(u32).range(1..))]
     websocket_idle_seconds: u32,
-    /// Whether a client's pings keep its connection open.
-    #[arg(long, env = "TURNPIKE_WEBSOCKET_PINGS_COUNT", default_value = "true", action = clap::ArgAction::Set)]
+    /// Whether a client's pings reset the idle timeout.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_PINGS_COUNT",
+        value_name = "BOOLEAN", default_value = "true", action = clap::ArgAction::Set)]
     websocket_pings_count: bool,
-    /// Seconds after which a WebSocket connection is closed in any case, with 1001.
-    #[arg(long, env = "TURNPIKE_WEBSOCKET_LIFETIME_SECONDS", default_value_t = 7200, value_parser = clap::value_parser!(u32).range(1..))]
+    /// Maximum lifetime of a connection.
+    ///
+    /// After this time, the connection is closed with code 1001 even if it is active.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_LIFETIME_SECONDS",
+        value_name = "SECONDS", default_value_t = 7200,
+        value_parser = clap::value_parser!(u32).range(1..))]
     websocket_lifetime_seconds: u32,
-    /// What happens to binary messages.
-    #[arg(long, env = "TURNPIKE_WEBSOCKET_BINARY", value_enum, default_value = "refuse")]
+    /// How to handle binary messages.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_BINARY", value_name = "MODE",
+        value_enum, default_value = "refuse")]
     websocket_binary: Binary,
-    /// Maximum size of the messages that wait for a WebSocket client that reads slowly, in KiB;
-    /// beyond it senders get an error.
-    #[arg(long, env = "TURNPIKE_WEBSOCKET_QUEUE_KIB", default_value_t = kib(Connections::QUEUE), value_parser = clap::value_parser!(u32).range(1..=1 << 20))]
+    /// Maximum size of the messages queued for a slow client.
+    ///
+    /// When the queue is full, senders get an error.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_QUEUE_KIB", value_name = "KIB",
+        default_value_t = kib(Connections::QUEUE),
+        value_parser = clap::value_parser!(u32).range(1..=1 << 20))]
     websocket_queue_kib: u32,
-    /// Maximum number of WebSocket connections of this node; further ones get 503.
-    #[arg(long, env = "TURNPIKE_WEBSOCKET_CONNECTIONS", default_value_t = Connections::CONNECTIONS)]
+    /// Maximum number of connections on the node.
+    ///
+    /// Additional connection requests get 503.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_CONNECTIONS", value_name = "N",
+        default_value_t = Connections::CONNECTIONS)]
     websocket_connections: usize,
-    /// Maximum number of WebSocket connections that wait for their $connect; further ones get 429.
-    #[arg(long, env = "TURNPIKE_WEBSOCKET_PENDING", default_value_t = Connections::PENDING)]
+    /// Maximum number of connections waiting for $connect to finish.
+    ///
+    /// Additional connection requests get 429.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_PENDING", value_name = "N",
+        default_value_t = Connections::PENDING)]
     websocket_pending: usize,
-    /// Maximum number of requests for WebSocket connections that this node takes per second;
-    /// further ones get 429. AWS allows an account 500; no limit by default.
-    #[arg(long, env = "TURNPIKE_WEBSOCKET_CONNECTS_PER_SECOND", value_parser = clap::value_parser!(u32).range(1..))]
+    /// Maximum number of new connections per second on the node.
+    ///
+    /// Additional connection requests get 429. By default, there is no limit. AWS allows 500 per
+    /// account.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_CONNECTS_PER_SECOND",
+        value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     websocket_connects_per_second: Option<u32>,
-    /// Maximum number of @connections calls that this node takes per second, half of them in one
-    /// burst; further ones get 429. AWS allows an account 10000; no limit by default.
-    #[arg(long, env = "TURNPIKE_WEBSOCKET_CALLS_PER_SECOND", value_parser = clap::value_parser!(u32).range(1..))]
+    /// Maximum number of @connections calls per second on the node.
+    ///
+    /// The burst size is half of this value. Additional calls get 429. By default, there is no
+    /// limit. AWS allows 10000 per account.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_CALLS_PER_SECOND",
+        value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     websocket_calls_per_second: Option<u32>,
 }
 
-/// What happens to binary messages.
+/// How binary messages are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Binary {
-    /// The connection is closed with 1003, as AWS does it.
+    /// Close the connection with code 1003, as AWS does.
     Refuse,
-    /// They are passed on as base64 (to functions with isBase64Encoded, to others with
-    /// $context.isBase64Encoded). An answer is sent as a binary message if it says that it is
-    /// bytes: a function's with isBase64Encoded, an HTTP_PROXY backend's with the type
-    /// application/octet-stream, others by CONVERT_TO_BINARY.
+    /// Forward the message as base64. Functions see isBase64Encoded, and other integrations see
+    /// $context.isBase64Encoded. A response is sent as a binary message if a function sets
+    /// isBase64Encoded, if an HTTP_PROXY backend returns application/octet-stream, or if another
+    /// integration uses CONVERT_TO_BINARY.
     Base64,
 }
 

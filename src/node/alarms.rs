@@ -83,7 +83,7 @@ impl Actions {
         Notification { alarm, message, .. }: &Notification,
     ) -> Result<(), String> {
         let place = Place::parse(&format!("arn:aws:apigateway:{region}:sns"))
-            .ok_or("the topic has no region")?;
+            .ok_or("the topic's ARN has no valid region")?;
         let subject = format!(
             "{}: \"{alarm}\" in {region}",
             message["NewStateValue"].as_str().unwrap_or_default()

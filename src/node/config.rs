@@ -172,7 +172,8 @@ impl Default for TelemetryConfig {
 pub enum Error {
     /// Everybody could change everything.
     #[error(
-        "TURNPIKE_ADMIN_AUTH=off needs a loopback --admin address, not {0}: without signatures whoever reaches it may change everything"
+        "TURNPIKE_ADMIN_AUTH=off requires a loopback --admin address, not {0}: without \
+         authentication, anyone who can reach that address has full control"
     )]
     OpenAdmin(SocketAddr),
     /// An account is twelve digits.
@@ -183,7 +184,8 @@ pub enum Error {
     Workers,
     /// No peer could send a PROXY header.
     #[error(
-        "--proxy-protocol requires --trusted-proxies: list the addresses of the load balancers that send the header"
+        "--proxy-protocol requires --trusted-proxies: list the addresses of the load balancers \
+         that send the header"
     )]
     NoTrustedProxies,
 }

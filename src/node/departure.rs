@@ -101,7 +101,7 @@ impl Departure {
         if stays {
             return Ok(Answer::json(200, json!({"node": cluster.id(), "state": "stays"})));
         }
-        Err(Error::conflict("the node leaves already"))
+        Err(Error::conflict("the node is already leaving the cluster"))
     }
 
     /// Waits until the node is to leave now.
@@ -122,7 +122,9 @@ impl Departure {
             Ok(true) => (Phase::Left, Ok(())),
             Ok(false) => (Phase::Last, Ok(())),
             Err(error) => (
-                Phase::Failed(format!("the node has ended, and is still a member: {error}")),
+                Phase::Failed(format!(
+                    "the node has shut down but is still a cluster member: {error}"
+                )),
                 Err(NodeError::StillMember(cluster.id(), error)),
             ),
         };

@@ -61,12 +61,10 @@ pub(super) async fn order(
     let State { phase, connections } =
         tell(cluster, service, node, order).await.map_err(|error| match error {
             SendError::UnknownNode(_) => Error::bad_request(error.to_string()),
-            _ => Error::unavailable(format!("node {node} does not answer: {error}")),
+            _ => Error::unavailable(format!("node {node} does not respond: {error}")),
         })?;
     if order != Order::Look && matches!(phase, Phase::Starting | Phase::Stopping) {
-        return Err(Error::conflict(format!(
-            "node {node} is only just starting, or is about to end"
-        )));
+        return Err(Error::conflict(format!("node {node} is still starting or is shutting down")));
     }
     Ok(Answer::json(200, json!({"node": node, "phase": phase, "connections": connections})))
 }

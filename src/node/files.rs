@@ -20,7 +20,7 @@ const RECOVERY: Duration = Duration::from_secs(60);
 pub(super) fn raise() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        tracing::warn!(%error, "the node can't have as many files open as it might");
+        tracing::warn!(%error, "failed to raise the open file limit");
     }
 }
 
@@ -63,7 +63,8 @@ impl Reserve {
             if refused.replace(now).is_none() {
                 tracing::warn!(
                     open = file,
-                    "the node has too many files open, and refuses new connections; raise its limit (ulimit -n)"
+                    "the node has too many files open and is rejecting new connections; raise its \
+                     limit (ulimit -n)"
                 );
             }
         } else if refused.is_some_and(|last| now.duration_since(last) >= RECOVERY) {

@@ -117,7 +117,7 @@ pub struct Node {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The cluster's part.
-    #[error("can't start the cluster's part of the node")]
+    #[error("can't start the cluster member")]
     Cluster(#[from] turnpike_cluster::StartError),
     /// A listener.
     #[error("can't listen on {address} ({what}); choose another with --{flag}")]
@@ -133,19 +133,22 @@ pub enum Error {
         source: std::io::Error,
     },
     /// The root credentials.
-    #[error("can't read or make the root credentials")]
+    #[error("can't read or create the root credentials")]
     Credentials(#[from] turnpike_catalog::Error),
     /// The root credentials were made with another cluster secret.
-    #[error("the root credentials in the catalog were sealed with another cluster secret")]
+    #[error(
+        "the root credentials were encrypted with a different cluster secret; start the node with \
+         the original secret"
+    )]
     Sealed,
     /// The operator's key.
     #[error(transparent)]
     Encryption(#[from] encryption::Error),
     /// The cluster has let the node go.
-    #[error("node {0} was removed from its cluster, and has ended")]
+    #[error("node {0} was removed from its cluster and has shut down")]
     Removed(u64),
     /// The node was to leave the cluster, and could not.
-    #[error("node {0} has ended, and is still a member of its cluster")]
+    #[error("node {0} has shut down but is still a member of its cluster")]
     StillMember(u64, #[source] turnpike_cluster::MembershipError),
     /// The metrics' recorder.
     #[error("can't set up the metrics")]
@@ -154,10 +157,10 @@ pub enum Error {
     #[error(transparent)]
     Functions(#[from] turnpike_functions::StartError),
     /// The listeners' certificates.
-    #[error("can't use the certificates for TLS")]
+    #[error("can't load the TLS certificates")]
     Certificates(#[from] tls::certificates::Error),
     /// Certificates of authorities, to check backends by.
-    #[error("can't set up TLS towards backends")]
+    #[error("can't set up TLS for backend connections")]
     Tls(#[from] rustls::Error),
 }
 
@@ -237,7 +240,7 @@ impl Node {
             () = self.cluster.removed() => Err(Error::Removed(self.cluster.id())),
             error = self.encryption.locked() => Err(error.into()),
         };
-        tracing::info!("stopping: requests that are under way are finished first");
+        tracing::info!("stopping: waiting for requests in flight to finish");
         self.service.end();
         let drains = self.websocket_drain + self.drain;
         let _reports = systemd::Reports::of_stop(self.connections.clone(), drains);

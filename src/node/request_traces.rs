@@ -81,10 +81,12 @@ pub(super) async fn find(cluster: &Cluster, explain: &Explain, id: &str) -> Resu
     }
     let silent = match silent.is_empty() {
         true => String::new(),
-        false => format!(" (nodes that did not answer: {})", silent.join(", ")),
+        false => format!(" (nodes that did not respond: {})", silent.join(", ")),
     };
     Err(Error::not_found(format!(
-        "No node has a trace of request {id}{silent}: traces are kept for methods whose data trace is on and for requests with a pass, the last hundred of each stage"
+        "No node has a trace of request {id}{silent}. A request is traced only if its method has \
+         data tracing enabled or it carries the header from `turnpike explain --allow`. Each node \
+         keeps its last 100 request traces per stage."
     )))
 }
 

@@ -124,7 +124,7 @@ impl Service {
             return false;
         }
         if *phase != to {
-            tracing::info!(phase = ?to, "the node was told to change its service");
+            tracing::info!(phase = ?to, "the node's service state changed");
             systemd::serves(self.inner.cluster.id(), to != Phase::Drained);
         }
         *phase = to;

@@ -13,7 +13,9 @@ impl Signals {
         match (signal(SignalKind::terminate()), signal(SignalKind::interrupt())) {
             (Ok(terminate), Ok(interrupt)) => Self(Some([terminate, interrupt])),
             _ => {
-                tracing::error!("signals can't be listened to; the node runs until it is killed");
+                tracing::error!(
+                    "failed to install signal handlers; the node will run until it is killed"
+                );
                 Self(None)
             }
         }

@@ -39,7 +39,8 @@ pub(super) async fn wait_until_served(
         .is_err()
     {
         tracing::warn!(
-            "stages are still being compiled after {COMPILE_TIMEOUT:?}; those that are ready are served"
+            "stages are still compiling after {COMPILE_TIMEOUT:?}; serving the stages that are \
+             ready"
         );
     }
 }

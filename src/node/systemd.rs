@@ -28,7 +28,7 @@ pub(super) fn ready(node: NodeId) {
 
 /// Whether the node serves, or is drained.
 pub(super) fn serves(node: NodeId, does: bool) {
-    let does = if does { "serves" } else { "is drained" };
+    let does = if does { "is in service" } else { "is drained" };
     tell(&[NotifyState::Status(&format!("node {node} {does}"))]);
 }
 
@@ -39,14 +39,14 @@ pub(super) struct Reports(JoinHandle<()>);
 impl Reports {
     /// The node starts.
     pub(super) fn of_start() -> Self {
-        Self::begin(MAX_START, || "starting: joining the cluster's other members".to_owned())
+        Self::begin(MAX_START, || "starting: connecting to the other cluster members".to_owned())
     }
 
     /// The node stops, and its drains take this time.
     pub(super) fn of_stop(connections: Registry, drains: Duration) -> Self {
         tell(&[NotifyState::Stopping]);
         Self::begin(drains + MARGIN, move || {
-            format!("stopping: {} WebSocket connections are left", connections.live_connections())
+            format!("stopping: {} WebSocket connections remaining", connections.live_connections())
         })
     }
 
@@ -73,6 +73,6 @@ impl Drop for Reports {
 
 fn tell(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(states) {
-        tracing::warn!(%error, "the service manager can't be told how the node is");
+        tracing::warn!(%error, "failed to send the node's status to the service manager");
     }
 }

@@ -22,21 +22,21 @@ const SUCCESS: &str = "200-399";
 /// The settings of a pool.
 #[derive(Args)]
 pub(super) struct Options {
-    /// Check targets with a GET of this path, which must return a status from 200 to 399 [default:
-    /// only open a connection].
+    /// Path for HTTP health checks, which must return a status from 200 to 399 [default: only open
+    /// a connection].
     #[arg(long, value_name = "PATH")]
     health_path: Option<String>,
-    /// The time between health checks, in seconds [default: 5].
+    /// Time between health checks [default: 5].
     #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u32).range(1..=300))]
     health_interval: Option<u32>,
     /// How a node selects a target [default: round-robin].
     #[arg(long, value_enum)]
     algorithm: Option<Algorithm>,
-    /// The seconds in which a new target's share of requests grows to its full size: 30 to 900, or 0
-    /// for none [default: 0].
+    /// Time over which a new target ramps up to its full share of requests: 30 to 900, or 0 to
+    /// disable [default: 0].
     #[arg(long, value_name = "SECONDS")]
     slow_start: Option<u32>,
-    /// The seconds for which a drained or removed target may finish its requests [default: 300].
+    /// Time that a drained or removed target has to finish its requests [default: 300].
     #[arg(long, value_name = "SECONDS")]
     drain_seconds: Option<u32>,
 }
@@ -125,7 +125,8 @@ fn protocol(name: &str, group: Option<&Value>, targets: &[Target]) -> anyhow::Re
     let protocol = current.or_else(|| targets.iter().find_map(|it| it.protocol)).unwrap_or("HTTP");
     match targets.iter().find(|target| target.protocol.is_some_and(|it| it != protocol)) {
         Some(other) => bail!(
-            "pool {name} uses {protocol}, but {other} does not; all targets of a pool must use the same protocol"
+            "pool {name} uses {protocol}, but {other} does not; all targets of a pool must use \
+             the same protocol"
         ),
         None => Ok(protocol),
     }
@@ -136,7 +137,8 @@ async fn unused_balancer(api: &Api, name: &str) -> anyhow::Result<Option<Value>>
     let Some(balancer) = api.named("LoadBalancers", name).await? else { return Ok(None) };
     ensure!(
         api.listeners(&balancer).await?.is_empty(),
-        "load balancer {name} already exists and does not forward to a pool of that name; choose another name"
+        "load balancer {name} already exists and does not forward to a pool of that name; choose \
+         another name"
     );
     Ok(Some(balancer))
 }

@@ -19,14 +19,14 @@ use target::Target;
 /// Maximum length of the name of a target group or a load balancer.
 const MAX_NAME: usize = 32;
 
-/// Manage pools of backends, which integrations reach by one URL.
+/// Manage backend pools, which balance requests across several targets.
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
     admin: Admin,
-    /// The output format.
+    /// Output format.
     #[arg(long, global = true, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
@@ -38,8 +38,8 @@ enum Command {
         /// The pool's name.
         #[arg(value_parser = pool_name)]
         name: String,
-        /// HOST:PORT, http://HOST:PORT or https://HOST:PORT. Certificates of targets are not
-        /// verified.
+        /// Targets to add, as HOST:PORT, http://HOST:PORT or https://HOST:PORT. Their certificates
+        /// are not verified.
         #[arg(required = true, value_name = "TARGET")]
         targets: Vec<Target>,
         #[command(flatten)]

@@ -30,9 +30,13 @@ pub(super) fn check(directory: &Path) -> Vec<Finding> {
 
 fn right(check: String, certificate: &Certificate, now: i64) -> Finding {
     let names = certificate.names.join(", ");
-    let message = format!("for {names}, until {}", date(certificate.expires));
+    let message = format!("valid for {names}, until {}", date(certificate.expires));
     if certificate.expires - now < SOON {
-        return Finding::warning(check, message, "renew it soon: the node reads it by itself then");
+        return Finding::warning(
+            check,
+            message,
+            "renew the certificate soon; the node reloads it automatically",
+        );
     }
     Finding::ok(check, message)
 }
@@ -40,5 +44,9 @@ fn right(check: String, certificate: &Certificate, now: i64) -> Finding {
 fn wrong(check: String, error: &Error) -> Finding {
     let cause = std::error::Error::source(error).map(|cause| format!(": {cause}"));
     let message = format!("{error}{}", cause.unwrap_or_default());
-    Finding::error(check, message, "mend it: with this the node does not start")
+    Finding::error(
+        check,
+        message,
+        "fix or remove the certificate; otherwise the node will not start",
+    )
 }

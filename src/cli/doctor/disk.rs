@@ -31,18 +31,21 @@ fn space(directory: &Path, reserve: u64) -> Finding {
     const CHECK: &str = "disk space";
     let free = match rustix::fs::statvfs(directory) {
         Ok(disk) => disk.f_bavail.saturating_mul(disk.f_frsize),
-        Err(error) => return Finding::error(CHECK, error.to_string(), "look at the disk"),
+        Err(error) => {
+            return Finding::error(
+                CHECK,
+                error.to_string(),
+                "check that the disk is mounted and accessible",
+            );
+        }
     };
     let reserved = output::size(reserve);
-    let message = format!(
-        "{} are free at {}, {reserved} are reserved",
-        output::size(free),
-        directory.display()
-    );
+    let message =
+        format!("{} free at {}, {reserved} reserved", output::size(free), directory.display());
     if free < reserve {
-        Finding::error(CHECK, message, "make room: until then changes are refused")
+        Finding::error(CHECK, message, "free up disk space; the node rejects changes until you do")
     } else if free < reserve.saturating_mul(2) {
-        Finding::warning(CHECK, message, "make room: soon changes will be refused")
+        Finding::warning(CHECK, message, "free up disk space, or the node will soon reject changes")
     } else {
         Finding::ok(CHECK, message)
     }
@@ -52,16 +55,16 @@ fn sync(directory: &Path) -> Finding {
     const CHECK: &str = "disk writes";
     let place = directory.display();
     match time_of_sync(directory) {
-        Ok(time) if time < SLOW => Finding::ok(CHECK, format!("{place} is synced in {time:.1?}")),
+        Ok(time) if time < SLOW => Finding::ok(CHECK, format!("syncing {place} took {time:.1?}")),
         Ok(time) => Finding::warning(
             CHECK,
-            format!("a sync of {place} took {time:.1?}, and every change waits for one"),
-            "use a disk of this machine that nobody else keeps busy",
+            format!("syncing {place} took {time:.1?}; every change waits for a sync"),
+            "use a local disk that is not shared with other heavy workloads",
         ),
         Err(error) => Finding::error(
             CHECK,
-            format!("{place} can't be written and synced: {error}"),
-            "let the node's user write there, on a disk that supports fsync",
+            format!("can't write and sync a file in {place}: {error}"),
+            "give the node's user write access, and use a disk that supports fsync",
         ),
     }
 }
@@ -79,20 +82,21 @@ fn level(data: &Path) -> Finding {
     const CHECK: &str = "release of the data";
     let place = data.display();
     match level_of_data(data) {
-        Ok(None) => Finding::ok(CHECK, format!("{place} holds no node yet")),
+        Ok(None) => Finding::ok(CHECK, format!("{place} contains no node data yet")),
         Ok(Some(level)) if level <= RELEASE_LEVEL => Finding::ok(
             CHECK,
-            format!("{place} is of level {level}, and this release has {RELEASE_LEVEL}"),
+            format!("{place} has release level {level}; this binary has level {RELEASE_LEVEL}"),
         ),
         Ok(Some(level)) => Finding::error(
             CHECK,
-            format!("{place} is of level {level}, and this release has {RELEASE_LEVEL}"),
-            format!("start it with a release of level {level} or later"),
+            format!("{place} has release level {level}; this binary has level {RELEASE_LEVEL}"),
+            format!("start the node with a release of level {level} or later"),
         ),
         Err(error) => Finding::error(
             CHECK,
             format!("{place} can't be read: {error}"),
-            "let the node's user read it; if it is damaged, see `turnpike cluster repair`",
+            "give the node's user read access; if the data is damaged, see `turnpike cluster \
+             repair`",
         ),
     }
 }

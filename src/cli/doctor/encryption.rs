@@ -11,11 +11,12 @@ pub(super) async fn check(config: &Config) -> Option<Finding> {
     Some(match source.read().await {
         Ok(keys) => Finding::ok(
             CHECK,
-            format!("it can be read; `turnpike cluster status` calls it {}", keys.id()),
+            format!("the key is readable; its ID in `turnpike cluster status` is {}", keys.id()),
         ),
         Err(error) => {
             let error = anyhow::Error::from(error);
-            let advice = "without it the node does not start: give it the key of the other nodes";
+            let advice =
+                "configure the same key as on the other nodes; otherwise the node will not start";
             Finding::error(CHECK, format!("{error:#}"), advice)
         }
     })

@@ -30,7 +30,7 @@ pub(super) fn check(
     findings.extend(settings.map(|file| {
         let (check, place) = ("settings file", file.path.display());
         if file.shows_secrets {
-            let message = format!("{place} has secrets, and everybody on this machine can read it");
+            let message = format!("{place} contains secrets and is world-readable");
             Finding::warning(check, message, format!("chmod o-r {place}"))
         } else {
             Finding::ok(check, place.to_string())
@@ -48,14 +48,14 @@ pub(super) fn private(name: String, path: &Path) -> Finding {
         Err(error) => Finding::error(
             name,
             format!("{place} can't be read: {error}"),
-            "let the node's user read it",
+            "give the node's user read access",
         ),
         Ok(mode) if mode & READABLE_BY_ALL != 0 => Finding::warning(
             name,
-            format!("everybody on this machine can read {place}"),
+            format!("{place} is world-readable"),
             format!("chmod o-r {place}"),
         ),
-        Ok(_) => Finding::ok(name, format!("{place} is readable, and private")),
+        Ok(_) => Finding::ok(name, format!("{place} is readable and private")),
     }
 }
 
@@ -67,14 +67,14 @@ fn authorities() -> Finding {
     match found.errors.first() {
         _ if count == 0 => Finding::warning(
             CHECK,
-            "this machine has none, so no https backend will be trusted",
-            "install the package ca-certificates, or name a file in SSL_CERT_FILE",
+            "this host has no CA certificates, so no HTTPS backend will be trusted",
+            "install the ca-certificates package, or set SSL_CERT_FILE",
         ),
         Some(error) => Finding::warning(
             CHECK,
-            format!("{count} were read, and some can't be: {error}"),
-            "let the node's user read them",
+            format!("loaded {count} CA certificates, but others failed to load: {error}"),
+            "give the node's user read access",
         ),
-        None => Finding::ok(CHECK, format!("{count} were read")),
+        None => Finding::ok(CHECK, format!("loaded {count} CA certificates")),
     }
 }

@@ -21,17 +21,17 @@ use super::settings_file::SettingsFile;
 use super::{block_on, serve};
 use crate::node::Config;
 
-/// Check what commonly is wrong with a node's settings and its machine, before it starts or while
-/// it runs.
+/// Check a node's configuration and host for common problems.
 ///
-/// Each line says what was checked, how it is, and what to do. The exit status is 1 if there is an
-/// error.
+/// Run this command with the same settings as `turnpike serve`, before the node starts or while it
+/// is running. Each line shows a check, its result and a suggested fix. The exit status is 1 if any
+/// check reports an error.
 #[derive(Args)]
 #[group(skip)]
 pub(super) struct Arguments {
     #[command(flatten)]
     serve: Box<serve::Arguments>,
-    /// How to print what was found.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
@@ -101,7 +101,7 @@ fn find(arguments: serve::Arguments, file: Option<&SettingsFile>) -> anyhow::Res
     let config = match serve::config(arguments, &secrets) {
         Ok(config) => config,
         Err(error) => {
-            let advice = "mend this first; the rest is checked then";
+            let advice = "fix this error, then run `turnpike doctor` again for the other checks";
             findings.insert(0, Finding::error("settings", format!("{error:#}"), advice));
             return Ok(findings);
         }
@@ -130,9 +130,10 @@ fn settings(config: &Config) -> Finding {
     if is_new && matches!(config.start, Start::Join(_)) && !has_secret && !has_kept_one {
         return Finding::error(
             "settings",
-            "the node is to join a cluster, and has neither its secret nor a join token",
-            "set TURNPIKE_CLUSTER_SECRET, or TURNPIKE_JOIN_TOKEN to what `turnpike cluster token` prints",
+            "--join is set, but the node has neither the cluster secret nor a join token",
+            "set TURNPIKE_CLUSTER_SECRET, or set TURNPIKE_JOIN_TOKEN to the output of `turnpike \
+             cluster token`",
         );
     }
-    Finding::ok("settings", "they fit together; `turnpike config print` shows them")
+    Finding::ok("settings", "the settings are valid; `turnpike config print` shows them")
 }

@@ -17,8 +17,12 @@ pub(super) async fn check(config: &Config) -> Vec<Finding> {
     if let Some(address) = &config.advertise {
         let check = "--advertise";
         findings.push(match resolve(address).await {
-            Ok(found) => Finding::ok(check, format!("{address} is {found}")),
-            Err(error) => Finding::error(check, error, "name this node as the others reach it"),
+            Ok(found) => Finding::ok(check, format!("{address} resolves to {found}")),
+            Err(error) => Finding::error(
+                check,
+                error,
+                "set --advertise to an address that other nodes can reach",
+            ),
         });
     }
     if let Start::Join(addresses) = &config.start {
@@ -32,11 +36,11 @@ pub(super) async fn check(config: &Config) -> Vec<Finding> {
 /// Whether a name has addresses; the first of them.
 async fn resolve(address: &str) -> Result<String, String> {
     match timeout(TIMEOUT, lookup_host(address)).await {
-        Err(_) => Err(format!("no name server told the address of {address} in time")),
-        Ok(Err(error)) => Err(format!("{address} leads nowhere: {error}")),
+        Err(_) => Err(format!("the DNS lookup of {address} timed out")),
+        Ok(Err(error)) => Err(format!("can't resolve {address}: {error}")),
         Ok(Ok(mut found)) => match found.next() {
             Some(found) => Ok(found.to_string()),
-            None => Err(format!("{address} has no address")),
+            None => Err(format!("{address} does not resolve to any IP address")),
         },
     }
 }
@@ -44,12 +48,16 @@ async fn resolve(address: &str) -> Result<String, String> {
 async fn member(address: &str) -> Finding {
     let check = "--join";
     if let Err(error) = resolve(address).await {
-        return Finding::error(check, error, "name a member as HOST:PORT, with its --cluster port");
+        return Finding::error(
+            check,
+            error,
+            "specify a member as HOST:PORT, using its --cluster port",
+        );
     }
-    let advice = "start that node, or let this machine through to it";
+    let advice = "start that node, or allow this host through the firewall";
     match timeout(TIMEOUT, TcpStream::connect(address)).await {
-        Ok(Ok(_)) => Finding::ok(check, format!("{address} can be reached")),
+        Ok(Ok(_)) => Finding::ok(check, format!("{address} is reachable")),
         Ok(Err(error)) => Finding::warning(check, format!("{address}: {error}"), advice),
-        Err(_) => Finding::warning(check, format!("{address} does not answer"), advice),
+        Err(_) => Finding::warning(check, format!("{address} does not respond"), advice),
     }
 }

@@ -20,7 +20,7 @@ const TOO_LATE: u64 = 300_000;
 
 pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
     if !is_running {
-        let message = "not compared: the node does not run, and only members know each other";
+        let message = "not compared: the node must be running to query the other members";
         return vec![Finding::ok("clock", message)];
     }
     match ask(config).await {
@@ -31,7 +31,8 @@ pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
             findings
         }
         Err(error) => {
-            let advice = "give the root credentials (TURNPIKE_ROOT_…) and the node's own --admin";
+            let advice =
+                "set the root credentials (TURNPIKE_ROOT_…) and the node's --admin address";
             vec![Finding::warning("members", format!("{error:#}"), advice)]
         }
     }
@@ -80,17 +81,19 @@ fn members(status: &Value) -> Vec<Finding> {
             match member["level"].as_u64().unwrap_or(1) {
                 _ if member["live"] != true => Finding::warning(
                     check,
-                    format!("it does not answer at {address}"),
-                    "start it, or remove it with `turnpike cluster remove`",
+                    format!("the node does not respond at {address}"),
+                    "start the node, or remove it with `turnpike cluster remove`",
                 ),
                 level if level == u64::from(RELEASE_LEVEL) => {
                     let time = cluster_status::round_trip(member);
                     let time = time.map(|time| format!("; round trip {time}")).unwrap_or_default();
-                    Finding::ok(check, format!("it answers at {address}, with level {level}{time}"))
+                    Finding::ok(check, format!("responds at {address}, with level {level}{time}"))
                 }
                 level => Finding::warning(
                     check,
-                    format!("its release has level {level}, and this one {RELEASE_LEVEL}"),
+                    format!(
+                        "the node has release level {level}; this binary has level {RELEASE_LEVEL}"
+                    ),
                     "finish the upgrade",
                 ),
             }
@@ -103,8 +106,9 @@ fn clock(told: &Value) -> Option<Finding> {
     let ahead = told["aheadMilliseconds"].as_i64()?;
     let (check, apart) = ("clock", ahead.unsigned_abs());
     let way = if ahead < 0 { "behind" } else { "ahead of" };
-    let message = format!("that of node {} is {apart} ms {way} this one", told["node"]);
-    let advice = "keep the machines' clocks right, by chrony or systemd-timesyncd";
+    let message =
+        format!("the clock of node {} is {apart} ms {way} this node's clock", told["node"]);
+    let advice = "synchronize the hosts' clocks with chrony or systemd-timesyncd";
     Some(match apart {
         TOO_LATE.. => Finding::error(check, message, advice),
         LATE.. => Finding::warning(check, message, advice),

@@ -32,30 +32,32 @@ pub(super) fn check(config: &Config, is_running: bool) -> Vec<Finding> {
 
 fn port(flag: &str, address: SocketAddr, is_running: bool) -> Finding {
     let check = format!("port of --{flag}");
-    let other = format!("end it, or choose another address with --{flag}");
+    let other = format!("stop that process, or choose another address with --{flag}");
     match TcpListener::bind(address) {
         Ok(_) => Finding::ok(check, format!("{address} is free")),
         Err(error) if error.kind() == ErrorKind::AddrInUse => match holder(address.port()) {
             Some((process, name)) if is_running && name == "turnpike" => {
-                Finding::ok(check, format!("the node has {address}: process {process}"))
+                Finding::ok(check, format!("{address} is in use by this node (process {process})"))
             }
-            Some((process, name)) => {
-                Finding::error(check, format!("{name} has {address}: process {process}"), other)
-            }
+            Some((process, name)) => Finding::error(
+                check,
+                format!("{address} is in use by {name} (process {process})"),
+                other,
+            ),
             None if is_running => {
-                Finding::ok(check, format!("{address} is taken, and a node runs"))
+                Finding::ok(check, format!("{address} is in use, presumably by the running node"))
             }
-            None => Finding::error(check, format!("another process has {address}"), other),
+            None => Finding::error(check, format!("{address} is in use by another process"), other),
         },
         Err(error) if error.kind() == ErrorKind::PermissionDenied => Finding::error(
             check,
-            format!("{address} is not allowed: {error}"),
-            "choose a port from 1024 on, or give the node CAP_NET_BIND_SERVICE",
+            format!("not permitted to listen on {address}: {error}"),
+            "choose a port of 1024 or higher, or give the node CAP_NET_BIND_SERVICE",
         ),
         Err(error) => Finding::error(
             check,
             format!("can't listen on {address}: {error}"),
-            format!("name an address of this machine with --{flag}"),
+            format!("set --{flag} to an address of this host"),
         ),
     }
 }
@@ -94,10 +96,11 @@ pub(super) fn open_files(config: &Config) -> Finding {
         Some(maximum) if maximum < wanted => Finding::warning(
             CHECK,
             format!(
-                "the limit is {maximum}, and --websocket-connections {} needs {wanted}",
+                "the limit is {maximum}, but --websocket-connections {} needs {wanted}",
                 config.connections.connections
             ),
-            "raise it (LimitNOFILE= of the unit, `ulimit -Hn` of the shell), or allow fewer connections",
+            "raise the limit (LimitNOFILE= in the systemd unit, or `ulimit -Hn` in the shell), or \
+             allow fewer connections",
         ),
         Some(maximum) => Finding::ok(CHECK, format!("the limit is {maximum}")),
         None => Finding::ok(CHECK, "there is no limit"),

@@ -40,7 +40,7 @@ impl Registrar {
         let credentials = serde_json::to_vec(&credentials).map_err(Failure::of)?;
         let sealed = self.catalog.seal(&credentials);
         self.catalog.commit(Edit::new().put(&keys::acme_account(&directory), &sealed)).await?;
-        tracing::info!(directory, "the cluster has an account at the certificate authority");
+        tracing::info!(directory, "registered an account with the certificate authority");
         Ok(account)
     }
 

@@ -47,7 +47,7 @@ impl HttpClient for Http {
             let kind = answer.headers().get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
             // Problems are told in JSON. What else there is comes from a proxy.
             if !answer.status().is_success() && !kind.is_some_and(|kind| kind.contains("json")) {
-                return Err(Error::Other(format!("{url} answered {}", answer.status()).into()));
+                return Err(Error::Other(format!("{url} returned {}", answer.status()).into()));
             }
             Ok(BytesResponse::from(answer.map(|body| Limited::new(body, MAX_ANSWER))))
         })

@@ -43,7 +43,7 @@ impl Issuer {
                 && let Err(error) = self.round().await
             {
                 // As while a backup is restored, or without a majority.
-                tracing::debug!(%error, "certificates are ordered later");
+                tracing::debug!(%error, "postponed certificate orders");
             }
             tokio::time::sleep(INTERVAL).await;
         }
@@ -97,19 +97,21 @@ impl Issuer {
         request.due = self.clock.seconds() + schedule::pause(request.attempts);
         let key = keys::certificate_request(&request.id);
         if let Err(error) = self.catalog.commit(Edit::new().update(&key, &found, &request)).await {
-            tracing::debug!(names, %error, "a certificate is ordered later");
+            tracing::debug!(names, %error, "postponed a certificate order");
             return;
         }
         let ordered = tokio::time::timeout(TIMEOUT, Box::pin(self.obtain(&request))).await;
         let ordered = ordered.unwrap_or_else(|_| {
-            Err(Failure::told(format!("the authority has not finished within {TIMEOUT:?}")))
+            Err(Failure::told(format!(
+                "the certificate authority did not complete the order within {TIMEOUT:?}"
+            )))
         });
         let stored = match ordered {
             Ok(issued) => self.store(&request, &issued).await,
             Err(failure) => self.note(&request, failure).await,
         };
         if let Err(error) = stored {
-            tracing::error!(names, %error, "what became of an order can't be stored");
+            tracing::error!(names, %error, "failed to store the result of a certificate order");
         }
     }
 

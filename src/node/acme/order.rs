@@ -51,7 +51,9 @@ pub(super) async fn obtain(
     order.finalize_csr(&signing_request).await?;
     let pem = order.poll_certificate(&POLLING).await?;
     read(&pem, key).ok_or_else(|| {
-        Failure::told("the authority has sent something else than a certificate for the key")
+        Failure::told(
+            "the certificate authority did not return a valid certificate for the requested key",
+        )
     })
 }
 
@@ -116,7 +118,7 @@ async fn validate(order: &mut Order, attempt: u32) -> Result<(), Failure> {
     match order.poll_ready(&POLLING).await {
         Ok(OrderStatus::Ready) => Ok(()),
         Ok(_) => Err(refusal(order).await?.unwrap_or_else(|| {
-            Failure::told("the authority has given the order up, and does not say why")
+            Failure::told("the certificate authority rejected the order without giving a reason")
         })),
         Err(error) => Err(refusal(order).await?.unwrap_or_else(|| error.into())),
     }

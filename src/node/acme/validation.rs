@@ -39,7 +39,7 @@ pub(in crate::node) fn is_validation(hello: &ClientHello<'_>) -> bool {
 /// The settings for a handshake that validates a host, if that is under way.
 pub(in crate::node) fn settings(catalog: &Catalog, host: &str) -> Option<Arc<ServerConfig>> {
     let made = proof(&challenge(catalog, host)?);
-    let made = made.inspect_err(|error| tracing::error!(host, %error, "a validation fails here"));
+    let made = made.inspect_err(|error| tracing::error!(host, %error, "TLS-ALPN-01 setup failed"));
     made.ok().map(Arc::new)
 }
 

@@ -96,7 +96,10 @@ impl Context {
 
     /// The error for a call that no route serves.
     pub(super) fn unknown(&self) -> Error {
-        Error::unknown_operation(format!("There is no {} {}", self.call.method, self.call.path))
+        Error::unknown_operation(format!(
+            "Unknown operation: {} {}",
+            self.call.method, self.call.path
+        ))
     }
 
     /// Checks the signature and the permission again. A feed does so before each update.

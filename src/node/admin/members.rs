@@ -83,7 +83,7 @@ async fn record_first(shared: &Shared) {
 }
 
 fn node(context: &Context) -> Result<NodeId, Error> {
-    context.name("id").parse().map_err(|_| Error::bad_request("a node id is a number"))
+    context.name("id").parse().map_err(|_| Error::bad_request("the node ID must be a number"))
 }
 
 fn rejected(error: impl ToString) -> Error {

@@ -102,7 +102,7 @@ pub(super) async fn answer(
     // Anybody can have a name of their own lead to this machine.
     if is_open && name != "localhost" && !address.is_ok_and(|it| it.is_loopback()) {
         return HttpResponse::Forbidden()
-            .body("Without authentication, the console is only at localhost.\n");
+            .body("Authentication is off, so the console is only available at localhost.\n");
     }
     let site = Site {
         authority: authority.to_string(),

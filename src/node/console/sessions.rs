@@ -58,8 +58,12 @@ impl Browser {
             verify_slices_are_equal(it.secret_access_key().as_bytes(), secret.as_bytes()).is_ok()
         };
         let caller = self.shared.control.iam.caller(id, token).ok().filter(has_secret);
-        let wrong =
-            || Failure::new(403, "The access key or its secret is wrong, or not valid any more.");
+        let wrong = || {
+            Failure::new(
+                403,
+                "The access key ID or secret access key is incorrect or no longer valid.",
+            )
+        };
         Ok(self.login(&caller.ok_or_else(wrong)?, token))
     }
 

@@ -85,8 +85,8 @@ impl Holder {
         }
         match self.catalog.operator_keys() {
             Some(keys) if has(&keys) => None,
-            Some(keys) => Some(format!("it has the encryption key {}", keys.id())),
-            None => Some("it is given no encryption key".to_owned()),
+            Some(keys) => Some(format!("has a different encryption key, {}", keys.id())),
+            None => Some("no encryption key is configured".to_owned()),
         }
     }
 
@@ -102,12 +102,12 @@ impl Holder {
                 match self.cluster.send(node, asked, if reads { READING } else { ANSWER }).await {
                     Ok(why) => why,
                     Err(SendError::Failed(_)) => {
-                        Some("it is only just starting, or of an earlier release".to_owned())
+                        Some("still starting, or running an earlier release".to_owned())
                     }
                     Err(error) => Some(error.to_string()),
                 }
             } else {
-                Some("it does not answer".to_owned())
+                Some("no response".to_owned())
             };
             Some(Lacking { node, live, why: why? })
         });

@@ -35,12 +35,15 @@ pub enum Error {
     Source(#[from] SourceError),
     /// The node has no key.
     #[error(
-        "this cluster's secrets are encrypted with the operator's key {0}, and this node is given none: set encryption-key-file, or what the other nodes have in its place"
+        "this cluster's secrets are encrypted with the encryption key {0}, but this node has no \
+         key: set encryption-key-file, or provide the key in the same way as on the other nodes"
     )]
     Missing(String),
     /// The node has another key.
     #[error(
-        "this cluster's secrets are encrypted with the operator's key {wanted}, and this node has {given}: if the key is being changed, run `turnpike cluster rekey` at a node that runs, or give this one the former key as well, in a line below the new one"
+        "this cluster's secrets are encrypted with the encryption key {wanted}, but this node has \
+         {given}: if you are rotating the key, run `turnpike cluster rekey` against a running \
+         node, or add the old key on the line below the new one"
     )]
     Other {
         /// The key that is needed.
@@ -49,7 +52,7 @@ pub enum Error {
         given: String,
     },
     /// The catalog.
-    #[error("can't read how the cluster's secrets are encrypted")]
+    #[error("can't read the cluster's encryption state")]
     Catalog(#[from] turnpike_catalog::Error),
 }
 
@@ -75,15 +78,15 @@ impl Encryption {
         for key in catalog.missing_operator_keys()? {
             tracing::warn!(
                 key,
-                "some secrets came with a backup and need an encryption key that this node does not have: \
-                 add it in a line below the node's own, and run `turnpike cluster rekey`"
+                "some secrets restored from a backup need an encryption key that this node lacks: \
+                 add that key on the line below the node's key, then run `turnpike cluster rekey`"
             );
         }
         // The secrets of a new cluster are never encrypted with anything else.
         if cluster.member_ids() == [cluster.id()] {
             // As with a disk that is nearly full. It is tried again while the node serves.
             if let Err(error) = renewal::begin(&holder, &mut String::new()).await {
-                tracing::error!(error = chain(&error), "the encryption key is not used yet");
+                tracing::error!(error = chain(&error), "failed to start using the encryption key");
             }
         }
         Ok(Self { holder, counted: Arc::default() })
@@ -152,7 +155,8 @@ impl Encryption {
         let read = holder.read().await.map_err(|error| Refusal::conflict(chain(&error)))?;
         let Some(keys) = read else {
             return Err(Refusal::conflict(
-                "This node is given no encryption key: set encryption-key-file on all nodes, and restart them one after the other.",
+                "This node has no encryption key. Set encryption-key-file on all nodes, then \
+                 restart them one at a time.",
             ));
         };
         let lacking = holder.lacking(keys.id(), true).await;
@@ -166,12 +170,17 @@ impl Encryption {
         }
         if let Protection::Locked(wanted) = holder.catalog.protection()? {
             return Err(Refusal::conflict(format!(
-                "Nothing was changed: the cluster's secrets need the encryption key {wanted}, which this node does not have. Add it in a line below the new one, and run this again."
+                "Nothing was changed: the cluster's secrets need the encryption key {wanted}, \
+                 which this node does not have. Add that key on the line below the new one, then \
+                 run the command again."
             )));
         }
         let changed = holder.catalog.wrap_data_keys().await?;
         if changed > 0 {
-            tracing::info!(key = keys.id(), "the cluster's secrets need this encryption key now");
+            tracing::info!(
+                key = keys.id(),
+                "the cluster's secrets are now protected by this encryption key"
+            );
         }
         let absent: Vec<_> = absent.iter().map(|one| one.node).collect();
         Ok(Answer::json(200, json!({"key": keys.id(), "changed": changed > 0, "absent": absent})))
@@ -195,7 +204,8 @@ async fn unlock(holder: &Holder) -> Result<(), Error> {
         is_fresh = holder.catalog.fresh().await.is_ok();
         if !is_fresh {
             tracing::warn!(
-                "this node does not know yet whether it has the encryption key: waiting for the other nodes"
+                "waiting for the other nodes to confirm that this node has the correct encryption \
+                 key"
             );
         }
     }

@@ -40,7 +40,7 @@ pub(super) async fn run(holder: Holder) {
         let is_done = leads
             && round(&holder, &mut waiting, &mut is_busy).await.unwrap_or_else(|error| {
                 // As while a backup is restored, or without a majority.
-                tracing::debug!(%error, "secrets are encrypted again later");
+                tracing::debug!(%error, "postponed the re-encryption of secrets");
                 false
             });
         tokio::time::sleep(if is_done { IDLE } else { BUSY }).await;
@@ -61,11 +61,11 @@ async fn round(holder: &Holder, waiting: &mut String, is_busy: &mut bool) -> Res
     let Left { left, unreadable } = count(holder).await?;
     metrics::gauge_of(metrics::OUTDATED_SECRETS).set(left as f64);
     if left > 0 {
-        tracing::info!(left, "encrypting secrets again, with the operator's key");
+        tracing::info!(left, "re-encrypting secrets with the encryption key");
         *is_busy = true;
         renew(holder).await?;
     } else if std::mem::take(is_busy) {
-        tracing::info!(unreadable, "all secrets are encrypted with the operator's key");
+        tracing::info!(unreadable, "all secrets are encrypted with the encryption key");
     }
     Ok(left == 0)
 }
@@ -77,7 +77,11 @@ pub(super) async fn begin(holder: &Holder, waiting: &mut String) -> Result<(), E
     if !lacking.is_empty() {
         if *waiting != lacking {
             let key = keys.id();
-            tracing::info!(key, lacking, "the encryption key is used when all nodes have it");
+            tracing::info!(
+                key,
+                lacking,
+                "waiting for all nodes to have the encryption key before using it"
+            );
             *waiting = lacking;
         }
         return Ok(());

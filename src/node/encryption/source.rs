@@ -42,9 +42,10 @@ impl FromStr for KeyCommand {
 
     /// Splits words as a shell does, and expands nothing.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let words = shlex::split(text).ok_or("a quote or a backslash has no end")?;
+        let words = shlex::split(text)
+            .ok_or("the command has an unclosed quote or a trailing backslash")?;
         let mut words = words.into_iter();
-        let program = words.next().ok_or("there is no command in it")?;
+        let program = words.next().ok_or("the command is empty")?;
         Ok(Self { program, arguments: words.collect() })
     }
 }
@@ -62,7 +63,7 @@ pub enum SourceError {
         source: std::io::Error,
     },
     /// The command could not be started, or its output not be read.
-    #[error("can't run {program} for the encryption key")]
+    #[error("can't run the encryption key command {program}")]
     Run {
         /// The program.
         program: String,
@@ -71,7 +72,7 @@ pub enum SourceError {
         source: std::io::Error,
     },
     /// The command failed.
-    #[error("{program}, which is to print the encryption key, ended with {status}")]
+    #[error("the encryption key command {program} failed with {status}")]
     Failed {
         /// The program.
         program: String,
@@ -79,16 +80,16 @@ pub enum SourceError {
         status: std::process::ExitStatus,
     },
     /// The command took too long.
-    #[error("{0}, which is to print the encryption key, did not end within {COMMAND:?}")]
+    #[error("the encryption key command {0} did not finish within {COMMAND:?}")]
     Slow(String),
     /// There is more than keys.
-    #[error("{0} has more than {MAX_SIZE} bytes: it is no encryption key")]
+    #[error("the encryption key from {0} is larger than the limit of {MAX_SIZE} bytes")]
     TooLong(String),
     /// It is not a text.
-    #[error("can't use the encryption key of {0}")]
+    #[error("invalid encryption key from {0}")]
     Text(String, #[source] NotText),
     /// It is not a key.
-    #[error("can't use the encryption key of {0}")]
+    #[error("invalid encryption key from {0}")]
     Key(String, #[source] OperatorKeyError),
 }
 
@@ -167,8 +168,8 @@ mod tests {
         for (text, expected) in [
             ("vault kv get 'secret/turn pike'", Ok(&["kv", "get", "secret/turn pike"][..])),
             ("echo $HOME *", Ok(&["$HOME", "*"])),
-            ("", Err("there is no command in it")),
-            ("echo 'x", Err("a quote or a backslash has no end")),
+            ("", Err("the command is empty")),
+            ("echo 'x", Err("the command has an unclosed quote or a trailing backslash")),
         ] {
             let arguments = text.parse::<KeyCommand>().map(|command| command.arguments);
             let expected = expected.map(|words| words.iter().map(ToString::to_string).collect());
@@ -185,8 +186,8 @@ mod tests {
             (KEY, "cat FILE", Ok(())),
             (&KEY[..9], "cat FILE", Err("line 1: an encryption key must have at least 32")),
             ("", "cat FILE", Err("there is no encryption key in it")),
-            (&KEY.repeat(9999), "cat FILE", Err("it is no encryption key")),
-            (KEY, "cat FILE FILE.missing", Err("ended with exit status: 1")),
+            (&KEY.repeat(9999), "cat FILE", Err("is larger than the limit")),
+            (KEY, "cat FILE FILE.missing", Err("failed with exit status: 1")),
             (KEY, "FILE.missing", Err("No such file")),
         ] {
             std::fs::write(&file, content).expect("written");

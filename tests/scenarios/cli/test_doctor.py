@@ -23,7 +23,7 @@ def test_a_machine_that_is_right_has_no_errors(tmp_path, flags):
     assert {state for state, _, _ in found.values()} <= {"ok", "warning"}
     for check in ["settings", "disk space", "release of the data", "port of --admin", "open files"]:
         assert found[check][0] == "ok", found[check]
-    assert found["disk writes"][1].startswith(str(tmp_path)) or found["disk writes"][2]
+    assert str(tmp_path) in found["disk writes"][1] or found["disk writes"][2]
     assert not (tmp_path / "data").exists()
     table = turnpike("doctor", *flags)
     assert table.stdout.startswith("CHECK") and table.returncode == 0
@@ -45,17 +45,20 @@ def test_what_is_wrong_comes_with_what_to_do(tmp_path, flags):
             CLUSTER_SECRET_FILE=secret,
         )
     state, message, advice = found["port of --metrics"]
-    assert (state, advice) == ("error", "end it, or choose another address with --metrics")
-    assert f"has {address}: process " in message
+    assert (state, advice) == (
+        "error",
+        "stop that process, or choose another address with --metrics",
+    )
+    assert f"{address} is in use by " in message
     assert found["cluster-secret"] == (
         "warning",
-        f"everybody on this machine can read {secret}",
+        f"{secret} is world-readable",
         f"chmod o-r {secret}",
     )
     for check, advice in [
-        ("disk space", "make room"),
-        ("release of the data", "start it with a release of level 99 or later"),
-        ("--advertise", "name this node"),
+        ("disk space", "free up disk space"),
+        ("release of the data", "start the node with a release of level 99 or later"),
+        ("--advertise", "set --advertise"),
     ]:
         assert found[check][0] == "error" and found[check][2].startswith(advice), found[check]
 
@@ -72,10 +75,10 @@ def test_the_encryption_key_is_read_as_the_node_does(tmp_path, flags, content, s
 def test_settings_that_do_not_fit_are_told_first(tmp_path):
     data = ["--data", tmp_path / "data"]
     state, message, _ = examine(*data, status=1)["settings"]
-    assert state == "error" and "holds no node yet" in message
+    assert state == "error" and "contains no node data yet" in message
     port = free_port()
     found = examine(*data, "--join", f"127.0.0.1:{port}", status=1)
-    assert "neither its secret nor a join token" in found["settings"][1]
+    assert "neither the cluster secret nor a join token" in found["settings"][1]
     assert found["--join"][0] == "warning"
 
 
@@ -88,11 +91,11 @@ def test_beside_a_node_its_ports_are_its_own_and_members_are_compared(tmp_path):
             ROOT_ACCESS_KEY_ID=KEY,
             ROOT_SECRET_ACCESS_KEY=SECRET,
         )
-        expected = f"the node has {first.address('admin')}: process {first.process.pid}"
+        expected = f"{first.address('admin')} is in use by this node (process {first.process.pid})"
         assert found["port of --admin"] == ("ok", expected, "")
         assert found["node 1"][0] == found["node 2"][0] == "ok"
         state, message, _ = found["clock"]
-        assert state == "ok" and message.startswith("that of node ")
+        assert state == "ok" and message.startswith("the clock of node ")
         # Without the root credentials the members are not asked for in vain.
         assert "TURNPIKE_ROOT_" in examine("--data", first.data, *addresses)["members"][2]
 
@@ -104,10 +107,10 @@ def test_certificates_are_checked_before_a_node_starts(tmp_path, flags):
     (directory / "a.key").chmod(0o600)
     flags += ["--tls-gateway", f"127.0.0.1:{free_port()}", "--tls-certificates", directory]
     state, message, _ = examine(*flags)["certificate a"]
-    assert state == "warning" and message.startswith("for a.example, *.a.example, until 20")
+    assert state == "warning" and message.startswith("valid for a.example, *.a.example, until 20")
     (directory / "a.key").unlink()
     assert examine(*flags, status=1)["certificate a"] == (
         "error",
         f"{directory}/a.pem has no private key: put a.key beside it",
-        "mend it: with this the node does not start",
+        "fix or remove the certificate; otherwise the node will not start",
     )

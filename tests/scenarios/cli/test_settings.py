@@ -46,16 +46,16 @@ def test_files_are_read_as_people_save_them(tmp_path, encoding, newline):
 @pytest.mark.parametrize(
     "content, expected",
     [
-        (b"workers = 1\nworkrs = 2", "line 2: there is no setting workrs; did you mean workers?"),
-        (b"workers = '1'", "line 1: workers takes a whole number without quotes"),
+        (b"workers = 1\nworkrs = 2", "line 2: unknown setting workrs; did you mean workers?"),
+        (b"workers = '1'", "line 1: workers must be an unquoted integer"),
         (b"workers = 1\nworkers = 1", "line 2: workers: duplicate key"),
         (b"\nregion = us", "line 2: region: "),
-        (b"config = 'x'", "line 1: there is no setting config"),
+        (b"config = 'x'", "line 1: unknown setting config"),
         (b"region = '\xe9'", "line 1 is not UTF-8: save the file as UTF-8"),
         ("workers = 1".encode("utf-16-le"), "line 1 has a NUL character: save the file as UTF-8"),
         (
             b"join = 'a:1'\nbootstrap = true",
-            "cannot be used with '--join <JOIN>'; see --help; join is set in {file}, line 1; "
+            "cannot be used with '--join <HOST:PORT>'; see --help; join is set in {file}, line 1; "
             "bootstrap is set in {file}, line 2",
         ),
         (
@@ -84,13 +84,13 @@ def test_a_node_takes_its_secrets_from_the_settings_file(tmp_path):
     file.chmod(0o644)
     printed = turnpike("config", "print", "--config", file)
     assert not any(value in printed.stdout for value in secrets.values())
-    assert "everybody on this machine can read it" in printed.stderr
+    assert "is world-readable" in printed.stderr
     node.start("--config", str(file)).wait_ready()
-    assert "everybody on this machine can read it" in node.tail()
+    assert "is world-readable" in node.tail()
     assert node.client("sts").get_caller_identity()["Account"] == "123456789012"
     assert node.stop() == 0
     file.chmod(0o640)
-    assert "can read it" not in turnpike("config", "print", "--config", file).stderr
+    assert "world-readable" not in turnpike("config", "print", "--config", file).stderr
 
 
 def variable(node, name):
@@ -126,7 +126,7 @@ def test_a_secret_is_given_once_and_is_not_empty(tmp_path):
     for name in ["JOIN_TOKEN", "ROOT_ACCESS_KEY_ID", "ROOT_SECRET_ACCESS_KEY"]:
         done = turnpike(*serve, **{name: "x" * 20, f"{name}_FILE": full})
         assert done.returncode == 1
-        assert f"TURNPIKE_{name} is set, and {full} is named" in done.stderr
+        assert f"both TURNPIKE_{name} and the file {full}" in done.stderr
     for name in ["CLUSTER_SECRET", "JOIN_TOKEN", "ROOT_ACCESS_KEY_ID", "ROOT_SECRET_ACCESS_KEY"]:
         done = turnpike(*serve, **{f"{name}_FILE": empty})
         assert done.returncode == 1
@@ -152,11 +152,11 @@ def test_the_encryption_key_is_given_once_and_never_shown(tmp_path):
     key, file = "a key that nobody is to see, 32 characters", tmp_path / "turnpike.toml"
     serve = ["serve", "--bootstrap", "--data", tmp_path / "data"]
     for given, expected in [
-        ({"": key, "_COMMAND": "cat key"}, "leave one of the two out"),
-        ({"": key, "_FILE": file}, "leave one of the two out"),
+        ({"": key, "_COMMAND": "cat key"}, "set only one of them"),
+        ({"": key, "_FILE": file}, "set only one of them"),
         ({"": key[:31]}, "line 1: an encryption key must have at least 32 characters"),
-        ({"_COMMAND": "cat 'key"}, "a quote or a backslash has no end"),
-        ({"_COMMAND": f"sh -c 'echo {key} >&2; exit 3'"}, "ended with exit status: 3"),
+        ({"_COMMAND": "cat 'key"}, "an unclosed quote or a trailing backslash"),
+        ({"_COMMAND": f"sh -c 'echo {key} >&2; exit 3'"}, "failed with exit status: 3"),
     ]:
         given = {f"ENCRYPTION_KEY{suffix}": value for suffix, value in given.items()}
         done = turnpike(*serve, **given)

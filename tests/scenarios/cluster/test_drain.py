@@ -42,7 +42,7 @@ def command(node, *words, **more):
 def undo(node, drained):
     assert command(node, "drain", str(drained.number), "--undo")[:2] == (
         0,
-        f"node {drained.number} serves\n",
+        f"node {drained.number} is in service\n",
     )
 
 
@@ -87,7 +87,7 @@ def test_a_drained_node_has_no_connections_and_gets_none_until_it_serves_again(
         for node in cluster:
             assert node.status()["drained"] == [drained.number]
         assert (
-            f"\nnode {drained.number} is drained, until it starts again\n"
+            f"\nnode {drained.number} is drained until it restarts\n"
             in command(others[1], "status")[1]
         )
         # Who says it again is told that there is nothing left to close.
@@ -130,7 +130,7 @@ def test_progress_is_shown_on_a_terminal(cluster, api):
             shown = everything(terminal)
             said = process.stdout.read()
         assert re.search(
-            rf"closing the WebSocket connections of node {node.number}: \d+ of 30 are left", shown
+            rf"closing the WebSocket connections of node {node.number}: \d+ of 30 remaining", shown
         ), shown
         assert re.fullmatch(
             rf"node {node.number} is drained: 30 WebSocket connections were closed in \S+ s\n", said
@@ -153,7 +153,7 @@ def everything(terminal):
 
 def test_who_is_no_member_or_does_not_answer_is_named(cluster):
     code, _, error = command(cluster[0], "drain", "77")
-    assert code == 1 and "400 Bad Request: node 77 is not a member" in error
+    assert code == 1 and "turnpike: node 77 is not a member" in error
     code, _, error = command(cluster[0], "drain", "1", TURNPIKE_ROOT_SECRET_ACCESS_KEY="wrong")
     assert code == 1 and "403 Forbidden" in error and health(cluster[0]) == (200, 200)
     code, _, error = command(cluster[0], "drain", "1", "--undo", "--over-seconds", "3")
@@ -161,4 +161,4 @@ def test_who_is_no_member_or_does_not_answer_is_named(cluster):
     dead = cluster[2]
     dead.kill()
     code, _, error = command(cluster[0], "drain", str(dead.number))
-    assert code == 1 and f"503 Service Unavailable: node {dead.number} does not answer" in error
+    assert code == 1 and f"turnpike: node {dead.number} does not respond" in error

@@ -45,9 +45,9 @@ def test_every_spelling_of_a_path_names_the_same_resource(one: Node) -> None:
             ("GET", "truststores/%2524a", 404, "no truststore %24a"),
             ("GET", "truststores/a%2Fb", 404, "no truststore a/b"),
             ("GET", "usage/", 200, "plans"),
-            ("GET", "", 404, "There is no GET"),
-            ("GET", "requests", 404, "There is no GET"),
-            ("PUT", "cluster/status", 404, "There is no PUT"),
+            ("GET", "", 404, "Unknown operation: GET"),
+            ("GET", "requests", 404, "Unknown operation: GET"),
+            ("PUT", "cluster/status", 404, "Unknown operation: PUT"),
         ]:
             url = f"{one.admin}/_turnpike/{path}"
             target, headers = sign(url, speller, method, service="apigateway")

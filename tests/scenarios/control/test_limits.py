@@ -82,7 +82,7 @@ def test_strictly_aws_is_strictly_aws(tmp_path):
     ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert ended.returncode != 0
     assert (
-        "--max-request-mib 11 is not what AWS has, and --aws-strict asks for that" in ended.stderr
+        "--max-request-mib 11 differs from AWS, which --aws-strict does not allow" in ended.stderr
     )
 
 

@@ -569,7 +569,7 @@ def test_turnpike_users_makes_keys_that_expire(one):
         assert one.command("users", "list", **temporary).returncode == 0
         assert "not authorized" in one.command("users", "create", "bea", **temporary).stderr
     done = one.command("users", "keys", "ann")
-    expected = "turnpike: ListAccessKeys: 404 Not Found: The user with name ann cannot be found.\n"
+    expected = "turnpike: The user with name ann cannot be found.\n"
     assert (done.returncode, done.stderr) == (1, expected)
 
 

@@ -48,7 +48,7 @@ def denied(call):
 def missing(message):
     found = re.search(r"not authorized to perform: (\S+) on resource: (\S+) (.*)", message)
     action, resource, reason = found.groups()
-    assert reason in (
+    assert reason.partition(" (403 Forbidden from ")[0] in (
         f"because no identity-based policy allows the {action} action",
         "with an explicit deny in an identity-based policy",
     ), message

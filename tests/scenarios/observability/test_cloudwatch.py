@@ -210,7 +210,7 @@ def test_requests_are_counted_across_nodes_and_restarts(
             return said if api in said else None
 
         said = eventually(top)
-        assert f"node {all_[2].number} does not answer" in said and "pöts\ufffd" in said
+        assert f"node {all_[2].number} does not respond" in said and "pöts\ufffd" in said
         all_[2].start().wait_ready()
         eventually(lambda: total(client, count) == ([9], "Complete"), what="the node's share")
 

@@ -581,7 +581,7 @@ def test_connections_are_listed_shown_sent_to_and_closed_by_the_command(cluster)
             and "410" in error
         )
         code, _, error = command(cluster[2], api, "nope")
-        assert code == 1 and f"is {api} a WebSocket API, is its stage nope deployed" in error
+        assert code == 1 and f"the stage is deployed and that {api} is a WebSocket API" in error
         figures = [node.figures() for node in cluster]
         name = f'turnpike_websocket_connections{{api="{api}",stage="prod"}}'
         assert sum(float(each[name]) for each in figures) == 6

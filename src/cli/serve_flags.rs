@@ -1,0 +1,317 @@
+//! The flags of `turnpike serve`, in the order of their headings in the help.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use clap::Args;
+use turnpike_cluster::RESERVE;
+
+use super::authority::AcmeAuthority;
+use super::aws_callers::CallersAtAws;
+use super::backend_flags::BackendFlags;
+use super::headings::{AUTHORIZATION, CLUSTER, FUNCTIONS, LIMITS, LISTENERS, NODE, TLS, WEBSOCKET};
+use super::outbound::Outbound;
+use super::secrets::SecretFiles;
+use super::serve_console::ConsoleProvider;
+use super::telemetry::TelemetryFlags;
+use super::websocket;
+use turnpike_aws::client::issuers::StandIn;
+use turnpike_control::PublicUrl;
+use turnpike_functions::{CredentialsOf, Settings, User};
+use turnpike_http::server::ProxyNetwork;
+use turnpike_traffic::execute::PrivateNetwork;
+
+/// Run a cluster node.
+///
+/// You can also set each flag through its environment variable or in the settings file (--config).
+///
+/// Integrations with AWS services find endpoints and credentials as the AWS SDKs do: in environment
+/// variables such as AWS_ENDPOINT_URL and AWS_ACCESS_KEY_ID, in the shared AWS configuration files,
+/// or from the host's container or instance role.
+#[derive(Args)]
+pub(super) struct Arguments {
+    /// Settings file, in TOML format.
+    ///
+    /// Its keys are the flag names without the leading dashes, as in `max-request-mib = 20`. Flags
+    /// and environment variables take precedence over the file.
+    #[arg(long, help_heading = NODE, env = "TURNPIKE_CONFIG", value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Data directory of the node.
+    #[arg(long, help_heading = NODE, env = "TURNPIKE_DATA", value_name = "DIR",
+        default_value = "turnpike-data")]
+    pub(super) data: PathBuf,
+    /// Twelve-digit account ID that appears in ARNs.
+    #[arg(long, help_heading = NODE, env = "TURNPIKE_ACCOUNT", value_name = "ID",
+        default_value = "000000000000")]
+    pub(super) account: String,
+    /// Region that appears in ARNs and endpoints.
+    ///
+    /// Clients can sign their calls for any region.
+    #[arg(long, help_heading = NODE, env = "TURNPIKE_REGION", default_value = "us-east-1")]
+    pub(super) region: String,
+    /// Number of threads that serve APIs.
+    ///
+    /// The default is one per CPU.
+    #[arg(long, help_heading = NODE, env = "TURNPIKE_WORKERS", value_name = "N")]
+    pub(super) workers: Option<usize>,
+    /// Maximum time to wait for requests in flight during shutdown.
+    #[arg(long, help_heading = NODE, env = "TURNPIKE_DRAIN_SECONDS", value_name = "SECONDS",
+        default_value_t = 30)]
+    pub(super) drain_seconds: u64,
+    /// Gateway address, which serves APIs.
+    #[arg(long, help_heading = LISTENERS, env = "TURNPIKE_GATEWAY", value_name = "IP:PORT",
+        value_parser = address, default_value = "0.0.0.0:8080")]
+    pub(super) gateway: SocketAddr,
+    /// Admin address, which serves the control plane and health checks.
+    ///
+    /// Point the AWS CLI, SDKs and Terraform at this address.
+    #[arg(long, help_heading = LISTENERS, env = "TURNPIKE_ADMIN", value_name = "IP:PORT",
+        value_parser = address, default_value = "127.0.0.1:9000")]
+    pub(super) admin: SocketAddr,
+    /// Address that serves Prometheus metrics.
+    #[arg(long, help_heading = LISTENERS, env = "TURNPIKE_METRICS", value_name = "IP:PORT",
+        value_parser = address, default_value = "0.0.0.0:9090")]
+    pub(super) metrics: SocketAddr,
+    /// Address for connections from other nodes.
+    ///
+    /// A connecting node must have the cluster secret or a join token.
+    #[arg(long, help_heading = LISTENERS, env = "TURNPIKE_CLUSTER", value_name = "IP:PORT",
+        value_parser = address, default_value = "0.0.0.0:9400")]
+    pub(super) cluster: SocketAddr,
+    /// Extra address that serves both APIs and the control plane.
+    ///
+    /// This is intended for local development.
+    #[arg(long, help_heading = LISTENERS, env = "TURNPIKE_EDGE", value_name = "IP:PORT",
+        value_parser = address)]
+    pub(super) edge: Option<SocketAddr>,
+    /// URL at which callers reach the cluster, such as a load balancer's.
+    ///
+    /// Documentation pages, exports, SDKs and `apiEndpoint` show this URL instead of an AWS
+    /// address. If the URL contains `{api}`, as in `https://{api}.apis.example.com`, each API is
+    /// served under its own host name. Use the same value on all nodes.
+    #[arg(long, help_heading = LISTENERS, env = "TURNPIKE_PUBLIC_URL", value_name = "URL")]
+    pub(super) public_url: Option<PublicUrl>,
+    /// Addresses or CIDR blocks of the load balancers in front of the node.
+    ///
+    /// The node identifies the caller from the X-Forwarded-For, X-Forwarded-Proto and
+    /// X-Forwarded-Port headers that these proxies send. Any peer in these networks can claim any
+    /// address, so list only proxies.
+    #[arg(long, help_heading = LISTENERS, env = "TURNPIKE_TRUSTED_PROXIES", value_name = "CIDR",
+        value_delimiter = ',')]
+    pub(super) trusted_proxies: Vec<ProxyNetwork>,
+    /// Read the caller's address from a PROXY protocol header.
+    ///
+    /// Versions 1 and 2 are supported. On connections from --trusted-proxies, the header is
+    /// required on the addresses that serve APIs, and optional on the admin and metrics addresses.
+    /// Other peers connect without the header.
+    #[arg(long, help_heading = LISTENERS, env = "TURNPIKE_PROXY_PROTOCOL")]
+    pub(super) proxy_protocol: bool,
+    /// Also serve APIs over TLS on this address, usually on port 8443.
+    #[arg(long, help_heading = TLS, env = "TURNPIKE_TLS_GATEWAY", value_name = "IP:PORT",
+        value_parser = address)]
+    pub(super) tls_gateway: Option<SocketAddr>,
+    /// Also serve the control plane over TLS, usually on port 9443.
+    #[arg(long, help_heading = TLS, env = "TURNPIKE_TLS_ADMIN", value_name = "IP:PORT",
+        value_parser = address)]
+    pub(super) tls_admin: Option<SocketAddr>,
+    /// Also serve metrics over TLS on this address, usually on port 9543.
+    #[arg(long, help_heading = TLS, env = "TURNPIKE_TLS_METRICS", value_name = "IP:PORT",
+        value_parser = address)]
+    pub(super) tls_metrics: Option<SocketAddr>,
+    /// Directory of TLS certificates and private keys, in PEM format.
+    ///
+    /// These are used in addition to the certificates of custom domain names. Each certificate is a
+    /// file NAME.pem or NAME.crt that includes its chain, with the private key in NAME.key. A
+    /// client gets the certificate that matches the host name it requests. If none matches, the
+    /// node uses the certificate named `default` or `tls`, or else the first one. Changed files are
+    /// reloaded automatically.
+    #[arg(long, help_heading = TLS, env = "TURNPIKE_TLS_CERTIFICATES", value_name = "DIR")]
+    pub(super) tls_certificates: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) acme: AcmeAuthority,
+    /// Create a new cluster.
+    ///
+    /// This flag is ignored if the data directory already contains a node's data.
+    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_BOOTSTRAP", conflicts_with = "join")]
+    pub(super) bootstrap: bool,
+    /// Join an existing cluster through any of these members.
+    ///
+    /// The node needs either the cluster secret or a join token. To use a token, set
+    /// TURNPIKE_JOIN_TOKEN to the output of `turnpike cluster token`. This flag is ignored if the
+    /// data directory already contains a node's data.
+    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_JOIN", value_name = "HOST:PORT",
+        value_delimiter = ',')]
+    pub(super) join: Vec<String>,
+    /// Numeric ID of the node.
+    ///
+    /// By default, the first node is 1, and each joining node is assigned an unused ID.
+    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_NODE_ID", value_name = "ID",
+        value_parser = clap::value_parser!(u64).range(1..=u64::from(u32::MAX)))]
+    pub(super) node_id: Option<u64>,
+    /// Address that other nodes use to reach this node.
+    ///
+    /// Set this if other nodes use a different host or port than --cluster. The default is the
+    /// --cluster address, with 0.0.0.0 replaced by the host's own IP address.
+    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_ADVERTISE", value_name = "HOST:PORT")]
+    pub(super) advertise: Option<String>,
+    /// Remain a learner, which replicates and serves but does not vote.
+    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_LEARNER")]
+    pub(super) learner: bool,
+    /// Maximum time that a deployment waits for all live nodes to serve it.
+    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_SETTLE_SECONDS", value_name = "SECONDS",
+        default_value_t = 10)]
+    pub(super) settle_seconds: u64,
+    /// Round-trip time between nodes plus disk sync time, in milliseconds.
+    ///
+    /// Timeouts between nodes are extended by four times this value. By default, each node measures
+    /// it.
+    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_CLUSTER_DELAY_MS", value_name = "MS",
+        value_parser = clap::value_parser!(u64).range(..=10_000))]
+    pub(super) cluster_delay_ms: Option<u64>,
+    #[command(flatten)]
+    pub(super) secret_files: SecretFiles,
+    /// Maximum integration timeout, in milliseconds.
+    ///
+    /// The default is 29 seconds, as on AWS. You can raise it to 15 minutes.
+    #[arg(long, help_heading = LIMITS, env = "TURNPIKE_MAX_INTEGRATION_TIMEOUT_MS",
+        value_name = "MS", default_value_t = 29_000,
+        value_parser = clap::value_parser!(u64).range(50..=900_000))]
+    pub(super) max_integration_timeout_ms: u64,
+    /// Maximum size of a request body.
+    #[arg(long, help_heading = LIMITS, env = "TURNPIKE_MAX_REQUEST_MIB", value_name = "MIB",
+        default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=1024))]
+    pub(super) max_request_mib: u64,
+    /// Maximum size of a response body.
+    ///
+    /// Streamed responses have no limit.
+    #[arg(long, help_heading = LIMITS, env = "TURNPIKE_MAX_ANSWER_MIB", value_name = "MIB",
+        default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..1 << 20))]
+    pub(super) max_answer_mib: u64,
+    /// Memory budget for buffered request and response bodies.
+    ///
+    /// The budget covers all bodies of at least 64 KiB that templates, models and functions read.
+    /// The default is a quarter of the node's memory. If the budget is exhausted, a request waits
+    /// for up to two seconds and then gets 503.
+    #[arg(long, help_heading = LIMITS, env = "TURNPIKE_BODIES_MIB", value_name = "MIB",
+        value_parser = clap::value_parser!(u64).range(1..1 << 20))]
+    pub(super) bodies_mib: Option<u64>,
+    /// Memory budget for control plane and console request bodies.
+    ///
+    /// The budget includes the decoded form of each body. The default is 512 MiB or half of the
+    /// node's memory, whichever is less. If the budget is exhausted, a call waits for up to a
+    /// minute and then gets 503.
+    #[arg(long, help_heading = LIMITS, env = "TURNPIKE_CONTROL_BODIES_MIB", value_name = "MIB",
+        value_parser = clap::value_parser!(u64).range(16..1 << 20))]
+    pub(super) control_bodies_mib: Option<u64>,
+    /// Disk space to keep free for the data directory.
+    ///
+    /// While less space is free, the node rejects changes.
+    #[arg(long, help_heading = LIMITS, env = "TURNPIKE_DISK_RESERVE_MIB", value_name = "MIB",
+        default_value_t = RESERVE >> 20, value_parser = clap::value_parser!(u64).range(..1 << 40))]
+    pub(super) disk_reserve_mib: u64,
+    /// Fail at startup if a limit differs from the AWS limit.
+    #[arg(long, help_heading = LIMITS, env = "TURNPIKE_AWS_STRICT")]
+    pub(super) aws_strict: bool,
+    #[command(flatten)]
+    pub(super) backends: BackendFlags,
+    #[command(flatten)]
+    pub(super) outbound: Outbound,
+    /// Use a token issuer, such as Keycloak or Dex, as a Cognito user pool.
+    ///
+    /// An authorizer that names the pool's ARN accepts tokens from this issuer only. ISSUER is the
+    /// issuer URL that appears in the tokens. It must start with https:// unless the issuer runs on
+    /// the same host. This flag can be repeated. Use the same value on all nodes.
+    #[arg(long, help_heading = AUTHORIZATION, env = "TURNPIKE_USER_POOL",
+        value_name = "ARN=ISSUER", value_delimiter = ',')]
+    pub(super) user_pool: Vec<StandIn>,
+    /// Network whose callers can reach private APIs.
+    ///
+    /// VPCE and VPC are the VPC endpoint ID and the VPC ID that resource policies see for these
+    /// callers. This flag can be repeated. The first entry that contains the caller's address
+    /// applies. If the node is behind a proxy, also set --trusted-proxies. Use the same value on
+    /// all nodes.
+    #[arg(long, help_heading = AUTHORIZATION, env = "TURNPIKE_PRIVATE_NETWORK",
+        value_name = "NETWORK[=VPCE[@VPC]]", value_delimiter = ',',
+        default_value = PrivateNetwork::DEFAULT)]
+    pub(super) private_network: Vec<PrivateNetwork>,
+    #[command(flatten)]
+    pub(super) aws_callers: CallersAtAws,
+    /// Run Lambda functions as local processes in this working directory.
+    ///
+    /// Pass "on" to use a subdirectory of the data directory. Run only functions that you trust.
+    /// Each process has its own environment, and limits on memory, files, processes and time. With
+    /// --functions-user, it also runs as a separate user. However, a function has that user's
+    /// access to the host's files and network, and functions are not isolated from each other.
+    #[arg(long, help_heading = FUNCTIONS, env = "TURNPIKE_FUNCTIONS", value_name = "DIR")]
+    pub(super) functions: Option<PathBuf>,
+    /// User that runs functions, as a name or UID:GID.
+    ///
+    /// The node must run as root, and the user must have access to the --functions directory. By
+    /// default, functions run as the node's user and can read everything that the node can.
+    #[arg(long, help_heading = FUNCTIONS, env = "TURNPIKE_FUNCTIONS_USER", value_name = "USER",
+        value_parser = User::find, requires = "functions")]
+    pub(super) functions_user: Option<User>,
+    /// Maximum number of function processes on the node, busy or idle.
+    #[arg(long, help_heading = FUNCTIONS, env = "TURNPIKE_FUNCTIONS_PROCESSES", value_name = "N",
+        default_value_t = Settings::PROCESSES,
+        value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    pub(super) functions_processes: u32,
+    /// Delay before a failed asynchronous invocation is retried.
+    ///
+    /// The delay doubles before the second retry.
+    #[arg(long, help_heading = FUNCTIONS, env = "TURNPIKE_FUNCTIONS_RETRY_SECONDS",
+        value_name = "SECONDS", default_value_t = Settings::RETRY_SECONDS)]
+    pub(super) functions_retry_seconds: u64,
+    /// Source of the AWS credentials for functions: none, node or role.
+    ///
+    /// With "node", functions get the node's own credentials. With "role", the node assumes the
+    /// function's execution role on AWS and passes on those credentials. With "none", functions get
+    /// no credentials for AWS. If the execution role is one of the cluster's own roles, they get
+    /// that role's credentials for the cluster instead.
+    #[arg(long, help_heading = FUNCTIONS, env = "TURNPIKE_FUNCTIONS_CREDENTIALS",
+        value_name = "SOURCE", default_value = "none")]
+    pub(super) functions_credentials: CredentialsOf,
+    #[command(flatten)]
+    pub(super) websocket: websocket::WebSocket,
+    /// Period over which connections are gradually closed during shutdown.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_DRAIN_SECONDS",
+        value_name = "SECONDS", default_value_t = 10,
+        value_parser = clap::value_parser!(u64).range(..=3600))]
+    pub(super) websocket_drain_seconds: u64,
+    #[command(flatten)]
+    pub(super) telemetry: TelemetryFlags,
+    #[command(flatten)]
+    pub(super) console: ConsoleProvider,
+}
+
+/// Parses the address of a listener.
+fn address(text: &str) -> Result<SocketAddr, &'static str> {
+    text.parse().map_err(|_| "expected an IP address and a port, such as 127.0.0.1:8080")
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Command;
+
+    use super::*;
+
+    /// Maximum length of a flag's summary in `-h`, in characters.
+    const MAX_SUMMARY: usize = 72;
+
+    #[test]
+    fn every_flag_has_a_heading_and_a_short_summary() {
+        let command = Arguments::augment_args(Command::new("serve"));
+        for flag in command.get_arguments() {
+            let name = flag.get_id().as_str();
+            let summary = flag.get_help().map(ToString::to_string).unwrap_or_default();
+            assert!(flag.get_help_heading().is_some(), "{name} has no heading");
+            assert!((1..=MAX_SUMMARY).contains(&summary.chars().count()), "{name}: {summary}");
+        }
+    }
+
+    #[test]
+    fn later_flags_do_not_inherit_a_heading() {
+        let command = Arguments::augment_args(Command::new("doctor"));
+        assert_eq!(command.get_next_help_heading(), None);
+    }
+}
