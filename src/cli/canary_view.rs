@@ -112,10 +112,10 @@ mod tests {
         let half = "█".repeat(15);
         let none = " ".repeat(30);
         let expected = format!(
-            "rollout 3: running, deployment new gets 5.0 % of the requests, old the others\n\
-             plan: 1.0, 5.0 %, each for 120 s at least\n\
+            "rollout 3: running, deployment new gets 5.0 % of the requests, old gets the rest\n\
+             plan: 1.0, 5.0 %, each for at least 120 s\n\
              \n\
-             this share, for 30 s:\n\
+             current step, running for 30 s:\n\
              \x20 requests  base 1000, canary 50\n\
              \x20 5xx       base    {half}{gap}  1.00 %\n\
              \x20           canary  {full}  2.00 %\n\

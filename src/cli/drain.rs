@@ -84,7 +84,7 @@ mod tests {
     #[test]
     fn what_came_of_it_is_told_in_words() {
         for (answer, expected) in [
-            (json!({"node": 2, "phase": "serving", "connections": 0}), "node 2 serves"),
+            (json!({"node": 2, "phase": "serving", "connections": 0}), "node 2 is in service"),
             (
                 json!({"node": 2, "phase": "drained", "closed": 1, "milliseconds": 50}),
                 "node 2 is drained: 1 WebSocket connection was closed in 0.1 s",
