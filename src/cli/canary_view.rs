@@ -19,7 +19,7 @@ const SHOWN: usize = 12;
 pub(super) fn text(standing: &Value) -> String {
     let rollout = &standing["rollout"];
     if rollout.is_null() {
-        return "this stage has had no rollout; see turnpike canary start --help".to_owned();
+        return "no rollout for this stage yet; see turnpike canary start --help".to_owned();
     }
     let text = |value: &Value| value.as_str().unwrap_or("-").to_owned();
     let mut out = format!(
