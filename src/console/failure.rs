@@ -30,10 +30,10 @@ impl Failure {
     pub(crate) fn title(&self) -> &'static str {
         match self.status {
             401 => "Not signed in",
-            403 => "Not allowed",
+            403 => "Access denied",
             404 | 410 => "Not found",
-            500.. => "Not available at the moment",
-            _ => "That did not work",
+            500.. => "Service unavailable",
+            _ => "Request failed",
         }
     }
 }

@@ -57,7 +57,7 @@ pub(crate) fn body(page: &Page<'_>) -> Markup {
             (top(visit))
             (menu(page))
             main id="main" tabindex="-1" {
-                noscript { p.note.warn { "Forms and live figures need JavaScript." } }
+                noscript { p.note.warn { "Forms and live updates require JavaScript." } }
                 div id="trouble" role="alert" {}
                 div id="notice" role="status" {}
                 div id="content" data-live[page.is_live] { (content(page)) }
@@ -69,7 +69,7 @@ pub(crate) fn body(page: &Page<'_>) -> Markup {
                     input type="hidden" name="api" value=(visit.name("api"));
                 }
                 div aria-live="polite" {}
-                small { "↑ ↓ to choose, Enter to open, Esc to close" }
+                small { "↑ ↓ to select, Enter to open, Esc to close" }
             }
             script type="module" src=(assets::href("console.js")) {}
         }
@@ -79,14 +79,14 @@ pub(crate) fn body(page: &Page<'_>) -> Markup {
 fn top(visit: &Visit) -> Markup {
     html! {
         header {
-            a.skip href="#main" { "Skip to the content" }
+            a.skip href="#main" { "Skip to main content" }
             button id="open-menu" aria-expanded="false" aria-controls="menu" { "Menu" }
             a.brand href=(visit.href("/")) { (brand()) }
             button id="open-search" aria-keyshortcuts="/ Control+K" {
                 "Search" kbd aria-hidden="true" { "/" }
             }
-            @if visit.person.is_read_only { span.badge.plain { "Read only" } }
-            button id="theme" aria-label="Switch between light and dark" title="Light or dark" {}
+            @if visit.person.is_read_only { span.badge.plain { "Read-only" } }
+            button id="theme" aria-label="Toggle dark mode" title="Toggle dark mode" {}
             a.person href=(visit.href("/account")) { (visit.login.name) }
             button data-sign-out { "Sign out" }
         }

@@ -44,7 +44,10 @@ pub(crate) fn single(name: &str, data: &str) -> HttpResponse {
 /// A stream of a page's next events.
 pub(crate) fn server_sent(visit: Visit, show: Option<Show>) -> HttpResponse {
     let Ok(place) = STREAMS.try_acquire() else {
-        return single("trouble", "Too many pages of the console are open on this node.");
+        return single(
+            "trouble",
+            "Live updates are off: too many console pages are open on this node.",
+        );
     };
     let events = events(visit, show).take(EVENTS).chain(stream::iter([("again", String::new())]));
     let mut response = HttpResponse::Ok();

@@ -80,7 +80,9 @@ impl Provider {
         request: &HttpRequest,
         given: &Value,
     ) -> Result<HttpResponse> {
-        let foreign = || Failure::new(403, "This sign-in was not begun here, or too long ago.");
+        let foreign = || {
+            Failure::new(403, "This sign-in expired or was started in another browser. Try again.")
+        };
         let attempt = session::kept(host, request, ATTEMPT)
             .filter(|attempt| session::is_same(attempt.str("state"), given.str("state")))
             .ok_or_else(foreign)?;
@@ -93,7 +95,7 @@ impl Provider {
         let client = Value::from(self.settings.client.as_str());
         let is_for_us = claims["aud"] == client || claims.list("aud").contains(&client);
         if !is_for_us || !self.is_issuer(claims.str("iss")) || claims["nonce"] != attempt["nonce"] {
-            return Err(Failure::new(403, "The provider's token is not for this sign-in."));
+            return Err(Failure::new(403, "The provider's token does not match this sign-in."));
         }
         sign_in::admit(host, &self.assume(host, &token, &claims).await?, attempt.str("next"))
     }
@@ -136,7 +138,7 @@ impl Provider {
                 .map(|name| answer["Credentials"].str(name));
             return host.sign_in(Proof::Key(id, secret, Some(token))).await;
         }
-        Err(Failure::new(403, format!("No role of the console trusts {name}.")))
+        Err(Failure::new(403, format!("No console role trusts {name}. Contact an administrator.")))
     }
 
     fn is_issuer(&self, url: &str) -> bool {
@@ -158,11 +160,11 @@ impl Provider {
             let is_right = self.is_issuer(metadata.str("issuer"));
             is_right
                 .then_some(metadata)
-                .ok_or_else(|| unavailable(&"the metadata name another issuer"))
+                .ok_or_else(|| unavailable(&"the discovery document names a different issuer"))
         };
         let url = Url::parse(self.metadata.get_or_try_init(read).await?.str(name)).ok();
         let url = url.filter(|url| url.scheme() == "https" || issuer.starts_with("http:"));
-        url.ok_or_else(|| unavailable(&format!("the metadata have no secure {name}")))
+        url.ok_or_else(|| unavailable(&format!("the discovery document has no HTTPS {name}")))
     }
 }
 
@@ -176,7 +178,7 @@ async fn ask(request: RequestBuilder) -> Result<Value> {
     while let Some(piece) = response.chunk().await.map_err(|error| unavailable(&error))? {
         body.extend_from_slice(&piece);
         if body.len() > MAX_ANSWER {
-            return Err(unavailable(&"its answer is too large"));
+            return Err(unavailable(&"the provider's response is too large"));
         }
     }
     serde_json::from_slice(&body).map_err(|error| unavailable(&(response.status(), error)))
@@ -184,11 +186,11 @@ async fn ask(request: RequestBuilder) -> Result<Value> {
 
 fn refused(answer: &Value) -> Failure {
     let why = answer["error_description"].as_str().unwrap_or(answer.str("error"));
-    Failure::new(403, format!("The provider has refused: {}", clipped(why, 300)))
+    Failure::new(403, format!("The provider rejected the sign-in: {}", clipped(why, 300)))
 }
 
 /// Strangers see the message, so the cause goes to the log.
 fn unavailable(cause: &dyn std::fmt::Debug) -> Failure {
-    tracing::warn!(?cause, "the console can't use its OpenID provider");
-    Failure::new(502, "The OpenID provider can't be used at the moment. The node's log says why.")
+    tracing::warn!(?cause, "the console's OpenID provider is unavailable");
+    Failure::new(502, "The OpenID provider is unavailable. See the node's log for details.")
 }

@@ -163,7 +163,7 @@ impl<'v> Page<'v> {
     /// The form that the address names.
     pub(crate) fn form(&self) -> Result<&Form> {
         let found = self.forms.iter().find(|form| form.id == self.visit.query("do"));
-        found.ok_or_else(|| Failure::new(404, "This can't be done here, or not any more."))
+        found.ok_or_else(|| Failure::new(404, "This action is not available. Reload the page."))
     }
 
     /// The page itself, or that of the form that the address names.

@@ -101,10 +101,10 @@ impl Console {
         let path = request.uri().path().strip_prefix(ROOT).unwrap_or_default();
         let is_post = request.method() == Method::POST;
         if !is_post && !request.method().is_safe() {
-            return Err(Failure::new(405, "The console takes GET and POST."));
+            return Err(Failure::new(405, "The console accepts only GET and POST requests."));
         }
         if (is_post || wants_feed(request)) && !is_from_console(&*host, request) {
-            return Err(Failure::new(403, "This request comes from another site."));
+            return Err(Failure::new(403, "Cross-site requests are not allowed."));
         }
         if let Some(asset) = assets::answer(path) {
             return Ok(asset);
@@ -126,7 +126,7 @@ impl Console {
             return stranger(request);
         };
         if is_post && !session::is_same(header(request, "x-console-token"), &login.id) {
-            return Err(Failure::new(403, "This page is from another session. Load it again."));
+            return Err(Failure::new(403, "This page belongs to another session. Reload it."));
         }
         let (show, names) = pages::find(path);
         let renewed = (path != "/pulse").then_some(show);
@@ -162,7 +162,7 @@ impl Console {
             ("/enter", _) if has_ticket => {
                 sign_in::admit(host, &host.sign_in(Proof::Root).await?, next)
             }
-            ("/enter", _) => Err(Failure::new(403, "This link is not valid any more.")),
+            ("/enter", _) => Err(Failure::new(403, "This sign-in link is invalid or has expired.")),
             _ if request.method() == Method::POST => {
                 sign_in::admit(host, &sign_in::check(host, given).await?, next)
             }
@@ -204,7 +204,8 @@ fn stranger(request: &HttpRequest) -> Result<HttpResponse> {
 /// The browser forgets its session even if the cluster can't note that it has ended.
 async fn sign_out(visit: &Visit) -> Result<HttpResponse> {
     if let Err(error) = visit.host.sign_out(&visit.login).await {
-        tracing::warn!(%error, "a copy of a session's cookie may stay valid until it expires");
+        tracing::warn!(%error, "failed to revoke a console session; copies of its cookie may stay \
+            valid until it expires");
     }
     let cookie = session::keep(&*visit.host, session::SESSION, &Value::Null, 0);
     Ok(HttpResponse::NoContent().insert_header(("set-cookie", cookie)).finish())
@@ -239,7 +240,7 @@ async fn submit(visit: &Visit, show: Show, body: &[u8]) -> Result<HttpResponse> 
             response.insert_header(("x-file-name", encoded(&name))).body(file.into_body())
         }
         Outcome::Done(location, before) => {
-            let mut notice = html! { span { (form.title) ": done." } };
+            let mut notice = html! { span { (form.success_message()) } };
             if let Some(before) = before
                 && let Ok(page) = show(visit).await
                 && let Ok(form) = page.form()

@@ -34,7 +34,7 @@ async fn by_password(host: &dyn Host, user: &str, password: &str, new: &str) -> 
         return Ok(login);
     }
     if new.is_empty() || new == password {
-        return Err(Failure::new(NEEDS_NEW_PASSWORD, "You have to choose a new password."));
+        return Err(Failure::new(NEEDS_NEW_PASSWORD, "You must set a new password."));
     }
     let call =
         Call::new("iam ChangePassword", json!({"OldPassword": password, "NewPassword": new}));
@@ -47,7 +47,9 @@ async fn by_password(host: &dyn Host, user: &str, password: &str, new: &str) -> 
 pub(crate) fn admit(host: &dyn Host, login: &Login, next: &str) -> Result<HttpResponse> {
     let cookie = session::keep(host, session::SESSION, &json!(login), login.expires - host.now());
     if cookie.len() > MAX_COOKIE {
-        return Err(Failure::invalid("The session has too many tags or policies for a cookie."));
+        return Err(Failure::invalid(
+            "The session has too many tags or policies to fit in a cookie.",
+        ));
     }
     let home = format!("{ROOT}/");
     let is_ours = next.starts_with(&home) && next.bytes().all(|byte| byte.is_ascii_graphic());
@@ -75,9 +77,9 @@ pub(crate) fn page(
                     input type="hidden" name=(name) value=(given.str(name));
                 }
                 @if host.site().is_open {
-                    p { "This node asks for no credentials: everybody is the root user." }
+                    p { "Authentication is disabled. You will sign in as the root user." }
                 } @else {
-                    nav.tabs aria-label="Ways to sign in" { ul { @for (way, label, is_on) in ways {
+                    nav.tabs aria-label="Sign-in methods" { ul { @for (way, label, is_on) in ways {
                         li { a href={ (ROOT) "/sign-in?with=" (way) "&next=" (next) }
                             aria-current=[is_on.then_some("page")] { (label) } }
                     } } }
@@ -111,11 +113,11 @@ fn fields(given: &Value, by_key: bool, needs_new: bool) -> Markup {
         }
         @if by_key {
             (secret("secret", "Secret access key", "current-password"))
-            (secret("token", "Session token, if the key is temporary", "off"))
+            (secret("token", "Session token (temporary credentials only)", "off"))
         } @else {
             (secret("password", "Password", "current-password"))
             @if needs_new { (secret("new", "New password", "new-password")) }
-            small { "No password yet? Sign in with an access key, such as the root user's." }
+            small { "No password yet? Sign in with an access key, such as the root credentials." }
         }
     }
 }

@@ -151,7 +151,9 @@ impl Visit {
                     return Ok(items);
                 }
             }
-            Err(Failure::invalid(format!("The console lists at most {MAX_ITEMS} of these.")))
+            Err(Failure::invalid(format!(
+                "The console cannot list more than {MAX_ITEMS} items. Use the command line."
+            )))
         })
     }
 

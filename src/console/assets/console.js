@@ -32,7 +32,7 @@ const clicks = {
   async "[data-sign-out]"() {
     const response = await post("/_console/sign-out", {}).catch(() => null);
     if (response?.ok || response?.status === 401) location.assign("/_console/sign-in");
-    else complain("You are still signed in. Load the page, and try again.");
+    else complain("Sign-out failed. Reload the page and try again.");
   },
 };
 

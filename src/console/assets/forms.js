@@ -113,8 +113,8 @@ async function submit(form, accepted) {
     if (file) result.replaceChildren(await save(response, decodeURIComponent(file), progress));
     else result.innerHTML = answer.result;
   } catch {
-    const words = "The node did not answer, so it is not known whether this was done.";
-    result.replaceChildren(note("bad", `${words} What you have entered is still here.`));
+    const words = "The node did not respond. The change may or may not have been applied.";
+    result.replaceChildren(note("bad", `${words} Your input is still here.`));
   }
   progress.end();
   if (result.firstChild) result.focus();
@@ -129,7 +129,8 @@ document.addEventListener("submit", (event) => {
 document.addEventListener("input", async ({ target }) => {
   if (!target.closest("[data-name]")) return;
   const file = target.files?.[0];
-  target.setCustomValidity(file?.size > MAX_FILE ? "Above 10 MiB, use the command line." : "");
+  const tooLarge = "The file is larger than 10 MiB. Use the command line to upload it.";
+  target.setCustomValidity(file?.size > MAX_FILE ? tooLarge : "");
   if (file && target.reportValidity() && "load" in target.dataset) {
     target.previousElementSibling.value = await file.text();
   }

@@ -48,7 +48,7 @@ const events = {
   ended() {
     stop();
     if (!content.querySelector(".form")) return location.reload();
-    complain("Your session has ended. Copy what you have entered, and load the page to sign in.");
+    complain("Your session has ended. Copy any unsaved input, then reload the page to sign in.");
   },
 };
 
@@ -64,8 +64,8 @@ function lost() {
   timer = setTimeout(() => {
     if (!trouble.textContent) {
       complain(
-        `The node at ${location.host} does not answer, so this page may be out of date. ` +
-          "Trying again… Every other node of the cluster has the same console.",
+        `The node at ${location.host} is not responding, so this page may be out of date. ` +
+          "Retrying… You can also open the console on any other node.",
       );
     }
     connect();

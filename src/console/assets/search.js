@@ -14,7 +14,7 @@ async function search() {
   const text = await asked.then((response) => response.text()).catch(() => "");
   if (wanted !== field.value) return;
   const found = new DOMParser().parseFromString(text, "text/html").querySelector(".found");
-  results.replaceChildren(found ?? "The search is not available at the moment.");
+  results.replaceChildren(found ?? "Search is currently unavailable.");
   shown = wanted;
 }
 

@@ -44,7 +44,7 @@ impl Call {
         let (path, given) = target.split_once('?').unwrap_or((&target, ""));
         // Without a part, the path may be that of another operation.
         if path.contains("//") || path.ends_with('/') {
-            return Err(Failure::invalid("A name or an ID is missing."));
+            return Err(Failure::invalid("A required name or ID is missing."));
         }
         let mut headers = Vec::new();
         for (name, value) in self.words().skip(4).filter_map(|word| word.split_once(':')) {
@@ -95,6 +95,8 @@ pub(crate) async fn accepted(response: HttpResponse) -> Result<HttpResponse> {
 /// The body of a response.
 pub(crate) async fn whole(response: HttpResponse) -> Result<Bytes> {
     let body = to_bytes_limited(response.into_body(), MAX_ANSWER).await;
-    let body = body.map_err(|_| Failure::new(502, "The answer is too large for the console."))?;
+    let body = body.map_err(|_| {
+        Failure::new(502, "The response is too large to display. Use the command line.")
+    })?;
     body.map_err(|error| Failure::new(502, error))
 }

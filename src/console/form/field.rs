@@ -159,9 +159,9 @@ impl Field {
             Kind::Number | Kind::Object if text.trim().is_empty() => Value::Null,
             Kind::Number => Value::Number(text.trim().parse().map_err(|_| wrong("a number"))?),
             Kind::Object | Kind::Lines if text.len() > MAX_OBJECT => {
-                return Err(wrong(&format!("at most {} KiB long", MAX_OBJECT >> 10)));
+                return Err(wrong(&format!("at most {} KiB", MAX_OBJECT >> 10)));
             }
-            Kind::Object => text.parse().map_err(|error| wrong(&format!("JSON: {error}")))?,
+            Kind::Object => text.parse().map_err(|error| wrong(&format!("valid JSON: {error}")))?,
             Kind::Lines => text.lines().map(str::trim).filter(|line| !line.is_empty()).collect(),
             Kind::Pairs | Kind::Templates => entries.map(|(name, it)| (name, it.str(""))).collect(),
             Kind::Parameters => entries.map(|(name, it)| (name, it == "required")).collect(),

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::call::Call;
 use crate::failure::Result;
-use crate::text::extend;
+use crate::text::{capitalized, extend};
 use field::Field;
 
 pub(crate) use submit::Outcome;
@@ -21,6 +21,14 @@ pub(crate) use submit::Outcome;
 type Plan = Box<dyn Fn(Call) -> Result<Vec<Call>>>;
 /// Shows the answer to a call.
 type Show = fn(&Call, &Value) -> Markup;
+
+/// The verbs that start form titles, each with the participle that reports success.
+const PARTICIPLES: &str = "Add=added|Attach=attached|Build=created|Change=changed|Close=closed|\
+    Create=created|Delete=deleted|Deploy=deployed|Detach=detached|Disable=disabled|Drain=drained|\
+    Edit=updated|Enable=enabled|Flush=flushed|Generate=generated|Import=imported|Pause=paused|\
+    Promote=promoted|Publish=published|Reimport=reimported|Remove=removed|Replace=replaced|\
+    Request=requested|Reset=reset|Resume=resumed|Roll=rolled|Send=sent|Set=set|Start=started|\
+    Upload=uploaded";
 
 /// Something that a person can do on a page.
 pub(crate) struct Form {
@@ -77,7 +85,7 @@ impl Form {
     /// The form that deletes what a page shows, and leads to the page above.
     pub(crate) fn delete(noun: &str, name: &str, operation: &str) -> Self {
         let form = Self::new("delete", &format!("Delete {noun}"), operation);
-        form.about("This can't be undone.").confirm(name).then("..")
+        form.about("This action cannot be undone.").confirm(name).then("..")
     }
 
     /// With a sentence on what it does.
@@ -143,6 +151,20 @@ impl Form {
     /// Saving the answer as a file.
     pub(crate) fn download(self, name: &str) -> Self {
         Self { end: End::Download(name.to_owned()), ..self }
+    }
+
+    /// The banner shown after success: "Create stage" becomes "Stage created."
+    pub(crate) fn success_message(&self) -> String {
+        let (verb, rest) = self.title.split_once(' ').unwrap_or((self.title.as_str(), ""));
+        let mut participles = PARTICIPLES.split('|').filter_map(|pair| pair.split_once('='));
+        let Some((_, participle)) = participles.find(|(known, _)| *known == verb) else {
+            return "Done.".to_owned();
+        };
+        capitalized(&match rest.split(' ').next() {
+            Some("") => format!("{participle}."),
+            Some("as" | "back" | "from" | "to") => format!("{participle} {rest}."),
+            _ => format!("{rest} {participle}."),
+        })
     }
 
     /// What its fields have when it is opened, by their names.

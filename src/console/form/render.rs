@@ -43,7 +43,7 @@ impl Form {
                 div.beside {
                     @if self.trial.is_some() { div.trial aria-live="polite" {} }
                     details.command open {
-                        summary { "The same on the command line" }
+                        summary { "Equivalent command" }
                         pre tabindex="0" { (self.commands(visit, &values)) }
                         button.small type="button" data-copy { "Copy" }
                     }
@@ -169,7 +169,7 @@ impl Field {
             div.row {
                 input aria-label=(key) placeholder=(key) value=(name) spellcheck="false";
                 @if self.kind == Kind::Parameters {
-                    select aria-label="Presence" {
+                    select aria-label="Required or optional" {
                         option { "optional" } option selected[value == "required"] { "required" }
                     }
                 } @else if self.kind == Kind::Templates || value.contains('\n') {

@@ -94,10 +94,13 @@ impl Form {
         let merged = self.merged(sent, now);
         let changed = self.fields.iter().filter(|it| seen[it.name] != now[it.name]);
         Some(html! {
-            p.note.warn { strong { "Somebody has changed this meanwhile." } " Nothing was saved." }
+            p.note.warn {
+                strong { "These settings changed while you were editing them." }
+                " Your changes have not been saved."
+            }
             div.scrolls tabindex="0" { table {
                 thead { tr {
-                    @for title in ["Setting", "When you began", "Now", "If you save"] {
+                    @for title in ["Setting", "Original value", "Current value", "After saving"] {
                         th { (title) }
                     }
                 } }
@@ -108,7 +111,7 @@ impl Form {
                     }
                 } }
             } }
-            button.primary type="submit" value=(question) { "Save my changes on top" }
+            button.primary type="submit" value=(question) { "Merge and save" }
         })
     }
 
@@ -159,7 +162,7 @@ async fn run(visit: &Visit, calls: &[Call]) -> Result<(Value, Value)> {
             if number > 0 {
                 let done: Vec<_> = calls[..number].iter().map(Call::name).collect();
                 failure.message +=
-                    &format!("\n{} failed. Already done: {}.", call.name(), done.join(", "));
+                    &format!("\n{} failed. Completed steps: {}.", call.name(), done.join(", "));
             }
             failure
         })?;

@@ -18,9 +18,9 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
         Badge("State", "StateValue"),
         Text("Metric", "MetricName"),
         Figure("Threshold", "Threshold"),
-        Time("Since", "StateUpdatedTimestamp"),
+        Time("Last state change", "StateUpdatedTimestamp"),
     ];
-    let advice = "No alarms yet. Open a metric under “Metrics”, and choose “Create alarm” there.";
+    let advice = "No alarms yet. Open a metric under “Metrics” and choose “Create alarm”.";
     page.list(&columns, all, advice);
     let name = vec![Line.of("AlarmName", "Name").required()];
     page.primary(form(visit, "create", "Create alarm", name).then("./{AlarmName}"));
@@ -45,7 +45,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let mut page = Page::new(visit, name).below("Alarms", "..").live();
     let mut found =
         visit.all_with(DESCRIBE, json!({"AlarmTypes": TYPES, "AlarmNames": [name]})).await?;
-    let mut alarm = found.pop().ok_or_else(|| Failure::new(404, "There is no such alarm."))?;
+    let mut alarm = found.pop().ok_or_else(|| Failure::new(404, "The alarm does not exist."))?;
     page.action(
         Form::delete("alarm", name, "cloudwatch DeleteAlarms").with(json!({"AlarmNames": [name]})),
     );
@@ -69,9 +69,9 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let asked = json!({"AlarmTypes": TYPES, "MaxRecords": view::ROWS});
     let history = visit.call("cloudwatch DescribeAlarmHistory {AlarmName}", asked).await;
     let columns =
-        [Time("Time", "Timestamp"), Shown("What happened", "HistorySummary", view::sentence)];
+        [Time("Time", "Timestamp"), Shown("Description", "HistorySummary", view::sentence)];
     let table =
-        |it: Value| view::table(visit, &columns, it.list("AlarmHistoryItems"), "Nothing yet.");
+        |it: Value| view::table(visit, &columns, it.list("AlarmHistoryItems"), "No history.");
     page.part("History", Vec::new(), history.map(table));
     Ok(page)
 }
@@ -79,7 +79,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
 fn form(visit: &Visit, id: &str, title: &str, first: Vec<Field>) -> Form {
     let comparisons = "GreaterThanThreshold=Above|GreaterThanOrEqualToThreshold=At or \
                        above|LessThanThreshold=Below|LessThanOrEqualToThreshold=At or below";
-    let missing = "missing=Missing|notBreaching=Good|breaching=Bad|ignore=No change";
+    let missing = "missing=Missing|notBreaching=Not breaching|breaching=Breaching|ignore=Ignored";
     let fields = vec![
         Line.of("AlarmDescription", "Description"),
         Line.of("Namespace", "Namespace")
@@ -91,16 +91,16 @@ fn form(visit: &Visit, id: &str, title: &str, first: Vec<Field>) -> Form {
         Choice
             .of("Statistic", "Statistic")
             .among("Average|Sum|SampleCount|Minimum|Maximum|p50|p90|p99"),
-        Choice.of("ComparisonOperator", "Rings when").among(comparisons),
+        Choice.of("ComparisonOperator", "Alarm when the value is").among(comparisons),
         Number.of("Threshold", "Threshold").required(),
         Number.of("Period", "Period (s)").required().preset(60),
-        Number.of("EvaluationPeriods", "Periods looked at").required().preset(1),
-        Number.of("DatapointsToAlarm", "Periods that must be bad"),
-        Choice.of("TreatMissingData", "Missing data count as").among(missing),
+        Number.of("EvaluationPeriods", "Evaluation periods").required().preset(1),
+        Number.of("DatapointsToAlarm", "Datapoints to alarm"),
+        Choice.of("TreatMissingData", "Treat missing data as").among(missing),
         Lines
-            .of("AlarmActions", "Actions in alarm")
-            .hint("One a line: a URL, or the ARN of an SNS topic or of a stage to roll back."),
-        Lines.of("OKActions", "Actions when good again"),
+            .of("AlarmActions", "Alarm actions")
+            .hint("One per line: a URL, an SNS topic ARN, or the ARN of a stage to roll back."),
+        Lines.of("OKActions", "OK actions"),
         Flag.of("ActionsEnabled", "Actions enabled").preset(true),
     ];
     let form = Form::new(id, title, "cloudwatch PutMetricAlarm");

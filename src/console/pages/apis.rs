@@ -43,7 +43,7 @@ pub(super) async fn create(visit: &Visit) -> Result<Page<'_>> {
         });
     let target = Line
         .of("target", "Backend URL")
-        .hint("With one, the API forwards all requests to it at once.");
+        .hint("If set, the API is deployed immediately and forwards all requests to this URL.");
     let http = build("http", "Build HTTP API", CREATE_V2).with(json!({"protocolType": "HTTP"}));
     let selection = Line.of("routeSelectionExpression", "Route selection expression").required();
     let socket = build("websocket", "Build WebSocket API", CREATE_V2)
@@ -56,8 +56,8 @@ pub(super) async fn create(visit: &Visit) -> Result<Page<'_>> {
     let kinds = [
         (
             "REST API",
-            "Validates, transforms, caches and meters requests, and can be tested here before it \
-             is deployed. Begin with this if in doubt.",
+            "Validates, transforms, caches and meters requests. You can test it here before you \
+             deploy it. If you are not sure, start with this type.",
             vec![rest.then("/restapis/{id}"), of_rest],
         ),
         (
@@ -65,7 +65,7 @@ pub(super) async fn create(visit: &Visit) -> Result<Page<'_>> {
             "Routes requests to backends and functions, with JWT authorizers and CORS.",
             vec![http.fields(vec![target]), of_http.then("/apis/{apiId}")],
         ),
-        ("WebSocket API", "Keeps connections open, for chats and live updates.", vec![socket]),
+        ("WebSocket API", "Keeps connections open, for chat and real-time updates.", vec![socket]),
     ];
     let choices = html! {
         div.choices { @for (title, about, forms) in kinds { section.card {

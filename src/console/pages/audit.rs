@@ -29,11 +29,11 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Shown("Event", "record", record),
         Text("User", "Username"),
         Id("Resource", "Resources/0/ResourceName"),
-        Text("From", "record/sourceIPAddress"),
+        Text("Source IP", "record/sourceIPAddress"),
     ];
     page.plain(html! {
         (view::filters(visit, &[("by", "Look up by", ATTRIBUTES), ("q", "Exact value", &[])]))
-        (view::table(visit, &columns, &rows, "No events found. Every change leaves one."))
+        (view::table(visit, &columns, &rows, "No events found. Every change is recorded here."))
         (view::more(visit, found.str("NextToken")))
     });
     Ok(page)

@@ -41,7 +41,7 @@ impl Functions {
     /// A field for one.
     pub(super) fn field(&self, name: &'static str) -> Field {
         let hint =
-            "The name of a function here, which this API is then allowed to invoke, or an ARN.";
+            "A function name or ARN. The API gets permission to invoke a function in this cluster.";
         Line.of(name, "Lambda function").required().options(self.own.clone()).hint(hint)
     }
 
@@ -59,7 +59,9 @@ impl Functions {
         let own = self.own.iter().find(|(name, arn)| *name == given || *arn == given);
         let arn = own.map_or(&given, |(_, arn)| arn);
         if !arn.starts_with("arn:") {
-            return Err(Failure::invalid(format!("There is no function “{given}” here.")));
+            return Err(Failure::invalid(format!(
+                "Function “{given}” not found. Enter an existing function's name, or an ARN."
+            )));
         }
         if !arn.contains(":apigateway:") {
             *member = format!("{}/{arn}/invocations", self.uri_start).into();

@@ -21,14 +21,13 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
         Text("In use", "InUse"),
         Expiry("Expires", "NotAfter"),
     ];
-    let advice =
-        "No certificates yet. Import one, or request one if the cluster has an ACME authority.";
+    let advice = "No certificates yet. Import one, or request one if ACME is configured.";
     page.list(&columns, all(visit).await?, advice);
     let request = Form::new("request", "Request certificate", "acm RequestCertificate")
-        .about("The names must lead to this cluster. It renews the certificate by itself.")
+        .about("The names must resolve to this cluster. The certificate renews automatically.")
         .fields(vec![
             Line.of("DomainName", "Domain name").required(),
-            Lines.of("SubjectAlternativeNames", "Further names"),
+            Lines.of("SubjectAlternativeNames", "Additional names"),
         ]);
     page.action(request.then("./{CertificateArn}"));
     page.primary(import("Import certificate", "acm ImportCertificate").then("./{CertificateArn}"));
@@ -39,13 +38,16 @@ fn import(title: &str, operation: &str) -> Form {
     let fields = vec![
         Document.of("Certificate", "Certificate").required(),
         Document.of("PrivateKey", "Private key").required(),
-        Document.of("CertificateChain", "Chain, if there is one"),
+        Document.of("CertificateChain", "Certificate chain"),
     ];
-    Form::new("import", title, operation).about("All in PEM.").fields(fields).plan(|mut call| {
-        let all = call.input.entries("").into_iter();
-        call.input = all.map(|(name, pem)| (name, BASE64.encode(pem.str("")))).collect();
-        Ok(vec![call])
-    })
+    Form::new("import", title, operation)
+        .about("Use PEM format for all fields.")
+        .fields(fields)
+        .plan(|mut call| {
+            let all = call.input.entries("").into_iter();
+            call.input = all.map(|(name, pem)| (name, BASE64.encode(pem.str("")))).collect();
+            Ok(vec![call])
+        })
 }
 
 /// One, live.
@@ -54,7 +56,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let (it, name) = (&found["Certificate"], found.str("Certificate/DomainName"));
     let mut page = Page::new(visit, name).below("Certificates", "..").live();
     if it["Type"] == "IMPORTED" {
-        page.action(import("Reimport", "acm ImportCertificate {CertificateArn}"));
+        page.action(import("Reimport certificate", "acm ImportCertificate {CertificateArn}"));
     }
     page.action(Form::delete("certificate", name, "acm DeleteCertificate {CertificateArn}"));
     page.parts
@@ -64,7 +66,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         ("Expires", view::expiry(visit, &it["NotAfter"])),
         ("Names", view::sentence(&it["SubjectAlternativeNames"])),
         ("Issuer", short(it.str("Issuer"))),
-        ("Key", short(it.str("KeyAlgorithm"))),
+        ("Key algorithm", short(it.str("KeyAlgorithm"))),
         ("Used by", view::sentence(&it["InUseBy"])),
         ("ARN", view::copyable(it.str("CertificateArn"))),
     ]));

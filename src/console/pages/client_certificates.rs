@@ -9,8 +9,8 @@ const CERTIFICATES: Collection<'_> = Collection {
     id: "clientCertificateId",
     name: ("ID", "clientCertificateId"),
     columns: &[Text("Description", "description"), Expiry("Expires", "expirationDate")],
-    advice: "No client certificates yet. Generate one and name it in a stage, so that backends \
-             can tell the gateway from other callers.",
+    advice: "No client certificates yet. Generate one and set it on a stage so that backends can \
+        verify that requests come from the gateway.",
 };
 
 /// All of them, or one.

@@ -19,8 +19,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
         Text("Security policy", "securityPolicy"),
         Expiry("Certificate expires", "expires"),
     ];
-    let advice = "No domain names yet. Get a certificate under “Certificates”, add the name here, \
-                  and map it to a stage.";
+    let advice = "No domain names yet. Import or request a certificate under “Certificates”, then \
+        add the domain name here and map it to a stage.";
     page.list(&columns, all, advice);
     page.primary(
         Form::new("create", "Add domain name", "apigateway CreateDomainName POST /domainnames")
@@ -72,7 +72,9 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.settings("TLS", edit.fields(fields(member(&domain), &known)).editing(&domain));
     let add = Form::new("map", "Add mapping", &v2("CreateApiMapping POST ~/apimappings"))
         .fields(api::stage_fields(visit).await)
-        .fields(vec![Line.of("apiMappingKey", "Path").hint("Such as v1. Without one, all paths.")]);
+        .fields(vec![
+            Line.of("apiMappingKey", "Path").hint("Such as v1. Leave empty to map all paths."),
+        ]);
     let delete = v2("DeleteApiMapping DELETE ~/apimappings/{apiMappingId}");
     let remove = Form::new("unmap", "Remove mapping", &delete);
     page.offer(remove.with(json!({"apiMappingId": visit.on()})).confirm(name));
@@ -83,7 +85,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Act("Remove", "apiMappingId", "unmap"),
     ];
     let mappings = visit.all(&v2("GetApiMappings GET ~/apimappings")).await;
-    let advice = "Add a mapping to lead callers to a stage.";
+    let advice = "No API mappings. Add one to route requests for this domain name to a stage.";
     let table = mappings.map(|all| view::table(visit, &columns, &all, advice));
     page.part("API mappings", vec![add], table);
     if domain.str("routingMode").contains("RULE") {
@@ -92,9 +94,9 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         let columns = [
             Text("Priority", "priority"),
             Shown("Conditions", "conditions", view::sentence),
-            Shown("Leads to", "actions/0/invokeApi", view::pairs),
+            Shown("Target", "actions/0/invokeApi", view::pairs),
         ];
-        let table = rules.map(|all| view::table(visit, &columns, &all, "None."));
+        let table = rules.map(|all| view::table(visit, &columns, &all, "No routing rules."));
         page.part("Routing rules", Vec::new(), table);
     }
     tags::add(&mut page, "/domainnames/{domainName}", &domain);

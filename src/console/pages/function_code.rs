@@ -40,7 +40,7 @@ pub(super) fn creation(visit: &Visit) -> Form {
                 .of("Runtime", "Runtime")
                 .among("python3.12|python3.13|nodejs22.x|nodejs24.x|provided.al2023"),
             File.of("Code/ZipFile", "Package")
-                .hint("A ZIP archive. Without one you get a sample to edit."),
+                .hint("A ZIP archive. Leave empty to start with sample code."),
             Line.of("Handler", "Handler").required().preset("index.handler"),
             Line.of("Role", "Execution role").required().preset(role),
         ])
@@ -49,7 +49,11 @@ pub(super) fn creation(visit: &Visit) -> Form {
                 _ if call.input["Code"].is_object() => return Ok(vec![call]),
                 runtime if runtime.starts_with("python") => ("index.py", PYTHON),
                 runtime if runtime.starts_with("nodejs") => ("index.js", NODE),
-                _ => return Err(Failure::invalid("This runtime needs a package.")),
+                _ => {
+                    return Err(Failure::invalid(
+                        "This runtime has no sample code. Upload a package.",
+                    ));
+                }
             };
             call.input["Code"]["ZipFile"] =
                 packed(None, name, code).map_err(Failure::invalid)?.into();
@@ -70,7 +74,7 @@ pub(super) async fn add(page: &mut Page<'_>, function: &Value) {
 async fn editor(page: &mut Page<'_>, function: &Value) -> Result<()> {
     if function.number("CodeSize") > f64::from(MAX_PACKAGE) {
         return Err(Failure::invalid(
-            "Packages above 3 MiB can't be edited here. Upload a new one.",
+            "Packages larger than 3 MiB cannot be edited here. Upload a new package instead.",
         ));
     }
     let bytes = whole(page.visit.fetch(Call::new(PACKAGE, Value::Null)).await?).await?;

@@ -32,10 +32,10 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
         Link("Name", "FunctionName", "./{FunctionName}"),
         Text("Runtime", "Runtime"),
         Text("Description", "Description"),
-        Time("Changed", "LastModified"),
+        Time("Last modified", "LastModified"),
     ];
-    let advice = "No functions yet. Create one, edit its code here, and let a method call it. \
-                  They run on nodes that are started with --functions on.";
+    let advice = "No functions yet. Create one, edit its code here, and use it as an integration. \
+        Functions run on nodes started with “--functions on”.";
     page.list(&columns, visit.all(backend::FUNCTIONS).await?, advice);
     page.primary(function_code::creation(visit));
     Ok(page)
@@ -109,7 +109,7 @@ async fn configuration(page: &mut Page<'_>, function: &Value) {
     ];
     let table = visit.find(&operation("GetPolicy GET ~/policy")).await.map(|found| {
         let policy: Value = found.str("Policy").parse().unwrap_or_default();
-        view::table(visit, &columns, policy.list("Statement"), "No API may invoke it yet.")
+        view::table(visit, &columns, policy.list("Statement"), "No API can invoke it yet.")
     });
     page.part("Permissions", vec![add.with(json!({"Action": "lambda:InvokeFunction"}))], table);
 }
@@ -122,7 +122,7 @@ async fn versions(page: &mut Page<'_>) -> Result<()> {
     let columns = [
         Text("Version", "Version"),
         Text("Description", "Description"),
-        Time("Changed", "LastModified"),
+        Time("Last modified", "LastModified"),
     ];
     let publish = publish.fields(vec![Line.of("Description", "Description")]);
     page.table("Versions", vec![publish], &columns, &all, "");
@@ -146,7 +146,7 @@ async fn versions(page: &mut Page<'_>) -> Result<()> {
         Act("Edit", "Name", "move"),
         Act("Delete", "Name", "remove"),
     ];
-    let advice = "Create an alias to give a version a name.";
+    let advice = "No aliases. Create one to give a version a name.";
     page.table("Aliases", vec![create], &columns, &aliases, advice);
     Ok(())
 }

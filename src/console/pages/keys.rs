@@ -45,7 +45,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let key = KEYS.fill(&mut page, fields()).await?.unwrap_or_default();
     let value =
         Form::new("value", "Show value", GET).with(json!({"apiKey": id, "includeValue": true}));
-    let value = value.about("Callers send it in the header x-api-key.");
+    let value = value.about("Callers send this value in the x-api-key header.");
     page.inline("Value", value.show(|_, key| view::copyable(key.str("value"))));
     let is_open = visit.query("do") == "join";
     let all = if is_open { visit.options(PLANS, "id", "name").await } else { Vec::new() };
@@ -54,12 +54,12 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         .fields(vec![Choice.of("usagePlanId", "Usage plan").required().options(all)]);
     let usage = format!("/plans/{{id}}/usage?key={}", text::encoded(id));
     let columns = [
-        Link("Usage in", "name", &usage),
+        Link("Usage plan", "name", &usage),
         Figure("Quota", "quota/limit"),
-        Text("Per", "quota/period"),
+        Text("Period", "quota/period"),
     ];
     let plans = visit.all_with(PLANS, json!({"keyId": id})).await;
-    let advice = "The key opens no stage until it is in a usage plan.";
+    let advice = "This key is not in a usage plan. Add it to one to grant access to a stage.";
     let table = plans.map(|all| view::table(visit, &columns, &all, advice));
     page.part("Usage plans", vec![join], table);
     tags::add(&mut page, "/apikeys/{id}", &key);
@@ -73,7 +73,7 @@ async fn list(mut page: Page<'_>) -> Result<Page<'_>> {
     let found = visit.call(LIST, asked).await?;
     let columns = [&[Link("Name", "name", "./{id}")], KEYS.columns].concat();
     page.plain(html! {
-        (view::filters(visit, &[("q", "Name begins with", &[])]))
+        (view::filters(visit, &[("q", "Name starts with", &[])]))
         (view::table(visit, &columns, found.list("item"), KEYS.advice))
         (view::more(visit, found.str("position")))
     });

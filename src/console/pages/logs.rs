@@ -16,11 +16,11 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
         .await?;
     let columns = [
         Link("Log group", "logGroupName", "./{logGroupName}"),
-        Figure("Kept (days)", "retentionInDays"),
+        Figure("Retention (days)", "retentionInDays"),
         Time("Created", "creationTime"),
     ];
-    let advice = "No log groups found. Switch on the execution log or the access log of a stage, \
-                  and call it. Functions always write one.";
+    let advice = "No log groups found. Enable execution logging or access logging on a stage, \
+        then send a request. Functions always write logs.";
     page.plain(html! {
         (view::filters(visit, &[("q", "Name contains", &[])]))
         (view::table(visit, &columns, found.list("logGroups"), advice))
@@ -49,8 +49,8 @@ pub(super) async fn events(visit: &Visit, group: &str) -> Markup {
     let more =
         json!({"logGroupName": group, "startTime": start, "startFromHead": false, "limit": 100});
     text::extend(&mut asked, &more);
-    let columns = [Time("Time", "timestamp"), Shown("Message, latest first", "message", message)];
-    let advice = "No events found. New ones appear here by themselves, if the log is switched on.";
+    let columns = [Time("Time", "timestamp"), Shown("Message (newest first)", "message", message)];
+    let advice = "No events found. If logging is enabled, new events appear automatically.";
     let found = match visit.call("logs FilterLogEvents", asked).await {
         // A group is created with its first event.
         Err(failure) if failure.code.as_deref() == Some("ResourceNotFoundException") => {
@@ -59,7 +59,7 @@ pub(super) async fn events(visit: &Visit, group: &str) -> Markup {
         found => found,
     };
     html! {
-        (view::filters(visit, &[("q", "Words, or a filter pattern", &[]), view::RANGE]))
+        (view::filters(visit, &[("q", "Search terms or filter pattern", &[]), view::RANGE]))
         @match &found {
             Ok(found) => {
                 (view::table(visit, &columns, found.list("events"), advice))

@@ -43,7 +43,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let filters: [view::Filter<'_>; 3] = [
         ("namespace", "Namespace", &[]),
         ("name", "Metric", &[]),
-        ("dimension", "Dimension, as Stage=prod", &[]),
+        ("dimension", "Dimension (such as Stage=prod)", &[]),
     ];
     let advice = "No metrics found. They appear within seconds of the first request to a stage.";
     page.plain(html! {
@@ -62,7 +62,7 @@ async fn one(visit: &Visit) -> Result<Page<'_>> {
     page.buttons.push(html! { a.button.primary.changes href=(alarm) { "Create alarm" } });
     page.plain(view::facts(&[("Namespace", short(namespace)), ("Dimensions", view::pairs(&of))]));
     let values = ["Average", "Maximum", "p99"].map(|statistic| (statistic, name, statistic));
-    let graphs: [GraphOf<'_>; 2] = [("Values", &values), ("Sums", &[("Sum", name, "Sum")])];
+    let graphs: [GraphOf<'_>; 2] = [("Values", &values), ("Sum", &[("Sum", name, "Sum")])];
     page.plain(charts(visit, namespace, &[of], &graphs).await?);
     Ok(page)
 }

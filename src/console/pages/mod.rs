@@ -58,7 +58,7 @@ pub(crate) const MENU: &[(&str, &[(&str, &str)])] = &[
         "Monitoring",
         &[
             ("Logs", "/logs"),
-            ("Request stories", "/requests"),
+            ("Request traces", "/requests"),
             ("Metrics", "/metrics"),
             ("Alarms", "/alarms"),
             ("Audit trail", "/audit"),
@@ -167,16 +167,16 @@ fn names(route: &str, path: &str) -> Option<Value> {
 }
 
 fn no_page() -> Failure {
-    Failure::new(404, "There is no page at this address.")
+    Failure::new(404, "This page does not exist.")
 }
 
 /// What is shown in the place of a page that has failed.
 pub(crate) fn failed<'v>(visit: &'v Visit, failure: &Failure) -> Page<'v> {
     let advice = match failure.status {
-        403 => "An administrator can give you a policy that allows this.",
-        404 => "It may have been deleted. The search finds things by name or ID.",
-        500.. => "The page “Nodes” shows the state of the cluster.",
-        _ => "Go back, and change what was asked for.",
+        403 => "Ask an administrator for a policy that allows this action.",
+        404 => "The resource may have been deleted. Try searching for its name or ID.",
+        500.. => "Check the cluster's status on the “Nodes” page.",
+        _ => "Go back, check your input, and try again.",
     };
     let mut page = Page::new(visit, failure.title()).below("Overview", "/");
     page.plain(html! { p.note.bad { (text::clipped(&failure.message, 1000)) } p { (advice) } });

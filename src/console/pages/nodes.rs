@@ -18,12 +18,18 @@ const ACTS: [[&str; 5]; 4] = [
         "Drain",
         "POST ~/drain",
         "drain {id}",
-        "It tells load balancers that it is not ready, gives up the lead and closes its WebSocket \
-         connections.",
+        "The node reports to load balancers that it is not ready, hands over leadership, and \
+         closes its WebSocket connections.",
     ],
-    ["resume", "Resume", "DELETE ~/drain", "drain {id} --undo", "It takes traffic again."],
-    ["promote", "Promote", "POST ~/promote", "promote {id}", "The learner gets a vote."],
-    ["remove", "Remove", "POST ~/remove", "remove {id}", "It stops, and is no member any more."],
+    ["resume", "Resume", "DELETE ~/drain", "drain {id} --undo", "The node accepts traffic again."],
+    ["promote", "Promote", "POST ~/promote", "promote {id}", "The learner becomes a voter."],
+    [
+        "remove",
+        "Remove",
+        "POST ~/remove",
+        "remove {id}",
+        "The node shuts down and is removed from the cluster.",
+    ],
 ];
 
 /// Lists them, with what can be done to each.
@@ -44,14 +50,14 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.plain(view::table(visit, &columns, status.list("members"), ""));
     let token = "turnpike CreateJoinToken POST /_turnpike/cluster/token | turnpike cluster token;";
     let token = Form::new("token", "Create join token", token)
-        .about("It admits new nodes for an hour, and is worth as much as the root credentials.")
+        .about("The token lets new nodes join for one hour. Protect it like the root credentials.")
         .with(json!({"validSeconds": 3600}));
     page.action(token.show(|_, answer| {
         html! {
             p {
                 "Start the new node with " code {
                     "--join"
-                } ", the address of a member, and this variable:"
+                } " set to a member's address, and with this variable:"
             }
             (view::copyable(&format!("TURNPIKE_JOIN_TOKEN={}", answer.str("token"))))
         }
@@ -61,7 +67,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         "turnpike CreateBackup GET /_turnpike/cluster/backup | turnpike cluster backup {name}"
     );
     let backup = Form::new("backup", "Download backup", &backup);
-    page.primary(backup.about("The file has everything that the cluster stores.").download(&name));
+    page.primary(backup.about("The backup contains all replicated cluster data.").download(&name));
     Ok(page)
 }
 
@@ -104,7 +110,7 @@ pub(super) fn health(status: &Value) -> Markup {
     let serving = all.iter().filter(|it| it["state"] == "serving").count();
     let (tone, words) = match () {
         () if !has_majority(status) => {
-            ("bad", "The cluster has no majority, so nothing can be changed")
+            ("bad", "The cluster has no majority, so changes are rejected")
         }
         () if serving < all.len() => ("warn", "The cluster needs attention"),
         () => ("good", "The cluster is healthy"),

@@ -24,8 +24,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     if few.as_ref().is_some_and(Vec::is_empty) {
         page.card("Your first API in three steps", Vec::new(), first_steps(visit));
     } else {
-        let title =
-            if few.is_some() { "Traffic" } else { "Traffic of the APIs that are busiest now" };
+        let title = if few.is_some() { "Traffic" } else { "Traffic of the busiest APIs" };
         let both = |it: &Value| [json!({"ApiName": it["name"]}), json!({"ApiId": it["api"]})];
         let sources = few.unwrap_or_else(|| busiest.iter().flat_map(both).collect());
         let graphs = [metrics::REQUESTS, metrics::ERRORS, LATENCY];
@@ -40,7 +39,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
             Figure("Median (ms)", "p50Millis"),
             Figure("p99 (ms)", "p99Millis"),
         ];
-        let advice = "No requests in the last five seconds. Call a stage, and it appears here.";
+        let advice =
+            "No requests in the last five seconds. Stages appear here when they receive traffic.";
         page.table("Busiest stages", Vec::new(), &columns, busiest, advice);
     }
     let ringing = if can_list { alarms::ringing(visit).await } else { Markup::default() };
@@ -57,10 +57,10 @@ fn tiles(activity: &Value) -> Markup {
     let worst =
         |name| of(name).reduce(f64::max).map_or("–".to_owned(), |it| text::figure(it) + " ms");
     view::tiles(&[
-        ("Requests a second", sum("requestsPerSecond")),
-        ("4xx a second", sum("clientErrorsPerSecond")),
-        ("5xx a second", sum("serverErrorsPerSecond")),
-        ("p99, slowest node", worst("p99Millis")),
+        ("Requests per second", sum("requestsPerSecond")),
+        ("4xx per second", sum("clientErrorsPerSecond")),
+        ("5xx per second", sum("serverErrorsPerSecond")),
+        ("p99 latency (slowest node)", worst("p99Millis")),
     ])
 }
 
@@ -79,10 +79,11 @@ fn first_steps(visit: &Visit) -> Markup {
     html! {
         ol.steps {
             li {
-                a href=(visit.href("/apis/new?do=rest")) { "Build a REST API" } ": it needs a name."
+                a href=(visit.href("/apis/new?do=rest")) { "Build a REST API" }
+                " and give it a name."
             }
-            li { "Create a method that calls your backend or answers by itself, and test it." }
-            li { "Deploy the API. Its stage shows the URL to call." }
+            li { "Create and test a method that calls your backend or returns a mock response." }
+            li { "Deploy the API. The stage page shows the invoke URL." }
         }
     }
 }

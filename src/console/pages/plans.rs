@@ -21,10 +21,10 @@ const PLANS: Collection<'_> = Collection {
         Figure("Rate", "throttle/rateLimit"),
         Figure("Burst", "throttle/burstLimit"),
         Figure("Quota", "quota/limit"),
-        Text("Per", "quota/period"),
+        Text("Period", "quota/period"),
     ],
-    advice: "No usage plans yet. Create one to say which stages API keys open, how fast and how \
-             often.",
+    advice: "No usage plans yet. Create one to give API keys access to stages, with rate limits \
+        and quotas.",
 };
 
 /// All of them, or one with its stages.
@@ -33,14 +33,15 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let fields = vec![
         Line.of("name", "Name").required(),
         Line.of("description", "Description"),
-        Number.of("throttle/rateLimit", "Rate (requests a second)").removing("/throttle"),
+        Number.of("throttle/rateLimit", "Rate (requests per second)").removing("/throttle"),
         Number.of("throttle/burstLimit", "Burst (requests)"),
         Choice
             .of("quota/period", "Quota")
             .among("=None|DAY=Daily|WEEK=Weekly|MONTH=Monthly")
             .removing("/quota"),
         Number
-            .of("quota/limit", "Requests in that time")
+            .of("quota/limit", "Requests per period")
+            .hint("The maximum number of requests per day, week or month for each key.")
             .required()
             .when("quota/period", "DAY|WEEK|MONTH"),
     ];
@@ -61,10 +62,10 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let columns = [
         Link("Stage", "stage", "/stages/{apiId}/{stage}"),
         Id("API", "apiId"),
-        Shown("Throttles of methods", "throttle", view::pairs),
+        Shown("Method throttling", "throttle", view::pairs),
         Act("Remove", "name", "remove"),
     ];
-    let advice = "Add the stages that this plan's keys may call.";
+    let advice = "No stages. Add the stages that this plan's keys can call.";
     page.table("Stages", vec![add], &columns, &stages, advice);
     tags::add(&mut page, "/usageplans/{id}", &plan);
     Ok(page)
@@ -84,7 +85,7 @@ pub(super) async fn usage(visit: &Visit) -> Result<Page<'_>> {
         "limit": view::ROWS,
     });
     let found = visit.call("turnpike GetUsage GET /_turnpike/usage/{usagePlanId}", asked).await?;
-    let title = "Requests a day, of the keys below".to_owned();
+    let title = "Requests per day (keys listed below)".to_owned();
     let series = vec![("Requests".to_owned(), vec![None; DAYS as usize])];
     let mut chart = Chart { title, start, period: DAY, counts: true, series };
     let mut rows = Vec::new();
@@ -100,10 +101,10 @@ pub(super) async fn usage(visit: &Visit) -> Result<Page<'_>> {
     }
     let columns = [
         Link("Key", "name", "/keys/{id}"),
-        Link("Chart of", "id", ".?key={id}"),
+        Link("Key ID", "id", ".?key={id}"),
         Figure("Today", "today"),
-        Figure("30 days", "all"),
-        Figure("Quota left", "left"),
+        Figure("Last 30 days", "all"),
+        Figure("Remaining quota", "left"),
         Act("Set quota", "limited", "quota"),
         Act("Remove", "id", "remove"),
     ];
@@ -123,7 +124,7 @@ async fn key_forms(page: &mut Page<'_>) {
         let operation = line.replace('~', "/usageplans/{usagePlanId}/keys/{keyId}");
         Form::new(id, title, &operation).with(json!({"keyId": visit.on()}))
     };
-    let left = Number.of("remaining", "Requests left in this period").required();
+    let left = Number.of("remaining", "Remaining requests in this period").required();
     let quota = of_key("quota", "Set quota", "apigateway UpdateUsage PATCH ~/usage");
     page.offer(quota.fields(vec![left]));
     let remove = of_key("remove", "Remove from plan", "apigateway DeleteUsagePlanKey DELETE ~");

@@ -123,7 +123,7 @@ fn settings(group: &Value) -> Markup {
         ("Protocol", fact("Protocol")),
         ("Health check protocol", fact("HealthCheckProtocol")),
         ("Health check path", fact("HealthCheckPath")),
-        ("Healthy statuses", fact("Matcher/HttpCode")),
+        ("Success codes", fact("Matcher/HttpCode")),
         ("Interval (s)", fact("HealthCheckIntervalSeconds")),
         ("Timeout (s)", fact("HealthCheckTimeoutSeconds")),
         ("Target group ARN", view::copyable(group.str("TargetGroupArn"))),

@@ -8,14 +8,14 @@ pub(super) const FIND: &str = "turnpike GetRequestTrace GET /_turnpike/requests/
 
 /// The story of the request that the parameter `id` names.
 pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
-    let (mut page, id) = (Page::new(visit, "Request stories"), visit.query("id").trim());
+    let (mut page, id) = (Page::new(visit, "Request traces"), visit.query("id").trim());
     page.primary(pass().fields(api::stage_fields(visit).await));
     page.plain(view::filters(visit, &[("id", "Request ID", &[])]));
     if id.is_empty() {
         page.plain(view::empty(
-            "Enter the x-amzn-RequestId of a response, or search the logs and follow a request's \
-             ID there. Stories are kept where a stage has data tracing on, and for requests with \
-             the header that “Trace requests” gives you.",
+            "Enter the x-amzn-RequestId of a response, or choose a request ID in the logs. A \
+             request is traced if its stage has data tracing enabled, or if it includes the \
+             header from “Trace requests”.",
         ));
         return Ok(page);
     }
@@ -32,14 +32,14 @@ fn story(page: &mut Page<'_>, story: &Value, node: &str) {
         ("Request", short(&format!("{} {}", story.str("verb"), story.str("path")))),
         ("Status", view::badge(&story.text("status"))),
         ("Stage", html! { a href=(stage) { (story.str("stage")) } " (" (story.str("side")) ")" }),
-        ("Arrived", view::time(&story["arrived"])),
-        ("Took (ms)", short(&text::figure(story.number("tookMicros") / 1e3))),
+        ("Received", view::time(&story["arrived"])),
+        ("Duration (ms)", short(&text::figure(story.number("tookMicros") / 1e3))),
         ("Node", short(node)),
     ]));
     let columns = [
         Text("Phase", "phase"),
         Shown("Decision", "decision", view::sentence),
-        Figure("Took (µs)", "tookMicros"),
+        Figure("Duration (µs)", "tookMicros"),
     ];
     let why = html! {
         @if let Some(kind) = story.at("refusal/responseType").as_str() {
@@ -47,7 +47,7 @@ fn story(page: &mut Page<'_>, story: &Value, node: &str) {
         }
         (view::table(page.visit, &columns, story.list("phases"), ""))
     };
-    page.card("Why this answer", Vec::new(), why);
+    page.card("Why this response", Vec::new(), why);
     let log: Vec<_> = story.list("log").iter().map(|line| line.str("")).collect();
     page.card("Log", Vec::new(), view::block(&log.join("\n")));
 }
@@ -58,7 +58,8 @@ pub(super) fn pass() -> Form {
                      {restApiId}/{stageName};";
     Form::new("trace", "Trace requests", operation)
         .about(
-            "Gives you a header for ten minutes. Requests to the stage that have it get a story.",
+            "Creates a header that is valid for ten minutes. Requests to the stage are traced if \
+             they include it.",
         )
         .plan(|mut call| {
             let (api, stage) = (&call.input["apiId"], &call.input["stage"]);

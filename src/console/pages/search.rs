@@ -59,7 +59,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
             @for (name, kind, href) in &search.found {
                 li { a href=(href) { (short(name)) " " small { (kind) } } }
             }
-            @if search.found.is_empty() { li { (view::empty("Nothing has this name or ID.")) } }
+            @if search.found.is_empty() { li { (view::empty("No results found.")) } }
         }
     });
     Ok(page)
@@ -110,7 +110,7 @@ impl Search<'_> {
         if (given.len() == 36 || given.ends_with('='))
             && visit.call(requests::FIND, named[0].clone()).await.is_ok()
         {
-            self.add("Request story", &named, "id", "/requests?id={id}");
+            self.add("Request trace", &named, "id", "/requests?id={id}");
         }
         let asked = visit.call(keys::LIST, json!({"name": given, "limit": MAX_OF_KIND}));
         match tokio::time::timeout(KEYS_WITHIN, asked).await {

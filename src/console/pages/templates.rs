@@ -17,7 +17,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let mut page = Page::new(visit, "Template debugger");
     let command = "turnpike template eval template.vtl --input body.json --trace;";
     let form = debugger(&format!("{EVALUATE} | {command}")).reading().show(|_, _| html! {});
-    page.inline("Try a mapping template", form);
+    page.inline("Test a mapping template", form);
     Ok(page)
 }
 

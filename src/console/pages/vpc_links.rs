@@ -9,8 +9,8 @@ const OF_REST: Collection<'_> = Collection {
     id: "id",
     name: ("Name", "name"),
     columns: &[Id("ID", "id"), Badge("Status", "status")],
-    advice: "No VPC links. Nodes reach private backends without one: create one only for an API \
-             that names it.",
+    advice: "No VPC links. Nodes can reach private backends directly, so you need a VPC link only \
+        if an API refers to one.",
 };
 const OF_HTTP: Collection<'_> = Collection {
     path: "/v2/vpclinks/{vpcLinkId}",

@@ -101,7 +101,7 @@ impl Chart {
     fn summary(&self, values: &[Option<f64>]) -> String {
         let values = values.iter().flatten().copied();
         match self.counts {
-            true => format!("{} in all", figure(values.sum())),
+            true => format!("{} total", figure(values.sum())),
             false => values
                 .reduce(f64::max)
                 .map_or("no data".to_owned(), |it| format!("peak {}", figure(it))),

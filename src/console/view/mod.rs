@@ -136,7 +136,9 @@ pub(crate) fn problem(failure: &Failure) -> Markup {
 pub(crate) fn silent(nodes: &Value) -> Markup {
     let nodes = nodes.text("");
     html! {
-        @if !nodes.is_empty() { p.note.warn { "Incomplete: no answer from node " (nodes) "." } }
+        @if !nodes.is_empty() {
+            p.note.warn { "Results are incomplete: no response from node " (nodes) "." }
+        }
     }
 }
 
@@ -178,8 +180,8 @@ pub(crate) const RANGE: Filter<'static> = (
     &[
         ("1", "Last hour"),
         ("6", "Last 6 hours"),
-        ("24", "Last day"),
-        ("168", "Last week"),
+        ("24", "Last 24 hours"),
+        ("168", "Last 7 days"),
         ("720", "Last 30 days"),
     ],
 );

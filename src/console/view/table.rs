@@ -120,7 +120,7 @@ pub(crate) fn list(
     let from = visit.query("from").parse().ok().filter(|from| *from < rows.len()).unwrap_or(0);
     let to = rows.len().min(from + ROWS);
     let at = |row: usize| visit.with(&[("from", &row.to_string())]);
-    let advice = if total == 0 { advice } else { "Nothing matches this filter." };
+    let advice = if total == 0 { advice } else { "No results match this filter." };
     html! {
         @if total >= FILTERED || !wanted.is_empty() { (filters(visit, &[("q", "Filter", &[])])) }
         (table(visit, columns, &rows[from..to], advice))

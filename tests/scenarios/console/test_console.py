@@ -70,7 +70,7 @@ class World:
         assert answer.status == 200, f"{path}: {answer.text}"
         if file := answer.headers["x-file-name"]:
             return {"result": html.escape(file + answer.body.decode("latin-1"))}
-        if "What the import changes" in answer.text:
+        if "Pending changes to" in answer.text:
             accepted = attribute(answer.json()["result"], "value")
             answer = self.visitor.post(target, sent | {"accepted": accepted})
         return answer.json()
@@ -168,14 +168,14 @@ def test_what_forms_have_built_answers(node: Node, world: World) -> None:
     world.play("/search?q=Mobile", None, "API key")
     world.play("<prod>/export/documentation", None, "Sells")
     world.play("/audit?q=PutRestApi", None, "dry run")
-    for path, text in [("<rest>/dashboard", "4xx : 3 in all"), ("<plan>/usage", ": 12 in all")]:
+    for path, text in [("<rest>/dashboard", "4xx : 3 total"), ("<plan>/usage", ": 12 total")]:
         shown = lambda path=path: words(world.visitor.page(world.named(path)))
         eventually(lambda text=text, shown=shown: text in shown(), what=text)
 
 
 def test_a_form_that_failed_halfway_can_be_sent_again(world: World) -> None:
     failed = world.visitor.submit(world.named("<root>?do=method"), uri="no address")
-    assert "PutIntegration failed. Already done: PutMethod." in failed.text
+    assert "PutIntegration failed. Completed steps: PutMethod." in failed.text
     world.play("<root>?do=method", {"uri": "<backend>/"}, "HTTP proxy")
 
 
@@ -270,7 +270,9 @@ def pages(world: World) -> dict[str, str]:
             continue
         seen.add(kind)
         page, route = world.visitor.page(path), route_of(path)
-        assert not re.search("<strong>(Not |That did not)", page), (path, words(page)[-900:])
+        assert not re.search(
+            "<strong>(Not |Access denied|Service unavailable|Request failed)", page
+        ), (path, words(page)[-900:])
         if ("?" not in path or route == "/search") and "data-token" in page:
             fullest[route] = max(fullest.get(route, (0, "")), (len(page), world.visitor.path))
         waiting += map(html.unescape, re.findall(f'<a [^>]*href="{ROOT}([^"]*)"', page))
@@ -377,7 +379,7 @@ def test_the_second_of_two_editors_sees_the_change(node: Node, tab: Tab, backend
     tab.press("Save")
     tab.sees("Theirs", ".result")
     assert now() == ["Theirs", "NONE"] and not faults(tab, "conflict")
-    tab.follow("Save my changes on top")
+    tab.follow("Merge and save")
     tab.sees("method.request.header.Mine")
     assert now() == ["Theirs", "AWS_IAM"] and not faults(tab, "saved")
     tab.follow("Undo")
@@ -438,13 +440,13 @@ def test_a_reader_sees_pages_and_changes_nothing(node: Node, tab: Tab, pages: di
     reader, key = Visitor(node), {"key": made["AccessKeyId"], "secret": made["SecretAccessKey"]}
     reader.sign_in(**key)
     closed = {
-        route for route, path in pages.items() if "Not allowed" in reader.ask(ROOT + path).text
+        route for route, path in pages.items() if "Access denied" in reader.ask(ROOT + path).text
     }
     assert closed - {"/requests"} == {"/keys/{id?}"}
     for path, values in [("/apis/new?do=rest", {"name": "no"}), ("/nodes?do=backup", {})]:
         assert "user/reader is not authorized" in reader.submit(path, **values).text
     tab.follow("Sign out")
-    tab.sign_in(**key).sees("Read only", "header")
+    tab.sign_in(**key).sees("Read-only", "header")
     assert "Create API" not in tab.page.text("main")
     iam.delete_access_key(UserName="reader", AccessKeyId=key["key"])
     tab.sees("Sign in", "h1")
@@ -459,8 +461,8 @@ def test_backends_show_what_a_user_may_see(node: Node, world: World, backend: st
     health, settings, uri = f"{backend} healthy 1", "Health check protocol TCP", "http://orders."
     for actions, expected in [
         ("Describe*", {health, settings, uri}),
-        ("DescribeTargetHealth", {health, "Not allowed"}),
-        ("DescribeTargetGroups", {settings, "Not allowed"}),
+        ("DescribeTargetHealth", {health, "Access denied"}),
+        ("DescribeTargetGroups", {settings, "Access denied"}),
     ]:
         with user(
             node.client("iam"), actions.strip("*"), statement(f"elasticloadbalancing:{actions}")
@@ -469,7 +471,7 @@ def test_backends_show_what_a_user_may_see(node: Node, world: World, backend: st
             visitor.sign_in(key=keys["key"], secret=keys["secret"])
             assert "orders" in shown(visitor, "/backends")
             page = shown(visitor, "/backends/orders")
-            assert {it for it in (health, settings, uri, "Not allowed") if it in page} == expected
+            assert {it for it in (health, settings, uri, "Access denied") if it in page} == expected
 
 
 def test_long_lists_have_pages_and_filters(node: Node) -> None:
@@ -513,7 +515,7 @@ def test_an_open_page_outlives_its_node(node: Node, tab: Tab) -> None:
     tab.go("/plans?do=create")
     tab.fill("Name", "Patient")
     node.kill()
-    tab.sees("does not answer", "#trouble")
+    tab.sees("is not responding", "#trouble")
     tab.press("Create usage plan")
     tab.sees("still here", ".result")
     tab.picture("wrong node")

@@ -16,6 +16,7 @@ from clocks import Clocks
 from conftest import BINARY, KEY, SECRET, Node, build, eventually, fetch, free_port, nodes, refused
 from consoles import ROOT, Visitor
 from identities import arn, role, statement, trust, user
+from manual import block, run
 from user_pools import Answering, Issuer, encoded
 
 BROWSER = {"accept": "text/html,*/*", "user_agent": "Mozilla/5.0"}
@@ -89,7 +90,8 @@ def test_calls_are_the_persons_and_come_from_the_browser(one: Node) -> None:
         visitor.sign_in(key=key["key"], secret=key["secret"])
         assert visitor.ask(f"{ROOT}/apis").status == 403
         visitor.source = "127.0.0.9"
-        assert visitor.submit("/apis/new?do=rest", name="clerk's").status == 200
+        created = visitor.submit("/apis/new?do=rest", name="clerk's")
+        assert created.status == 200 and "REST API created." in created.json()["notice"]
     assert not visitor.is_in()
     by = [{"AttributeKey": "Username", "AttributeValue": "clerk"}]
     events = one.client("cloudtrail").lookup_events(LookupAttributes=by)["Events"]
@@ -138,6 +140,19 @@ def test_passwords(one: Node) -> None:
     create(FIRST)
     refused(lambda: iam.delete_user(**named), "DeleteConflict", 409)
     assert one.command("users", "delete", "pat").returncode == 0
+
+
+def test_the_read_only_user_of_the_manual(one: Node, tmp_path: pathlib.Path) -> None:
+    exports = (
+        f"export AWS_ENDPOINT_URL={one.admin} AWS_DEFAULT_REGION=us-east-1 PASSWORD='{FIRST}' "
+        f"AWS_ACCESS_KEY_ID='{KEY}' AWS_SECRET_ACCESS_KEY='{SECRET}'\n"
+    )
+    run(exports + block("console_reader"), tmp_path)
+    visitor = Visitor(one)
+    assert visitor.sign_in(user="ann", password=FIRST, new=SECOND).status == 303
+    assert visitor.ask(f"{ROOT}/apis").status == 200
+    assert visitor.ask(f"{ROOT}/keys").status == 403
+    assert one.command("users", "delete", "ann").returncode == 0
 
 
 def test_no_backend_gets_the_cookie(one: Node, backend: str) -> None:
@@ -248,10 +263,10 @@ def federated(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     [
         ({"email": "ann@example.com"}, None, "assumed-role/admins/ann@example.com"),
         ({"sub": "bob"}, None, "assumed-role/readers/bob"),
-        ({"sub": "eve"}, None, "No role of the console trusts eve"),
-        ({}, "another", "not begun here"),
-        ({"nonce": "another"}, None, "not for this sign-in"),
-        ({"aud": "other"}, None, "not for this sign-in"),
+        ({"sub": "eve"}, None, "No console role trusts eve"),
+        ({}, "another", "started in another browser"),
+        ({"nonce": "another"}, None, "does not match this sign-in"),
+        ({"aud": "other"}, None, "does not match this sign-in"),
         ({"header": {"kid": "unknown"}}, None, "not signed with a key of its provider"),
     ],
 )

@@ -35,7 +35,7 @@ FUNCTIONS = [
     ("/functions/hello/configuration?do=edit", {"Timeout": "25"}, "(s) 25"),
     ("<guard>/test?do=test", {"Payload": json.dumps({"say": LONG})}, "principalId"),
     ("<guard>/configuration?do=permit", {"StatementId": "all"}, "Remove all"),
-    ("<guard>/configuration?do=remove&on=all", {}, "No API may"),
+    ("<guard>/configuration?do=remove&on=all", {}, "No API can"),
     ("<guard>/versions?do=publish", {"Description": "first"}, "1 first"),
     ("<guard>/versions?do=alias", {"Name": "live"}, "live 1"),
     ("<guard>/versions?do=move&on=live", {"FunctionVersion": "$LATEST"}, "live $LATEST"),
@@ -69,7 +69,7 @@ REST = [
         {"requestParameters": {PAGE: "required"}, "requestValidatorId": "<validator.id>"},
         "strict",
     ),
-    ("<pets>/GET/test?do=test", {}, "ended the request before it called a backend"),
+    ("<pets>/GET/test?do=test", {}, "failed before the gateway called a backend"),
     ("<pets>/GET/integration?do=edit", {"cacheKeyParameters": PAGE}, f"Cache keys {PAGE}"),
     ("<pets>/GET/templates?do=template", {"template": '{"page": $input.params("page")}'}, "params"),
     ("<pets>/GET/response?do=edit-200", {"responseParameters": {ETAG: "optional"}}, ETAG),
@@ -193,7 +193,7 @@ VERSION_2 = [
 ]
 
 ACCOUNT = [
-    ("/keys?do=create", {"name": "Mobile app"}, "opens no stage", "key"),
+    ("/keys?do=create", {"name": "Mobile app"}, "not in a usage plan", "key"),
     ("/keys?do=import", {"body": "Name,Key\nPartner,01234567890123456789x"}, "imported: 1"),
     (
         "/plans?do=create",

@@ -10,18 +10,18 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         format!("export AWS_ENDPOINT_URL={} AWS_DEFAULT_REGION={}", site.origin(), site.region);
     page.plain(view::facts(&[
         ("Signed in as", view::copyable(&visit.person.arn)),
-        ("Session ends", view::time(&visit.login.expires.into())),
+        ("Session expires", view::time(&visit.login.expires.into())),
         ("Region", short(&site.region)),
-        ("Version of this node", short(env!("CARGO_PKG_VERSION"))),
-        ("For the commands that forms show, beside an access key", view::copyable(&exports)),
+        ("Node version", short(env!("CARGO_PKG_VERSION"))),
+        ("CLI environment (also set an access key)", view::copyable(&exports)),
     ]));
     if visit.person.arn.contains(":user/") {
         let fields = vec![
-            Secret.of("OldPassword", "Present password").required(),
+            Secret.of("OldPassword", "Current password").required(),
             Secret.of("NewPassword", "New password").required().hint(PASSWORD_RULE),
         ];
         let form = Form::new("password", "Change password", "iam ChangePassword").fields(fields);
-        page.primary(form.about("All sessions that the present password has begun end.").reading());
+        page.primary(form.about("This ends all sessions that use the current password.").reading());
     }
     Ok(page)
 }

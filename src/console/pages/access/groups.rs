@@ -19,7 +19,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let first = users.iter().map(leave).collect();
     let mut page = permissions::page(visit, "Group", &group["Group"], first).await?;
     let columns = [Link("Name", "UserName", "/access/users/{UserName}")];
-    let advice = "Choose “Add to group” on a user's page.";
+    let advice = "No users in this group. Open a user and choose “Add to group”.";
     page.card("Users", Vec::new(), view::list(visit, &columns, users, advice));
     Ok(page)
 }

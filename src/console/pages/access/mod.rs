@@ -1,4 +1,4 @@
-//! Who may do what: the pages of IAM.
+//! The pages for IAM: users, groups, roles and policies.
 
 pub(super) mod account;
 pub(super) mod groups;
@@ -12,7 +12,7 @@ pub(super) mod users;
 use super::prelude::*;
 
 const PASSWORD_RULE: &str =
-    "At least 8 characters, with three of: capitals, small letters, digits, symbols.";
+    "At least 8 characters. Include three of: uppercase, lowercase, digits, symbols.";
 const TABS: [(&str, &str); 6] = [
     ("Users", ""),
     ("Groups", "/groups"),

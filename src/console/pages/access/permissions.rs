@@ -16,9 +16,8 @@ pub(super) async fn list<'v>(
     let columns = [Link("Name", &member, &link), Id("ARN", "Arn"), Time("Created", "CreateDate")];
     page.list(&columns, visit.all(&format!("iam List{kind}s")).await?, advice);
     let arn = format!("arn:{}:iam::aws:policy", visit.host.site().partition);
-    let first = format!(
-        "=None yet|{arn}/{READ_ONLY_POLICY}=Read only|{arn}/AdministratorAccess=Everything"
-    );
+    let first =
+        format!("=None|{arn}/{READ_ONLY_POLICY}=Read-only|{arn}/AdministratorAccess=Administrator");
     let create = Form::new("create", &format!("Create {noun}"), &format!("iam Create{kind}"))
         .fields(fields)
         .fields(vec![Choice.of("PolicyArn", "Permissions").among(&first)])
@@ -74,7 +73,7 @@ async fn policies(page: &mut Page<'_>, kind: &str) -> Result<Vec<Call>> {
     let put = operation("Put~Policy");
     let add = Form::new("inline", "Add inline policy", &put)
         .fields(vec![Line.of("PolicyName", "Name").required(), permissions_document()]);
-    let advice = "Attach a policy to allow something.";
+    let advice = "No managed policies. Attach a policy to grant permissions.";
     page.table("Managed policies", vec![attach, add], &columns, &attached, advice);
     let removal = |it: &Value| Call::new(&detach, json!({"PolicyArn": it["PolicyArn"]}));
     let mut removals: Vec<_> = attached.iter().map(removal).collect();

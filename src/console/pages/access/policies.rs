@@ -10,11 +10,12 @@ const MAX_VERSIONS: usize = 5;
 pub(crate) async fn list(visit: &Visit) -> Result<Page<'_>> {
     let (mut page, mut all) =
         (super::page(visit, "Policies"), visit.all("iam ListPolicies").await?);
-    all.iter_mut().for_each(|it| it["kind"] = if is_own(it) { "Own" } else { "Built in" }.into());
+    all.iter_mut()
+        .for_each(|it| it["kind"] = if is_own(it) { "Custom" } else { "Built-in" }.into());
     let columns = [
         Link("Name", "PolicyName", "./{Arn}"),
-        Text("Kind", "kind"),
-        Figure("Attached to", "AttachmentCount"),
+        Text("Type", "kind"),
+        Figure("Attachments", "AttachmentCount"),
     ];
     page.list(&columns, all, "");
     let fields = vec![Line.of("PolicyName", "Name").required(), permissions_document()];
@@ -48,19 +49,19 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     };
     let oldest = others.first().filter(|_| others.len() + 1 >= MAX_VERSIONS).map(delete);
     let edit = Form::new("edit", "Edit policy", "iam CreatePolicyVersion {PolicyArn}")
-        .about("Makes a new version. Of five versions, the oldest gives way.")
+        .about("Creates a new version. If the policy already has five, the oldest is deleted.")
         .with(json!({"SetAsDefault": true}))
         .fields(vec![permissions_document()])
         .plan(move |call| Ok(oldest.iter().cloned().chain([call]).collect()));
     page.card("Permissions", vec![edit.editing(&current)], document);
-    let restore = Form::new("restore", "Use version", "iam SetDefaultPolicyVersion {PolicyArn}");
+    let restore = Form::new("restore", "Set as default", "iam SetDefaultPolicyVersion {PolicyArn}");
     page.offer(restore.with(json!({"VersionId": visit.on()})));
     let columns = [
         Text("Version", "VersionId"),
         Time("Created", "CreateDate"),
         Act("Use", "VersionId", "restore"),
     ];
-    page.table("Other versions", Vec::new(), &columns, &others, "Each edit leaves one here.");
+    page.table("Other versions", Vec::new(), &columns, &others, "No other versions.");
     // One that is attached can't be deleted, and must not lose its versions in the attempt.
     let is_free =
         policy.number("AttachmentCount") + policy.number("PermissionsBoundaryUsageCount") == 0.0;

@@ -6,8 +6,8 @@ use crate::pages::prelude::*;
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let mut page = super::page(visit, "Identity providers");
     let all = visit.all("iam ListOpenIDConnectProviders").await?;
-    let advice = "No providers yet. Add one, and create a role that trusts it, to admit people \
-                  and pipelines without access keys.";
+    let advice = "No providers yet. To give users and pipelines access without access keys, add a \
+        provider and create a role that trusts it.";
     page.list(&[Id("ARN", "Arn"), Act("Delete", "Arn", "delete")], all, advice);
     let fields = vec![
         Line.of("Url", "Issuer URL").required(),

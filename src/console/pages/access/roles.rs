@@ -6,13 +6,13 @@ use crate::pages::prelude::*;
 fn trust(name: &'static str) -> Field {
     let who = json!({"Service": "lambda.amazonaws.com"});
     let statement = json!({"Effect": "Allow", "Principal": who, "Action": "sts:AssumeRole"});
-    document(name, &statement).hint("The trust policy: who may assume the role.")
+    document(name, &statement).hint("The trust policy defines who can assume the role.")
 }
 
 /// All of them.
 pub(crate) async fn list(visit: &Visit) -> Result<Page<'_>> {
     let fields = vec![Line.of("RoleName", "Name").required(), trust("AssumeRolePolicyDocument")];
-    let advice = "No roles yet. Create one for a function, or for people who sign in by OpenID.";
+    let advice = "No roles yet. Create one for a function, or for users who sign in with OpenID.";
     permissions::list(visit, "Role", fields, advice).await
 }
 

@@ -5,8 +5,9 @@ use crate::pages::prelude::*;
 /// The form, for the identity that the parameter `who` names.
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let mut page = super::page(visit, "Policy simulator");
-    let mut who =
-        Choice.of("PolicySourceArn", "User, group or role").among("=Nobody: only the policy below");
+    let mut who = Choice
+        .of("PolicySourceArn", "User, group or role")
+        .among("=None (test only the policy below)");
     for operation in ["iam ListUsers", "iam ListGroups", "iam ListRoles"] {
         who = who.options(visit.options(operation, "Arn", "Arn").await);
     }
@@ -17,9 +18,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Lines.of("ActionNames", "Actions").required().preset(["apigateway:GET", "apigateway:POST"]),
         Lines.of("ResourceArns", "Resources").preset([apis]),
         Pairs.of("ContextEntries", "Condition keys").hint("Such as aws:SourceIp."),
-        Code.of("PolicyInputList", "A further policy to try"),
+        Code.of("PolicyInputList", "Additional policy to test"),
     ]);
-    page.inline("Who may do what", form.reading().plan(plan).show(decisions));
+    page.inline("Test permissions", form.reading().plan(plan).show(decisions));
     Ok(page)
 }
 
@@ -39,7 +40,7 @@ fn plan(mut call: Call) -> Result<Vec<Call>> {
     }
     if call.input["PolicySourceArn"].is_null() {
         if call.input.get("PolicyInputList").is_none() {
-            return Err(Failure::invalid("Choose somebody, or enter a policy."));
+            return Err(Failure::invalid("Select a user, group or role, or enter a policy."));
         }
         call.operation = "iam SimulateCustomPolicy".to_owned();
     }
@@ -52,10 +53,12 @@ fn decisions(_: &Call, answer: &Value) -> Markup {
             (view::badge(it.str("EvalDecision"))) " " code { (short(it.str("EvalActionName"))) }
             " on " code { (short(it.str("EvalResourceName"))) }
             @match it.at("MatchedStatements/0/SourcePolicyId").as_str() {
-                Some(policy) => { ", by " (short(policy)) }
+                Some(policy) => { ", matched by " (short(policy)) }
                 None => ": no policy allows it",
             }
         } } }
-        @if answer["IsTruncated"] == true { p.note.warn { "Only the first hundred are shown." } }
+        @if answer["IsTruncated"] == true {
+            p.note.warn { "Only the first 100 results are shown." }
+        }
     }
 }

@@ -39,7 +39,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Link("Group", "GroupName", "/access/groups/{GroupName}"),
         Act("Remove", "GroupName", "leave"),
     ];
-    page.table("Groups", vec![join], &columns, &groups, "In no group.");
+    page.table("Groups", vec![join], &columns, &groups, "This user is not in any group.");
     Ok(page)
 }
 
@@ -48,8 +48,8 @@ fn password(page: &mut Page<'_>, has_one: bool) {
         format!("iam {}LoginProfile {{UserName}}", if has_one { "Update" } else { "Create" });
     let mut forms = vec![Form::new("password", "Set password", &operation).fields(vec![
             Secret.of("Password", "Password").required().hint(PASSWORD_RULE),
-            Flag.of("PasswordResetRequired", "Must be changed at the next sign-in")
-                .hint("The user needs the permission iam:ChangePassword."),
+            Flag.of("PasswordResetRequired", "Require a new password at next sign-in")
+                .hint("The user needs the iam:ChangePassword permission."),
         ])];
     if has_one {
         forms.push(
@@ -74,7 +74,7 @@ fn access_keys(page: &mut Page<'_>, keys: &[Value]) {
         );
     }
     let create = Form::new("key", "Create access key", "iam CreateAccessKey {UserName}");
-    let create = create.about("Its secret is shown once, here.").show(|_, made| {
+    let create = create.about("The secret access key is shown only once.").show(|_, made| {
         view::facts(&[
             ("Access key ID", view::copyable(made.str("AccessKey/AccessKeyId"))),
             ("Secret access key", view::copyable(made.str("AccessKey/SecretAccessKey"))),
@@ -87,6 +87,6 @@ fn access_keys(page: &mut Page<'_>, keys: &[Value]) {
         Act("Edit", "AccessKeyId", "status"),
         Act("Delete", "AccessKeyId", "no-key"),
     ];
-    let advice = "Create one for the AWS CLI, SDKs or Terraform.";
+    let advice = "No access keys. Create one for the AWS CLI, SDKs or Terraform.";
     page.table("Access keys", vec![create], &columns, keys, advice);
 }

@@ -28,7 +28,7 @@ pub(in crate::pages) async fn charts(api: &Api<'_>) -> Result<Markup> {
         Protocol::WebSocket => &[
             (
                 "Traffic",
-                &[("Messages", "MessageCount", "Sum"), ("Connects", "ConnectCount", "Sum")],
+                &[("Messages", "MessageCount", "Sum"), ("Connections", "ConnectCount", "Sum")],
             ),
             (
                 "Errors",

@@ -7,7 +7,7 @@ use crate::pages::prelude::*;
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let api = Api::of(visit).await?;
     let mut page = api.page("Import");
-    let modes = "merge=Merge with what is there|overwrite=Replace what is there";
+    let modes = "merge=Merge into the existing API|overwrite=Overwrite the existing API";
     let form = match api.is_rest() {
         true => form("import", "Import", &api.operation("PutApi PUT ~?mode={mode} @body"))
             .fields(vec![Choice.of("mode", "Mode").among(modes)]),
@@ -26,9 +26,9 @@ pub(crate) fn form(id: &str, title: &str, operation: &str) -> Form {
 fn changes(_: &Call, answer: &Value) -> Markup {
     let all = answer.list("changes");
     html! {
-        h2 { "What the import changes in " (short(answer.str("name"))) }
+        h2 { "Pending changes to " (short(answer.str("name"))) }
         @for warning in answer.list("warnings") { p.note.warn { (warning.str("")) } }
-        @if all.is_empty() { p { "Nothing: the API is as the document says." } }
+        @if all.is_empty() { p { "No changes. The API already matches the document." } }
         ul.steps { @for change in all { li {
             (view::badge(change.str("change"))) " " (change.str("kind")) " "
             code { (short(change.str("name"))) }

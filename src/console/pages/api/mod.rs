@@ -122,9 +122,9 @@ impl<'v> Api<'v> {
         let stage = Line.of("stageName", "Stage").required().preset(preset).options(stages.clone());
         let create = (!self.is_rest()).then(|| self.operation("CreateStage POST ~/stages"));
         Form::new("deploy", "Deploy API", &self.operation("CreateDeployment POST ~/deployments"))
-            .about("Callers of the stage get the API as it is now. Its history leads back.")
+            .about("Deploys the current API to the stage. You can roll back later.")
             .fields(vec![
-                stage.hint("A new name creates a stage."),
+                stage.hint("Enter a new name to create a stage."),
                 Line.of("description", "Description"),
             ])
             .plan(move |call| {

@@ -10,8 +10,8 @@ const OF_REST: Collection<'_> = Collection {
     id: "name",
     name: ("Name", "name"),
     columns: &[Text("Content type", "contentType"), Text("Description", "description")],
-    advice: "No models yet. Create one with the JSON schema of a body, to validate requests and \
-             to give SDKs their types.",
+    advice: "No models yet. A model is a JSON schema for a body. Create one to validate requests \
+        and generate SDK types.",
 };
 const OF_V2: Collection<'_> =
     Collection { path: "/v2/apis/{apiId}/models/{modelId}", id: "modelId", ..OF_REST };

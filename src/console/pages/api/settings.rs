@@ -12,18 +12,18 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Line.of("name", "Name").required(),
         Line.of("description", "Description"),
         Flag.of("disableExecuteApiEndpoint", "Disable the default endpoint")
-            .hint("Callers need a custom domain name then."),
+            .hint("Callers must then use a custom domain name."),
     ];
     let own = match api.protocol {
         Protocol::Rest => vec![
             Choice
                 .of("apiKeySource", "API key source")
                 .among("HEADER=Header|AUTHORIZER=Authorizer"),
-            Number.of("minimumCompressionSize", "Compress from (bytes)"),
+            Number.of("minimumCompressionSize", "Minimum compression size (bytes)"),
             Lines
                 .of("binaryMediaTypes", "Binary media types")
                 .patched_at("/binaryMediaTypes/")
-                .hint("One a line, such as image/png."),
+                .hint("One per line, such as image/png."),
         ],
         Protocol::WebSocket => {
             vec![Line.of("routeSelectionExpression", "Route selection expression").required()]
@@ -38,6 +38,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.settings("Details", edit.fields(common).fields(own).editing(&api.shown));
     tags::add(&mut page, "/{apis}/{api}", &api.shown);
     let delete = Form::delete("API", api.shown.str("name"), &api.operation("DeleteApi DELETE ~"));
-    page.action(delete.about("All its stages stop answering. This can't be undone.").then("/apis"));
+    page.action(
+        delete
+            .about("All of its stages stop serving requests. This action cannot be undone.")
+            .then("/apis"),
+    );
     Ok(page)
 }

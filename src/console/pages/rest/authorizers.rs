@@ -11,16 +11,15 @@ const AUTHORIZERS: Collection<'_> = Collection {
     id: "id",
     name: ("Name", "name"),
     columns: &[Badge("Type", "type"), Id("Identity source", "identitySource")],
-    advice: "No authorizers yet. Create one, then choose it in the method request of each method \
-             that it is to guard.",
+    advice: "No authorizers yet. Create one, then select it in the method request of each method \
+        you want to protect.",
 };
 
 /// All of them, or one.
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let api = Api::of(visit).await?;
     let (mut page, functions) = (api.page("Authorizers"), Functions::of(visit).await);
-    let kinds =
-        "TOKEN=Lambda, with a token|REQUEST=Lambda, with the request|COGNITO_USER_POOLS=User pool";
+    let kinds = "TOKEN=Lambda (token)|REQUEST=Lambda (request)|COGNITO_USER_POOLS=User pool";
     let fields = vec![
         Line.of("name", "Name").required(),
         Choice.of("type", "Type").among(kinds),
@@ -29,7 +28,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Lines.of("providerARNs", "User pool ARNs").required().when("type", "COGNITO_USER_POOLS"),
         Line.of("identitySource", "Identity source").preset("method.request.header.Authorization"),
         Line.of("identityValidationExpression", "Token validation").hint("A regular expression."),
-        Number.of("authorizerResultTtlInSeconds", "Cache time (s)").preset(300),
+        Number.of("authorizerResultTtlInSeconds", "Cache TTL (s)").preset(300),
     ];
     let Some(authorizer) = AUTHORIZERS.fill(&mut page, fields).await? else {
         page.replan(move |call| functions.authorizer(call));

@@ -8,15 +8,15 @@ const PARTS: Collection<'_> = Collection {
     kind: "DocumentationPart",
     path: "/restapis/{restApiId}/documentation/parts/{documentationPartId}",
     id: "id",
-    name: ("Describes", "location/type"),
+    name: ("Type", "location/type"),
     columns: &[
         Id("Path", "location/path"),
         Text("Method", "location/method"),
         Text("Name", "location/name"),
         Text("Properties", "properties"),
     ],
-    advice: "Nothing is described yet. Create a part for the API or a method. Each stage shows \
-             the result under “Export”.",
+    advice: "No documentation parts yet. Create one for the API or a method. To view the \
+        documentation, open a stage and choose “Export”.",
 };
 const VERSIONS: Collection<'_> = Collection {
     noun: "version",
@@ -25,7 +25,7 @@ const VERSIONS: Collection<'_> = Collection {
     id: "version",
     name: ("Version", "version"),
     columns: &[Text("Description", "description"), Time("Created", "createdDate")],
-    advice: "No versions yet. Create one to publish the parts, as they are now, with a stage.",
+    advice: "No versions yet. Create one to publish the current documentation parts to a stage.",
 };
 
 async fn page(visit: &Visit) -> Result<Page<'_>> {
@@ -40,7 +40,7 @@ pub(crate) async fn parts(visit: &Visit) -> Result<Page<'_>> {
     let kinds = "API|RESOURCE|METHOD|PATH_PARAMETER|QUERY_PARAMETER|REQUEST_HEADER|REQUEST_BODY|\
                  RESPONSE|RESPONSE_HEADER|RESPONSE_BODY|MODEL|AUTHORIZER";
     let fields = vec![
-        Choice.of("location/type", "Describes").among(kinds).fixed(),
+        Choice.of("location/type", "Type").among(kinds).fixed(),
         Line.of("location/path", "Path").fixed(),
         Line.of("location/method", "Method").fixed(),
         Line.of("location/statusCode", "Status code").fixed(),
@@ -57,7 +57,7 @@ pub(crate) async fn versions(visit: &Visit) -> Result<Page<'_>> {
     let mut fields = vec![Line.of("description", "Description")];
     if visit.name("id").is_empty() {
         fields.insert(0, Line.of("documentationVersion", "Version").required());
-        fields.push(Line.of("stageName", "Publish with the stage"));
+        fields.push(Line.of("stageName", "Publish to stage"));
     }
     VERSIONS.fill(&mut page, fields).await?;
     Ok(page)

@@ -24,9 +24,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let edit =
         Form::new("edit", "Edit response", &operation("PutGatewayResponse PUT")).fields(vec![
             Line.of("statusCode", "Status code"),
-            Pairs
-                .of("responseParameters", "Headers")
-                .hint("Such as gatewayresponse.header.Access-Control-Allow-Origin with '*'"),
+            Pairs.of("responseParameters", "Headers").hint(
+                "For example, set gatewayresponse.header.Access-Control-Allow-Origin to '*'.",
+            ),
             Templates.of("responseTemplates", "Templates"),
         ]);
     page.settings("Response", edit.editing(&response));

@@ -74,8 +74,8 @@ fn flow(visit: &Visit, method: &Value) -> Markup {
 fn debugger(page: &mut Page<'_>, integration: &Value) {
     if integration.is_null() || integration.str("type").ends_with("_PROXY") {
         return page.plain(view::empty(
-            "Only integrations that are no proxies have templates. Replace the integration under \
-             “Integration request” to use them.",
+            "Mapping templates require a non-proxy integration. Create or replace the integration \
+             under “Integration request”.",
         ));
     }
     let responses = integration.entries("integrationResponses").into_iter();
@@ -92,7 +92,7 @@ fn debugger(page: &mut Page<'_>, integration: &Value) {
     let chosen = all.iter().find(|it| it.0 == page.visit.query("template"));
     let (_, place, kind, template) = chosen.unwrap_or(&all[0]);
     let choices: Vec<_> = all.iter().map(|it| (it.0.as_str(), it.0.as_str())).collect();
-    let filters = [("template", "Of the request, or of a response", &choices[..])];
+    let filters = [("template", "Request or response template", &choices[..])];
     page.parts.push(view::filters(page.visit, &filters));
     let (line, map, status) = match *place {
         "request" => ("UpdateIntegration PATCH ~/integration", "request", None),

@@ -27,9 +27,7 @@ pub(super) async fn of_client(page: &mut Page<'_>, api: &Api<'_>, method: &Value
         Parameters
             .of("requestParameters", "Parameters")
             .hint("Such as method.request.querystring.page or method.request.header.Accept"),
-        Pairs
-            .of("requestModels", "Request body")
-            .hint("Content types with the names of their models."),
+        Pairs.of("requestModels", "Request body").hint("Map each content type to a model name."),
     ];
     let form = Form::new("edit", "Edit method request", &of_method("UpdateMethod PATCH ~"));
     page.settings("Method request", form.fields(fields).editing(method));
@@ -40,7 +38,7 @@ pub(super) async fn of_integration(page: &mut Page<'_>, method: &Value) {
     let replace = new_method::replacement(method, Functions::of(page.visit).await);
     let integration = &method["methodIntegration"];
     if integration.is_null() {
-        let advice = "Nobody answers this method yet. Create its integration.";
+        let advice = "This method has no integration. Create one to handle its requests.";
         return page.card("Integration request", vec![replace], view::empty(advice));
     }
     let operation = of_method("UpdateIntegration PATCH ~/integration");
@@ -48,7 +46,7 @@ pub(super) async fn of_integration(page: &mut Page<'_>, method: &Value) {
     if integration["type"] != "MOCK" {
         form = form.fields(vec![
             Line.of("uri", "Endpoint").required(),
-            Choice.of("httpMethod", "Method at the endpoint").among(VERBS),
+            Choice.of("httpMethod", "Integration method").among(VERBS),
             Line.of("credentials", "Execution role"),
             Choice.of("connectionType", "Connection").among("INTERNET=Direct|VPC_LINK=VPC link"),
             Line.of("connectionId", "VPC link ID").required().when("connectionType", "VPC_LINK"),
@@ -62,14 +60,14 @@ pub(super) async fn of_integration(page: &mut Page<'_>, method: &Value) {
         Lines
             .of("cacheKeyParameters", "Cache keys")
             .patched_at("/cacheKeyParameters/")
-            .hint("Parameters of the method request, one a line."),
+            .hint("Method request parameters, one per line."),
         Pairs
             .of("requestParameters", "Parameter mappings")
             .hint("Such as integration.request.header.X-Page from method.request.querystring.page"),
     ]);
     if !integration.str("type").ends_with("_PROXY") {
-        let ways =
-            "WHEN_NO_MATCH=If no template matches|WHEN_NO_TEMPLATES=If there are none|NEVER=Never";
+        let ways = "WHEN_NO_MATCH=When no template matches|WHEN_NO_TEMPLATES=When no templates \
+            are defined|NEVER=Never";
         form = form.fields(vec![
             backend::content_handling("contentHandling"),
             Choice.of("passthroughBehavior", "Body passthrough").among(ways),

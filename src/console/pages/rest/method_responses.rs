@@ -8,8 +8,8 @@ use crate::pages::prelude::*;
 pub(super) fn of_integration(page: &mut Page<'_>, method: &Value) {
     let fields = [
         Line.of("selectionPattern", "Selection pattern").hint(
-            "A regular expression for the backend's status or a function's error. The default \
-             response has none.",
+            "A regular expression that matches the backend's status code or a function's error \
+             message. Leave empty for the default response.",
         ),
         backend::content_handling("contentHandling"),
         Pairs
@@ -25,9 +25,7 @@ pub(super) fn of_integration(page: &mut Page<'_>, method: &Value) {
 pub(super) fn of_client(page: &mut Page<'_>, method: &Value) {
     let fields = [
         Parameters.of("responseParameters", "Headers").hint("Such as method.response.header.ETag"),
-        Pairs
-            .of("responseModels", "Response body")
-            .hint("Content types with the names of their models."),
+        Pairs.of("responseModels", "Response body").hint("Map each content type to a model name."),
     ];
     add(page, ("Method", "~"), &method["methodResponses"], &fields);
 }
@@ -50,7 +48,7 @@ fn add(page: &mut Page<'_>, (kind, path): (&str, &str), all: &Value, fields: &[F
     let create = Form::new("create", "Create response", &operation("Put", "PUT"))
         .fields(vec![Line.of("statusCode", "Status code").required()])
         .fields(fields.to_vec());
-    let advice = "A status needs a method response that declares it, and an integration response \
-                  that leads to it. Proxy integrations need neither.";
-    page.card("A new status", vec![create], html! { p.muted { (advice) } });
+    let advice = "Each status code needs a method response that declares it and an integration \
+        response that maps to it. Proxy integrations need neither.";
+    page.card("New status code", vec![create], html! { p.muted { (advice) } });
 }

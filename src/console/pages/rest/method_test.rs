@@ -24,7 +24,7 @@ pub(super) fn form(resource: &Value, method: &Value) -> Form {
         Line.of("pathWithQueryString", "Path and query")
             .required()
             .preset(resource.str("path"))
-            .hint("With a value in the place of each {parameter}."),
+            .hint("Replace each {parameter} with a value."),
         Pairs.of("headers", "Headers"),
         Pairs.of("stageVariables", "Stage variables"),
     ];
@@ -38,7 +38,7 @@ pub(super) fn form(resource: &Value, method: &Value) -> Form {
         fields.push(Code.of("body", "Request body"));
     }
     Form::new("test", "Send test request", &of_method("TestInvokeMethod POST ~"))
-        .about("Calls the integration as it is now, deployed or not, without authorization.")
+        .about("Tests the current configuration, even if not deployed. Skips authorization.")
         .fields(fields)
         .show(result)
 }
@@ -50,7 +50,7 @@ fn result(_: &Call, answer: &Value) -> Markup {
         }
         @if answer["body"] != "" { (view::block(answer.str("body"))) }
         div { (view::pairs(&answer["headers"])) }
-        h3 { "Why this answer" }
+        h3 { "Why this response" }
         (why(answer.str("log")))
         h3 { "Log" }
         (view::block(answer.str("log")))
@@ -63,13 +63,17 @@ fn why(log: &str) -> Markup {
     let has = |start: &str| lines.iter().any(|line| line.starts_with(start));
     let verdict =
         match (has("Successfully completed"), has("Received response."), has("Sending request")) {
-            (true, true, _) => "The integration answered, and the response was made of its answer.",
-            (true, false, _) => "No backend was called: the integration response made this answer.",
-            (false, true, _) => {
-                "The integration answered, but the gateway could not use its answer."
+            (true, true, _) => "The integration responded, and the gateway used its response.",
+            (true, false, _) => {
+                "No backend was called. The integration response supplied the result."
             }
-            (false, false, true) => "The integration did not answer, so the gateway did.",
-            (false, false, false) => "The gateway ended the request before it called a backend.",
+            (false, true, _) => {
+                "The integration responded, but the gateway could not process the response."
+            }
+            (false, false, true) => {
+                "The integration did not respond, so the gateway returned an error."
+            }
+            (false, false, false) => "The request failed before the gateway called a backend.",
         };
     // The line before the last gives the reason of a failure, in whichever words.
     let reason = lines.len().checked_sub(2).filter(|_| !has("Successfully completed"));

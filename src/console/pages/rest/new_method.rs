@@ -16,7 +16,7 @@ pub(super) fn form(resource: &Value, functions: Functions) -> Form {
         .map(|it| (format!("method.request.path.{}", it.trim_matches(['{', '+', '}'])), true))
         .collect();
     Form::new("method", "Create method", &of_method("PutMethod PUT ~"))
-        .about(&format!("For requests to {path}"))
+        .about(&format!("Resource: {path}"))
         .fields(vec![Choice.of("httpMethod", "Method type").among(VERBS)])
         .fields(fields(&functions))
         .plan(move |call| {
@@ -41,7 +41,7 @@ pub(super) fn replacement(method: &Value, functions: Functions) -> Form {
     let form = match method["methodIntegration"].is_null() {
         true => Form::new("replace", "Create integration", ""),
         false => Form::new("replace", "Replace integration", "")
-            .about("The present integration is lost, with its mappings and responses.")
+            .about("This deletes the current integration, including its mappings and responses.")
             .confirm(method.str("httpMethod")),
     };
     let method = method.clone();
@@ -53,14 +53,14 @@ fn fields(functions: &Functions) -> Vec<Field> {
         Choice
             .of("type", "Integration type")
             .among(TYPES)
-            .hint("Who answers. A mock needs no backend."),
+            .hint("The kind of backend that handles requests. A mock needs no backend."),
         Line.of("uri", "Endpoint URL")
             .required()
             .when("type", "HTTP_PROXY|HTTP|AWS")
-            .hint("Such as https://example.com/pets/{id}, or the ARN of a service's action."),
+            .hint("Such as https://example.com/pets/{id}, or the ARN of an AWS service action."),
         Choice
-            .of("integrationHttpMethod", "Method at the endpoint")
-            .among("=The same")
+            .of("integrationHttpMethod", "Integration method")
+            .among("=Same as the method type")
             .among(VERBS)
             .when("type", "HTTP_PROXY|HTTP|AWS"),
         Line.of("credentials", "Execution role").when("type", "AWS"),
@@ -120,8 +120,8 @@ pub(super) fn cors(resource: &Value) -> Form {
     let verbs: Vec<_> = verbs.chain(["OPTIONS".to_owned()]).collect();
     Form::new("cors", "Enable CORS", &of_method("PutMethod PUT ~"))
         .about(
-            "Adds an OPTIONS method for preflight requests. The other methods, or their backends, \
-             have to send Access-Control-Allow-Origin themselves.",
+            "Adds an OPTIONS method for preflight requests. The other methods or their backends \
+             must also return the Access-Control-Allow-Origin header.",
         )
         .fields(vec![
             Line.of("Origin", "Allowed origin").required().preset("*"),

@@ -12,15 +12,15 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let policy = serde_json::from_str(&format!("\"{escaped}\"")).unwrap_or(escaped.to_owned());
     let policy = text::pretty(&policy);
     let edit = Form::new("edit", "Edit policy", &api.operation("UpdateApi PATCH ~"))
-        .about("A change counts for a stage once the API is deployed to it.")
+        .about("Changes take effect after you deploy the API.")
         .fields(vec![Document.of("policy", "Policy")])
         .editing(&json!({"policy": policy}));
     let content = match policy.as_str() {
-        "" => {
-            view::empty("No policy. Write one to admit only some addresses, networks or callers.")
-        }
+        "" => view::empty(
+            "No resource policy. Add one to restrict access by IP address, network or caller.",
+        ),
         policy => view::block(policy),
     };
-    page.card("Who may call this API", vec![edit], content);
+    page.card("Policy details", vec![edit], content);
     Ok(page)
 }

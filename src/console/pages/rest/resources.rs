@@ -25,10 +25,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let create = api.operation("CreateResource POST ~/resources/{parentId}");
     let mut forms = vec![
         Form::new("resource", "Create resource", &create)
-            .about(&format!("A path below {path}"))
+            .about(&format!("Parent resource: {path}"))
             .with(json!({"parentId": resource["id"]}))
             .fields(vec![
-                part.clone().hint("Such as pets, {id} for a parameter, or {proxy+} for all below."),
+                part.clone()
+                    .hint("Such as pets, {id} for a parameter, or {proxy+} for all subpaths."),
             ])
             .then("../{id}"),
         new_method::cors(&resource),
@@ -38,7 +39,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         forms.push(Form::new("rename", "Rename", &rename).fields(vec![part]).editing(&resource));
         let delete = api.operation("DeleteResource DELETE ~/resources/{resourceId}");
         forms.push(
-            Form::delete("resource", path, &delete).about("Everything below it is deleted too."),
+            Form::delete("resource", path, &delete)
+                .about("This also deletes its methods and child resources."),
         );
     }
     let facts = view::facts(&[("Path", short(path)), ("Resource ID", short(resource.str("id")))]);
@@ -71,7 +73,7 @@ pub(super) async fn with_tree<'v>(api: &Api<'v>) -> Result<(Page<'v>, Value)> {
     let mut children: HashMap<&str, Vec<&Value>> = HashMap::new();
     all.iter().for_each(|it| children.entry(it.str("parentId")).or_default().push(it));
     page.tree = Some(html! { ul { (branches(visit, &children, "", 0)) } });
-    page.after_saving = "Callers get it once the API is deployed.";
+    page.after_saving = "Deploy the API for the change to take effect.";
     if all.iter().any(|it| !it.entries("resourceMethods").is_empty()) {
         page.primary(api.deploy().await);
     }

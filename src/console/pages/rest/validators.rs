@@ -13,8 +13,8 @@ const VALIDATORS: Collection<'_> = Collection {
         Text("Body", "validateRequestBody"),
         Text("Parameters", "validateRequestParameters"),
     ],
-    advice: "No validators yet. Create one and choose it in a method request, to refuse bad \
-             requests before they reach the backend.",
+    advice: "No validators yet. Create one and select it in a method request to reject invalid \
+        requests before they reach the backend.",
 };
 
 /// All of them, or one.

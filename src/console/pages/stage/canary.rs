@@ -28,8 +28,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     } else if !is_open {
         page.primary(start(&api).await);
         page.plain(view::empty(
-            "No canary at the moment. A rollout gives a new deployment a growing share of the \
-             requests, and takes it back if it does worse than the present one.",
+            "No canary is running. A rollout gradually shifts traffic to a new deployment, and \
+             rolls it back if it performs worse than the base.",
         ));
     }
     if rollout.is_null() {
@@ -38,12 +38,12 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let share = rollout.text("percentTraffic");
     let facts = view::facts(&[
         ("State", view::badge(rollout.str("state"))),
-        ("Canary's share", short(&format!("{share} %"))),
+        ("Canary traffic", short(&format!("{share} %"))),
         ("Steps (%)", short(&rollout.text("plan/steps"))),
-        ("Each held for (s)", short(&rollout.text("plan/holdSeconds"))),
+        ("Step duration (s)", short(&rollout.text("plan/holdSeconds"))),
     ]);
     let content = html! {
-        (facts) progress.wide max="100" value=(share) aria-label="Canary's share" {}
+        (facts) progress.wide max="100" value=(share) aria-label="Canary traffic" {}
         @if standing["now"].is_object() { (sides(visit, &standing)) }
         (criteria(visit, &standing))
     };
@@ -53,8 +53,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let columns = [
         Time("Time", "at"),
         Badge("Decision", "action"),
-        Figure("Share (%)", "percentTraffic"),
-        Shown("Why", "reason", view::sentence),
+        Figure("Canary traffic (%)", "percentTraffic"),
+        Shown("Reason", "reason", view::sentence),
     ];
     page.table("Decisions", Vec::new(), &columns, &decisions, "");
     Ok(page.live())
@@ -88,7 +88,7 @@ fn sides(visit: &Visit, standing: &Value) -> Markup {
     html! {
         (view::table(visit, &columns, &rows, ""))
         p.muted {
-            "At this share for " (standing.text("now/heldSeconds")) " s. "
+            "Time at this step: " (standing.text("now/heldSeconds")) " s. "
             (text::capitalized(standing.str("now/heldBy")))
         }
     }
@@ -122,7 +122,7 @@ fn criteria(visit: &Visit, standing: &Value) -> Markup {
         Text("Criterion", "label"),
         Figure("Base", "base"),
         Marked("Canary", "canary", &marked),
-        Figure("Tolerated", "tolerated"),
+        Figure("Limit", "tolerated"),
         Badge("Verdict", "verdict"),
     ];
     html! { @if !rows.is_empty() { (view::table(visit, &columns, &rows, "")) } }
@@ -133,14 +133,14 @@ fn orders(visit: &Visit, rollout: &Value) -> Vec<Form> {
         let command = format!("turnpike canary {id} {{api}} {{stageName}}{more}");
         Form::new(id, title, &format!("turnpike Order POST {PATH}/{id} | {command}"))
     };
-    let share = Number.of("percentTraffic", "Share (%)").required();
+    let share = Number.of("percentTraffic", "Canary traffic (%)").required();
     let is_paused = rollout["state"] == "paused";
     vec![
         if is_paused { order("resume", "Resume", "") } else { order("pause", "Pause", "") },
-        order("set", "Set share", " {percentTraffic}").fields(vec![share]),
-        order("rollback", "Roll back", "").about("The base gets all requests again."),
+        order("set", "Set traffic share", " {percentTraffic}").fields(vec![share]),
+        order("rollback", "Roll back", "").about("All traffic returns to the base deployment."),
         order("promote", "Promote", "")
-            .about("The canary gets all requests.")
+            .about("All traffic moves to the canary deployment.")
             .confirm(visit.name("stageName")),
     ]
 }
@@ -153,22 +153,22 @@ async fn start(api: &Api<'_>) -> Form {
         .fields(vec![
             Choice
                 .of("deploymentId", "Deployment")
-                .among("=The API as it is now")
+                .among("=New deployment of the current API")
                 .options(api.deployments().await),
             Line.of("steps", "Steps (%)").required().preset("1,5,25,50"),
-            Line.of("hold", "Hold each for").required().preset("2m").hint("Such as 90s or 1h."),
-            Line.of("maxErrorRate", "Tolerated rise of 5xx").preset("+0.5%"),
-            Line.of("maxClientErrorRate", "Tolerated rise of 4xx")
-                .hint("+10% unless you enter another value, or off."),
-            Line.of("maxIntegrationErrorRate", "Tolerated rise of failed integrations"),
-            Line.of("maxP50", "Tolerated rise of the median").hint("Such as +20%."),
-            Line.of("maxP90", "Tolerated rise of p90"),
-            Line.of("maxP95", "Tolerated rise of p95"),
-            Line.of("maxP99", "Tolerated rise of p99"),
+            Line.of("hold", "Step duration").required().preset("2m").hint("Such as 90s or 1h."),
+            Line.of("maxErrorRate", "Allowed increase in 5xx").preset("+0.5%"),
+            Line.of("maxClientErrorRate", "Allowed increase in 4xx")
+                .hint("+10% by default. Enter “off” to disable this check."),
+            Line.of("maxIntegrationErrorRate", "Allowed increase in failed integrations"),
+            Line.of("maxP50", "Allowed increase in median latency").hint("Such as +20%."),
+            Line.of("maxP90", "Allowed increase in p90"),
+            Line.of("maxP95", "Allowed increase in p95"),
+            Line.of("maxP99", "Allowed increase in p99"),
             Line.of("watch", "Watched variables")
                 .hint("Such as $context.authorizer.failed:+0.1%, separated by commas."),
-            Number.of("minRequests", "Minimum requests in each step").hint("200 by default."),
-            Choice.of("onFailure", "If it does worse").among("rollback=Roll back|pause=Pause"),
+            Number.of("minRequests", "Minimum requests per step").hint("200 by default."),
+            Choice.of("onFailure", "On failure").among("rollback=Roll back|pause=Pause"),
         ])
         .plan(move |call| match call.input["deploymentId"].is_null() {
             true => Ok(vec![deploy.clone(), call.after("deploymentId", id)]),
@@ -180,7 +180,7 @@ async fn start(api: &Api<'_>) -> Form {
 fn by_hand(page: &mut Page<'_>, api: &Api<'_>, stage: &Value) {
     let form = |id, title| Form::new(id, title, &api.operation(UPDATE));
     let edit = form("edit", "Edit canary").editing(stage).fields(vec![
-        Number.of("canarySettings/percentTraffic", "Share (%)").required(),
+        Number.of("canarySettings/percentTraffic", "Canary traffic (%)").required(),
         Line.of("canarySettings/deploymentId", "Deployment").required(),
         Pairs.of("canarySettings/stageVariableOverrides", "Stage variables").merged(),
     ]);

@@ -10,23 +10,25 @@ fn operation(verb: &str, rest: &str) -> String {
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let (api, _, mut page) = super::open(visit).await?;
     let filters: [view::Filter<'_>; 3] =
-        [("group", "Group", &[]), ("principal", "Principal", &[]), ("sourceIp", "Address", &[])];
+        [("group", "Group", &[]), ("principal", "Principal", &[]), ("sourceIp", "Source IP", &[])];
     let mut asked = json!({"limit": view::ROWS, "nextToken": visit.query("from")});
     filters.iter().for_each(|(name, ..)| asked[name] = visit.query(name).into());
     let columns = [
         Id("Connection", "connectionId"),
         Text("Node", "node"),
         Time("Connected", "connectedAt"),
-        Text("Address", "sourceIp"),
+        Text("Source IP", "sourceIp"),
         Text("Principal", "principalId"),
         Text("Groups", "groups"),
-        Figure("In", "messages/in"),
-        Figure("Out", "messages/out"),
+        Figure("Messages in", "messages/in"),
+        Figure("Messages out", "messages/out"),
         Act("Send", "connectionId", "send"),
         Act("Close", "connectionId", "close"),
     ];
-    let advice =
-        format!("No connections. Clients of {} appear here.", api.url(visit.name("stageName")));
+    let advice = format!(
+        "No connections. Clients that connect to {} appear here.",
+        api.url(visit.name("stageName"))
+    );
     let found = visit.call(&operation("GET", "@connections"), asked).await.map(|found| {
         html! {
             (view::table(visit, &columns, found.list("connections"), &advice))
@@ -59,7 +61,11 @@ fn delivered(_: &Call, answer: &Value) -> Markup {
             @if let Some(error) = told["error"].as_str() {
                 p.note.bad { "Node " (node) ": " (error) }
             }
-            @else { p.note.good { "Node " (node) ": delivered to " (told.text("delivered")) "." } }
+            @else {
+                p.note.good {
+                    "Node " (node) ": delivered to " (told.text("delivered")) " connection(s)."
+                }
+            }
         }
     }
 }

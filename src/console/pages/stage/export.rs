@@ -28,7 +28,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
             .with(json!({"specification": "OAS30"}))
             .fields(vec![
                 Choice.of("outputType", "Format").among("JSON|YAML"),
-                Flag.of("includeExtensions", "With API Gateway's extensions").preset(true),
+                Flag.of("includeExtensions", "Include API Gateway extensions").preset(true),
             ]),
     };
     page.inline("OpenAPI", export);
@@ -39,7 +39,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     ]);
     page.inline("SDK", sdk.download("{restApiId}-{sdkType}.zip"));
     let link = html! {
-        p { a href=(visit.href("./documentation")) { "Read this stage's documentation" } }
+        p { a href=(visit.href("./documentation")) { "View this stage's documentation" } }
     };
     page.card("Documentation", Vec::new(), link);
     Ok(page)

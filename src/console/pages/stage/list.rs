@@ -13,9 +13,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Link("Stage", "stageName", "./{stageName}"),
         Id("Invoke URL", "url"),
         Id("Deployment", "deploymentId"),
-        Time("Changed", "lastUpdatedDate"),
+        Time("Last modified", "lastUpdatedDate"),
     ];
-    let advice = "Nobody can call this API yet. Choose “Deploy API” to publish it at a stage.";
+    let advice = "No stages yet. Choose “Deploy API” to make this API available to callers.";
     page.list(&columns, all, advice);
     let served = match api.is_rest() {
         true => Choice.of("deploymentId", "Deployment").required().options(api.deployments().await),

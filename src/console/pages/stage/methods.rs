@@ -26,10 +26,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Act("Override", "name", "settings"),
         Act("Reset", "overridden", "reset"),
     ];
-    let list = view::list(visit, &columns, keys.iter().map(row).collect(), "The API has none yet.");
-    page.plain(
-        html! { p.muted { "Without an override, the settings of the stage apply." } (list) },
-    );
+    let list = view::list(visit, &columns, keys.iter().map(row).collect(), "No methods or routes.");
+    page.plain(html! { p.muted { "Without an override, the stage settings apply." } (list) });
     if let Some(key) = keys.get(visit.on()) {
         let (line, input) = match api.is_rest() {
             true => {
@@ -41,9 +39,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
             ),
         };
         page.offer(form(&api, &stage, Some(key)));
-        page.offer(
-            Form::new("reset", "Use the stage's settings", &api.operation(line)).with(input),
-        );
+        page.offer(Form::new("reset", "Reset to stage settings", &api.operation(line)).with(input));
     }
     Ok(page)
 }
@@ -83,13 +79,14 @@ pub(super) fn form(api: &Api<'_>, stage: &Value, key: Option<&String>) -> Form {
         if api.is_rest() { &stage["methodSettings"][ALL] } else { &stage["defaultRouteSettings"] };
     let current = key.and_then(|key| stage[member(api)].get(key)).unwrap_or(common);
     let form = Form::new("settings", "Edit settings", &api.operation(UPDATE)).editing(current);
-    let rate = Number.of("throttlingRateLimit", "Rate (requests a second)");
+    let rate = Number.of("throttlingRateLimit", "Rate (requests per second)");
     let burst = Number.of("throttlingBurstLimit", "Burst (requests)");
-    let level =
-        Choice.of("loggingLevel", "Execution log").among("OFF=Off|ERROR=Errors|INFO=Everything");
+    let level = Choice
+        .of("loggingLevel", "Execution log")
+        .among("OFF=Off|ERROR=Errors only|INFO=Errors and info");
     let trace = Flag
         .of("dataTraceEnabled", "Data tracing")
-        .hint("Keeps request stories, with callers' headers and bodies.");
+        .hint("Records request traces, including headers and bodies.");
     if api.is_rest() {
         let fields = [
             (rate.required().preset(10_000), "throttling/rateLimit"),
@@ -99,7 +96,7 @@ pub(super) fn form(api: &Api<'_>, stage: &Value, key: Option<&String>) -> Form {
             (Flag.of("metricsEnabled", "Detailed metrics"), "metrics/enabled"),
             (Flag.of("cachingEnabled", "Cache responses"), "caching/enabled"),
             (
-                Number.of("cacheTtlInSeconds", "Cache time (s)").required().preset(300),
+                Number.of("cacheTtlInSeconds", "Cache TTL (s)").required().preset(300),
                 "caching/ttlInSeconds",
             ),
         ];

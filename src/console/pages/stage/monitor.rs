@@ -22,6 +22,6 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         .collect();
     let columns = [Link("Log", "log", "/logs/{group}"), Id("Group", "group")];
     let trace = requests::pass().with(json!({"apiId": id, "stage": name}));
-    page.table("Logs", vec![trace], &columns, &rows, "Switch on the access log under “Settings”.");
+    page.table("Logs", vec![trace], &columns, &rows, "Enable the access log under “Settings”.");
     Ok(page.live())
 }

@@ -19,7 +19,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.plain(view::facts(&[
         ("Invoke URL", view::copyable(&api.url(name))),
         ("Active deployment", short(stage.str("deploymentId"))),
-        ("Changed", view::time(&stage["lastUpdatedDate"])),
+        ("Last modified", view::time(&stage["lastUpdatedDate"])),
     ]));
     let edit = |id: &str, fields| {
         Form::new(id, &format!("Edit {id}"), &api.operation(UPDATE)).fields(fields).editing(&stage)
@@ -41,7 +41,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     if api.is_rest() {
         let fields = vec![
             Flag.of("cacheClusterEnabled", "Provision a cache")
-                .hint("Methods use it where “Cache responses” is on."),
+                .hint("Only methods with “Cache responses” enabled use the cache."),
             Choice
                 .of("cacheClusterSize", "Capacity (GB)")
                 .among("0.5|1.6|6.1|13.5|28.4|58.2|118|237"),

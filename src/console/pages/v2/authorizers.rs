@@ -12,7 +12,7 @@ const AUTHORIZERS: Collection<'_> = Collection {
     id: "authorizerId",
     name: ("Name", "name"),
     columns: &[Badge("Type", TYPE), Id("Identity sources", "identitySource")],
-    advice: "No authorizers yet. Create one, then choose it in each route that it is to guard.",
+    advice: "No authorizers yet. Create one, then select it on each route you want to protect.",
 };
 
 /// All of them, or one.
@@ -33,7 +33,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         let own = [
             Choice.of("authorizerPayloadFormatVersion", "Payload format").among("2.0|1.0"),
             Flag.of("enableSimpleResponses", "Simple responses"),
-            Number.of("authorizerResultTtlInSeconds", "Cache time (s)"),
+            Number.of("authorizerResultTtlInSeconds", "Cache TTL (s)"),
         ];
         fields.extend(own.map(|field| field.when(TYPE, "REQUEST")));
     }

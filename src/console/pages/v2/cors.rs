@@ -9,7 +9,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let mut page = api.page("CORS");
     let clear = api.operation("DeleteCorsConfiguration DELETE ~/cors");
     let edit = Form::new("edit", "Configure CORS", &api.operation("UpdateApi PATCH ~"))
-        .about("Lists have one value a line. Without origins, CORS is left to the backends.")
+        .about("Enter one value per line. If no origins are set, backends must handle CORS.")
         .fields(vec![
             Lines.of("corsConfiguration/allowOrigins", "Allowed origins"),
             Lines.of("corsConfiguration/allowMethods", "Allowed methods"),

@@ -11,7 +11,8 @@ const INTEGRATIONS: Collection<'_> = Collection {
     id: "integrationId",
     name: ("ID", "integrationId"),
     columns: &[Badge("Type", "integrationType"), Id("Endpoint", "integrationUri")],
-    advice: "No integrations yet. The easiest way to one is “Create route” under “Routes”.",
+    advice: "No integrations yet. To create one with its route, choose “Create route” under \
+        “Routes”.",
 };
 const RESPONSES: Collection<'_> = Collection {
     noun: "response",
@@ -21,7 +22,7 @@ const RESPONSES: Collection<'_> = Collection {
     id: "integrationResponseId",
     name: ("Key", "integrationResponseKey"),
     columns: &[Shown("Templates", "responseTemplates", view::pairs)],
-    advice: "No responses yet. Create $default to transform what the integration answers.",
+    advice: "No responses yet. Create $default to transform the integration's response.",
 };
 
 /// All of them, or one.
@@ -50,7 +51,7 @@ fn link_responses(page: &mut Page<'_>, api: &Api<'_>, integration: &Value) {
     if api.protocol == Protocol::WebSocket {
         let href =
             page.visit.href_of("/apis/{api}/integrations/{integrationId}/responses", integration);
-        let link = html! { p { a href=(href) { "Responses and their templates" } } };
+        let link = html! { p { a href=(href) { "View responses and templates" } } };
         page.card("Integration response", Vec::new(), link);
     }
 }
@@ -80,7 +81,7 @@ fn fields(protocol: Protocol) -> Vec<Field> {
     let common = vec![
         kind,
         Line.of("integrationUri", "Endpoint").hint("A URL, or the ARN of a function or service."),
-        Choice.of("integrationMethod", "Method at the endpoint").among("=None").among(VERBS),
+        Choice.of("integrationMethod", "Integration method").among("=None").among(VERBS),
         Number.of("timeoutInMillis", "Timeout (ms)"),
         Line.of("credentialsArn", "Execution role"),
         Choice.of("connectionType", "Connection").among("INTERNET=Direct|VPC_LINK=VPC link"),

@@ -25,7 +25,7 @@ pub(super) fn form(protocol: Protocol, functions: Functions) -> Form {
     ];
     if protocol == Protocol::WebSocket {
         fields.push(backend::answer().when("integrationType", "MOCK"));
-        fields.push(Flag.of("replies", "Send the integration's answer to the client").preset(true));
+        fields.push(Flag.of("replies", "Send the integration response to the client").preset(true));
     }
     Form::new("create", "Create route", "")
         .fields(fields)

@@ -110,7 +110,7 @@ async fn response(page: &mut Page<'_>, api: &Api<'_>) -> Result<()> {
             (form.plan(|call| Ok(vec![call, new_route::response()])), "is not")
         }
     };
-    let words = html! { p { "The integration's answer " (words) " sent to the client." } };
+    let words = html! { p { "The integration response " (words) " sent to the client." } };
     page.card("Route response", vec![form], words);
     Ok(())
 }
