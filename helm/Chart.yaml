@@ -1,8 +1,8 @@
 apiVersion: v2
 name: turnpike
-description: Amazon API Gateway as open software that you run yourself
+description: A self-hosted, open-source implementation of Amazon API Gateway
 type: application
 version: 0.3.0
 appVersion: 0.3.0
-# Containers that run beside others in a Job, and hooks that sleep.
+# Required for sidecar containers in Jobs and for the sleep lifecycle hook.
 kubeVersion: ">=1.30.0-0"

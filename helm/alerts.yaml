@@ -1,4 +1,4 @@
-# Rules for Prometheus. docs/alerts.md says of each alert what to do.
+# Prometheus rules. docs/alerts.md has a runbook for each alert.
 groups:
   - name: turnpike-cluster
     rules:
@@ -10,14 +10,14 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Nothing can be changed in {{ $labels.namespace }}/{{ $labels.job }}: no node leads a majority"
+          summary: "{{ $labels.namespace }}/{{ $labels.job }} has no leader and is rejecting changes"
           runbook: docs/alerts.md#turnpikenoleader
       - alert: TurnpikeCommitsStalled
         expr: max by (namespace, job) (turnpike_cluster_stalled_seconds) > 30
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.job }}: no commit for {{ $value | printf \"%.0f\" }} seconds although changes are waiting"
+          summary: "{{ $labels.namespace }}/{{ $labels.job }}: no commit for {{ $value | printf \"%.0f\" }} seconds while changes are pending"
           runbook: docs/alerts.md#turnpikecommitsstalled
       - alert: TurnpikeQuorumAtRisk
         expr: |
@@ -27,7 +27,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The loss of one more voter stops all changes in {{ $labels.namespace }}/{{ $labels.job }}"
+          summary: "{{ $labels.namespace }}/{{ $labels.job }} will lose its quorum if one more voter fails"
           runbook: docs/alerts.md#turnpikequorumatrisk
       - alert: TurnpikeVoterLost
         expr: |
@@ -36,7 +36,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} voters of {{ $labels.namespace }}/{{ $labels.job }} have been gone for an hour, and still count"
+          summary: "{{ $value }} voter(s) in {{ $labels.namespace }}/{{ $labels.job }} have been down for an hour and still count toward the quorum"
           runbook: docs/alerts.md#turnpikevoterlost
       - alert: TurnpikeBackendDown
         # The average keeps the alert on while a target fails most of the time.
@@ -45,7 +45,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.target }} of the backend {{ $labels.pool }} fails its requests or health checks"
+          summary: "Target {{ $labels.target }} in pool {{ $labels.pool }} is failing requests or health checks"
           runbook: docs/alerts.md#turnpikebackenddown
       - alert: TurnpikeCertificateExpires
         expr: |
@@ -53,7 +53,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Backends soon refuse a client certificate of {{ $labels.namespace }}/{{ $labels.job }}: it expires in {{ $value | humanizeDuration }}"
+          summary: "A client certificate in {{ $labels.namespace }}/{{ $labels.job }} expires in {{ $value | humanizeDuration }}"
           runbook: docs/alerts.md#turnpikecertificateexpires
       - alert: TurnpikeListenerCertificateExpires
         expr: |
@@ -61,7 +61,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Callers soon refuse a certificate of {{ $labels.instance }}: it expires in {{ $value | humanizeDuration }}"
+          summary: "A TLS certificate served by {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           runbook: docs/alerts.md#turnpikelistenercertificateexpires
       - alert: TurnpikeApplyLag
         expr: |
@@ -70,7 +70,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} serves APIs as they were {{ $value }} changes ago"
+          summary: "{{ $labels.instance }} is {{ $value }} changes behind the cluster and may be serving outdated APIs"
           runbook: docs/alerts.md#turnpikeapplylag
       - alert: TurnpikeDiskFillsUp
         expr: |
@@ -79,7 +79,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full in two days, if it goes on like this"
+          summary: "The disk on {{ $labels.instance }} is predicted to fill up within two days"
           runbook: docs/alerts.md#turnpikediskfillsup
       - alert: TurnpikeDiskFull
         expr: |
@@ -87,7 +87,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses changes, or is about to: {{ $value | humanize1024 }}B are free"
+          summary: "{{ $labels.instance }} has only {{ $value | humanize1024 }}B of free disk space and may reject changes"
           runbook: docs/alerts.md#turnpikediskfull
       - alert: TurnpikeQuotaLeasesStarve
         expr: |
@@ -96,12 +96,12 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Callers with a quota are refused in {{ $labels.namespace }}/{{ $labels.job }}: nodes get no leases"
+          summary: "Nodes in {{ $labels.namespace }}/{{ $labels.job }} cannot acquire quota leases and are rejecting requests that have a quota"
           runbook: docs/alerts.md#turnpikequotaleasesstarve
 
   - name: turnpike-rollouts
     rules:
-      # A counter appears with the first decision, and `increase` only sees those after it.
+      # A counter appears with the first decision, so `increase` alone would miss that decision.
       - record: turnpike:rollout_decisions:increase5m
         expr: |
           sum by (namespace, job, api, stage, action) (
@@ -109,9 +109,9 @@ groups:
             or turnpike_rollout_decisions_total
               unless last_over_time(turnpike_rollout_decisions_total[1h] offset 5m)
           )
-      # 1 from the decision that a canary keeps its share until another decision, which is 0. Of two
-      # within five minutes the later one stays in sight longer, so it is what remains. The series
-      # ends with the canary's stage.
+      # 1 after a decision to hold or pause a rollout, and 0 after any other decision. If two fall
+      # within five minutes of each other, the later one stays in the window longer and wins. The series
+      # ends when the canary's stage is gone.
       - record: turnpike:rollout_waits
         expr: |
           (
@@ -140,10 +140,10 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The canary of {{ $labels.api }}/{{ $labels.stage }} has kept its share for an hour, and the rollout doesn't go on"
+          summary: "The rollout on {{ $labels.api }}/{{ $labels.stage }} has not advanced for an hour"
           runbook: docs/alerts.md#turnpikerolloutwaits
 
-  # Of each stage 99.9 % of the requests in 30 days are to be answered without a 5xx.
+  # The objective: over 30 days, 99.9% of each stage's requests complete without a 5xx status.
   - name: turnpike-errors
     rules:
       - record: turnpike:errors:ratio_rate5m
@@ -168,7 +168,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.api }}/{{ $labels.stage }} answers {{ $value | humanizePercentage }} of its requests with 5xx"
+          summary: "{{ $labels.api }}/{{ $labels.stage }} is returning 5xx for {{ $value | humanizePercentage }} of requests"
           runbook: docs/alerts.md#turnpikeerrorbudgetburns
       - alert: TurnpikeErrorBudgetBurns
         expr: |
@@ -176,5 +176,5 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.api }}/{{ $labels.stage }} answers {{ $value | humanizePercentage }} of its requests with 5xx"
+          summary: "{{ $labels.api }}/{{ $labels.stage }} is returning 5xx for {{ $value | humanizePercentage }} of requests"
           runbook: docs/alerts.md#turnpikeerrorbudgetburns

@@ -1,27 +1,27 @@
-# docs/kubernetes.md explains these values; values.schema.json checks them.
+# docs/kubernetes.md explains these values; values.schema.json validates them.
 
 image:
   repository: turnpike
-  tag: "" # the chart's appVersion, if empty
+  tag: "" # defaults to the chart's appVersion
   pullPolicy: IfNotPresent
-  pullSecrets: [] # names
+  pullSecrets: [] # names of image pull Secrets
 
-# The nodes that agree by Raft and hold the data: 3 or 5.
+# Voters store the data and take part in Raft consensus. Use 3 or 5.
 voters:
   replicas: 3
   volume:
     size: 10Gi
-    storageClass: "" # the cluster's default, if empty
+    storageClass: "" # empty uses the default storage class
   resources:
     requests: {cpu: 500m, memory: 1Gi}
     limits: {cpu: "2", memory: 1Gi}
 
-# Nodes without a vote, which serve traffic and follow its amount.
+# Learners are non-voting nodes that serve traffic and scale with the load.
 learners:
   enabled: false
   min: 2
   max: 10
-  cpu: 70 # percent of the requested processor time that the autoscaler aims at
+  cpu: 70 # the autoscaler's target CPU utilization, as a percentage of the request
   volume:
     size: 10Gi
     storageClass: ""
@@ -29,43 +29,43 @@ learners:
     requests: {cpu: "1", memory: 1Gi}
     limits: {cpu: "2", memory: 1Gi}
 
-# Whether an installation begins a new cluster. With false all nodes wait for one that exists.
+# Whether the first installation creates a new cluster. If false, nodes wait to join an existing one.
 bootstrap: true
 
 # Name of a Secret with the keys cluster-secret, root-access-key-id and root-secret-access-key. If
-# it is empty, the first installation makes one, which stays.
+# empty, the first installation generates a Secret that is kept across upgrades and uninstalls.
 secret: ""
 
-# Name of a Secret of yours whose key encryption-key protects the cluster's secrets at rest. Without
-# one, the cluster-secret protects them.
+# Name of an existing Secret whose encryption-key entry encrypts the cluster's secrets at rest. If
+# empty, the cluster secret is used instead.
 encryptionSecret: ""
 
-# Name of a Secret of yours with certificates, of type kubernetes.io/tls, or with a NAME.pem and a
-# NAME.key for each of them. With one, nodes also speak TLS.
+# Name of an existing Secret with TLS certificates: either of type kubernetes.io/tls, or with a
+# NAME.pem and a NAME.key for each certificate. If set, nodes also serve TLS.
 tlsSecret: ""
 
-# When a backup is made, as cron has it, and the PersistentVolumeClaim that gets the files. It is
-# yours, and so is the removal of old files.
+# The backup schedule in cron format, and an existing PersistentVolumeClaim for the backup files.
+# The chart does not delete old backups.
 backup:
   schedule: ""
   claim: ""
 
-# Networks whose callers reach private APIs, each as --private-network has it. By default only the
-# pod itself is in one. A proxy that is not in trustedProxies stands for all callers that it forwards.
+# Networks that can call private APIs, in the format of --private-network. By default only the pod
+# itself can. If a proxy is not in trustedProxies, all its callers appear to have the proxy's address.
 privateNetworks: [127.0.0.0/8, "::1/128"]
 
-# Addresses or CIDR blocks of the ingress controller or load balancer, which may report a caller's
-# address: in X-Forwarded-For, or with proxyProtocol in a PROXY protocol header.
+# Addresses or CIDR blocks of ingress controllers or load balancers that are trusted to report the
+# caller's address in X-Forwarded-For or, if proxyProtocol is true, in a PROXY protocol header.
 trustedProxies: []
 proxyProtocol: false
 
-# Flags of `turnpike serve` without their dashes, such as max-request-mib: 20.
+# Flags of `turnpike serve` without the leading dashes, such as max-request-mib: 20.
 settings: {}
 
-# More variables of the nodes, as a Pod has them: RUST_LOG, AWS_ENDPOINT_URL, …
+# Extra environment variables for the nodes, in Pod format, such as RUST_LOG or AWS_ENDPOINT_URL.
 env: []
 
-# For example the role with which integrations call AWS.
+# Use annotations to set, for example, the IAM role that integrations use to call AWS.
 serviceAccount:
   annotations: {}
 
@@ -74,12 +74,12 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 
-# Where callers of APIs come in.
+# The Service that receives API traffic.
 service:
   type: ClusterIP
   port: 80
-  tlsPort: 443 # with a tlsSecret
-  externalTrafficPolicy: "" # Local keeps the peer's address; for NodePort and LoadBalancer
+  tlsPort: 443 # used only if tlsSecret is set
+  externalTrafficPolicy: "" # Local preserves the source address; for NodePort and LoadBalancer
   annotations: {}
 
 ingress:
@@ -87,22 +87,23 @@ ingress:
   className: ""
   annotations: {}
   hosts: []
-  tlsSecret: "" # with the certificate of all hosts
+  tlsSecret: "" # a Secret whose certificate covers all hosts
 
 httpRoute:
   enabled: false
   hostnames: []
-  parentRefs: [] # the Gateways
+  parentRefs: [] # the Gateways to attach to
 
-# Who reaches what. Entries are peers, as a NetworkPolicy has them; without any, nobody but the
-# nodes themselves.
+# The peers that can reach each port, in NetworkPolicy format. If a list is empty, only the nodes
+# themselves can reach that port.
 networkPolicy:
   enabled: false
   gateway: [{ipBlock: {cidr: 0.0.0.0/0}}, {ipBlock: {cidr: "::/0"}}]
   admin: []
   metrics: []
 
-# All three need the Prometheus operator, or a Grafana that looks for ConfigMaps.
+# serviceMonitor and prometheusRule require the Prometheus Operator. dashboards requires a Grafana
+# instance that loads dashboards from ConfigMaps.
 serviceMonitor:
   enabled: false
   interval: 15s

@@ -87,7 +87,7 @@ ports:
   - {name: tls-admin, containerPort: 9443}
   - {name: tls-metrics, containerPort: 9543}
   {{- end }}
-# A node that joins waits for a member, and then takes all data over.
+# A joining node waits for a member and then copies all data.
 startupProbe:
   httpGet: {path: /health/live, port: admin}
   periodSeconds: 2
@@ -106,7 +106,7 @@ securityContext:
   {{- include "turnpike.containerSecurity" . | nindent 2 }}
 volumeMounts:
   - {name: data, mountPath: /var/lib/turnpike}
-  # As directories: Kubernetes updates a single file in no running pod.
+  # Mounted as directories, because Kubernetes does not update single files in running pods.
   {{- if .Values.encryptionSecret }}
   - {name: encryption, mountPath: /etc/turnpike/encryption, readOnly: true}
   {{- end }}
@@ -155,8 +155,8 @@ spec:
   replicas: {{ . }}
   {{- end }}
   serviceName: {{ include "turnpike.name" .chart }}-peers
-  # All at once: after a loss of all pods the first would wait for a majority that never comes.
-  # Updates go from pod to pod all the same.
+  # Start in parallel: after losing all pods, the first alone would wait forever for a majority.
+  # Updates still proceed one pod at a time.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -178,7 +178,7 @@ spec:
       enableServiceLinks: false
       securityContext:
         {{- include "turnpike.podSecurity" .chart | nindent 8 }}
-      # The notice, both drains, and some time to leave the cluster.
+      # Covers the preStop delay, both drain periods, and leaving the cluster.
       terminationGracePeriodSeconds: {{ add (include "turnpike.notice" .) (dig "websocket-drain-seconds" 10 $settings) (dig "drain-seconds" 30 $settings) 15 }}
       topologySpreadConstraints:
         {{- range $key, $when := dict "kubernetes.io/hostname" "DoNotSchedule" "topology.kubernetes.io/zone" "ScheduleAnyway" }}

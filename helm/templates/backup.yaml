@@ -31,7 +31,7 @@ spec:
                 - cluster
                 - backup
                 - /backups/$(POD_NAME)
-                # What a container that was restarted has begun.
+                # Overwrite the partial file that a restarted container may have left.
                 - --force
                 - --admin-url=http://{{ $name }}-admin.{{ .Release.Namespace }}.svc:9000
               {{- include "turnpike.command" . | nindent 14 }}

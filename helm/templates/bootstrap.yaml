@@ -14,7 +14,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-install
     helm.sh/hook-weight: "-1"
-    # Says when Helm deletes it: not, as it otherwise would, before a second installation.
+    # Overrides Helm's default, which would delete this hook before a second installation.
     helm.sh/hook-delete-policy: hook-failed
 spec:
   {{- include "turnpike.claim" .Values.voters.volume | nindent 2 }}
@@ -44,7 +44,7 @@ spec:
       {{- . | nindent 6 }}
       {{- end }}
       initContainers:
-        # Runs until the container below has ended, which starts when this one serves.
+        # A sidecar: the container below starts once this one is serving, and stops it by exiting.
         - {{- include "turnpike.node" (dict "chart" . "pod" (printf "%s-0" $name) "resources" .Values.voters.resources "flags" (list "--bootstrap")) | nindent 10 }}
           restartPolicy: Always
       containers:

@@ -29,7 +29,7 @@ metadata:
     {{- include "turnpike.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
-  # One that doesn't work keeps no machine from being emptied.
+  # An unhealthy pod must not block a Kubernetes node from being drained.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:

@@ -11,7 +11,7 @@ spec:
   podSelector:
     matchLabels:
       {{- include "turnpike.selector" . | nindent 6 }}
-  # Integrations call whatever APIs name.
+  # Integrations can call any address.
   policyTypes: [Ingress]
   ingress:
     {{- range $port, $from := dict "cluster" $nodes "gateway" .Values.networkPolicy.gateway "admin" (concat $nodes $clients .Values.networkPolicy.admin) "metrics" (concat $nodes .Values.networkPolicy.metrics) }}

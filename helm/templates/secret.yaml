@@ -1,7 +1,7 @@
 {{- $name := include "turnpike.secret" . }}
 {{- if and (not .Values.secret) (not (lookup "v1" "Secret" .Release.Namespace $name)) }}
 {{- if include "turnpike.exists" . }}
-{{- fail (printf "the volumes of %s exist, and the Secret %s, without which nobody reads them, does not: restore it, or delete the volumes" (include "turnpike.name" .) $name) }}
+{{- fail (printf "the volumes of %s exist, but the Secret %s that is needed to read them is missing: restore it, or delete the volumes" (include "turnpike.name" .) $name) }}
 {{- end }}
 apiVersion: v1
 kind: Secret
@@ -10,8 +10,8 @@ metadata:
   labels:
     {{- include "turnpike.labels" . | nindent 4 }}
   annotations:
-    # Made once: upgrades leave it alone, and it stays after `helm uninstall`, as the volumes do,
-    # which nobody reads without it.
+    # Created once. Like the volumes, it survives upgrades and `helm uninstall`, because the
+    # volumes cannot be read without it.
     helm.sh/hook: pre-install
     helm.sh/hook-weight: "-1"
     helm.sh/hook-delete-policy: hook-failed

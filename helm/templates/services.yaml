@@ -11,7 +11,7 @@ metadata:
   {{- end }}
 automountServiceAccountToken: false
 ---
-# Callers of APIs.
+# API traffic.
 apiVersion: v1
 kind: Service
 metadata:
@@ -35,7 +35,7 @@ spec:
     - {name: tls-gateway, port: {{ .Values.service.tlsPort }}, targetPort: tls-gateway, appProtocol: https}
     {{- end }}
 ---
-# The control plane, for AWS's clients and `turnpike cluster`.
+# The control plane, for AWS clients and `turnpike cluster`.
 apiVersion: v1
 kind: Service
 metadata:
@@ -51,7 +51,7 @@ spec:
     - {name: tls-admin, port: 9443, targetPort: tls-admin, appProtocol: https}
     {{- end }}
 ---
-# The names of the pods, by which nodes find each other, also while they are not ready.
+# DNS names for the pods, so that nodes can find each other even before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
