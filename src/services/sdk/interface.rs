@@ -117,9 +117,9 @@ fn operation(path: &str, method: &Method, types: &Types) -> Operation {
     match method.authorization_type {
         AuthorizationType::None => {}
         AuthorizationType::AwsIam => needs.push("an AWS signature"),
-        AuthorizationType::Custom => needs.push("what its authorizer asks for"),
-        AuthorizationType::CognitoUserPools => needs.push("a token of its user pool"),
-        AuthorizationType::Jwt => needs.push("a token of an issuer that its authorizer trusts"),
+        AuthorizationType::Custom => needs.push("credentials for its authorizer"),
+        AuthorizationType::CognitoUserPools => needs.push("a token from its user pool"),
+        AuthorizationType::Jwt => needs.push("a token from a trusted issuer"),
     }
     if method.api_key_required {
         needs.push("an API key");

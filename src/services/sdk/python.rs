@@ -44,7 +44,7 @@ pub(super) fn files(interface: &Interface, package: Option<&str>) -> Vec<File> {
     );
     let about = format!(
         "{}\n\nfrom . import models\nfrom ._runtime import Answer, ApiError, Credentials\nfrom .client import Client\n\n__all__ = [\"Answer\", \"ApiError\", \"Client\", \"Credentials\", \"models\"]\n",
-        quote(&format!("A client of {}, generated from a deployment.", interface.name))
+        quote(&format!("A client for {}, generated from a deployment.", interface.name))
     );
     let own = [("package", package.clone()), ("example", readme::example(&named, |_| "…"))];
     let readme = readme::write(include_str!("python/README.md"), interface, &named, &own);

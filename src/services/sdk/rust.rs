@@ -59,7 +59,7 @@ pub(super) fn files(interface: &Interface, package: Option<&str>) -> Vec<File> {
     );
     let title = names::comment(&interface.name).join(" ");
     let about = format!(
-        "//! A client of {title}, generated from a deployment.\n\nmod client;\nmod http;\npub mod models;\nmod sign;\n\npub use client::*;\npub use http::{{Answer, Config, Error, Payload}};\npub use sign::Credentials;\n"
+        "//! A client for {title}, generated from a deployment.\n\nmod client;\nmod http;\npub mod models;\nmod sign;\n\npub use client::*;\npub use http::{{Answer, Config, Error, Payload}};\npub use sign::Credentials;\n"
     );
     let own =
         [("package", package.replace('-', "_")), ("example", readme::example(&named, |_| "…"))];
@@ -211,7 +211,7 @@ impl Writer<'_> {
             "",
         ));
         text.push_str(
-            "#[derive(Clone, Debug)]\npub struct Client {\n    http: Http,\n}\n\nimpl Client {\n    /// A client; `Config::default()` is enough for an API that asks for nothing.\n    pub fn new(config: Config) -> Self {\n        Self { http: Http::new(INVOKE_URL, config) }\n    }\n",
+            "#[derive(Clone, Debug)]\npub struct Client {\n    http: Http,\n}\n\nimpl Client {\n    /// Creates a client. Use `Config::default()` if the API needs no credentials.\n    pub fn new(config: Config) -> Self {\n        Self { http: Http::new(INVOKE_URL, config) }\n    }\n",
         );
         let mut scope = Scope::new(&[]);
         let mut structs = String::new();

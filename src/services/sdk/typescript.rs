@@ -74,7 +74,7 @@ fn client(interface: &Interface, named: &[(String, &Operation)]) -> String {
     let writer = Writer { models: interface.type_names(TYPE_NAMES) };
     let mut text = String::new();
     let title = names::comment(&interface.name).join(" ");
-    let _ = writeln!(text, "/* A client of {title}, generated from a deployment. */\n");
+    let _ = writeln!(text, "/* A client for {title}, generated from a deployment. */\n");
     text.push_str(include_str!("typescript/runtime.ts"));
     for (declaration, name) in interface.types.declarations.iter().zip(&writer.models) {
         text.push('\n');

@@ -453,7 +453,7 @@ def test_typescript_calls_the_api(three, store, tmp_path):
     )
     assert header(post["data"], "x-trace") == "t1"
     assert get["data"]["path"].startswith("/pets/a%2Fb?") and header(get["data"], "x-more") == "yes"
-    assert teapot == {"error": "The API answered with status 418", "status": 418}
+    assert teapot == {"error": "The API responded with status 418", "status": 418}
     assert up["error"] == 'The path parameter proxy can\'t be "a/../b"'
     check_signature(
         signed_get["data"],

@@ -104,7 +104,7 @@ fn head(out: &mut String, document: &Value, path: &str) {
         ("Terms of service", &info["termsOfService"]),
         ("Contact", &info["contact"]["name"]),
         ("Contact", &info["contact"]["email"]),
-        ("Licence", &info["license"]["name"]),
+        ("License", &info["license"]["name"]),
     ] {
         if let Some(value) = value.as_str() {
             let _ = writeln!(out, "<p class=\"soft\">{what}: {}</p>", Text(value));
@@ -129,13 +129,13 @@ fn security(out: &mut String, schemes: &Value) {
         paragraphs(out, &scheme["description"]);
         let signed = text(&scheme["x-amazon-apigateway-authtype"]) == "awsSigv4";
         let _ = if signed {
-            writeln!(out, "<p>The request is signed with AWS Signature Version 4.</p>")
+            writeln!(out, "<p>Sign the request with AWS Signature Version 4.</p>")
         } else if text(&scheme["name"]) == "Unused" {
-            writeln!(out, "<p>The authorizer decides by the request as a whole.</p>")
+            writeln!(out, "<p>The authorizer evaluates the entire request.</p>")
         } else {
             writeln!(
                 out,
-                "<p>A value in the header <code>{}</code>.</p>",
+                "<p>Send credentials in the <code>{}</code> header.</p>",
                 Text(text(&scheme["name"]))
             )
         };

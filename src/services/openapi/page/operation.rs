@@ -40,7 +40,7 @@ pub(super) fn write(out: &mut String, path: &str, key: &str, operation: &Value) 
         content(out, &body["content"]);
     }
     if members(&operation["responses"]).next().is_some() {
-        out.push_str("<h4>Answers</h4>\n<table>\n");
+        out.push_str("<h4>Responses</h4>\n<table>\n");
         for (status, response) in members(&operation["responses"]) {
             let _ = write!(out, "<tr><td><code>{}</code></td><td>", Text(status));
             paragraphs(out, &response["description"]);
@@ -63,7 +63,7 @@ fn security(out: &mut String, asked: &Value) {
     });
     let named: Vec<String> = named.collect();
     if !named.is_empty() {
-        let _ = writeln!(out, "<p class=\"soft\">Callers need {}.</p>", named.join(" and "));
+        let _ = writeln!(out, "<p class=\"soft\">Requires {}.</p>", named.join(" and "));
     }
 }
 

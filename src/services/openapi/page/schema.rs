@@ -37,12 +37,12 @@ pub(super) fn write(out: &mut String, schema: &Value, depth: usize) {
     }
     paragraphs(out, &schema["description"]);
     if depth >= DEPTH {
-        out.push_str("<p class=\"soft\">and so on</p>\n");
+        out.push_str("<p class=\"soft\">Deeper levels are not shown.</p>\n");
         return;
     }
     properties(out, schema, depth);
     for (word, name) in
-        [("Each of them", "items"), ("Every other", "additionalProperties"), ("Not", "not")]
+        [("Items", "items"), ("Additional properties", "additionalProperties"), ("Not", "not")]
     {
         if schema[name].is_object() {
             let _ = writeln!(out, "<ul><li>{word}:");

@@ -1,7 +1,7 @@
 /*
- * The part of axios that the client uses: `axios({ method, url, headers, params, data, responseType, timeout })` gives a
- * promise of `{ data, status, statusText, headers, config }`, which is rejected for a status that is no success.
- * Over fetch where there is one, otherwise over XMLHttpRequest.
+ * The part of axios that the client uses: `axios({ method, url, headers, params, data, responseType, timeout })` returns a
+ * promise of `{ data, status, statusText, headers, config }`, which is rejected for an error status.
+ * Uses fetch if available, otherwise XMLHttpRequest.
  */
 var axios = (function (root) {
     'use strict';

@@ -1,4 +1,4 @@
-/* A client of {name}, generated from a deployment. */
+/* A client for {name}, generated from a deployment. */
 
 var apigClientFactory = {};
 

@@ -1,4 +1,4 @@
-/* The part of URI templates (RFC 6570) that paths need: `{name}`, and `{+name}`, which takes slashes as well. */
+/* The part of URI templates (RFC 6570) that paths need: `{name}`, and `{+name}`, which also allows slashes. */
 var uritemplate = function (template) {
     'use strict';
     function encoded(value) {

@@ -1,4 +1,4 @@
-"""The client."""
+"""The API client."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How requests are made, signed and answered."""
+"""Builds, signs and sends requests, and decodes responses."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from typing import Any, Generic, TypeVar, Union
 T = TypeVar("T")
 
 Scalar = Union[str, int, float, bool]
-#: A parameter's value; a query parameter that is a sequence is sent once for each.
+#: A parameter value. A sequence in a query parameter is sent once per item.
 Value = Union[Scalar, Sequence[Scalar]]
 
 
 @dataclass(frozen=True)
 class Credentials:
-    """Keys that requests are signed with."""
+    """Credentials for signing requests."""
 
     access_key_id: str
     secret_access_key: str
@@ -35,7 +35,7 @@ class Credentials:
 
 @dataclass(frozen=True)
 class Answer(Generic[T]):
-    """What was answered."""
+    """A response from the API."""
 
     status: int
     headers: Mapping[str, str]
@@ -43,24 +43,24 @@ class Answer(Generic[T]):
 
 
 class ApiError(Exception):
-    """An answer that is no success."""
+    """A response with an error status."""
 
     def __init__(self, answer: Answer[Any]) -> None:
-        super().__init__(f"The API answered with status {answer.status}")
+        super().__init__(f"The API responded with status {answer.status}")
         self.status = answer.status
         self.headers = answer.headers
         self.data = answer.data
 
 
 class _Stay(urllib.request.HTTPRedirectHandler):
-    """Keys and signatures are for this API, not for wherever it might lead."""
+    """Redirects are not followed, so keys and signatures never reach another host."""
 
     def redirect_request(self, *_: Any) -> None:
         return None
 
 
 def text(value: Scalar) -> str:
-    """A value as it is sent."""
+    """Formats a value for sending."""
     if isinstance(value, bool):
         return "true" if value else "false"
     return str(value)
@@ -71,15 +71,15 @@ def quote(value: str) -> str:
 
 
 def segment(name: str, value: Scalar, greedy: bool = False) -> str:
-    """A value in a path. What is empty or only dots would lead to another resource."""
+    """Encodes a path parameter. Rejects empty values, `.` and `..`, which would change the path."""
     parts = text(value).split("/") if greedy else [text(value)]
     if text(value) == "" or any(part in (".", "..") for part in parts):
-        raise ValueError(f"The path parameter {name} can't be {value!r}")
+        raise ValueError(f"The path parameter {name} must not be {value!r}")
     return "/".join(quote(part) for part in parts)
 
 
 def canonical_query(query: Mapping[str, Value | None]) -> str:
-    """Query parameters in the order that signatures have them in."""
+    """Encodes query parameters in the order required for signing."""
     pairs = []
     for name, value in query.items():
         several = isinstance(value, Sequence) and not isinstance(value, str)
@@ -90,7 +90,7 @@ def canonical_query(query: Mapping[str, Value | None]) -> str:
 
 
 def content(body: Any) -> bytes | None:
-    """A body as it is sent: texts and bytes as they are, everything else as JSON."""
+    """Encodes a body. Strings and bytes are sent unchanged; other values are sent as JSON."""
     if body is None or isinstance(body, bytes):
         return body
     if isinstance(body, str):
@@ -101,7 +101,7 @@ def content(body: Any) -> bytes | None:
 def sign(
     verb: str, url: str, headers: dict[str, str], body: bytes, credentials: Credentials, region: str, time: str
 ) -> None:
-    """Adds an AWS Signature Version 4 to a request's headers."""
+    """Adds AWS Signature Version 4 headers to a request."""
     parts = urllib.parse.urlsplit(url)
     headers["x-amz-date"] = time
     if credentials.session_token:
@@ -112,7 +112,7 @@ def sign(
     canonical = "\n".join(
         [
             verb,
-            # Signatures have the path encoded once more than the request, and of slashes in a row only one.
+            # For signing, the path is encoded a second time and repeated slashes are collapsed.
             urllib.parse.quote(re.sub("/+", "/", parts.path) or "/", safe="/-_.~"),
             parts.query,
             *(f"{name}:{signed[name]}" for name in sorted(signed)),
@@ -147,7 +147,7 @@ class Sender:
 
     def __post_init__(self) -> None:
         if not self.invoke_url.lower().startswith(("http://", "https://")):
-            raise ValueError(f"The API's address must begin with http:// or https://, not {self.invoke_url!r}")
+            raise ValueError(f"The invoke URL must start with http:// or https://, not {self.invoke_url!r}")
         self.invoke_url = self.invoke_url.rstrip("/")
         self._opener = urllib.request.build_opener(_Stay())
 
@@ -194,6 +194,6 @@ class Sender:
             try:
                 data = json.loads(decoded) if kind.endswith("json") else decoded
             except ValueError:
-                # Not what it says it is: the text it is.
+                # The body is not valid JSON despite its content type, so return it as a string.
                 data = decoded
         return Answer(status, headers, data)

@@ -1,4 +1,4 @@
-//! How requests are made and answered.
+//! Builds and sends requests, and decodes responses.
 
 use std::fmt;
 
@@ -8,22 +8,22 @@ use ureq::http::{HeaderMap, Request};
 
 use super::sign::{self, Credentials};
 
-/// What a client can be told; none of it is needed.
+/// Client options. All are optional.
 #[derive(Clone, Debug, Default)]
 pub struct Config {
-    /// Another address of the API, with its stage.
+    /// Overrides the API's URL, including the stage.
     pub invoke_url: Option<String>,
     /// Sent as `x-api-key`.
     pub api_key: Option<String>,
     /// If given, requests are signed with AWS Signature Version 4.
     pub credentials: Option<Credentials>,
-    /// The region that signatures name, `us-east-1` if there is none.
+    /// The signing region. Defaults to `us-east-1`.
     pub region: Option<String>,
-    /// Headers of all requests.
+    /// Headers sent with every request.
     pub headers: Vec<(String, String)>,
 }
 
-/// What was answered.
+/// A response from the API.
 #[derive(Clone, Debug)]
 pub struct Answer<T> {
     pub status: u16,
@@ -31,7 +31,7 @@ pub struct Answer<T> {
     pub data: T,
 }
 
-/// What a request without a model has for a body.
+/// The body of a request that has no model.
 #[derive(Clone, Debug, Default)]
 pub enum Payload {
     #[default]
@@ -62,16 +62,16 @@ impl Payload {
     }
 }
 
-/// Why there is no answer, or none that is a success.
+/// The reason a request failed.
 #[derive(Debug)]
 pub enum Error {
     /// The API could not be reached.
     Transport(Box<ureq::Error>),
-    /// The answer is no success.
+    /// The API returned an error status.
     Status(Box<Answer<Vec<u8>>>),
-    /// A body is not what the API's models say.
+    /// A body does not match the API's models.
     Json(serde_json::Error),
-    /// A parameter in the path is empty or only dots, which would lead to another resource.
+    /// A path parameter is empty, `.` or `..`, which would change the path.
     Path(&'static str),
 }
 
@@ -79,9 +79,9 @@ impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Transport(error) => error.fmt(f),
-            Self::Status(answer) => write!(f, "the API answered with status {}", answer.status),
+            Self::Status(answer) => write!(f, "the API responded with status {}", answer.status),
             Self::Json(error) => error.fmt(f),
-            Self::Path(name) => write!(f, "the path parameter {name} can't be this value"),
+            Self::Path(name) => write!(f, "the path parameter {name} must not be empty, `.` or `..`"),
         }
     }
 }
@@ -100,7 +100,7 @@ impl From<serde_json::Error> for Error {
     }
 }
 
-/// A request before it is addressed and signed.
+/// A request before its URL is built and it is signed.
 pub(crate) struct Call<'a> {
     pub(crate) verb: &'a str,
     pub(crate) path: String,
@@ -120,7 +120,7 @@ pub(crate) struct Http {
 
 impl Http {
     pub(crate) fn new(invoke_url: &str, config: Config) -> Self {
-        // Keys and signatures are for this API, not for wherever it might lead.
+        // Redirects are not followed, so keys and signatures never reach another host.
         let agent = ureq::Agent::config_builder().http_status_as_error(false).max_redirects(0).build().into();
         let invoke_url = config.invoke_url.as_deref().unwrap_or(invoke_url).trim_end_matches('/').to_owned();
         Self { agent, invoke_url, config }
@@ -170,14 +170,14 @@ impl Http {
     }
 }
 
-/// A header is sent once: what is set later counts.
+/// Sets a header, replacing any earlier value.
 fn set(headers: &mut Vec<(String, String)>, name: &str, value: &str) {
     let name = name.to_ascii_lowercase();
     headers.retain(|(known, _)| *known != name);
     headers.push((name, value.to_owned()));
 }
 
-/// A body from JSON; nothing is `null`, and what is no JSON can be a text.
+/// Decodes a JSON body. An empty body is `null`, and invalid JSON is treated as a string.
 fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
     let body = if body.is_empty() { b"null" } else { body };
     let error = match serde_json::from_slice(body) {
@@ -190,7 +190,7 @@ fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
     serde_json::from_value(Value::String(String::from_utf8_lossy(body).into_owned())).map_err(|_| error.into())
 }
 
-/// A value in a path. What is empty or only dots would lead to another resource.
+/// Encodes a path parameter. Rejects empty values, `.` and `..`, which would change the path.
 pub(crate) fn segment(name: &'static str, value: &str, greedy: bool) -> Result<String, Error> {
     let parts: Vec<&str> = if greedy { value.split('/').collect() } else { vec![value] };
     if value.is_empty() || parts.iter().any(|part| matches!(*part, "." | "..")) {

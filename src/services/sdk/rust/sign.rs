@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Digest, Sha256};
 
-/// Keys that requests are signed with.
+/// Credentials for signing requests.
 #[derive(Clone)]
 pub struct Credentials {
     pub access_key_id: String,
@@ -42,8 +42,7 @@ pub(crate) fn sign(
     signed.sort();
     let names = signed.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(";");
     let lines: String = signed.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
-    // Signatures have the path encoded once more than the request, and of slashes in a row only
-    // one.
+    // For signing, the path is encoded a second time and repeated slashes are collapsed.
     let mut path = path.to_owned();
     while path.contains("//") {
         path = path.replace("//", "/");
@@ -64,7 +63,7 @@ pub(crate) fn sign(
     headers.push(("authorization".to_owned(), authorization));
 }
 
-/// The host of a URL as it is sent, its path and its query.
+/// Splits a URL into its `Host` header value, path and query.
 fn parts(url: &str) -> (String, &str, &str) {
     let (scheme, rest) = url.split_once("://").unwrap_or(("https", url));
     let (address, query) = rest.split_once('?').unwrap_or((rest, ""));
@@ -74,7 +73,7 @@ fn parts(url: &str) -> (String, &str, &str) {
 }
 
 fn hmac(key: &[u8], text: &str) -> Vec<u8> {
-    let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("a key of any length is one");
+    let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC accepts keys of any length");
     mac.update(text.as_bytes());
     mac.finalize().into_bytes().to_vec()
 }
@@ -83,7 +82,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// As RFC 3986 has it: everything is encoded but letters, digits and `-._~`.
+/// Percent-encodes per RFC 3986: everything except letters, digits and `-._~`.
 pub(crate) fn encode(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for byte in text.bytes() {
@@ -96,7 +95,7 @@ pub(crate) fn encode(text: &str) -> String {
     out
 }
 
-/// `20260102T030405Z`. Years are counted from March, so that the day that not all have is the last.
+/// `20260102T030405Z`. Years are counted from March, so that the leap day comes last.
 fn stamp(seconds: u64) -> String {
     let (days, rest) = (seconds / 86_400, seconds % 86_400);
     let days = days + 719_468;

@@ -1,51 +1,51 @@
-/** Keys that requests are signed with. */
+/** Credentials for signing requests. */
 export interface Credentials {
   accessKeyId: string;
   secretAccessKey: string;
   sessionToken?: string;
 }
 
-/** What a client can be told; none of it is needed. */
+/** Client options. All are optional. */
 export interface Config {
-  /** Another address of the API, with its stage. */
+  /** Overrides the API's URL, including the stage. */
   invokeUrl?: string;
   /** Sent as `x-api-key`. */
   apiKey?: string;
   /** If given, requests are signed with AWS Signature Version 4. */
   credentials?: Credentials | (() => Credentials | Promise<Credentials>);
-  /** The region that signatures name, `us-east-1` if there is none. */
+  /** The signing region. Defaults to `us-east-1`. */
   region?: string;
-  /** Headers of all requests. */
+  /** Headers sent with every request. */
   headers?: Record<string, string>;
-  /** What sends requests, instead of the global `fetch`. */
+  /** Replaces the global `fetch`. */
   fetch?: typeof fetch;
 }
 
-/** What one call can have beyond what the API describes. */
+/** Per-call options in addition to the parameters that the API defines. */
 export interface Extra {
   headers?: Record<string, string>;
   query?: Record<string, Value | undefined>;
   signal?: AbortSignal;
 }
 
-/** A parameter's value; a query parameter that is a list is sent once for each. */
+/** A parameter value. A list in a query parameter is sent once per item. */
 export type Value = string | number | boolean | readonly (string | number | boolean)[];
 
-/** What was answered. */
+/** A response from the API. */
 export interface Answer<T> {
   status: number;
   headers: Headers;
   data: T;
 }
 
-/** An answer that is no success. */
+/** A response with an error status. */
 export class ApiError extends Error {
   readonly status: number;
   readonly headers: Headers;
   readonly data: unknown;
 
   constructor(answer: Answer<unknown>) {
-    super(`The API answered with status ${answer.status}`);
+    super(`The API responded with status ${answer.status}`);
     this.name = "ApiError";
     this.status = answer.status;
     this.headers = answer.headers;
@@ -62,21 +62,21 @@ interface Call {
   body?: unknown;
 }
 
-/** As RFC 3986 has it: encodeURIComponent leaves some characters that signatures must have encoded. */
+/** Percent-encodes per RFC 3986. encodeURIComponent skips some characters that signing requires to be encoded. */
 function encode(text: string): string {
   return encodeURIComponent(text).replace(/[!'()*]/g, (found) => "%" + found.charCodeAt(0).toString(16).toUpperCase());
 }
 
-/** A value in a path. What is empty or only dots would lead to another resource. */
+/** Encodes a path parameter. Rejects empty values, `.` and `..`, which would change the path. */
 function segment(name: string, value: string | number | boolean, greedy: boolean): string {
   const parts = greedy ? String(value).split("/") : [String(value)];
   if (String(value) === "" || parts.some((part) => part === "." || part === "..")) {
-    throw new TypeError(`The path parameter ${name} can't be ${JSON.stringify(String(value))}`);
+    throw new TypeError(`The path parameter ${name} must not be ${JSON.stringify(String(value))}`);
   }
   return parts.map(encode).join("/");
 }
 
-/** Query parameters in the order that signatures have them in. */
+/** Encodes query parameters in the order required for signing. */
 function canonicalQuery(query: Record<string, Value | undefined>): string {
   const pairs: [string, string][] = [];
   for (const [name, value] of Object.entries(query)) {
@@ -89,7 +89,7 @@ function canonicalQuery(query: Record<string, Value | undefined>): string {
   return pairs.map((pair) => pair.join("=")).join("&");
 }
 
-/** A body as it is sent: texts and bytes as they are, everything else as JSON. */
+/** Encodes a body. Strings and bytes are sent unchanged; other values are sent as JSON. */
 async function bytesOf(body: unknown): Promise<Uint8Array<ArrayBuffer> | undefined> {
   if (body === undefined) return undefined;
   if (typeof body === "string") return new TextEncoder().encode(body) as Uint8Array<ArrayBuffer>;
@@ -113,7 +113,7 @@ async function hmac(key: ArrayBuffer | Uint8Array<ArrayBuffer>, text: string): P
   return crypto.subtle.sign("HMAC", imported, new TextEncoder().encode(text));
 }
 
-/** Adds an AWS Signature Version 4 to a request's headers. */
+/** Adds AWS Signature Version 4 headers to a request. */
 async function sign(
   verb: string,
   url: URL,
@@ -131,7 +131,7 @@ async function sign(
   const names = Object.keys(signed).sort();
   const canonical = [
     verb,
-    // Signatures have the path encoded once more than the request, and of slashes in a row only one.
+    // For signing, the path is encoded a second time and repeated slashes are collapsed.
     url.pathname.replace(/\/+/g, "/").split("/").map(encode).join("/"),
     query,
     ...names.map((name) => `${name}:${signed[name]}`),
@@ -178,7 +178,7 @@ async function send<T>(config: Config, invokeUrl: string, call: Call, extra: Ext
     try {
       data = JSON.parse(text);
     } catch {
-      // Not what it says it is: the text it is.
+      // The body is not valid JSON despite its content type, so return it as a string.
     }
   }
   const answer = { status: response.status, headers: response.headers, data };

@@ -2,7 +2,7 @@ var apiGateway = apiGateway || {};
 apiGateway.core = apiGateway.core || {};
 apiGateway.core.apiGatewayClientFactory = {};
 
-/* Signs requests if it is told to (`AWS_IAM`), and adds what a call has beyond the modelled parameters. */
+/* Signs requests for `AWS_IAM`, and adds a call's additional headers and query parameters. */
 apiGateway.core.apiGatewayClientFactory.newClient = function (simpleHttpClientConfig, sigV4ClientConfig) {
     'use strict';
     var utils = apiGateway.core.utils;
@@ -19,7 +19,7 @@ apiGateway.core.apiGatewayClientFactory.newClient = function (simpleHttpClientCo
             whole.headers['x-api-key'] = apiKey;
         }
         var body = whole.body;
-        // Nothing, and what has nothing in it, is not sent.
+        // A missing or empty body is not sent.
         var plain = Object.prototype.toString.call(body) === '[object Object]';
         if (body === '' || body === null || (plain && Object.keys(body).length === 0)) {
             whole.body = undefined;

@@ -2,7 +2,7 @@ var apiGateway = apiGateway || {};
 apiGateway.core = apiGateway.core || {};
 apiGateway.core.sigV4ClientFactory = {};
 
-/* As RFC 3986 has it: encodeURIComponent leaves some characters that signatures must have encoded. */
+/* Percent-encodes per RFC 3986. encodeURIComponent skips some characters that signing requires to be encoded. */
 apiGateway.core.encode = function (text) {
     'use strict';
     return encodeURIComponent(text).replace(/[!'()*]/g, function (character) {
@@ -10,7 +10,7 @@ apiGateway.core.encode = function (text) {
     });
 };
 
-/* Query parameters, in the order of their encoded names and values, as signatures have them. */
+/* Encodes query parameters, sorted by encoded name and value as signing requires. */
 apiGateway.core.canonicalQuery = function (queryParams) {
     'use strict';
     var pairs = [];
@@ -34,7 +34,7 @@ apiGateway.core.queryOf = function (queryParams) {
     return query === '' ? '' : '?' + query;
 };
 
-/* A request's headers with those that the configuration fills in. */
+/* Merges a request's headers with the configured defaults. */
 apiGateway.core.headersOf = function (request, config) {
     'use strict';
     var headers = {};
@@ -55,7 +55,7 @@ apiGateway.core.headersOf = function (request, config) {
     return headers;
 };
 
-/* A body as it is sent: texts and bytes as they are, everything else as JSON. */
+/* Encodes a body. Strings and bytes are sent unchanged; other values are sent as JSON. */
 apiGateway.core.bodyOf = function (request) {
     'use strict';
     var body = request.body;
@@ -65,8 +65,8 @@ apiGateway.core.bodyOf = function (request) {
 };
 
 /*
- * Signs requests with AWS Signature Version 4 and sends them. Of `config` it needs `endpoint`, `accessKey`, `secretKey`,
- * `region` and `serviceName`; it knows `sessionToken`, `defaultContentType` and `defaultAcceptType`.
+ * Signs requests with AWS Signature Version 4 and sends them. `config` requires `endpoint`, `accessKey`, `secretKey`,
+ * `region` and `serviceName`; `sessionToken`, `defaultContentType` and `defaultAcceptType` are optional.
  */
 apiGateway.core.sigV4ClientFactory.newClient = function (config) {
     'use strict';
@@ -105,7 +105,7 @@ apiGateway.core.sigV4ClientFactory.newClient = function (config) {
         if (config.sessionToken !== undefined && config.sessionToken !== '') {
             headers['x-amz-security-token'] = config.sessionToken;
         }
-        // As it is sent: without the port that the scheme has anyway.
+        // The Host header omits the scheme's default port.
         var host = endpoint.toLowerCase().replace(/^(http:.*):80$/, '$1').replace(/^(https:.*):443$/, '$1');
         var signed = { host: host.replace(/^https?:\/\//, '') };
         Object.keys(headers).forEach(function (name) {
@@ -115,7 +115,7 @@ apiGateway.core.sigV4ClientFactory.newClient = function (config) {
         var list = names.join(';');
         var canonical = [
             verb,
-            // Signatures have the path encoded once more than the request, and of slashes in a row only one.
+            // For signing, the path is encoded a second time and repeated slashes are collapsed.
             path.replace(/\/+/g, '/').split('/').map(core.encode).join('/'),
             core.canonicalQuery(request.queryParams),
             names.map(function (name) { return name + ':' + signed[name] + '\n'; }).join(''),

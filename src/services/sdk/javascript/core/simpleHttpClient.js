@@ -2,7 +2,7 @@ var apiGateway = apiGateway || {};
 apiGateway.core = apiGateway.core || {};
 apiGateway.core.simpleHttpClientFactory = {};
 
-/* Sends requests as they are; of `config` it needs `endpoint`, and knows `defaultContentType` and `defaultAcceptType`. */
+/* Sends unsigned requests. `config` requires `endpoint`; `defaultContentType` and `defaultAcceptType` are optional. */
 apiGateway.core.simpleHttpClientFactory.newClient = function (config) {
     'use strict';
     var utils = apiGateway.core.utils;

@@ -1,7 +1,7 @@
 var apiGateway = apiGateway || {};
 apiGateway.core = apiGateway.core || {};
 
-/* What the client asks of its callers' arguments. */
+/* Helpers that validate and encode arguments. */
 apiGateway.core.utils = {
     assertDefined: function (object, name) {
         if (object === undefined) {

@@ -1,4 +1,4 @@
-/* What hashes and encodings are written against: words of 32 bits, of which so many bytes count. */
+/* The data type for hashes and encodings: an array of 32-bit words with a length in bytes. */
 var CryptoJS = CryptoJS || (function () {
     'use strict';
 
@@ -51,7 +51,7 @@ var CryptoJS = CryptoJS || (function () {
         },
         parse: function (text) {
             var bytes = [];
-            // One that stands alone is half a character, which has no bytes: it is what readers make of it, U+FFFD.
+            // A lone surrogate cannot be encoded, so it is replaced with U+FFFD.
             var whole = text.replace(/[\ud800-\udbff][\udc00-\udfff]|[\ud800-\udfff]/g, function (found) {
                 return found.length === 2 ? found : '\ufffd';
             });
@@ -65,7 +65,7 @@ var CryptoJS = CryptoJS || (function () {
     return {
         enc: { Hex: Hex, Utf8: Utf8 },
         lib: { WordArray: { create: function (words, sigBytes) { return new WordArray(words || [], sigBytes); } } },
-        /* The bytes of a text (in UTF-8) or of words, and back. */
+        /* Converts a string (as UTF-8) or a word array to bytes, and back. */
         bytes: {
             of: function (message) { return toBytes(typeof message === 'string' ? Utf8.parse(message) : message); },
             pack: fromBytes

@@ -1,4 +1,4 @@
-/* Base64, as RFC 4648 has it. */
+/* Base64 (RFC 4648). */
 CryptoJS.enc.Base64 = (function () {
     'use strict';
     var LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';

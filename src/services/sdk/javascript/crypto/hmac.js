@@ -1,4 +1,4 @@
-/* HMAC with SHA-256, as RFC 2104 has it. */
+/* HMAC with SHA-256 (RFC 2104). */
 CryptoJS.HmacSHA256 = function (message, key) {
     'use strict';
     var bytes = CryptoJS.bytes;

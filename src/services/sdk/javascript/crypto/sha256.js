@@ -1,10 +1,10 @@
-/* SHA-256, as FIPS 180-4 has it. */
+/* SHA-256 (FIPS 180-4). */
 CryptoJS.SHA256 = (function () {
     'use strict';
 
     var PLACES = 4294967296;
 
-    /* The first 32 bits behind the point of a root of each of the first primes. */
+    /* The first 32 fractional bits of a root of each of the first primes. */
     function roots(count, exponent) {
         var found = [];
         for (var number = 2; found.length < count; number++) {
