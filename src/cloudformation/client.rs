@@ -172,7 +172,8 @@ impl<'a> Client<'a> {
     pub(crate) async fn document(&self, url: &str) -> Result<String, Error> {
         let unsupported = || {
             Error::validation(
-                "TemplateURL must be a supported URL: that of an object in one of this cluster's buckets.",
+                "TemplateURL must be a supported URL. Use the URL of an object in one of this \
+                 cluster's buckets.",
             )
         };
         let (bucket, key) = locate(url).ok_or_else(unsupported)?;

@@ -41,7 +41,8 @@ pub(crate) fn import(
             let found = find(store, stack, name)?;
             if found.value.value != *value {
                 return Err(Error::validation(format!(
-                    "Export {name} has changed meanwhile. Create the change set again."
+                    "Export {name} has changed since the change set was created. Create the change \
+                     set again."
                 )));
             }
             stack.imports.insert(name.clone());

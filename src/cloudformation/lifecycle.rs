@@ -56,7 +56,8 @@ impl<'a> Draft<'a> {
         check_name("stackName", name)?;
         if store.catalog.level() < LEVEL {
             return Err(Error::validation(
-                "Some nodes are of an earlier release, which has no stacks: replace them first.",
+                "Some nodes run an earlier release that does not support stacks. Upgrade all nodes \
+                 first.",
             ));
         } else if store.find(name)?.is_some() {
             return Err(refusal(

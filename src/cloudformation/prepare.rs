@@ -132,7 +132,8 @@ impl Preparation<'_> {
             }
         }
         Err(format_error(format!(
-            "imports and dynamic references are more than {MAX_LOOKUPS}, or nested too deep."
+            "the template has more than {MAX_LOOKUPS} imports and dynamic references, or they are \
+             nested too deeply."
         )))
     }
 
@@ -146,7 +147,8 @@ impl Preparation<'_> {
                     self.client.parameter(name, service != "ssm").await
                 }
                 _ => Err(format_error(format!(
-                    "{{{{resolve:{reference}}}}} can't be resolved: Turnpike has ssm and ssm-secure."
+                    "{{{{resolve:{reference}}}}} cannot be resolved: Turnpike supports only ssm \
+                     and ssm-secure."
                 ))),
             },
         }
@@ -248,7 +250,7 @@ fn take_transforms(value: &mut Value, pointer: &mut String, found: &mut Vec<(Str
 
 fn no_transform(name: &str) -> Error {
     Error::validation(format!(
-        "No transform named {name} found. Turnpike has {SAM}, {} and {INCLUDE}.",
+        "No transform named {name} found. Turnpike supports {SAM}, {} and {INCLUDE}.",
         extensions::NAME
     ))
 }

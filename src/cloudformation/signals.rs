@@ -79,12 +79,12 @@ impl<'a> Mailbox<'a> {
                 result => return result,
             }
         }
-        Err(Error::validation(format!("A resource takes at most {MAX_SIGNALS} signals.")))
+        Err(Error::validation(format!("A resource can receive at most {MAX_SIGNALS} signals.")))
     }
 }
 
 fn closed() -> Error {
-    Error::access_denied("Nobody waits for a signal at this address.")
+    Error::access_denied("No resource is waiting for a signal at this URL.")
 }
 
 impl Stacks {
@@ -102,7 +102,7 @@ impl Stacks {
             self.store.catalog.fresh().await?;
             let signal: Value = serde_json::from_slice(body).unwrap_or_default();
             if !signal["Status"].is_string() || check_size(&signal).is_err() {
-                return Err(Error::bad_request("A signal is a JSON object with a Status."));
+                return Err(Error::bad_request("A signal must be a JSON object with a Status."));
             }
             Mailbox::at(self, path).deliver(&signal).await
         })

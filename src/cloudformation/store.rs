@@ -120,7 +120,8 @@ impl Store {
         });
         text.and_then(|text| serde_json::from_slice(&text).ok()).ok_or_else(|| {
             Error::validation(
-                "The stack can't be read: it was encrypted with another cluster secret or key.",
+                "The stack cannot be decrypted: it was encrypted with a different cluster secret \
+                 or encryption key.",
             )
         })
     }

@@ -90,14 +90,14 @@ impl Own {
             }
             Question::Activity => Ok(Reply::Activity(collector.activity())),
         });
-        reply.await?.inspect_err(|error| tracing::error!(%error, "metrics can't be read")).ok()
+        reply.await?.inspect_err(|error| tracing::error!(%error, "failed to read metrics")).ok()
     }
 
     /// Returns whether all is written.
     async fn flush(&self) -> bool {
         let flushed = self.work(|collector, now| collector.store.flush(now)).await;
         flushed.is_some_and(|result| {
-            result.inspect_err(|error| tracing::warn!(%error, "metrics can't be written")).is_ok()
+            result.inspect_err(|error| tracing::warn!(%error, "failed to write metrics")).is_ok()
         })
     }
 
@@ -181,7 +181,8 @@ impl Metrics {
                 let is_recent = (self.now() - 14 * DAY..=self.now() + 2 * HOUR).contains(time);
                 ensure(
                     is_recent,
-                    "The parameter Timestamp must be at most two weeks ago and two hours ahead.",
+                    "The parameter Timestamp must be no more than two weeks in the past and no \
+                     more than two hours in the future.",
                 )?;
             }
             let added = self.own.work(move |Collector { store, .. }, _| {
@@ -191,7 +192,8 @@ impl Metrics {
                 })
             });
             added.await.flatten().ok_or(Error::Unavailable(
-                "The node has no room for metrics: see its disk and --cloudwatch-mib.",
+                "The node has no space left for metrics. Check its free disk space and \
+                 --cloudwatch-mib.",
             ))
         })
     }
@@ -207,7 +209,8 @@ impl Metrics {
             for (_, reply) in found {
                 let Reply::Points(Some(own)) = reply else {
                     return Err(Error::Invalid(
-                        "The query reads too much: ask for fewer metrics or a shorter time."
+                        "The query reads too much data. Request fewer metrics or a shorter time \
+                         range."
                             .to_owned(),
                     ));
                 };

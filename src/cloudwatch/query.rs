@@ -87,7 +87,7 @@ impl Queries {
     pub fn new(queries: Vec<Query>, range: (i64, i64), now: i64) -> Result<Self, Error> {
         ensure(
             (1..=MAX_QUERIES).contains(&queries.len()),
-            format_args!("There must be 1 to {MAX_QUERIES} queries."),
+            format_args!("A request must have 1 to {MAX_QUERIES} queries."),
         )?;
         let mut checked =
             Self { queries: Vec::new(), range, now, expressions: Vec::new(), reads: Vec::new() };
@@ -143,7 +143,10 @@ impl Queries {
         let window = Window::new(self.range, period, self.now)?;
         ensure(
             window.size() <= MAX_PERIODS,
-            format_args!("A query has at most {MAX_PERIODS} periods: choose longer ones."),
+            format_args!(
+                "A query can span at most {MAX_PERIODS} periods. Use a longer period or a shorter \
+                 time range."
+            ),
         )?;
         Ok(window)
     }
@@ -169,7 +172,7 @@ impl Queries {
             let compute = work::carried(move || self.compute(scope, &found));
             let computed = tokio::task::spawn_blocking(compute).await;
             Ok(Gathered {
-                found: computed.map_err(|_| Error::Unavailable("The node is stopping."))??,
+                found: computed.map_err(|_| Error::Unavailable("The node is shutting down."))??,
                 silent,
             })
         })
@@ -199,12 +202,12 @@ impl Queries {
                     _ => {
                         return Err(in_expression(
                             id,
-                            "SEARCH takes terms, a statistic and a period",
+                            "SEARCH requires search terms, a statistic and a period",
                         ));
                     }
                 };
                 let filter = search::filter(terms).ok_or_else(|| {
-                    in_expression(id, "SEARCH takes a schema and terms joined by AND")
+                    in_expression(id, "SEARCH supports only a schema and terms joined by AND")
                 })?;
                 if scope.known.insert(search_key(arguments), Value::Array(Vec::new())).is_none() {
                     searches.push((search_key(arguments), filter, stat.clone(), period));
@@ -213,13 +216,16 @@ impl Queries {
         }
         ensure(
             searches.len() <= MAX_SEARCHES,
-            format_args!("A request has at most {MAX_SEARCHES} searches."),
+            format_args!("A request can have at most {MAX_SEARCHES} searches."),
         )?;
         for (name, filter, stat, period) in searches {
             let found = metrics.list(filter, 14 * DAY, String::new(), MAX_QUERIES + 1).await;
             ensure(
                 found.len() <= MAX_QUERIES,
-                format_args!("A search finds more than {MAX_QUERIES} metrics."),
+                format_args!(
+                    "A search matches more than {MAX_QUERIES} metrics. Use more specific search \
+                     terms."
+                ),
             )?;
             for metric in found {
                 let values = metric.dimensions.iter().map(|dimension| dimension.value.as_str());
@@ -272,7 +278,7 @@ impl Queries {
                 _ => {
                     return Err(in_expression(
                         id,
-                        "Its result must be a time series, or an array of them",
+                        "The result must be a time series or an array of time series",
                     ));
                 }
             }

@@ -57,7 +57,8 @@ impl Statistic {
             (_, Some(percent @ 0.0..=100.0)) => Self::Percentile(percent),
             _ => {
                 return Err(Error::Invalid(format!(
-                    "The statistic {name:?} is none of SampleCount, Sum, Average, Minimum, Maximum, and p0 to p100."
+                    "Unsupported statistic {name:?}. Expected SampleCount, Sum, Average, Minimum, \
+                     Maximum, or a percentile from p0 to p100."
                 )));
             }
         })

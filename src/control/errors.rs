@@ -8,19 +8,22 @@ impl From<turnpike_catalog::Error> for Error {
     fn from(error: turnpike_catalog::Error) -> Self {
         match &error {
             turnpike_catalog::Error::Conflict { .. } => Self::Overtaken,
-            turnpike_catalog::Error::Unavailable(_) => {
-                Self::unavailable("The cluster can't agree on changes at the moment. Nothing was changed.".to_owned())
-            }
+            turnpike_catalog::Error::Unavailable(_) => Self::unavailable(
+                "The cluster cannot commit changes right now. Nothing was changed. Run `turnpike \
+                 cluster status` to check that a majority of voters is reachable."
+                    .to_owned(),
+            ),
             turnpike_catalog::Error::NoSpace(why) => {
-                tracing::error!(%why, "a change was refused");
+                tracing::error!(%why, "a change was rejected");
                 Self::unavailable(format!("Nothing was changed: {why}."))
             }
             turnpike_catalog::Error::Unknown(_) => Self::unavailable(
-                "The cluster did not confirm the change in time: it may or may not have been made.".to_owned(),
+                "The cluster did not confirm the change in time: it may or may not have been made."
+                    .to_owned(),
             ),
             turnpike_catalog::Error::Restoring(_) => Self::unavailable(
-                "A backup is being restored, or its restore was cut short: nothing else is changed until it is \
-                 finished. See turnpike cluster status."
+                "The cluster rejects changes because a backup restore is in progress or was \
+                 interrupted. Run `turnpike cluster status` for details."
                     .to_owned(),
             ),
             turnpike_catalog::Error::Denied(why) => Self::access_denied(why.clone()),
@@ -28,7 +31,7 @@ impl From<turnpike_catalog::Error> for Error {
             turnpike_catalog::Error::TooLarge(_) => Self::bad_request("The request is too large."),
             turnpike_catalog::Error::Corrupt { .. } => {
                 let cause = std::error::Error::source(&error).map(ToString::to_string);
-                tracing::error!(%error, cause, "the catalog can't be read");
+                tracing::error!(%error, cause, "failed to read the catalog");
                 Self::internal()
             }
         }

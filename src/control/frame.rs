@@ -183,7 +183,9 @@ impl Context {
         }
         let needs = (operation.access)(self).map_err(|error| self.denial_or(error))?;
         if needs.is_empty() && operation.callers == Callers::Permitted {
-            return Err(self.denial_or(Error::validation("The request names no resource.")));
+            return Err(
+                self.denial_or(Error::validation("The request does not specify a resource."))
+            );
         }
         needs.iter().try_for_each(|need| need.check(&self.caller))?;
         let authorized = Self { granted: needs.into(), ..self.clone() };

@@ -193,7 +193,8 @@ impl Control {
         // Not a status that clients try again by themselves: the change is made, and would be made
         // twice.
         Err(Error::conflict(format!(
-            "The change is stored, but nodes {:?} did not confirm within {} s that they serve it.",
+            "The change was saved, but nodes {:?} did not confirm within {} s that they are \
+             serving it.",
             settled.lagging,
             within.as_secs()
         )))

@@ -27,7 +27,7 @@ pub fn fault(tags: &Strings) -> Option<String> {
     };
     let (key, _) = tags.iter().find(|tag| !is_valid(tag))?;
     Some(format!(
-        "Invalid tag '{key}': keys have 1 to {MAX_KEY} characters and don't begin with {RESERVED}, values have at most \
-         {MAX_VALUE}"
+        "Invalid tag '{key}': keys must have 1 to {MAX_KEY} characters and must not start with \
+         {RESERVED}; values must have at most {MAX_VALUE} characters"
     ))
 }

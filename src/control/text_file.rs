@@ -52,7 +52,7 @@ pub fn no_break_space(text: &str) -> Option<String> {
             || line.split(NO_BREAK_SPACE).rev().skip(1).any(|before| before.ends_with(':'))
     };
     let line = 1 + text.lines().position(is_wrong)?;
-    Some(format!("line {line} has a no-break space: type a plain one"))
+    Some(format!("line {line} has a no-break space: replace it with a regular space"))
 }
 
 #[cfg(test)]

@@ -20,8 +20,8 @@ pub(crate) fn check(call: &Call, is_served: impl Fn(&str) -> bool) -> Result<(),
         "UnsupportedOperation",
         format!(
             "The service {name:.MAX_NAME$} is not supported here: this endpoint is Turnpike, which \
-             has API Gateway and the services that it needs. Send this call to AWS, and set the \
-             endpoint for each service instead of for all."
+             implements only API Gateway and the services that it depends on. Send this call to \
+             AWS, and configure the endpoint per service instead of globally."
         ),
     ))
 }

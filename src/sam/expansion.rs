@@ -72,7 +72,9 @@ impl Expansion {
     pub(crate) fn spend(&self, bytes: usize) -> Result {
         self.spent.set(self.spent.get().saturating_add(bytes));
         if self.spent.get() > MAX_BYTES {
-            return Err(Fault::structure(&format!("It expands to more than {MAX_BYTES} bytes.")));
+            return Err(Fault::structure(&format!(
+                "The template expands to more than {MAX_BYTES} bytes."
+            )));
         }
         Ok(())
     }

@@ -41,7 +41,10 @@ pub(crate) fn apply(globals: &Value, resource: &mut Resource, out: &Expansion) -
         return Ok(());
     }
     if let Some(name) = ignored.items().iter().find(|name| section.get(name.text()).is_none()) {
-        refuse!("IgnoreGlobals must be \"*\" or a list of global properties; {name} is none.");
+        refuse!(
+            "IgnoreGlobals must be \"*\" or a list of global properties; {name} is not a global \
+             property."
+        );
     }
     out.spend(section.size())?;
     for (name, global) in section.members() {

@@ -41,8 +41,8 @@ pub(crate) fn application(application: &Resource, out: &mut Expansion) -> Result
     let location = &application.properties["Location"];
     if location.is_object() && !location.is_function() {
         refuse!(
-            "Turnpike has no Serverless Application Repository. Give the URL of a template as \
-             'Location'."
+            "Turnpike does not support the Serverless Application Repository. Set 'Location' to \
+             the URL of a template."
         );
     }
     let mut properties = json!({"TemplateURL": location, "Tags": application.signed_tags()?});

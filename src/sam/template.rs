@@ -52,13 +52,13 @@ fn check(template: &Value) -> Result {
         1 + it["Properties"]["Events"].members().count() + it["Connectors"].members().count()
     };
     let fault = if !fits(template, MAX_DEPTH) {
-        &format!("It is nested more than {MAX_DEPTH} levels deep.")
+        &format!("The template is nested more than {MAX_DEPTH} levels deep.")
     } else if resources.members().next().is_none() {
         "'Resources' section is required"
     } else if resources.members().any(|(_, resource)| !resource.is_object()) {
         "All 'Resources' must be Objects. If you're using YAML, this may be an indentation issue."
     } else if resources.members().map(parts).sum::<usize>() > MAX_PARTS {
-        &format!("It has more than {MAX_PARTS} resources and events.")
+        &format!("The template has more than {MAX_PARTS} resources and events.")
     } else {
         return globals::check(&template["Globals"]);
     };
@@ -145,8 +145,8 @@ impl Run {
                 "SimpleTable" => simple::table(resource, out),
                 "Application" => simple::application(resource, out),
                 "LayerVersion" => refuse!(
-                    "Turnpike does not support {PREFIX}LayerVersion. Put the layer's files into \
-                     the code of its functions."
+                    "Turnpike does not support {PREFIX}LayerVersion. Include the layer's files in \
+                     the code of each function that uses it."
                 ),
                 other => refuse!(
                     "Turnpike does not support {PREFIX}{other}. It supports Function, Api, \

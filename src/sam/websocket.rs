@@ -41,7 +41,7 @@ pub(crate) fn expand(api: &Resource, out: &mut Expansion) -> Result {
     for (key, given) in given["Routes"].members() {
         let id = route(api, key, given, &name, out)?;
         if !seen.insert(id.clone()) {
-            refuse!("Route key '{key}' has the logical ID of another route, {id}.");
+            refuse!("Route key '{key}' produces the same logical ID as another route: {id}.");
         }
         routes.push(id);
     }

@@ -91,7 +91,8 @@ fn rule(rule: &Input) -> Result<ClaimRule, Error> {
     let mut expected = rule.texts("expectedValues")?.unwrap_or_default();
     if expected.len() > 1 || expected.contains(&String::new()) {
         return Err(Error::bad_request(format!(
-            "The additional claim {claim:.100} may have one expected value, which can't be empty"
+            "The additional claim {claim:.100} may have at most one expected value, which must not \
+             be empty"
         )));
     }
     let is_required = rule.boolean("required")?.unwrap_or_default();
@@ -133,13 +134,13 @@ pub(crate) async fn find_keys(
 ) -> Result<(), Error> {
     if control.catalog.level() < LEVEL {
         return Err(Error::conflict(
-            "Some nodes are of an earlier release, which has no JWT authorizers: replace them first.",
+            "Some nodes run an earlier release without JWT authorizers. Upgrade all nodes first.",
         ));
     }
     for issuer in &mut configuration.issuers {
         let found = control.issuers.address_of_keys(&issuer.url).await.map_err(|why| {
             Error::bad_request(format!(
-                "The OpenID configuration of the issuer {:.200} can't be used: {why}",
+                "Unable to use the OpenID configuration of the issuer {:.200}: {why}",
                 issuer.url
             ))
         })?;

@@ -57,7 +57,11 @@ impl Stacks {
             Err(error) => (Err(error), phase::MAX_ATTEMPTS),
         };
         if let Err(error) = result {
-            tracing::warn!(stack = id, %error, "the operation of a stack was interrupted; the leader will go on with it");
+            tracing::warn!(
+                stack = id,
+                %error,
+                "a stack operation was interrupted; the leader will resume it"
+            );
             tokio::time::sleep((PAUSE * attempts).min(MAX_PAUSE)).await;
         }
         id
@@ -91,7 +95,7 @@ impl Stacks {
             let (status, goes_on) = (next.stack.status, next.stack.has_work());
             context.commit(next.into_edit()).await?;
             if !goes_on {
-                tracing::info!(stack = context.stack.name, %status, "the operation of a stack has ended");
+                tracing::info!(stack = context.stack.name, %status, "a stack operation finished");
                 return Ok(());
             }
         }

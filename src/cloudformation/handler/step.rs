@@ -160,7 +160,11 @@ impl<'a> Step<'a> {
     ) -> LocalBoxFuture<'_, Result<String, Error>> {
         Box::pin(async move {
             let id = self.once(String::new(), request, collection).await?;
-            id.ok_or_else(|| Error::conflict("Nothing was made: an equal resource exists already."))
+            id.ok_or_else(|| {
+                Error::conflict(
+                    "The resource was not created because an identical resource already exists.",
+                )
+            })
         })
     }
 

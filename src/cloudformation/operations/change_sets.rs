@@ -83,7 +83,8 @@ impl<'a> Target<'a> {
         let found = self.store.open(&self.stack()?.definitions().key(&set.definition))?;
         found.ok_or_else(|| {
             Error::validation(format!(
-                "The template of ChangeSet [{}] is not kept after a rollback.",
+                "The template of ChangeSet [{}] is no longer available because the stack was \
+                 rolled back.",
                 set.arn
             ))
         })
@@ -107,7 +108,8 @@ impl<'a> Target<'a> {
             ))),
             ("UPDATE", _) => self.draft().and_then(|draft| draft.check_updatable().map(|()| draft)),
             _ => Err(Error::validation(
-                "ChangeSetType must be CREATE or UPDATE: Turnpike doesn't import resources into stacks.",
+                "ChangeSetType must be CREATE or UPDATE. Turnpike does not support importing \
+                 resources into stacks.",
             )),
         }
     }
@@ -132,7 +134,10 @@ impl<'a> Target<'a> {
             let full = || {
                 refusal(
                     "LimitExceededException",
-                    format!("A stack has at most {MAX_CHANGE_SETS} change sets: delete some."),
+                    format!(
+                        "A stack can have at most {MAX_CHANGE_SETS} change sets. Delete unused \
+                         ones first."
+                    ),
                 )
             };
             draft.add(removal(&stack, oldest.ok_or_else(full)?));

@@ -79,7 +79,7 @@ impl Target<'_> {
     pub(super) fn describe_stack_drift_detection_status(&self) -> Reply {
         let found = self.stack().ok().and_then(|stack| Some((stack, stack.drift?)));
         let (stack, (time, drifted)) =
-            found.ok_or_else(|| Error::validation("There is no drift detection with this ID."))?;
+            found.ok_or_else(|| Error::validation("No drift detection with this ID exists."))?;
         Ok(json!({
             "StackId": stack.arn,
             "StackDriftDetectionId": stack.id(),

@@ -113,7 +113,7 @@ impl Target<'_> {
         match self.stack().ok().filter(|stack| stack.operation.token.as_deref() == Some(token)) {
             Some(stack) if stack.operation.action != self.form.text("Action") => Err(refusal(
                 "TokenAlreadyExistsException",
-                format!("The token {token} was used for another operation."),
+                format!("The token {token} was already used for a different operation."),
             )),
             found => Ok(found),
         }
@@ -127,7 +127,8 @@ impl Target<'_> {
     ) -> Result<Prepared, Error> {
         if !self.form.structures("RollbackConfiguration.RollbackTriggers").is_empty() {
             return Err(Error::validation(
-                "Turnpike has no rollback triggers. A canary rollout can watch an alarm instead.",
+                "Turnpike does not support rollback triggers. Use a canary rollout that watches an \
+                 alarm instead.",
             ));
         }
         let parameter = |given: &Form| {

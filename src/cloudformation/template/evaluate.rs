@@ -155,7 +155,7 @@ impl<'a> Scope<'a> {
         let result = match level {
             ..MAX_LEVELS => evaluate(),
             _ => Err(template_error(format!(
-                "functions and conditions are nested deeper than {MAX_LEVELS} levels"
+                "functions and conditions are nested more than {MAX_LEVELS} levels deep"
             ))),
         };
         self.level.set(level);

@@ -91,7 +91,7 @@ impl Budget {
         self.0.set(self.0.get().and_then(|left| left.checked_sub(weight)));
         self.0.get().ok_or_else(|| {
             format_error(
-                "the template is too large once its aliases, loops and functions are written out.",
+                "the template is too large after its aliases, loops and functions are expanded.",
             )
         })?;
         Ok(work::spend(weight / WEIGHT_PER_STEP)?)

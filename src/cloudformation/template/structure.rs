@@ -68,7 +68,7 @@ pub(crate) fn check(template: &Value) -> Result<(), Error> {
         check_resource(name, resource)?;
         if template["Parameters"].get(name).is_some() {
             return Err(format_error(format!(
-                "Duplicate name {name} of a parameter and a resource."
+                "The name {name} is used for both a parameter and a resource."
             )));
         }
     }

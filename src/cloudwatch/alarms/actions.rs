@@ -55,9 +55,7 @@ impl<'a> Action<'a> {
             _ => None,
         };
         action.ok_or_else(|| {
-            Error::Invalid(
-                "An action is the ARN of an SNS topic or of a stage, or a URL.".to_owned(),
-            )
+            Error::Invalid("An action must be an SNS topic ARN, a stage ARN or a URL.".to_owned())
         })
     }
 
@@ -136,7 +134,7 @@ pub(super) async fn carry_out(
     let (summary, state) = match notifier.notify(Action::parse(&one.action)?, one).await {
         Ok(()) => (format!("Successfully executed action {target}"), "Succeeded"),
         Err(Failure { why, may_pass }) => {
-            tracing::warn!(alarm = one.alarm, action = target, why, "an alarm's action has failed");
+            tracing::warn!(alarm = one.alarm, action = target, why, "an alarm action failed");
             if may_pass && clock.seconds() < one.time + PATIENCE {
                 return Ok(false);
             }

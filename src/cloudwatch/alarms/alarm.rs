@@ -93,7 +93,7 @@ impl Definition {
         let lists = [&self.ok_actions, &self.alarm_actions, &self.insufficient_data_actions];
         ensure(
             lists.iter().all(|list| list.len() <= MAX_ACTIONS),
-            format_args!("A state has at most {MAX_ACTIONS} actions."),
+            format_args!("An alarm can have at most {MAX_ACTIONS} actions per state."),
         )?;
         self.actions().try_for_each(|action| Action::parse(action).map(drop))
     }
@@ -177,7 +177,11 @@ impl Alarm {
             ensure(count < MAX_ALARMS, format_args!("There may be at most {MAX_ALARMS} alarms."))?;
             return Ok(edit.create(&key, &self).and(self.noted("Create", now)));
         };
-        ensure(found.value.kind() == self.kind(), "An alarm of the other type has this name.")?;
+        ensure(
+            found.value.kind() == self.kind(),
+            "An alarm with this name already exists and has a different type (metric or \
+             composite).",
+        )?;
         let Self { definition, condition, configured, .. } = self;
         let alarm =
             Self { definition, condition, configured, evaluated_with: None, ..found.value.clone() };
@@ -188,7 +192,7 @@ impl Alarm {
     fn check_children(&self, mut left: Vec<String>, catalog: &Catalog) -> Result<Edit, Error> {
         ensure(
             left.len() <= MAX_CHILDREN,
-            format_args!("A rule has at most {MAX_CHILDREN} alarms."),
+            format_args!("An alarm rule can refer to at most {MAX_CHILDREN} alarms."),
         )?;
         let (mut seen, mut edit) = (HashSet::new(), Edit::new());
         while let Some(name) = left.pop() {
@@ -218,7 +222,10 @@ impl Alarm {
             let is_free = !parent.children().iter().any(|child| names.contains(child));
             ensure(
                 is_free,
-                format_args!("The composite alarm {} depends on one of these.", parent.name()),
+                format_args!(
+                    "Cannot delete the alarms: the composite alarm {} depends on one of them.",
+                    parent.name()
+                ),
             )?;
         }
         Ok(going

@@ -131,7 +131,7 @@ impl Evaluator {
         let Some((state, mut reason)) = judged else { return Ok(()) };
         // Alarms matter most when nodes fail, so they go by what the others know.
         if !results.silent.is_empty() {
-            reason += &format!(" The values of the nodes {:?} are missing.", results.silent);
+            reason += &format!(" The values from nodes {:?} are missing.", results.silent);
         }
         let alarm = Alarm { state, reason, reason_data: None, ..found.value.clone() };
         self.catalog.commit(alarm.replace(&found, self.clock.since_epoch())).await?;
@@ -171,5 +171,5 @@ impl Evaluator {
 
 /// Logs a failure; the work is tried again when it is next due.
 fn report<T>(result: Result<T, Error>) -> Option<T> {
-    result.inspect_err(|error| tracing::warn!(%error, "work on an alarm has failed")).ok()
+    result.inspect_err(|error| tracing::warn!(%error, "failed to process an alarm")).ok()
 }

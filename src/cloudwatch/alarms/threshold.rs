@@ -85,7 +85,7 @@ impl Threshold {
     pub(super) fn check(&self, now: i64) -> Result<(), Error> {
         ensure(
             (1..=self.evaluation_periods).contains(&self.needed()),
-            "DatapointsToAlarm must be from 1 to EvaluationPeriods.",
+            "DatapointsToAlarm must be between 1 and EvaluationPeriods.",
         )?;
         let results = self.queries(now)?.try_out()?;
         ensure(
@@ -124,7 +124,8 @@ impl Threshold {
             (None, queries) if (1..=MAX_QUERIES).contains(&queries.len()) => queries.to_vec(),
             _ => {
                 return Err(Error::Invalid(format!(
-                    "An alarm has either Namespace, MetricName, Period and one statistic, or up to {MAX_QUERIES} Metrics."
+                    "An alarm must have either Namespace, MetricName, Period and one statistic, or \
+                     up to {MAX_QUERIES} Metrics."
                 )));
             }
         };

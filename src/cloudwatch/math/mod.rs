@@ -66,7 +66,7 @@ impl Scope {
                 let members = self.all(members, blank)?;
                 if members.iter().any(|member| matches!(member, Value::Scalar(_) | Value::Text(_)))
                 {
-                    return Err("An array has time series only".to_owned());
+                    return Err("An array must contain only time series".to_owned());
                 }
                 Value::Array(members.iter().flat_map(Value::series).cloned().collect())
             }
@@ -92,7 +92,7 @@ impl Scope {
     fn charge(&mut self, periods: i64) -> Result<(), String> {
         self.work += periods;
         if self.work > MAX_WORK {
-            return Err("It computes too many points".to_owned());
+            return Err("The expression computes too many data points".to_owned());
         }
         work::spend(STEPS * periods as usize).map_err(|exhausted| exhausted.to_string())
     }

@@ -47,13 +47,13 @@ impl Expression {
     /// The error is a message for the caller.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         if text.len() > MAX_LENGTH {
-            return Err(format!("It is longer than {MAX_LENGTH} characters"));
+            return Err(format!("The expression is longer than {MAX_LENGTH} characters"));
         }
         let mut input = Input(text);
         let parsed = input.chain(0, 0).filter(|_| input.0.trim().is_empty());
         parsed.ok_or_else(|| {
             format!(
-                "Invalid syntax, or nested too deep, at character {}",
+                "Invalid syntax or too much nesting at character {}",
                 text.len() - input.0.len() + 1
             )
         })

@@ -41,7 +41,7 @@ pub(super) fn read_part<'a, T: Deserialize<'a>>(bytes: &'a [u8], path: &Path) ->
         .filter(|(body, checksum)| crc32fast::hash(body).to_le_bytes() == **checksum)
         .and_then(|(body, _)| bincode::options().deserialize(body).ok());
     if value.is_none() {
-        tracing::warn!(?path, "a file of metrics is damaged; some values are left out");
+        tracing::warn!(?path, "a metrics file is corrupt; some values are skipped");
     }
     value
 }

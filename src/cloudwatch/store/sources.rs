@@ -198,7 +198,9 @@ impl Sources {
         }
         if self.entries.len() < self.numbers.len() {
             if size > room {
-                tracing::warn!("too many different metrics: the longest silent ones are forgotten");
+                tracing::warn!(
+                    "too many distinct metrics; dropping those that have been inactive the longest"
+                );
             }
             self.numbers.retain(|_, number| self.entries.contains_key(number));
             self.keys.retain(|(_, number)| self.entries.contains_key(number));

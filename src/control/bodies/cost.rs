@@ -63,7 +63,7 @@ impl Format {
             && matches!(self, Self::CompressedJson | Self::CompressedCbor | Self::CompressedForm);
         if is_compressed && cost > BASE_INFLATED + INFLATED_PER_BYTE * body.len() {
             return Err(Error::too_complex(
-                "The request's body has too many values for its compressed size. Send it \
+                "The request body has too many values for its compressed size. Send it \
                  uncompressed, or split it into several calls."
                     .to_owned(),
             ));
@@ -127,7 +127,7 @@ fn limited(tree: usize) -> Result<usize, Error> {
     match tree {
         ..=MAX_TREE => Ok(tree),
         _ => Err(Error::too_complex(format!(
-            "The request's body has too many values: {}. Split it into several calls.",
+            "The request body has too many values: {}. Split it into several calls.",
             at_most(MAX_TREE)
         ))),
     }

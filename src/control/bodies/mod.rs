@@ -256,7 +256,7 @@ pub(crate) fn declared_length(head: &Call, limit: u64) -> Result<Option<u64>, Er
 }
 
 pub(crate) fn unreadable() -> Error {
-    Error::bad_request("The request's body can't be read.")
+    Error::bad_request("Unable to read the request body.")
 }
 
 fn charged(bytes: f64) {
@@ -265,7 +265,8 @@ fn charged(bytes: f64) {
 
 fn exhausted() -> Error {
     rejected(Error::unavailable(
-        "The bodies of other calls take all the memory of --control-bodies-mib. Try again later."
+        "Other requests are using all the memory that --control-bodies-mib allows for request \
+         bodies. Try again later."
             .to_owned(),
     ))
 }

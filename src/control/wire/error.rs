@@ -71,7 +71,7 @@ impl Error {
     /// The body is over the limit. Its size is known if the request's head has it.
     pub fn too_large(size: Option<u64>, limit: u64) -> Self {
         let size = size.map(|size| format!(" of {size} bytes")).unwrap_or_default();
-        let message = format!("The request's body{size} is too large: the limit is {limit} bytes.");
+        let message = format!("The request body{size} is too large: the limit is {limit} bytes.");
         Self::too_complex(message)
     }
 
@@ -82,7 +82,7 @@ impl Error {
 
     /// The body did not come in time.
     pub fn too_slow() -> Self {
-        Self::told(408, "RequestTimeoutException", "The request's body did not arrive in time.")
+        Self::told(408, "RequestTimeoutException", "Timed out while reading the request body.")
     }
 
     /// Values that the service's model does not allow.
@@ -179,7 +179,7 @@ impl std::fmt::Display for Error {
         match self {
             Self::Told { message, .. } => f.write_str(message),
             Self::Classified(_, error) => error.fmt(f),
-            Self::Overtaken => f.write_str("it was changed at the same time"),
+            Self::Overtaken => f.write_str("the resource was modified by a concurrent request"),
         }
     }
 }

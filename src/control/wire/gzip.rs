@@ -16,6 +16,6 @@ pub fn decompressed<'b>(head: &Call, body: &'b [u8]) -> Result<Cow<'b, [u8]>, Er
     match GzDecoder::new(body).take(limit + 1).read_to_end(&mut plain) {
         Ok(..=MAX_BODY) => Ok(plain.into()),
         Ok(_) => Err(Error::too_large(None, limit)),
-        Err(_) => Err(Error::serialization("The request's body is not in gzip.")),
+        Err(_) => Err(Error::serialization("The request body is not valid gzip data.")),
     }
 }

@@ -219,7 +219,7 @@ fn bounded(members: usize) -> Result<(), Error> {
 fn text(value: &Value) -> Result<String, Error> {
     match value {
         Value::String(text) if text.len() > MAX_TEXT => {
-            Err(Error::bad_request(format!("A text may have at most {MAX_TEXT} bytes.")))
+            Err(Error::bad_request(format!("A string must not exceed {MAX_TEXT} bytes.")))
         }
         Value::String(text) => Ok(text.clone()),
         other => Err(mismatch(other, "String")),

@@ -111,7 +111,7 @@ pub fn operations_and(
     let complete =
         |(op, path, parts, value, from): (Op, Option<String>, Vec<String>, _, _)| match path {
             Some(path) if path.len() > MAX_PATH => {
-                Err(Error::bad_request(format!("A patch path may have at most {MAX_PATH} bytes.")))
+                Err(Error::bad_request(format!("A patch path must not exceed {MAX_PATH} bytes.")))
             }
             Some(path) => Ok(Operation { op, path, parts, value, from }),
             None => Err(Error::bad_request("Invalid patch path null")),

@@ -64,7 +64,10 @@ fn add_event(
         );
     }
     if openapi::operations(&mut definition.body, event.path(), event.key()).is_empty() {
-        refuse!("Unable to override Auth {} because the definition lacks it.", event.place());
+        refuse!(
+            "Unable to override Auth {} because the API definition does not contain that method.",
+            event.place()
+        );
     }
     definition.edit(|body| auth::add_for_event(body, api, event, out))
 }

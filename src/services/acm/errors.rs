@@ -61,8 +61,9 @@ pub(super) fn invalid_parameter(message: impl Into<String>) -> Error {
 /// There is no authority that certificates could come from.
 pub(super) fn not_issued() -> Error {
     invalid_parameter(
-        "Turnpike issues no certificates unless its nodes have --acme-directory. Import one with ImportCertificate (in \
-         Terraform: certificate_body and private_key), or give the nodes files with --tls-certificates.",
+        "Turnpike can request certificates only if its nodes run with --acme-directory. Import a \
+         certificate with ImportCertificate (in Terraform: certificate_body and private_key), or \
+         load certificate files with --tls-certificates.",
     )
 }
 
@@ -78,7 +79,10 @@ pub(super) fn in_progress(arn: &str) -> Error {
 
 /// An operation that there isn't.
 pub(super) fn unknown_operation(name: &str) -> Error {
-    told("UnknownOperationException", format!("Turnpike has no operation {name} for certificates."))
+    told(
+        "UnknownOperationException",
+        format!("Turnpike does not support the ACM operation {name}."),
+    )
 }
 
 /// What the planes share has names of API Gateway's.

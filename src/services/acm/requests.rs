@@ -66,7 +66,8 @@ impl Target<'_> {
     pub(super) fn requested(&self) -> Result<CertificateRequest, Error> {
         if self.body.has("CertificateAuthorityArn") {
             return Err(errors::invalid_parameter(
-                "Turnpike has no private certificate authorities: leave out CertificateAuthorityArn.",
+                "Turnpike does not support private certificate authorities. Remove \
+                 CertificateAuthorityArn.",
             ));
         }
         let first = self.body.text("DomainName")?.ok_or_else(|| errors::missing("domainName"))?;
@@ -113,7 +114,9 @@ impl Target<'_> {
         };
         KeyAlgorithm::ALL.into_iter().find(|known| known.name() == given).ok_or_else(|| {
             let known = KeyAlgorithm::ALL.map(KeyAlgorithm::name).join(", ");
-            errors::invalid_parameter(format!("The key algorithm {given} is none of {known}."))
+            errors::invalid_parameter(format!(
+                "Unsupported key algorithm {given}. Expected one of {known}."
+            ))
         })
     }
 
@@ -133,7 +136,8 @@ impl Target<'_> {
         let found = self.find(documents, arn)?;
         if documents.exists(&keys::certificate_request(&found.value.id)) {
             return Err(errors::invalid(format!(
-                "Certificate {arn} was requested, and is renewed without an import."
+                "Certificate {arn} cannot be reimported: it was issued through RequestCertificate \
+                 and is renewed automatically."
             )));
         }
         Ok(found)
@@ -151,8 +155,9 @@ fn is_repeated(known: &CertificateRequest, request: &CertificateRequest) -> bool
 fn check_name(name: &str) -> Result<(), Error> {
     if name.starts_with("*.") {
         return Err(errors::invalid_parameter(format!(
-            "Turnpike can't get a certificate for {name}: authorities validate wildcard names only by DNS, which \
-             Turnpike does not write. Request one for each host name, or import one with ImportCertificate."
+            "Turnpike cannot request a certificate for {name}: wildcard names require DNS \
+             validation, which Turnpike does not support. Request a certificate for each host \
+             name, or import one with ImportCertificate."
         )));
     }
     let is_label = |label: &str| {
@@ -183,7 +188,7 @@ mod tests {
             ("api.example.com", None),
             ("a-b.xn--bcher-kva.example", None),
             ("1.example", None),
-            ("*.example.com", Some("only by DNS")),
+            ("*.example.com", Some("require DNS validation")),
             ("example", Some("fully qualified")),
             ("10.0.0.1", Some("fully qualified")),
             ("a..example", Some("fully qualified")),

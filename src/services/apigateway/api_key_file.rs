@@ -55,7 +55,7 @@ pub(super) fn read(file: &[u8]) -> Result<KeyFile, Error> {
     for (at, record) in header.records(&text).into_records().enumerate() {
         if at >= MAX_ROWS {
             return Err(Error::bad_request(format!(
-                "A file may have at most {MAX_ROWS} API Keys: split it"
+                "A file may have at most {MAX_ROWS} API Keys. Split it into several files."
             )));
         }
         let number = at + 1;
@@ -154,7 +154,7 @@ impl Header {
         let description = api_keys::description(text(self.description)).map_err(wrong)?;
         let enabled = is_enabled(field(self.enabled)).unwrap_or_else(|| {
             warnings.push(format!(
-                "Disabled API Key of record: {number}. Enabled is neither TRUE nor FALSE"
+                "Disabled the API Key in record {number}: Enabled must be TRUE or FALSE"
             ));
             false
         });
@@ -261,7 +261,8 @@ mod tests {
         };
         let count = |count| read(rows(count).as_bytes()).map(|file| file.rows.len());
         assert_eq!(count(MAX_ROWS), Ok(MAX_ROWS));
-        let told = format!("A file may have at most {MAX_ROWS} API Keys: split it");
+        let told =
+            format!("A file may have at most {MAX_ROWS} API Keys. Split it into several files.");
         assert_eq!(count(MAX_ROWS + 1), Err(Error::bad_request(told)));
     }
 }

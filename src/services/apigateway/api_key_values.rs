@@ -22,8 +22,9 @@ impl Target<'_> {
 /// What is told instead of a value that can't be opened.
 pub(super) fn unreadable(key: &ApiKeyId) -> String {
     format!(
-        "The value of API Key {key} can't be read: the secret or the encryption key of another cluster sealed it, whose \
-         backup was restored here. Give that to the nodes, or replace the API key."
+        "The value of API Key {key} cannot be decrypted: it was restored from the backup of a \
+         cluster with a different cluster secret or encryption key. Configure the nodes with that \
+         secret or key, or replace the API key."
     )
 }
 
@@ -42,7 +43,7 @@ pub(super) fn checked_value(value: String, least: usize) -> Result<String, Error
     }
     if !value.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(Error::bad_request(
-            "API Key value may only have visible ASCII characters, and no spaces",
+            "API Key value must contain only printable ASCII characters, without spaces",
         ));
     }
     Ok(value)

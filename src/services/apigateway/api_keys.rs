@@ -226,7 +226,7 @@ fn add_stage(stages: &mut Vec<String>, stage: String) -> Result<(), Error> {
     }
     if stages.len() > MAX_STAGE_KEYS {
         return Err(Error::limit_exceeded(format!(
-            "An API Key may name at most {MAX_STAGE_KEYS} stages"
+            "An API Key may be associated with at most {MAX_STAGE_KEYS} stages"
         )));
     }
     Ok(())

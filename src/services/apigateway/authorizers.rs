@@ -124,7 +124,7 @@ impl Target<'_> {
                 let users = references::methods(documents, api)?;
                 if users.iter().any(|used| used.method.authorizer_id.as_deref() == Some(id)) {
                     return Err(Error::bad_request(format!(
-                        "Cannot change authorizer '{}' to type {}, as methods refer to it",
+                        "Cannot change authorizer '{}' to type {} while methods refer to it",
                         found.value.name, changed.kind
                     )));
                 }
@@ -243,7 +243,7 @@ fn check(authorizer: &Authorizer) -> Result<(), Error> {
         AuthorizerType::Jwt => check_jwt(authorizer)?,
     }
     if authorizer.jwt.is_some() && authorizer.kind != AuthorizerType::Jwt {
-        return Err(Error::bad_request("Only authorizers of type JWT have a jwtConfiguration"));
+        return Err(Error::bad_request("Only authorizers of type JWT can have a jwtConfiguration"));
     }
     check_identity(authorizer)?;
     check_validation(authorizer.identity_validation_expression.as_deref())

@@ -151,13 +151,13 @@ fn read_part(part: &Value) -> Result<(Location, String), String> {
         Some(location @ Value::Object(_)) => {
             Input::read(location.to_string().as_bytes()).unwrap_or_default()
         }
-        _ => return Err("it has no location".to_owned()),
+        _ => return Err("location is missing or is not an object".to_owned()),
     };
     let location = read_location(&location)?;
     let properties = match part.get("properties") {
         Some(Value::String(text)) => text.clone(),
         Some(properties @ Value::Object(_)) => properties.to_string(),
-        _ => return Err("it has no properties".to_owned()),
+        _ => return Err("properties is missing or is not an object".to_owned()),
     };
     check_properties(&properties).map_err(|error| error.to_string())?;
     Ok((location, properties))

@@ -176,8 +176,9 @@ fn find(
 
 /// Reads what a part is about, or says what is wrong with it.
 pub(super) fn read_location(location: &Input) -> Result<Location, String> {
-    let text =
-        |name: &str| location.text(name).map_err(|_| format!("The field '{name}' must be a text"));
+    let text = |name: &str| {
+        location.text(name).map_err(|_| format!("The field '{name}' must be a string"))
+    };
     let kind = text("type")?.unwrap_or_default();
     let kind = LocationType::parse(&kind)
         .ok_or_else(|| format!("Invalid documentation part type '{kind}'"))?;

@@ -48,11 +48,19 @@ pub(super) fn check(domain: &DomainName) -> Result<(), Error> {
         [_]
         | [EndpointType::Edge, EndpointType::Regional]
         | [EndpointType::Regional, EndpointType::Edge] => {}
-        _ => return refuse("Only EDGE and REGIONAL endpoints can be combined, each once."),
+        _ => {
+            return refuse(
+                "Only the endpoint types EDGE and REGIONAL can be combined, and each can appear \
+                 only once.",
+            );
+        }
     }
     let is_private = domain.has(EndpointType::Private);
     if is_private != domain.id.is_some() {
-        return refuse("A domain name can't be made private, or public, after it was created.");
+        return refuse(
+            "An existing domain name cannot be changed from public to private or from private to \
+             public.",
+        );
     }
     if is_private && domain.ip_address_type == IpAddressType::Ipv4 {
         return refuse("Only dualstack ipAddressType is supported for Private domain names.");

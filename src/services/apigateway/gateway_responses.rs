@@ -171,7 +171,8 @@ fn parse(kind: &str, others: impl FnOnce(&mut Violations)) -> Result<GatewayResp
 fn check(response: &GatewayResponse) -> Result<(), Error> {
     if response.parameters.len() > MAX_ENTRIES || response.templates.len() > MAX_ENTRIES {
         return Err(Error::bad_request(format!(
-            "A gateway response may have at most {MAX_ENTRIES} parameters, and as many templates"
+            "A gateway response may have at most {MAX_ENTRIES} parameters and {MAX_ENTRIES} \
+             templates"
         )));
     }
     for (target, source) in &response.parameters {

@@ -231,7 +231,9 @@ fn check_uri(kind: IntegrationType, uri: &str) -> Result<(), Error> {
             let authority = uri.split("://").nth(1).and_then(|rest| rest.split(['/', '?']).next());
             if is_http && authority.is_some_and(|it| it.contains(',') && !it.contains('@')) {
                 Err(Error::bad_request(
-                    "Invalid HTTP endpoint specified for URI: expected one host. For several, use a host name with several addresses, or `turnpike backends add`",
+                    "Invalid HTTP endpoint specified for URI: expected one host. To balance across \
+                     several hosts, use a host name with several addresses, or run `turnpike \
+                     backends add`",
                 ))
             } else if is_http && !uri.bytes().any(|byte| byte.is_ascii_control() || byte == b' ') {
                 Ok(())
@@ -418,7 +420,9 @@ mod tests {
                 HttpProxy,
                 "http://a:1,http://b:2",
                 Some(
-                    "Invalid HTTP endpoint specified for URI: expected one host. For several, use a host name with several addresses, or `turnpike backends add`",
+                    "Invalid HTTP endpoint specified for URI: expected one host. To balance \
+                     across several hosts, use a host name with several addresses, or run \
+                     `turnpike backends add`",
                 ),
             ),
             (HttpProxy, "", Some("Invalid HTTP endpoint specified for URI")),

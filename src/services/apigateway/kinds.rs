@@ -63,7 +63,8 @@ pub(crate) fn require_feature(api: &Api, feature: RestFeature, what: &str) -> Re
     match api.protocol != Protocol::Http || feature.is_on(&api.tags) {
         true => Ok(()),
         false => Err(Error::bad_request(format!(
-            "{what} is not supported for HTTP protocol Apis, unless the API's tag {FEATURES_TAG} has {feature}."
+            "{what} is not supported for HTTP protocol Apis, unless the API's tag {FEATURES_TAG} \
+             includes {feature}."
         ))),
     }
 }

@@ -178,7 +178,8 @@ fn refuse_others(
     };
     match is_mixed || (is_web_socket && documents.count(&rules) > 0) {
         true => Err(Error::bad_request(
-            "A domain name can serve WebSocket APIs, or REST and HTTP APIs, but not both: it serves the others already.",
+            "WebSocket APIs cannot share a domain name with REST or HTTP APIs. Use a separate \
+             domain name.",
         )),
         false if is_web_socket => {
             Ok(edit.unchanged(documents, &prefix).unchanged(documents, &rules))

@@ -97,7 +97,7 @@ pub const SERVICE: Service = Service {
 pub(crate) const PROTOCOL: Rest = Rest {
     labels: LABELS,
     unknown: |call| {
-        Error::unknown_operation(format!("There is no operation {} {}", call.method, call.path))
+        Error::unknown_operation(format!("No operation matches {} {}", call.method, call.path))
     },
     reject: Error::answer,
     translate: |error| error,

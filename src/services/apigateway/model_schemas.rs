@@ -33,7 +33,8 @@ pub(crate) fn check(content_type: &str, text: Option<&str>) -> Result<Option<Val
     }
     if depth(&schema) > MAX_DEPTH {
         return Err(invalid(&format!(
-            "Invalid model schema specified. It may be at most {MAX_DEPTH} levels deep"
+            "Invalid model schema specified. A schema may be nested at most {MAX_DEPTH} levels \
+             deep"
         )));
     }
     check_patterns(&schema)

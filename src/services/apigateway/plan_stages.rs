@@ -119,8 +119,8 @@ impl Target<'_> {
 
 fn shared(key: &ApiKeyId, plan: &UsagePlanId, stage: &ApiStage) -> Error {
     Error::conflict(format!(
-        "API Key {key} is already in Usage Plan {plan}, which is associated with API Stage {}:{} as well: an API Key can \
-         be in one Usage Plan for each API Stage",
+        "API Key {key} is already in Usage Plan {plan}, which is also associated with API Stage \
+         {}:{}. An API Key can be in only one Usage Plan per API Stage",
         stage.api, stage.stage
     ))
 }

@@ -82,7 +82,7 @@ pub(super) const ALL: &[SdkType] = &[
             optional(
                 "java.build-system",
                 "Java Build System",
-                "What builds the client: maven or gradle",
+                "The build system of the client: maven or gradle",
             ),
             optional("java.group-id", "Java Group Id", "The Maven group of the generated artifact"),
             optional(
@@ -101,7 +101,7 @@ pub(super) const ALL: &[SdkType] = &[
             optional(
                 "java.license-text",
                 "Source Code License Text",
-                "A licence for the head of each source file",
+                "The license text for the header of each source file",
             ),
         ],
     ),
@@ -138,7 +138,7 @@ pub(super) const ALL: &[SdkType] = &[
 ];
 
 const CLASS_PREFIX: Property =
-    required("classPrefix", "Prefix", "What the names of generated classes begin with");
+    required("classPrefix", "Prefix", "The prefix for the names of generated classes");
 
 const fn aws(
     id: &'static str,
@@ -159,9 +159,13 @@ const fn own(
         optional(
             PACKAGE,
             "Package name",
-            "The name of the generated package, by default after the API",
+            "The name of the generated package. The default is derived from the API's name",
         ),
-        optional(INVOKE_URL, "Invoke URL", "Where the client calls the API, with the stage"),
+        optional(
+            INVOKE_URL,
+            "Invoke URL",
+            "The URL at which the client calls the API, including the stage",
+        ),
     ];
     SdkType { id, name, description, properties: PROPERTIES, language: Some(language) }
 }

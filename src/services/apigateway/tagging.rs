@@ -35,7 +35,7 @@ pub(super) fn check_of_stage(tags: &Strings) -> Result<(), Error> {
     }
     match tags.get(STICKY_TAG) {
         Some(value) if Sticky::parse(value).is_none() => Err(Error::bad_request(format!(
-            "Invalid value '{value}' of tag '{STICKY_TAG}': it must be {}",
+            "Invalid value '{value}' of tag '{STICKY_TAG}': expected {}",
             Sticky::VALUES
         ))),
         _ => Ok(()),
@@ -47,7 +47,8 @@ pub(crate) fn check_of_http_api(tags: &Strings) -> Result<(), Error> {
     let mut names = tags.get(FEATURES_TAG).into_iter().flat_map(|names| names.split(' '));
     match names.find(|name| !name.is_empty() && RestFeature::parse(name).is_none()) {
         Some(name) => Err(Error::bad_request(format!(
-            "Invalid value '{name}' of tag '{FEATURES_TAG}': it takes any of '{}', with spaces between them",
+            "Invalid value '{name}' of tag '{FEATURES_TAG}': expected any of '{}', separated by \
+             spaces",
             RestFeature::NAMES.join(" ")
         ))),
         None => Ok(()),
@@ -68,12 +69,13 @@ pub(crate) fn check(tags: &Strings) -> Result<(), Error> {
     for (key, value) in tags {
         if key.is_empty() || key.chars().count() > MAX_KEY || value.chars().count() > MAX_VALUE {
             return Err(Error::bad_request(format!(
-                "Invalid tag '{key}': keys have 1 to {MAX_KEY} characters, values at most {MAX_VALUE}"
+                "Invalid tag '{key}': keys must have 1 to {MAX_KEY} characters, and values at most \
+                 {MAX_VALUE}"
             )));
         }
         if key.get(..RESERVED.len()).is_some_and(|start| start.eq_ignore_ascii_case(RESERVED)) {
             return Err(Error::bad_request(format!(
-                "Invalid tag '{key}': keys that begin with {RESERVED} are reserved"
+                "Invalid tag '{key}': keys that start with {RESERVED} are reserved"
             )));
         }
     }

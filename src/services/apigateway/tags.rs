@@ -89,7 +89,7 @@ impl Target<'_> {
         let thing = read(text)?;
         if !self.control.is_local(self.call, text) {
             return Err(Error::not_found(format!(
-                "The resource {text} is in another partition, region or account"
+                "The resource {text} is in a different partition, region or account"
             )));
         }
         Ok(thing)

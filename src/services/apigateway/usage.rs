@@ -211,7 +211,7 @@ fn days(start: Option<String>, end: Option<String>) -> Result<Window, Error> {
     }
     if (days.last - days.first).whole_days() >= MAX_DAYS {
         return Err(Error::bad_request(format!(
-            "Invalid date range specified: it can be at most {MAX_DAYS} days"
+            "Invalid date range specified: the range must not exceed {MAX_DAYS} days"
         )));
     }
     Ok(days)

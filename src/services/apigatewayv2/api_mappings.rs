@@ -116,7 +116,7 @@ fn check(documents: &Documents<'_>, mapping: &BasePathMapping) -> Result<(), Err
     }
     match is_web_socket && mapping.base_path.contains('/') {
         true => Err(Error::bad_request(
-            "API mappings of WEBSOCKET protocol Apis have one level: no '/' is allowed.",
+            "The API mapping key of a WEBSOCKET protocol Api must not contain '/'.",
         )),
         false => Ok(()),
     }

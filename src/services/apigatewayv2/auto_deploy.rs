@@ -31,7 +31,7 @@ impl Target<'_> {
         match retry_on_conflict(async || deploy_once(self.control, api).await).await {
             Ok(index) => self.control.settle(index).await,
             Err(error) => Err(Error::conflict(format!(
-                "The change is stored, but stages could not deploy it by themselves: {error}"
+                "The change was saved, but the automatic deployment failed: {error}"
             ))),
         }
     }

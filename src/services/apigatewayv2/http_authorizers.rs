@@ -36,7 +36,9 @@ pub(super) fn apply(authorizer: &mut Authorizer, body: &Input) -> Result<(), Err
         body.object("jwtConfiguration")?.filter(|jwt| jwt.has("issuer") || jwt.has("audience"));
     if let Some(jwt) = given {
         if !is_jwt {
-            return Err(Error::bad_request("Only authorizers of type JWT have a jwtConfiguration"));
+            return Err(Error::bad_request(
+                "Only authorizers of type JWT can have a jwtConfiguration",
+            ));
         }
         authorizer.jwt = Some(JwtConfiguration {
             issuer: jwt.text("issuer")?.unwrap_or_default(),

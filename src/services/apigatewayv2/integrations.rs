@@ -277,7 +277,8 @@ fn check_of_websocket(integration: &Integration) -> Result<(), Error> {
 pub(super) fn check_templates(templates: Option<&Strings>) -> Result<(), Error> {
     match templates.into_iter().flatten().find(|(_, template)| template.len() > MAX_TEMPLATE) {
         Some((key, _)) => Err(Error::bad_request(format!(
-            "Invalid template specified for {key}: a template may have at most {MAX_TEMPLATE} bytes."
+            "Invalid template specified for {key}: a template must not exceed {MAX_TEMPLATE} \
+             bytes."
         ))),
         None => Ok(()),
     }

@@ -98,7 +98,8 @@ impl Target<'_> {
         match self.control.catalog.level() >= LEVEL {
             true => Ok(()),
             false => Err(Error::conflict(format!(
-                "Some nodes are of an earlier release, which has no {what}: replace them first."
+                "Some nodes run an earlier release that does not support {what}. Upgrade all nodes \
+                 first."
             ))),
         }
     }

@@ -51,9 +51,9 @@ impl Target<'_> {
         id: &str,
     ) -> Result<Stored<Product>, Error> {
         match self.call.parameter("resourceOwnerAccountId") {
-            Some(owner) if owner != self.control.settings.account => {
-                Err(Error::not_found(format!("The account {owner:.20} shares no portal products")))
-            }
+            Some(owner) if owner != self.control.settings.account => Err(Error::not_found(
+                format!("The account {owner:.20} has not shared any portal products"),
+            )),
             _ => find_named(documents, &keys::portal_product(id), "PortalProduct", id),
         }
     }
@@ -107,7 +107,7 @@ pub(super) fn ids_of<T>(
         let id =
             id.ok_or_else(|| Error::bad_request(format!("Invalid ARN specified: {arn:.200}")))?;
         if ids.iter().any(|known| known == id) {
-            return Err(Error::bad_request(format!("{arn} is named twice")));
+            return Err(Error::bad_request(format!("{arn} is specified more than once")));
         }
         *edit = std::mem::take(edit).require(&key(id));
         ids.push(id.to_owned());
@@ -149,7 +149,7 @@ pub(super) fn texts(input: &Input, shape: &Shape) -> Result<Strings, Error> {
 pub(super) fn unless_none(choice: &Input, name: &str) -> Result<Option<Input>, Error> {
     match choice.has("none") == choice.has(name) {
         true => {
-            Err(Error::bad_request(format!("Exactly one of {name} and none must be specified")))
+            Err(Error::bad_request(format!("Exactly one of '{name}' and 'none' must be specified")))
         }
         false => choice.object(name),
     }

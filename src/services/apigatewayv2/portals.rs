@@ -37,7 +37,7 @@ const USER_POOL: &Shape =
 const DOMAIN: &Shape = &[("certificateArn", 10..=2048), ("domainName", 3..=256)];
 /// The hosted zone of CloudFront, which serves portals at AWS.
 const HOSTED_ZONE: &str = "Z2FDTNDATAQYW2";
-const NO_WEBSITE: &str = "Turnpike keeps the settings of portals, and serves no website for them.";
+const NO_WEBSITE: &str = "Turnpike stores portal settings but does not serve portal websites.";
 
 impl Target<'_> {
     /// The portal is disabled until it is published. Its products must exist.

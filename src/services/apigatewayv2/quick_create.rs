@@ -37,7 +37,7 @@ impl Target<'_> {
     /// Changes the parts as UpdateApi says. Refuses if the API has no such part.
     pub(super) fn quick_update(&self, documents: &Documents<'_>, api: &Api) -> Result<Edit, Error> {
         let absent = |part: &str| {
-            Error::bad_request(format!("The API has no {part} that was made by quick create"))
+            Error::bad_request(format!("The API has no {part} that is managed by quick create"))
         };
         let mut edit = Edit::new();
         if self.body.has("target") || self.body.has("credentialsArn") {

@@ -59,7 +59,8 @@ impl Target<'_> {
             apply(&owner, &mut changed, self.body)?;
             if changed.is_managed && changed.key != found.value.key {
                 return Err(Error::bad_request(
-                    "The key of a Route that is managed by API Gateway is changed by UpdateApi",
+                    "Cannot change the key of a Route that is managed by API Gateway. Use \
+                     UpdateApi instead",
                 ));
             }
             let edit = update(documents, &owner, &found, &changed)?;
@@ -200,8 +201,8 @@ pub(super) fn check(api: &Api, route: &mut Route) -> Result<(), Error> {
 fn check_of_websocket(route: &Route) -> Result<(), Error> {
     if route.key.starts_with('$') && !RESERVED.contains(&route.key.as_str()) {
         return Err(Error::bad_request(format!(
-            "The provided route key is not formatted properly for WEBSOCKET protocol. Keys that begin with $ are \
-             reserved: {}",
+            "The provided route key is not formatted properly for WEBSOCKET protocol. Keys that \
+             start with $ are reserved: {}",
             RESERVED.join(", ")
         )));
     }

@@ -68,7 +68,8 @@ fn header(given: &Input) -> Result<HeaderMatch, Error> {
     let name = header.name.to_ascii_lowercase();
     if name.len() > MAX_SHORT || name.contains('*') || HeaderName::try_from(&name).is_err() {
         return Err(Error::bad_request(format!(
-            "Invalid header specified: a name has at most {MAX_SHORT} characters, and no wildcard"
+            "Invalid header specified: the name must have at most {MAX_SHORT} characters and no \
+             wildcard"
         )));
     }
     if RESTRICTED.contains(&name.as_str()) || turnpike_mapping::http_parameters::is_reserved(&name)
@@ -80,7 +81,8 @@ fn header(given: &Input) -> Result<HeaderMatch, Error> {
     let is_plain = text.bytes().all(|byte| matches!(byte, b' '..=b'~') && byte != b'*');
     if header.glob.len() > longest || !is_plain {
         return Err(Error::bad_request(format!(
-            "Invalid valueGlob specified: it has at most {longest} ASCII characters, and * only at its start or end"
+            "Invalid valueGlob specified: expected at most {longest} ASCII characters, with * only \
+             at the start or end"
         )));
     }
     Ok(header)
@@ -90,7 +92,8 @@ fn base_path(given: &Input) -> Result<String, Error> {
     let path = only(given.texts("anyOf")?.unwrap_or_default(), "matchBasePaths.anyOf")?;
     if path.len() > MAX_LONG || !mappings::is_path(&path) || path.split('/').any(str::is_empty) {
         return Err(Error::bad_request(format!(
-            "Invalid base path specified: at most {MAX_LONG} characters of a-zA-Z0-9$-_.+!*'() are allowed, and / between segments"
+            "Invalid base path specified: at most {MAX_LONG} characters of a-zA-Z0-9$-_.+!*'() are \
+             allowed, with / between segments"
         )));
     }
     Ok(path)

@@ -133,7 +133,7 @@ fn write(
     others.retain(|other| other.value.id != rule.id);
     if let Some(other) = others.iter().find(|other| other.value.priority == rule.priority) {
         return Err(Error::conflict(format!(
-            "The routing rule {} has the priority {} already",
+            "The routing rule {} already has priority {}",
             other.value.id, rule.priority
         )));
     }

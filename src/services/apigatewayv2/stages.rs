@@ -241,7 +241,8 @@ pub(super) fn serves(stage: &Stage, deployment: &DeploymentId) -> bool {
 /// Nobody chooses the deployment of a stage that does so itself.
 pub(super) fn deploys_itself(name: &StageName) -> Error {
     Error::bad_request(format!(
-        "Stage {name} deploys by itself: its deployment can't be chosen while autoDeploy is true."
+        "Cannot set the deployment of stage {name} while autoDeploy is true. Disable autoDeploy \
+         first."
     ))
 }
 

@@ -20,7 +20,7 @@ const MAX_NAME: usize = 128;
 impl Target<'_> {
     /// Answers `PENDING` as AWS does, though the link can be used at once.
     pub(super) async fn create_vpc_link(&self) -> Result<Answer, Error> {
-        self.require_level("VPC links of V2")?;
+        self.require_level("V2 VPC links")?;
         let link = VpcLink {
             id: VpcLinkId::random(),
             name: bounded("name", self.body.required("name", "Name must be specified")?, MAX_NAME)?,

@@ -29,7 +29,7 @@ impl Target<'_> {
             _ => {
                 return Err(told(
                     "InvalidMaxResultsException",
-                    format!("MaxResults must be from 1 to {MAX_RESULTS}."),
+                    format!("MaxResults must be between 1 and {MAX_RESULTS}."),
                 ));
             }
         };
@@ -64,7 +64,10 @@ impl Target<'_> {
         if !all.is_empty() || !Event::ATTRIBUTES.contains(&name.as_str()) {
             return Err(told(
                 "InvalidLookupAttributesException",
-                format!("Give one of the attributes {}.", Event::ATTRIBUTES.join(", ")),
+                format!(
+                    "Specify one of the following attributes: {}.",
+                    Event::ATTRIBUTES.join(", ")
+                ),
             ));
         }
         Ok(Some((name, last.required("AttributeValue")?)))

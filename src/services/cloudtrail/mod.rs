@@ -36,7 +36,7 @@ fn operation(call: &Call) -> Option<&str> {
 fn unknown(name: &str) -> Error {
     told(
         "UnsupportedOperationException",
-        format!("Turnpike has no operation {name} of CloudTrail."),
+        format!("Turnpike does not support the CloudTrail operation {name}."),
     )
 }
 

@@ -112,7 +112,8 @@ impl Target<'_> {
                 || (is_new && documents.count(&keys::audit_chains::<Chain>()) >= MAX_CHAINS)
             {
                 let message = format!(
-                    "There may be {MAX_TRAILS} trails, and {MAX_CHAINS} destinations over time."
+                    "A cluster can have at most {MAX_TRAILS} trails, and can use at most \
+                     {MAX_CHAINS} destinations over its lifetime."
                 );
                 return Err(told("MaximumNumberOfTrailsExceededException", message));
             }
@@ -138,7 +139,7 @@ impl Target<'_> {
         {
             return Err(told(
                 "UnsupportedOperationException",
-                format!("Turnpike's trails have no {member}."),
+                format!("Turnpike does not support {member} on trails."),
             ));
         }
         for (given, shown, default) in FLAGS {
@@ -196,7 +197,10 @@ impl Target<'_> {
                     json!({"TrailARN": self.arn(&trail.destination.trail), "EventSelectors": [selector]}),
                 )
             }
-            _ => Err(told("InsightNotEnabledException", "Turnpike's trails have no insights.")),
+            _ => Err(told(
+                "InsightNotEnabledException",
+                "Turnpike does not support CloudTrail Insights.",
+            )),
         }
     }
 
@@ -263,20 +267,22 @@ fn check(Destination { trail, bucket, prefix }: &Destination) -> Result<(), Erro
     };
     let (code, what) = match prefix {
         _ if !is_name(trail) || !(3..=128).contains(&trail.len()) => {
-            ("InvalidTrailNameException", "A trail's name has 3 to 128")
+            ("InvalidTrailNameException", "A trail name must have 3 to 128")
         }
         _ if !is_name(bucket) || !(3..=63).contains(&bucket.len()) => {
-            ("InvalidS3BucketNameException", "A bucket's name has 3 to 63")
+            ("InvalidS3BucketNameException", "A bucket name must have 3 to 63")
         }
-        Some(prefix) if !prefix.split('/').all(is_name) || prefix.len() > 200 => {
-            ("InvalidS3PrefixException", "Between its slashes a prefix has up to 200")
-        }
+        Some(prefix) if !prefix.split('/').all(is_name) || prefix.len() > 200 => (
+            "InvalidS3PrefixException",
+            "A prefix must be at most 200 bytes long. Each of its segments must contain only",
+        ),
         _ => return Ok(()),
     };
     Err(told(
         code,
         format!(
-            "{what} letters, digits, dots, hyphens and underscores, and begins with a letter or digit."
+            "{what} letters, digits, dots, hyphens and underscores, and must start with a letter \
+             or digit."
         ),
     ))
 }

@@ -51,7 +51,8 @@ impl Target<'_> {
                 Action::Topic(topic, _) => Need::new("sns:Publish", topic),
                 Action::Webhook(_) => self.control.own_need("CallWebhook", "/webhooks"),
                 Action::RollBack(..) if !self.control.is_local(&self.context.call, action) => {
-                    let message = format!("The stage {action} is in another partition or region.");
+                    let message =
+                        format!("The stage {action} is in a different partition or region.");
                     return Err(Error::validation(message));
                 }
                 Action::RollBack(api, stage) => self

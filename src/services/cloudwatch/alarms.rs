@@ -24,7 +24,9 @@ impl Target<'_> {
         let names: Vec<String> = self.input.list("AlarmNames")?;
         match names.len() {
             ..=MAX_NAMES => Ok(names),
-            _ => Err(Error::validation(format!("AlarmNames has at most {MAX_NAMES} members."))),
+            _ => {
+                Err(Error::validation(format!("AlarmNames must have at most {MAX_NAMES} members.")))
+            }
         }
     }
 
@@ -41,7 +43,9 @@ impl Target<'_> {
             .iter()
             .find(|name| !self.input.0[name].is_null())
         {
-            return Err(Error::validation(format!("Turnpike's alarms have no {member}.")));
+            return Err(Error::validation(format!(
+                "Turnpike does not support {member} on alarms."
+            )));
         }
         let condition = match self.operation {
             "PutMetricAlarm" => Condition::Metric(self.input.whole()?),
@@ -70,7 +74,8 @@ impl Target<'_> {
         if alarm.reason.chars().count() > 1023 || !alarm.reason_data.as_ref().is_none_or(is_data) {
             return Err(told(
                 "InvalidFormat",
-                "StateReason has up to 1023 characters, and StateReasonData 4000 of JSON.",
+                "StateReason must have at most 1023 characters, and StateReasonData must be JSON \
+                 of at most 4000 characters.",
             ));
         }
         self.commit(alarm.replace(&found, self.control.clock.since_epoch())).await
@@ -125,5 +130,5 @@ impl Target<'_> {
 }
 
 fn missing(code: &'static str) -> Error {
-    Error::Told { status: 404, code, message: "There is no such alarm.".to_owned() }
+    Error::Told { status: 404, code, message: "The alarm does not exist.".to_owned() }
 }

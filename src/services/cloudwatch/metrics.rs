@@ -72,7 +72,7 @@ impl Target<'_> {
             [self.input.list("Statistics")?, self.input.list("ExtendedStatistics")?].concat();
         if !(1..=2 * MAX_STATISTICS).contains(&names.len()) {
             return Err(combination(format!(
-                "Give 1 to {MAX_STATISTICS} Statistics or ExtendedStatistics."
+                "Specify 1 to {MAX_STATISTICS} Statistics or ExtendedStatistics."
             )));
         }
         let statistics = names
@@ -126,7 +126,10 @@ impl Target<'_> {
             let (times, values): (Vec<_>, Vec<_>) = points.into_iter().unzip();
             json!({"Id": id, "Label": series.label, "Timestamps": times, "Values": values, "StatusCode": status})
         });
-        let message = |node| json!({"Code": "PartialData", "Value": format!("The values of node {node} are missing.")});
+        let message = |node| {
+            let value = format!("The values from node {node} are missing.");
+            json!({"Code": "PartialData", "Value": value})
+        };
         Ok(json!({
             "MetricDataResults": results.collect::<Value>(),
             "NextToken": next.map(|rank| Page::position(&rank.to_string())),
@@ -165,36 +168,40 @@ fn unit(members: &Typed) -> Result<Option<Unit>, Error> {
 fn summary(datum: &Typed) -> Result<Summary, Error> {
     let unit = unit(datum)?.unwrap_or_default();
     let is_in_range = |values: &[f64]| values.iter().all(|value| value.abs() <= MAX_VALUE);
-    let values: Vec<f64> = match (
-        datum.get("Value")?,
-        datum.get("Values")?,
-        datum.get("StatisticValues")?.map(Typed),
-    ) {
-        (Some(value), None, None) => vec![value],
-        (None, Some(values), None) => values,
-        (None, None, Some(set)) => {
-            let all @ [count, _, minimum, maximum] = [
-                set.required("SampleCount")?,
-                set.required("Sum")?,
-                set.required("Minimum")?,
-                set.required("Maximum")?,
-            ];
-            let summary = (is_in_range(&all) && count > 0.0 && minimum <= maximum)
-                .then(|| Summary::of_statistics(unit, all));
-            return summary.ok_or_else(|| invalid("StatisticValues need a SampleCount above 0, and a Minimum up to their Maximum."));
-        }
-        _ => {
-            return Err(combination(
-                "A datum has exactly one of Value, Values and StatisticValues.",
-            ));
-        }
-    };
+    let values: Vec<f64> =
+        match (datum.get("Value")?, datum.get("Values")?, datum.get("StatisticValues")?.map(Typed))
+        {
+            (Some(value), None, None) => vec![value],
+            (None, Some(values), None) => values,
+            (None, None, Some(set)) => {
+                let all @ [count, _, minimum, maximum] = [
+                    set.required("SampleCount")?,
+                    set.required("Sum")?,
+                    set.required("Minimum")?,
+                    set.required("Maximum")?,
+                ];
+                let summary = (is_in_range(&all) && count > 0.0 && minimum <= maximum)
+                    .then(|| Summary::of_statistics(unit, all));
+                return summary.ok_or_else(|| {
+                    invalid(
+                        "StatisticValues must have a SampleCount greater than 0 and a Minimum that \
+                         does not exceed the Maximum.",
+                    )
+                });
+            }
+            _ => {
+                return Err(combination(
+                    "A datum must have exactly one of Value, Values and StatisticValues.",
+                ));
+            }
+        };
     let counts = datum.get("Counts")?.unwrap_or_else(|| vec![1.0; values.len()]);
     let are_counts = counts.len() == values.len()
         && counts.iter().all(|count| (0.0..=MAX_VALUE).contains(count));
     if values.len() > MAX_VALUES || !is_in_range(&values) || !are_counts {
         return Err(invalid(format!(
-            "A datum has up to {MAX_VALUES} Values from -2^360 to 2^360, and as many Counts from 0 on."
+            "A datum must have at most {MAX_VALUES} Values, each between -2^360 and 2^360. Counts, \
+             if specified, must have one non-negative number for each value."
         )));
     }
     Ok(Summary::of(unit, values.into_iter().zip(counts)))

@@ -40,7 +40,7 @@ fn protocol_of(call: &Call) -> Protocol {
 impl turnpike_control::Protocol for Negotiated {
     fn route(&self, operations: &'static [Operation], call: &Call) -> Result<Route, Error> {
         let name = protocol_of(call).operation(call).unwrap_or_default();
-        let message = || format!("Turnpike has no operation {name} of CloudWatch.");
+        let message = || format!("Turnpike does not support the CloudWatch operation {name}.");
         Route::named(operations, &name).ok_or_else(|| told("InvalidAction", message()))
     }
 

@@ -76,7 +76,7 @@ impl Protocol {
             Self::Cbor => cbor::read(&decompressed(call, &call.body)?),
         };
         let input = input.filter(Value::is_object).map(without_nulls);
-        input.ok_or_else(|| Error::serialization("The request's body can't be read."))
+        input.ok_or_else(|| Error::serialization("Unable to parse the request body."))
     }
 
     pub(super) fn answer(self, call: &Call, operation: &str, output: Value) -> Answer {

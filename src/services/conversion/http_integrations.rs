@@ -19,13 +19,13 @@ pub(super) fn convert(
 ) -> Result<SnapshotIntegration, String> {
     let is_streamed = old.transfer_mode == Some(TransferMode::Stream);
     if old.connection_type == Some(ConnectionType::VpcLink) {
-        return Err("the private integration: HTTP APIs have VPC links of their own".to_owned());
+        return Err("the private integration: HTTP APIs use different VPC links".to_owned());
     }
     if old.target.is_some() {
-        return Err("the integration: HTTP APIs have no integrationTarget".to_owned());
+        return Err("the integration: HTTP APIs do not support integrationTarget".to_owned());
     }
     if is_streamed && old.kind == IntegrationType::AwsProxy {
-        return Err("the integration: its function streams responses".to_owned());
+        return Err("the integration: HTTP APIs cannot stream from functions".to_owned());
     }
     findings.lost_if(
         route,
@@ -47,7 +47,7 @@ pub(super) fn convert(
     let mut responses = Vec::new();
     match old.kind {
         IntegrationType::AwsProxy => {
-            findings.changed(route, "its function gets events of the payload format 1.0");
+            findings.changed(route, "the function receives events in payload format 1.0");
             findings.lost_if(route, &[(!old.request_parameters.is_empty(), "parameter mappings")]);
         }
         IntegrationType::HttpProxy => {
@@ -84,7 +84,7 @@ fn uri(old: &rest::Integration) -> Result<String, String> {
             (Some(name), _) => Ok(format!("{before}{{{name}}}")),
             (_, Some(text)) => Ok(format!("{before}{text}")),
             _ if source.starts_with("stageVariables.") => Ok(format!("{before}${{{source}}}")),
-            _ => Err(format!("the integration: its URI is filled from {source}")),
+            _ => Err(format!("the integration: HTTP APIs cannot insert {source} into the URI")),
         }
     });
     pieces.collect()

@@ -67,7 +67,7 @@ fn read(documents: &Documents<'_>, id: &ApiId, findings: &mut Findings) -> Resul
     for (_, stage) in documents.all_stage_keys().iter().filter(|(api, _)| api == id) {
         findings.lost(
             &format!("stage {stage}"),
-            "with its variables, settings, usage plans and domain names",
+            "the stage, including its variables, settings, usage plans and domain names",
         );
     }
     if let Some(found) = documents.get(&keys::rest_api(id))? {
@@ -87,8 +87,8 @@ fn read(documents: &Documents<'_>, id: &ApiId, findings: &mut Findings) -> Resul
 
 /// What differs in both directions, given the new API.
 fn check_common(new: &rest::Snapshot, findings: &mut Findings) {
-    findings.changed(API, "its id, which policies of callers and of functions may name");
-    findings.changed(API, "statuses and bodies of the gateway's own errors");
+    findings.changed(API, "the API ID, which caller policies and function policies may refer to");
+    findings.changed(API, "the status codes and bodies of errors that the gateway generates");
     if new.api.endpoint.ip_address_type != rest::IpAddressType::Ipv4 {
         findings.lost(API, "the IP address type dualstack");
     }

@@ -30,7 +30,10 @@ pub(super) fn add(
     {
         let mapped = mapping(key, value).filter(|_| old.kind == IntegrationType::HttpProxy);
         if mapped.is_some() && key.starts_with("append:") {
-            findings.changed(route, format!("{key} replaces the caller's values"));
+            findings.changed(
+                route,
+                format!("{key} replaces the caller's values instead of appending to them"),
+            );
         }
         new.request_parameters
             .extend(findings.keep(route, mapped.ok_or(format!("the mapping {key}"))));
@@ -61,27 +64,30 @@ fn check(
         return Err("the service integration: REST APIs call services with mapping templates");
     }
     if old.connection_type == ConnectionType::VpcLink {
-        return Err("the private integration: REST APIs have VPC links of their own");
+        return Err("the private integration: REST APIs use different VPC links");
     }
     if unlinked_listener(old).is_some() {
-        return Err("the integration: REST APIs cannot have a listener's ARN as their URI");
+        return Err("the integration: REST APIs do not accept a listener ARN as the URI");
     }
     if old.request_parameters.as_ref().is_some_and(|all| all.contains_key("overwrite:path")) {
-        return Err("the integration: REST APIs have no overwrite:path");
+        return Err("the integration: REST APIs do not support overwrite:path");
     }
     if old.payload_format_version == "2.0" {
-        findings.lost(route, "the payload format 2.0: its function must read and answer as in 1.0");
+        findings.lost(
+            route,
+            "payload format 2.0: the function must use format 1.0 for events and responses",
+        );
     }
     if old.timeout_millis > MAX_TIMEOUT {
-        findings.changed(API, "integrations time out after 29 seconds at most");
+        findings.changed(API, "integration timeouts are limited to 29 seconds");
     }
     let maps_responses = old.response_parameters.as_ref().is_some_and(|all| !all.is_empty());
     findings.lost_if(
         route,
         &[
-            (maps_responses, "the mappings of responses"),
+            (maps_responses, "the response parameter mappings"),
             (old.server_name_to_verify.is_some(), "serverNameToVerify"),
-            (old.description.is_some(), "the description of the integration"),
+            (old.description.is_some(), "the integration's description"),
         ],
     );
     Ok(())
@@ -139,7 +145,7 @@ fn add_responses(
     findings: &mut Findings,
 ) {
     if old.is_empty() {
-        findings.changed(route, "every response has the status 200");
+        findings.changed(route, "every response has status 200");
         new.responses.insert("200".to_owned(), IntegrationResponse::default());
     }
     let mut old: Vec<_> = old.iter().collect();
@@ -148,11 +154,14 @@ fn add_responses(
         let key = &response.key;
         let mut parameters = response.response_parameters.clone().unwrap_or_default();
         let status = parameters.remove("overwrite:statuscode").unwrap_or_else(|| {
-            findings.changed(route, format!("the response {key} has the status 200"));
+            findings.changed(route, format!("the response {key} has status 200"));
             "200".to_owned()
         });
         if new.responses.contains_key(&status) {
-            findings.lost(route, format!("the response {key}: another has the status {status}"));
+            findings.lost(
+                route,
+                format!("the response {key}: another response already has status {status}"),
+            );
             continue;
         }
         let pattern = key.strip_prefix('/').and_then(|key| key.strip_suffix('/'));

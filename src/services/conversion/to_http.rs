@@ -15,7 +15,7 @@ use turnpike_model::rest::{
 };
 
 /// What a finding ends in if REST's features would keep the thing.
-const KEPT_BY_FLAG: &str = "(--rest-features keeps it)";
+const KEPT_BY_FLAG: &str = "(use --rest-features to keep it)";
 
 /// An HTTP API under construction.
 struct Converter<'a> {
@@ -73,7 +73,7 @@ impl Converter<'_> {
         self.validate(&mut route, method);
         let mut models = method.responses.values().flat_map(|it| it.models.iter().flatten());
         if models.any(|(_, name)| name != "Empty") {
-            self.findings.lost(&route.key, "the models of its responses");
+            self.findings.lost(&route.key, "the response models");
         }
         self.new.routes.push(SnapshotRoute { route, responses: Vec::new() });
     }
@@ -82,7 +82,7 @@ impl Converter<'_> {
         let is_proxy = matches!(old.kind, IntegrationType::AwsProxy | IntegrationType::HttpProxy);
         let new = match is_proxy || self.uses(RestFeature::Templates) {
             true => http_integrations::convert(old, route, self.findings),
-            false => Err(format!("the integration of the type {} {KEPT_BY_FLAG}", old.kind)),
+            false => Err(format!("the {} integration {KEPT_BY_FLAG}", old.kind)),
         };
         let new = self.findings.keep(route, new)?;
         let id = new.integration.id.clone();
@@ -103,7 +103,7 @@ impl Converter<'_> {
             (_, Some(_)) => Some(AuthorizationType::Custom),
             (_, None) => None,
         };
-        let key = format!("the API key {KEPT_BY_FLAG}");
+        let key = format!("the API key requirement {KEPT_BY_FLAG}");
         let lost = [
             (kind.is_none(), "the authorizer"),
             (method.api_key_required && !route.api_key_required, key.as_str()),
@@ -112,7 +112,9 @@ impl Converter<'_> {
         ];
         let lost: Vec<_> = lost.into_iter().filter_map(|(is, what)| is.then_some(what)).collect();
         let Some(kind) = kind.filter(|_| lost.is_empty()) else {
-            return self.findings.locked(&route.key, format!("it loses {}", lost.join(" and ")));
+            return self
+                .findings
+                .locked(&route.key, format!("the route loses {}", lost.join(" and ")));
         };
         route.authorization = kind;
         route.authorizer = authorizer.map(|authorizer| authorizer.id.clone());
@@ -141,7 +143,10 @@ impl Converter<'_> {
             of_body && self.source.models.iter().any(|it| it.name == *name && is_json(it))
         });
         if models != method.request_models {
-            self.findings.lost(&route.key, "request models that are not validated, or not JSON");
+            self.findings.lost(
+                &route.key,
+                "request models that are not used for validation or are not JSON",
+            );
         }
         if parameters.is_empty() && models.is_empty() {
             return;
@@ -150,7 +155,8 @@ impl Converter<'_> {
             route.request_parameters = Some(parameters);
             route.request_models = Some(models);
         } else if models.is_empty() && parameters.values().all(|required| !required) {
-            self.findings.lost(&route.key, format!("the list of its parameters {KEPT_BY_FLAG}"));
+            self.findings
+                .lost(&route.key, format!("the list of request parameters {KEPT_BY_FLAG}"));
         } else {
             self.findings.lost(&route.key, format!("request validation {KEPT_BY_FLAG}"));
         }
@@ -169,7 +175,10 @@ impl Converter<'_> {
                     schema: model.schema.clone().unwrap_or_default(),
                 });
             } else {
-                findings.lost(&format!("model {}", model.name), "no route validates with it");
+                findings.lost(
+                    &format!("model {}", model.name),
+                    "the model: no route uses it for validation",
+                );
             }
         }
         if features.contains(&RestFeature::ApiKeys)
@@ -185,7 +194,8 @@ impl Converter<'_> {
         for greedy in new.routes.iter().filter(|found| found.route.key.ends_with("+}")) {
             findings.changed(
                 &greedy.route.key,
-                "it gets the paths of other routes, protected ones too, if a slash is added to them",
+                "the route also matches the paths of other routes, including protected ones, if \
+                 they have a trailing slash",
             );
         }
         new
@@ -231,22 +241,26 @@ fn authorizer(
     let mut jwt = None;
     match old.kind {
         AuthorizerType::CognitoUserPools => {
-            return Err("a user pool needs a JWT authorizer, with the ids of its app clients");
+            return Err(
+                "the user pool authorizer: create a JWT authorizer with the IDs of the pool's app \
+                 clients",
+            );
         }
         AuthorizerType::Token if has_expression => {
-            return Err("HTTP APIs have no identity validation expression");
+            return Err("the authorizer: HTTP APIs do not support identity validation expressions");
         }
-        AuthorizerType::Token => {
-            findings.changed(place, "its function gets REQUEST events, with authorizationToken")
-        }
+        AuthorizerType::Token => findings
+            .changed(place, "the function receives REQUEST events that include authorizationToken"),
         AuthorizerType::Request => {}
         AuthorizerType::Jwt => {
             let issuers = old.jwt.as_ref().map(|jwt| jwt.issuers.as_slice());
-            let Some([issuer]) = issuers else { return Err("HTTP APIs trust one issuer each") };
+            let Some([issuer]) = issuers else {
+                return Err("the authorizer: HTTP APIs support only one issuer per authorizer");
+            };
             if !issuer.rules.is_empty() {
-                return Err("HTTP APIs check no additional claims");
+                return Err("the authorizer: HTTP APIs do not check additional claims");
             }
-            findings.changed(place, "it accepts the algorithms RS256, RS384 and RS512");
+            findings.changed(place, "the authorizer accepts the algorithms RS256, RS384 and RS512");
             let (issuer, audience) = (issuer.url.clone(), issuer.audiences.clone());
             jwt = Some(JwtConfiguration { issuer, audience, jwks_uri: None });
         }

@@ -19,7 +19,10 @@ pub(super) fn convert(source: &http::Snapshot, findings: &mut Findings) -> Snaps
         .collect();
     for new in authorizers.iter().filter(|new| new.jwt.is_none()) {
         let place = format!("authorizer {}", new.name);
-        findings.changed(&place, "its events have no authorizationToken and no identitySource");
+        findings.changed(
+            &place,
+            "the function's events do not include authorizationToken or identitySource",
+        );
     }
     let mut methods = Vec::new();
     for route in source.routes.iter().map(|found| &found.route) {
@@ -30,21 +33,22 @@ pub(super) fn convert(source: &http::Snapshot, findings: &mut Findings) -> Snaps
         let old = integrations.find(|it| route.target.as_ref() == Some(&it.integration.id));
         for path in paths {
             let mut method = method.clone();
-            let added =
-                old.ok_or("it has no integration, which a REST API needs to be deployed").and_then(
-                    |old| rest_integrations::add(&mut method, path, old, &route.key, findings),
-                );
+            let added = old
+                .ok_or("the route has no integration; add one before you deploy the REST API")
+                .and_then(|old| {
+                    rest_integrations::add(&mut method, path, old, &route.key, findings)
+                });
             findings.keep(&route.key, added);
             methods.push((path, method));
         }
     }
     for id in source.integrations.iter().map(|found| &found.integration.id) {
         if source.routes.iter().all(|found| found.route.target.as_ref() != Some(id)) {
-            findings.lost(&format!("integration {id}"), "no route has it");
+            findings.lost(&format!("integration {id}"), "the integration: no route uses it");
         }
     }
     findings.lost_if(API, &[(source.api.cors.is_some(), "the CORS configuration")]);
-    findings.changed(API, "binary bodies need binary media types");
+    findings.changed(API, "binary bodies require binary media types");
     let validates = methods.iter().any(|(_, method)| method.request_validator_id.is_some());
     let mut new = Snapshot { authorizers, ..source.rest_view_of(methods) };
     new.api.tags.remove(FEATURES_TAG);
@@ -70,7 +74,7 @@ fn protect(
     let needs_one =
         !matches!(method.authorization_type, AuthorizationType::None | AuthorizationType::AwsIam);
     if needs_one && authorizers.iter().all(|it| route.authorizer.as_ref() != Some(&it.id)) {
-        findings.locked(&route.key, "it loses the authorizer");
+        findings.locked(&route.key, "the route loses the authorizer");
         method.authorization_type = AuthorizationType::AwsIam;
         method.authorizer_id = None;
         method.authorization_scopes.clear();
@@ -83,11 +87,14 @@ fn default_paths(source: &http::Snapshot, findings: &mut Findings) -> Vec<&'stat
     let mut paths = vec!["/", GREEDY];
     paths.retain(|path| keys().all(|key| key != ("ANY", path)));
     if let Some((_, other)) = keys().find(|(_, path)| path.starts_with("/{") && *path != GREEDY) {
-        findings.lost(DEFAULT, format!("a REST API can't have {GREEDY} beside {other}"));
+        findings.lost(
+            DEFAULT,
+            format!("ANY {GREEDY}: a REST API cannot have both {GREEDY} and {other}"),
+        );
         paths.retain(|path| *path != GREEDY);
     }
     for path in &paths {
-        findings.changed(DEFAULT, format!("it becomes ANY {path}"));
+        findings.changed(DEFAULT, format!("the route becomes ANY {path}"));
     }
     paths
 }
@@ -95,11 +102,11 @@ fn default_paths(source: &http::Snapshot, findings: &mut Findings) -> Vec<&'stat
 /// The error says why REST APIs have no such authorizer.
 fn authorizer(old: &http::Authorizer) -> Result<Authorizer, &'static str> {
     if old.payload_format_version.as_deref() == Some("2.0") {
-        return Err("REST APIs have no payload format 2.0");
+        return Err("the authorizer: REST APIs do not support payload format 2.0");
     }
     if old.jwt.is_some() && !old.identity_source.iter().all(|it| it.starts_with("$request.header."))
     {
-        return Err("REST APIs take tokens from headers only");
+        return Err("the authorizer: REST APIs read tokens only from headers");
     }
     let mut new = old.as_rest();
     new.identity_source = new

@@ -23,8 +23,8 @@ pub const SERVICE: Service = Service {
     operations: operations::OPERATIONS,
 };
 
-const NO_IMAGES: &str =
-    "Turnpike has no repositories: functions are not run from container images.";
+const NO_IMAGES: &str = "Turnpike does not support ECR repositories, because it does not run \
+                         functions from container images.";
 
 fn operation(call: &Call) -> Option<&str> {
     aws_json::operation(call, "AmazonEC2ContainerRegistry_V20150921.")

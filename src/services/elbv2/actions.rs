@@ -27,8 +27,8 @@ pub(super) fn read(form: &Form, name: &str) -> Result<Option<(Action, Option<u32
     for action in &all {
         let kind = action.required("Type")?;
         if !TYPES.contains(&kind) {
-            let advice = "Use forward, fixed-response or redirect. To authenticate callers, give \
-                          the API an authorizer.";
+            let advice = "Use forward, fixed-response or redirect. To authenticate callers, add an \
+                          authorizer to the API.";
             return Err(unsupported(format!("actions of type '{kind:.40}'"), advice));
         }
     }
@@ -56,7 +56,11 @@ fn forward(action: &Form) -> Result<Forward, Error> {
     for tuple in &tuples {
         let arn = tuple.required("TargetGroupArn")?;
         if groups.iter().any(|group| group.arn == arn) {
-            return Err(invalid("TargetGroupArn", arn, "an action can name a group only once"));
+            return Err(invalid(
+                "TargetGroupArn",
+                arn,
+                "an action must not list a target group more than once",
+            ));
         }
         let weight = tuple.integer("Weight", 0..=MAX_WEIGHT)?.unwrap_or(1);
         groups.push(WeightedGroup { arn: arn.to_owned(), weight });
@@ -66,7 +70,11 @@ fn forward(action: &Form) -> Result<Forward, Error> {
         (Some(arn), []) => groups.push(WeightedGroup { arn: arn.to_owned(), weight: 1 }),
         (Some(arn), [only]) if only.arn == arn => {}
         (Some(arn), _) => {
-            return Err(invalid("TargetGroupArn", arn, "ForwardConfig names other target groups"));
+            return Err(invalid(
+                "TargetGroupArn",
+                arn,
+                "ForwardConfig specifies different target groups",
+            ));
         }
         (None, _) => {}
     }
@@ -129,8 +137,10 @@ fn url_part<'f>(
     let Some(text) = action.bounded(name, MAX_PART)? else { return Ok(None) };
     let rest = keywords.iter().fold(text, |text, keyword| text.replace(keyword, "x"));
     if rest.contains("#{") || !rest.as_bytes().iter().all(is_allowed) {
-        let expected =
-            format!("expected characters of this part of a URL, or {}", keywords.join(", "));
+        let expected = format!(
+            "expected only characters that are valid in this part of a URL, or {}",
+            keywords.join(", ")
+        );
         return Err(invalid(name, action.text(name), expected));
     }
     Ok(action.given(name))
@@ -173,8 +183,9 @@ impl Target<'_> {
             let (name, protocol) = (&found.value.name, found.value.protocol);
             if protocol.is_http() != listener.protocol.is_http() {
                 let message = format!(
-                    "A {} listener cannot forward to the {protocol} target group '{name}'. HTTP and \
-                     HTTPS go together, as do TCP and TLS.",
+                    "A {} listener cannot forward to the {protocol} target group '{name}'. HTTP \
+                     and HTTPS listeners require HTTP or HTTPS target groups; TCP and TLS \
+                     listeners require TCP or TLS target groups.",
                     listener.protocol
                 );
                 return Err(told("IncompatibleProtocols", message));

@@ -36,7 +36,10 @@ impl Quota {
         let Self { name, max, code } = *self;
         match count <= max {
             true => Ok(()),
-            false => Err(told(code, format!("The quota {name} of {max} would be exceeded."))),
+            false => Err(told(
+                code,
+                format!("The request would exceed the quota {name}, which is {max}."),
+            )),
         }
     }
 }

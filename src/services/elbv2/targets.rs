@@ -129,7 +129,7 @@ fn canonical_id(id: &str) -> Result<String, &'static str> {
     let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit());
     if id.strip_prefix("i-").is_some_and(|rest| matches!(rest.len(), 8 | 17) && is_hex(rest)) {
         return Err(
-            "Turnpike cannot look up EC2 instances; give the instance's IP address or host name",
+            "Turnpike cannot look up EC2 instances; specify the instance's IP address or host name",
         );
     }
     if name_in_host(id).is_some() {

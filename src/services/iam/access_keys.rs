@@ -39,7 +39,7 @@ impl Target<'_> {
         })?;
         let index = self.commit(edit).await?;
         if let Err(error) = self.control.settle(index).await {
-            tracing::warn!(%error, key = key.id, "an access key is not known on all nodes yet");
+            tracing::warn!(%error, key = key.id, "an access key has not reached all nodes yet");
         }
         let shown =
             show::access_key(&key, now).set("SecretAccessKey", credentials.secret_access_key);

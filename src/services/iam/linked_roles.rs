@@ -89,7 +89,7 @@ impl Target<'_> {
     /// Who has a task's ID has it because the role is deleted.
     pub(super) fn get_service_linked_role_deletion_status(&self) -> Output {
         if !self.text("DeletionTaskId").starts_with("task/") {
-            return Err(errors::missing("There is no such deletion task."));
+            return Err(errors::missing("The deletion task does not exist."));
         }
         Ok(Some(Members::new().set("Status", "SUCCEEDED")))
     }

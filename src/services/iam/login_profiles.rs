@@ -93,8 +93,8 @@ async fn hashed(password: &str) -> Result<PasswordHash, Error> {
         [char::is_uppercase, char::is_lowercase, char::is_numeric, |it| !it.is_alphanumeric()];
     let kinds = kinds.into_iter().filter(|kind| password.contains(*kind)).count();
     if !LENGTH.contains(&password.chars().count()) || kinds < KINDS {
-        let message = "A password has 8 to 128 characters, and three of these: uppercase letters, \
-                       lowercase letters, digits, symbols.";
+        let message = "A password must have 8 to 128 characters and include at least three of the \
+                       following: uppercase letters, lowercase letters, digits, symbols.";
         return Err(errors::told(400, "PasswordPolicyViolation", message));
     }
     PasswordHash::new(password).await.map_err(refused)

@@ -125,7 +125,8 @@ impl<'a> Target<'a> {
     async fn commit(&self, edit: Edit) -> Result<u64, Error> {
         if self.control.catalog.level() < LEVEL {
             return Err(Error::conflict(
-                "Some nodes are of an earlier release, which has no users and roles: replace them first.",
+                "Some nodes run an earlier release that does not support users and roles. Upgrade \
+                 all nodes first.",
             ));
         }
         if let Some(text) =

@@ -21,7 +21,7 @@ impl Target<'_> {
             |why: &str| errors::invalid(format!("Invalid Open ID Connect Provider URL: {why}."));
         check_url(url).map_err(invalid)?;
         if !url.contains("://") || !url.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err(invalid("it is not a URL"));
+            return Err(invalid("expected a URL such as https://issuer.example.com"));
         }
         let provider = OpenIdProvider {
             url: url.to_owned(),
@@ -113,7 +113,7 @@ fn check(provider: &OpenIdProvider) -> Result<(), Error> {
     let (prints, most) = (&provider.thumbprints, limits::THUMBPRINTS);
     if prints.len() > most || prints.iter().any(|print| print.len() != THUMBPRINT) {
         return Err(errors::invalid(format!(
-            "A provider has at most {most} thumbprints, of {THUMBPRINT} characters each."
+            "A provider must have at most {most} thumbprints, each {THUMBPRINT} characters long."
         )));
     }
     Ok(())

@@ -17,7 +17,8 @@ pub(crate) fn read(form: &Form) -> Result<Strings, Error> {
         let (key, value) = (tag.text("Key"), tag.text("Value"));
         if key.is_empty() || key.chars().count() > KEY || value.chars().count() > VALUE {
             return Err(Error::validation(format!(
-                "Tag keys have 1 to {KEY} characters, and values at most {VALUE}: '{key}'."
+                "Invalid tag '{key}': keys must have 1 to {KEY} characters, and values at most \
+                 {VALUE}."
             )));
         }
         if key.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("aws:")) {

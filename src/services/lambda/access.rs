@@ -80,7 +80,7 @@ impl Target<'_> {
         };
         let arn = self.arn(&named.name, named.qualifier.as_deref());
         ResourcePolicy::parse(&policy::document(&found.value, &arn)).map(Some).map_err(|error| {
-            tracing::error!(%error, function = %named.name, "a function's policy can't be read");
+            tracing::error!(%error, function = %named.name, "failed to parse a function's policy");
             Error::internal()
         })
     }

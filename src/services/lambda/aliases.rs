@@ -164,7 +164,7 @@ fn check_weights(alias: &Alias) -> Result<(), Error> {
         )));
     }
     if alias.weights.values().any(|weight| !(0.0..=1.0).contains(weight)) {
-        return Err(errors::invalid("Weights of versions are from 0.0 to 1.0"));
+        return Err(errors::invalid("Version weights must be between 0.0 and 1.0"));
     }
     Ok(())
 }

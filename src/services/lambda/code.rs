@@ -31,7 +31,8 @@ impl Target<'_> {
         let source = source.as_ref().unwrap_or(self.body);
         if source.has("ImageUri") {
             return Err(errors::invalid(
-                "Code is taken as ZipFile here: functions are not run from container images.",
+                "Turnpike does not run functions from container images. Provide the code as a \
+                 ZipFile.",
             ));
         }
         let bytes = match (source.blob("ZipFile")?, source.has("S3Bucket") || source.has("S3Key")) {
@@ -120,7 +121,7 @@ pub async fn package(control: &Control, name: &str, label: &str) -> Result<Answe
         };
         Ok::<_, Error>(version.map(|version| version.value.code))
     })?;
-    let code = code.ok_or_else(|| Error::not_found("There is no such version."))?;
+    let code = code.ok_or_else(|| Error::not_found("The function version does not exist."))?;
     let id: BlobId = code.sha256.parse().map_err(|_| Error::internal())?;
     let limit = s3::MAX_OBJECT as u64;
     let _memory = control.bodies.reserve(code.size as usize).await?;

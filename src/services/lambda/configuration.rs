@@ -116,7 +116,8 @@ fn refuse_what_is_not_served(body: &Input) -> Result<(), Error> {
             .map_or_else(|_| has_any(name), |items| Ok(items.is_some_and(|it| !it.is_empty())))?;
         if given {
             return Err(errors::invalid(format!(
-                "{name} are not served here: put all that the function needs into ZipFile."
+                "Turnpike does not support {name}. Include everything that the function needs in \
+                 ZipFile."
             )));
         }
     }
@@ -126,31 +127,33 @@ fn refuse_what_is_not_served(body: &Input) -> Result<(), Error> {
     };
     if says("VpcConfig", "SubnetIds")? || says("VpcConfig", "SecurityGroupIds")? {
         return Err(errors::invalid(
-            "VpcConfig is not served here: functions use the network of their machine.",
+            "Turnpike does not support VpcConfig. Functions use the network of the node's host.",
         ));
     }
     let letters = body.object("DeadLetterConfig")?.unwrap_or_default().text("TargetArn")?;
     if letters.is_some_and(|target| !target.is_empty()) {
         return Err(errors::invalid(
-            "DeadLetterConfig is not served here: events that fail for good are told in the log.",
+            "Turnpike does not support DeadLetterConfig. Events that fail permanently are reported \
+             in the log.",
         ));
     }
     if body.text("KMSKeyArn")?.is_some_and(|key| !key.is_empty()) {
         return Err(errors::invalid(
-            "KMSKeyArn is not served here: variables are sealed with the cluster's own key.",
+            "Turnpike does not support KMSKeyArn. Environment variables are encrypted with the \
+             cluster's own key.",
         ));
     }
     if body.text("PackageType")?.is_some_and(|kind| kind != "Zip") || body.has("ImageConfig") {
         return Err(errors::invalid(
-            "Functions are not run from container images here: the package type is Zip.",
+            "Turnpike does not run functions from container images. PackageType must be Zip.",
         ));
     }
     if body.text("CodeSigningConfigArn")?.is_some_and(|config| !config.is_empty()) {
-        return Err(errors::invalid("CodeSigningConfigArn is not served here."));
+        return Err(errors::invalid("Turnpike does not support CodeSigningConfigArn."));
     }
     let snapshots = body.object("SnapStart")?.unwrap_or_default().text("ApplyOn")?;
     if snapshots.is_some_and(|apply| apply != "None") {
-        return Err(errors::invalid("SnapStart is not served here."));
+        return Err(errors::invalid("Turnpike does not support SnapStart."));
     }
     Ok(())
 }

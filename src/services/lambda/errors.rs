@@ -64,11 +64,11 @@ pub(super) fn moved_on() -> Error {
 
 /// The package can't be kept at the moment.
 pub(super) fn not_kept(error: &dyn std::fmt::Display) -> Error {
-    tracing::error!(%error, "a function's package was not kept");
+    tracing::error!(%error, "failed to store a function's package");
     told(
         500,
         "ServiceException",
-        format!("The function's package could not be kept: {error}. Nothing was changed."),
+        format!("The function's package could not be stored: {error}. Nothing was changed."),
     )
 }
 
@@ -80,7 +80,7 @@ pub(super) fn answer(error: &Error) -> Answer {
         Error::Overtaken => (
             409,
             "ResourceConflictException",
-            "The function was changed at the same time. Try again.",
+            "The function was modified by a concurrent request. Try again.",
         ),
     };
     let name = if CAPITAL.contains(&code) { "Message" } else { "message" };

@@ -43,7 +43,8 @@ impl Target<'_> {
             }
             if documents.count(&keys::functions()) >= MAX_DOCUMENTS {
                 return Err(errors::invalid(
-                    "There are as many functions and versions as this cluster keeps.",
+                    "The cluster has reached its limit of functions and versions. Delete unused \
+                     ones first.",
                 ));
             }
             Ok(())

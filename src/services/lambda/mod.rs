@@ -51,8 +51,7 @@ pub const SERVICE: Service = Service {
             ("tags", "resourceArn"),
         ],
         unknown: |Call { method, path, .. }| {
-            let message =
-                format!("Lambda's operation {method} {path} is not one that is served here");
+            let message = format!("Turnpike does not support the Lambda operation {method} {path}");
             Error::unknown_operation(message)
         },
         reject: errors::answer,
@@ -88,7 +87,7 @@ impl<'a> Target<'a> {
         let Context { control, call, input, .. } = context;
         let functions = control.functions().ok_or_else(|| {
             Error::unknown_operation(
-                "Functions are off on this node. Start it with --functions DIR, or with \
+                "Functions are disabled on this node. Start it with --functions DIR, or with \
                  TURNPIKE_FUNCTIONS=on in its environment.",
             )
         })?;

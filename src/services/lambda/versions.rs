@@ -92,7 +92,7 @@ impl Target<'_> {
     ) -> Result<Answer, Error> {
         let Ok(number) = qualifier.parse::<u64>() else {
             return Err(errors::invalid(
-                "Deletion of an alias is done with DeleteAlias: a qualifier here is a version.",
+                "The qualifier must be a version number. To delete an alias, use DeleteAlias.",
             ));
         };
         let key = keys::function_version(name, number);
@@ -106,7 +106,7 @@ impl Target<'_> {
             if let Some(alias) = aliases.iter().map(|alias| &alias.value).find(uses) {
                 let arn = self.arn(name, Some(&alias.name));
                 return Err(errors::conflict(format!(
-                    "Version {label} can't be deleted: the alias {arn} stands for it."
+                    "Version {label} cannot be deleted because the alias {arn} points to it."
                 )));
             }
             // No alias is pointed at it meanwhile.

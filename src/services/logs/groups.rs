@@ -27,7 +27,8 @@ impl Target<'_> {
             || self.body.boolean("deletionProtectionEnabled")? == Some(true)
         {
             return Err(Error::bad_request(
-                "Turnpike's log groups have the class STANDARD, no KMS key and no deletion protection.",
+                "Turnpike supports only the log group class STANDARD, without a KMS key or \
+                 deletion protection.",
             ));
         }
         if self.group().is_ok() {

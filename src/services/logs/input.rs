@@ -114,5 +114,8 @@ pub(super) fn missing(kind: &str) -> Error {
 
 /// An operation that there isn't.
 pub(super) fn unknown_operation(name: &str) -> Error {
-    told("UnknownOperationException", format!("Turnpike has no operation {name} for logs."))
+    told(
+        "UnknownOperationException",
+        format!("Turnpike does not support the CloudWatch Logs operation {name}."),
+    )
 }

@@ -49,8 +49,9 @@ impl Target<'_> {
             ));
         }
         let written = self.control.logs.put(scope, self.about.stream.clone(), taken).await;
-        written
-            .map_err(|error| Error::unavailable(format!("The events can't be stored: {error}.")))?;
+        written.map_err(|error| {
+            Error::unavailable(format!("Unable to store the log events: {error}."))
+        })?;
         // Older clients want a token, which AWS ignores as well.
         let token = Position::before(now).to_string();
         Ok(Members::new()
@@ -67,7 +68,7 @@ fn read(body: &[u8]) -> Result<Vec<Event>, String> {
         return Err(format!("logEvents must have 1 to {MAX_EVENTS} members."));
     }
     if events.iter().any(|event| !(1..=MAX_MESSAGE).contains(&event.message.len())) {
-        return Err(format!("The message of a log event must have 1 to {MAX_MESSAGE} bytes."));
+        return Err(format!("The message of a log event must be 1 to {MAX_MESSAGE} bytes long."));
     }
     let size: usize = events.iter().map(|event| event.message.len() + EVENT_OVERHEAD).sum();
     if size > MAX_BYTES {

@@ -42,7 +42,9 @@ impl Target<'_> {
             others.partition(|it| it.at < logs.stored_from());
         if needed.len() >= MAX_STREAMS {
             return Err(Error::limit_exceeded(format!(
-                "{MAX_STREAMS} streams of this log group were deleted lately."
+                "Cannot delete the log stream: this log group has reached the limit of \
+                 {MAX_STREAMS} recently deleted streams. Try again after their events have \
+                 expired."
             )));
         }
         let mut edit =

@@ -48,7 +48,7 @@ impl Target<'_> {
                 return Err(told(
                     400,
                     "InvalidLocationConstraint",
-                    format!("The region of this cluster is {region}."),
+                    format!("The location constraint must match this cluster's region, {region}."),
                 ));
             }
         }

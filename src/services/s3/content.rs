@@ -35,8 +35,8 @@ impl Change {
 
 fn unavailable(error: impl Into<BlobError>) -> Error {
     let error = error.into();
-    tracing::error!(?error, "the blob of an object is not available");
-    Error::unavailable(format!("The object's bytes can't be stored or read: {error}."))
+    tracing::error!(?error, "failed to store or read the content of an object");
+    Error::unavailable(format!("Unable to store or read the object's content: {error}."))
 }
 
 impl Target<'_> {

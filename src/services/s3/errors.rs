@@ -13,7 +13,14 @@ pub(super) fn invalid(message: impl Into<String>) -> Error {
 }
 
 pub(super) fn not_implemented(what: &str) -> Error {
-    told(501, "NotImplemented", format!("Turnpike has S3 for deploy tools only, without {what}."))
+    told(
+        501,
+        "NotImplemented",
+        format!(
+            "Turnpike implements only the parts of S3 that deployment tools need, and does not \
+             support {what}."
+        ),
+    )
 }
 
 pub(super) fn too_large() -> Error {
@@ -26,7 +33,7 @@ pub(super) fn too_many(what: &str, limit: usize) -> Error {
     told(
         400,
         "InvalidRequest",
-        format!("A bucket has at most {limit} {what} here: remove some first."),
+        format!("A bucket can have at most {limit} {what} in Turnpike. Remove some first."),
     )
 }
 

@@ -86,7 +86,7 @@ fn join_chunks(call: &Call) -> Result<(Bytes, Fields), Error> {
         return Err(told(
             400,
             "MalformedTrailerError",
-            "The request lacks the trailer that it announces.",
+            "The request declares a trailer but does not include it.",
         ));
     }
     Ok((data.into(), checksums))

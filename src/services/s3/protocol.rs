@@ -58,9 +58,8 @@ impl Protocol for RestXml {
             (if choice.is_empty() { "" } else { "?" }, if copies { " (copy)" } else { "" });
         let path = format!("{place}{mark}{choice}{kind}");
         let found = operations.iter().find(|it| it.verb == method && it.path == path);
-        let operation = found.ok_or_else(|| {
-            errors::not_implemented(&format!("this operation: {method} ?{choice}"))
-        })?;
+        let operation = found
+            .ok_or_else(|| errors::not_implemented(&format!("the operation {method} ?{choice}")))?;
         Ok(Route { operation, names: vec![("bucketName", address.bucket), ("key", address.key)] })
     }
 

@@ -51,7 +51,7 @@ impl Setting {
     fn checked(&self, body: &[u8]) -> Result<String, Error> {
         if body.len() > MAX_SETTING {
             return Err(errors::invalid(format!(
-                "A bucket's setting has at most {MAX_SETTING} bytes."
+                "A bucket configuration must not exceed {MAX_SETTING} bytes."
             )));
         }
         let text = String::from_utf8_lossy(body).into_owned();

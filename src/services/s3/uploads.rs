@@ -65,7 +65,9 @@ impl Target<'_> {
         let mut others = catalog.read(|it| it.list(&keys::upload_parts::<Content>(bucket, &id)))?;
         others.retain(|part| before.as_ref().is_none_or(|it| it.value.claim != part.value.claim));
         if others.len() >= MAX_PARTS {
-            return Err(errors::invalid(format!("An upload has at most {MAX_PARTS} parts here.")));
+            return Err(errors::invalid(format!(
+                "An upload can have at most {MAX_PARTS} parts in Turnpike."
+            )));
         } else if others.iter().map(|it| it.value.size as usize).sum::<usize>()
             + payload.bytes.len()
             > MAX_OBJECT

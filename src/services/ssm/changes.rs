@@ -78,8 +78,9 @@ impl Target<'_> {
             ["aws", "ssm"].iter().any(|it| levels[0].to_ascii_lowercase().starts_with(it));
         if is_reserved || !levels.iter().all(is_level) || self.arn(name).len() > MAX_ARN {
             return Err(Error::validation(format!(
-                "Parameter name: can't be prefixed with \"aws\" or \"ssm\". A path begins with a slash, and its \
-                 levels have letters, numbers and the symbols .-_ only. Its ARN has at most {MAX_ARN} characters."
+                "Parameter name: can't be prefixed with \"aws\" or \"ssm\". A path must start with \
+                 a slash, and its levels may contain only letters, numbers and the symbols .-_. \
+                 The parameter's ARN must not exceed {MAX_ARN} characters."
             )));
         } else if levels.len() > MAX_LEVELS {
             let message = format!("A hierarchy can have a maximum of {MAX_LEVELS} levels.");
@@ -95,7 +96,7 @@ impl Target<'_> {
             || text("DataType")?.is_some_and(|it| it != "text")
         {
             return Err(Error::validation(
-                "Parameters have no Policies here, and the DataType text.",
+                "Turnpike does not support parameter Policies, or a DataType other than 'text'.",
             ));
         }
         let asks_advanced = match text("Tier")?.as_deref() {
@@ -161,16 +162,16 @@ fn check(parameter: &Parameter, value: &str) -> Result<(), Error> {
         ));
     } else if !(1..=limit).contains(&value.len()) {
         return Err(Error::validation(format!(
-            "{tier} tier parameters have values of 1 to {limit} bytes."
+            "The value of a parameter in the {tier} tier must be 1 to {limit} bytes long."
         )));
     } else if texts.any(|text| text.chars().count() > MAX_TEXT) {
         return Err(Error::validation(format!(
-            "Description and AllowedPattern have at most {MAX_TEXT} characters."
+            "Description and AllowedPattern must not exceed {MAX_TEXT} characters."
         )));
     }
     let Some(pattern) = &parameter.allowed_pattern else { return Ok(()) };
     let whole = Pattern::whole(pattern).map_err(|_| {
-        told("InvalidAllowedPatternException", "AllowedPattern is no regular expression.")
+        told("InvalidAllowedPatternException", "AllowedPattern is not a valid regular expression.")
     })?;
     if whole.is_match(value) == Ok(true) {
         return Ok(());

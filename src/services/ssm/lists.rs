@@ -36,7 +36,7 @@ impl Filter {
             _ => {
                 return Err(told(
                     "InvalidFilterKey",
-                    "Keys of filters are Name, Path, Type, Tier and tag:KEY.",
+                    "The filter key must be Name, Path, Type, Tier or tag:KEY.",
                 ));
             }
         };
@@ -51,7 +51,7 @@ impl Filter {
             _ => {
                 return Err(told(
                     "InvalidFilterOption",
-                    format!("The filter {key} has no such option."),
+                    format!("The filter {key} does not support the specified option."),
                 ));
             }
         };
@@ -74,7 +74,9 @@ impl Target<'_> {
         let (path, is_recursive): (String, _) =
             (self.input.required("Path")?, self.is_set("Recursive")?);
         if !path.starts_with('/') || path.contains("//") {
-            return Err(Error::validation("A Path begins with a slash, and has no empty levels."));
+            return Err(Error::validation(
+                "Path must start with a slash and must not have empty levels.",
+            ));
         }
         let option = is_recursive.then(|| "Recursive".to_owned());
         let filter = Filter { key: "Path".to_owned(), option, values: vec![path] };
@@ -116,10 +118,10 @@ impl Target<'_> {
         filters.extend(self.input.list::<Filter>("ParameterFilters")?);
         let limit = self.input.get("MaxResults")?.unwrap_or(most);
         if !(1..=most).contains(&limit) {
-            return Err(Error::validation(format!("MaxResults must be from 1 to {most}.")));
+            return Err(Error::validation(format!("MaxResults must be between 1 and {most}.")));
         } else if filters.iter().map(|it| 1 + it.values.len()).sum::<usize>() > MAX_FILTERS {
             return Err(Error::validation(format!(
-                "There may be at most {MAX_FILTERS} filters and values."
+                "A request can have at most {MAX_FILTERS} filters and filter values in total."
             )));
         }
         // A filter that is wrong is refused also where there is nothing to filter.

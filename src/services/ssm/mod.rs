@@ -30,7 +30,9 @@ pub const SERVICE: Service = Service {
     matches: |call| operation(call).is_some(),
     protocol: &Json::new(
         operation,
-        |name| Error::unknown_operation(format!("Turnpike has no operation {name} of SSM.")),
+        |name| {
+            Error::unknown_operation(format!("Turnpike does not support the SSM operation {name}."))
+        },
         |code| if code == "ConflictException" { "TooManyUpdates" } else { code },
     ),
     body: Expected::JSON,

@@ -45,7 +45,10 @@ impl Target<'_> {
 
     fn tagged(&self) -> Result<Stored<Parameter>, Error> {
         if self.input.required::<String>("ResourceType")? != "Parameter" {
-            return Err(told("InvalidResourceType", "The only ResourceType here is Parameter."));
+            return Err(told(
+                "InvalidResourceType",
+                "ResourceType must be Parameter. Turnpike does not support other types.",
+            ));
         }
         let name: String = self.input.required("ResourceId")?;
         self.find(&name)?

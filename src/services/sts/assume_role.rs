@@ -60,7 +60,8 @@ impl Target<'_> {
         session.source_identity = match (&caller.source_identity, given) {
             (Some(known), Some(given)) if known != given => {
                 return Err(Error::access_denied(
-                    "The source identity of a session can't be changed by the roles that it assumes.",
+                    "The source identity of a session cannot be changed when the session assumes \
+                     another role.",
                 ));
             }
             (Some(known), _) => Some(known.clone()),
@@ -74,7 +75,8 @@ impl Target<'_> {
         Err(told(
             400,
             "InvalidIdentityToken",
-            "Turnpike has no SAML providers. Use AssumeRole or AssumeRoleWithWebIdentity.",
+            "Turnpike does not support SAML providers. Use AssumeRole or \
+             AssumeRoleWithWebIdentity.",
         ))
     }
 }

@@ -16,7 +16,10 @@ const PROVIDER: &str = "sts.amazonaws.com";
 /// Has AWS verify a token, if the settings allow it.
 pub(super) async fn verify(control: &Control, token: &str) -> Result<Verified, Error> {
     let Some(trusted) = &control.settings.aws_callers else {
-        return Err(invalid("This node takes no callers from AWS: see --aws-caller-account."));
+        return Err(invalid(
+            "This node does not accept AWS identities. To accept them, start it with \
+             --aws-caller-account.",
+        ));
     };
     let proof =
         CallerProof::parse(token, control.clock.seconds()).map_err(|unfit| match unfit {
@@ -27,12 +30,15 @@ pub(super) async fn verify(control: &Control, token: &str) -> Result<Verified, E
     let AwsCaller { account, arn, user_id } = found.map_err(|unproved| match unproved {
         Unproved::Elsewhere(_) | Unproved::Refused(_) => invalid(unproved.to_string()),
         Unproved::Unavailable(why) => {
-            tracing::warn!(why, "AWS's STS could not be asked who a caller is");
+            tracing::warn!(why, "failed to verify a caller's identity with AWS STS");
             unreachable()
         }
     })?;
     if !trusted.accounts.contains(&account) {
-        return Err(invalid(format!("This node takes no callers of the account {account}.")));
+        return Err(invalid(format!(
+            "This node does not accept identities from the AWS account {account}. See \
+             --aws-caller-account."
+        )));
     }
     // Only now, so that strangers cost the cluster nothing.
     control.catalog.fresh().await?;

@@ -23,14 +23,16 @@ pub(super) async fn verify(control: &Control, text: &str) -> Result<Verified, Er
     let token = Unverified::parse(text)
         .map_err(|_| invalid("The ID Token provided is not a valid JWT."))?;
     if !ALGORITHMS.contains(&token.algorithm()) || token.brings_keys() {
-        return Err(invalid("The token has an unsupported algorithm, or names keys of its own."));
+        return Err(invalid(
+            "The token uses an unsupported algorithm, or its header supplies its own keys.",
+        ));
     }
     let issuer = token.text("iss").unwrap_or_default();
     provider(control, issuer)?;
-    let key = token.key_id().ok_or_else(|| invalid("The token names no key."))?;
+    let key = token.key_id().ok_or_else(|| invalid("The token's header has no key ID (kid)."))?;
     let keys = control.issuers.keys(issuer, true, key).await.map_err(|_| unreachable())?;
     if !keys.is_some_and(|keys| keys.verifies(&token)) {
-        return Err(invalid("The token is not signed with a key of its provider."));
+        return Err(invalid("The token is not signed with any of its provider's keys."));
     }
     let now = control.clock.seconds();
     if token.expires() <= now {
@@ -65,7 +67,8 @@ fn identity(
     let audience = provider.client_ids.iter().find(|id| audiences.contains(&id.as_str()));
     let audience = audience.ok_or_else(|| invalid("Incorrect token audience"))?;
     let subject = token.text("sub").filter(|text| (1..=MAX_SUBJECT).contains(&text.len()));
-    let subject = subject.ok_or_else(|| invalid("The claim sub is missing, or too long."))?;
+    let subject =
+        subject.ok_or_else(|| invalid("The token's 'sub' claim is missing or too long."))?;
     let mut claims = Vec::new();
     for (key, claim) in [("oaud", "aud"), ("amr", "amr"), ("email", "email")] {
         claims.extend(texts(token.claims().get(claim)).map(|text| (key, text.to_owned())));
@@ -92,7 +95,7 @@ fn parameters(token: &Unverified<'_>) -> Result<Vec<(String, String)>, Error> {
     let mut all = Vec::new();
     for (number, (key, value)) in (1..).zip(tags) {
         let [value] = texts(Some(value)).collect::<Vec<_>>()[..] else {
-            return Err(invalid("A session tag in the token must have one text as its value."));
+            return Err(invalid("A session tag in the token must have exactly one string value."));
         };
         all.push((format!("Tags.{number}.Key"), key.to_owned()));
         all.push((format!("Tags.{number}.Value"), value.to_owned()));

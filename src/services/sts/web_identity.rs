@@ -22,7 +22,7 @@ pub(super) async fn assume_role(
     circumstances: &Circumstances<'_>,
 ) -> Output {
     if form.get("ProviderId").is_some() {
-        return Err(invalid("OAuth 2.0 access tokens are not supported: leave out ProviderId."));
+        return Err(invalid("OAuth 2.0 access tokens are not supported. Remove ProviderId."));
     }
     // SDKs send a token's file as it is, with the end of its line.
     let token = form.text("WebIdentityToken").trim();

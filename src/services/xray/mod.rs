@@ -84,7 +84,7 @@ impl<'a> Target<'a> {
         if matches!(operation, "CreateSamplingRule" | "TagResource") {
             for tag in body.objects("Tags")? {
                 added_tags.insert(
-                    tag.required("Key", "A tag needs a key")?,
+                    tag.required("Key", "A tag must have a key")?,
                     tag.text("Value")?.unwrap_or_default(),
                 );
             }

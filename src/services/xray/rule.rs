@@ -18,7 +18,10 @@ pub(super) fn name(input: &Input, by_arn: &str, arns: &str) -> Result<String, Er
         _ => None,
     };
     name.filter(|name| (1..=MAX_NAME).contains(&name.len())).ok_or_else(|| {
-        Error::bad_request(format!("Specify a rule of this account by either its name of 1 to {MAX_NAME} characters or its ARN"))
+        Error::bad_request(format!(
+            "Specify either the name (1 to {MAX_NAME} characters) or the ARN of a rule in this \
+             account"
+        ))
     })
 }
 

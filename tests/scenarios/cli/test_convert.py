@@ -64,13 +64,15 @@ def test_there_and_back_with_the_features_of_rest(one: Node, backend: str) -> No
     for line in (
         "lost API: the CORS configuration",
         "lost GET /orders/{id}: the mapping remove:header.x-secret",
-        "lost GET /orders/{id}: the mappings of responses",
-        "changed $default: it becomes ANY /{proxy+}",
+        "lost GET /orders/{id}: the response parameter mappings",
+        "changed $default: the route becomes ANY /{proxy+}",
     ):
         assert line in findings
     check_everything(deploy_rest(one, rest))
     _, findings = convert(one, rest, "--dry-run")
-    assert "lost POST /orders: request validation" in findings and "type MOCK" in findings
+    assert (
+        "lost POST /orders: request validation" in findings and "the MOCK integration" in findings
+    )
     http, findings = convert(one, rest, "--rest-features", "--name", "again")
     assert "lost stage live" in findings and "POST /orders" not in findings
     made = client.get_api(ApiId=http)
@@ -136,7 +138,7 @@ def test_no_route_comes_out_open(
     client = one.client("apigatewayv2")
     before = client.get_apis(MaxResults="500")["Items"]
     for made, findings in (convert(one, source, status=1), convert(one, source, "--dry-run")):
-        assert made is None and f"locked GET /a: it loses the {lost}" in findings
+        assert made is None and f"locked GET /a: the route loses the {lost}" in findings
     assert client.get_apis(MaxResults="500")["Items"] == before
     made, _ = convert(one, source, "--lock-routes")
     assert client.get_stages(ApiId=made)["Items"] == []
@@ -149,5 +151,5 @@ def test_no_method_comes_out_open(one: Node, backend: str) -> None:
     assert done.returncode == 1 and "--lock-routes" in done.stderr
     assert done.stdout.splitlines()[1].startswith("locked   ANY /admin/{proxy+}")
     made, findings = convert(one, source, "--lock-routes")
-    assert "lost POST /items: the payload format 2.0" in findings
+    assert "lost POST /items: payload format 2.0" in findings
     assert fetch(deploy_rest(one, made) + "/admin/a").status == 403

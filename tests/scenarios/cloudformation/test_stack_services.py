@@ -314,7 +314,7 @@ REFUSED = [
     ("one", resource("S3::Bucket"), "AWS_ENDPOINT_URL_S3"),
     ("one", resource("ECR::Repository"), "AWS_ENDPOINT_URL_CLOUDCONTROL"),
     ("node", resource("Nothing::Thing"), r"Unrecognized resource types: \[AWS::Nothing::Thing\]$"),
-    ("node", resource("Lambda::LayerVersion"), "its own Lambda"),
+    ("node", resource("Lambda::LayerVersion"), "built-in Lambda"),
     ("node", function(Layers=["a"]), "does not support Layers"),
     ("node", function(Runtime="java21"), "ZipFile can only be used"),
     ("node", resource("S3::Bucket", AccessControl="PublicRead"), "other than Private"),

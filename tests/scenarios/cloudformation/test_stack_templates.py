@@ -12,7 +12,7 @@ from stacks import Stack, client_of, ref, stored, upload
 LANGUAGE = (pathlib.Path(__file__).parents[2] / "stacks" / "language.yaml").read_text()
 HANDLE = "Type: AWS::CloudFormation::WaitConditionHandle"
 ONE = f"Resources: {{A: {{{HANDLE}}}}}\n"
-TOO_LARGE = "too large once its aliases, loops and functions are written out"
+TOO_LARGE = "too large after its aliases, loops and functions are expanded"
 
 
 def output(value: str) -> str:
@@ -61,7 +61,7 @@ REFUSED = {
     "Encountered unsupported function: Fn::Reff": output("!Reff A"),
     "No export named nothing found.": output("!ImportValue nothing"),
     "Unable to fetch parameters [none]": api("Name: '{{resolve:ssm:none}}'"),
-    "Turnpike has ssm and ssm-secure": api("Name: '{{resolve:secretsmanager:s}}'"),
+    "Turnpike supports only ssm and ssm-secure": api("Name: '{{resolve:secretsmanager:s}}'"),
     "No transform named Mine found.": ONE + "Transform: Mine",
     "Parameters: [P] must have values": parameter("Type: String"),
     "Parameter 'P' must be a number.": parameter("Type: Number, Default: x"),
@@ -77,7 +77,7 @@ REFUSED = {
         {"Resources": {f"R{number}": {} for number in range(501)}}
     ),
     "the template is nested deeper than 100 levels": "a: " + "[" * 120 + "]" * 120,
-    "functions and conditions are nested deeper": (
+    "functions and conditions are nested more than": (
         ONE + "Conditions:\n" + "".join(f"  C{n}: !Condition C{n + 1}\n" for n in range(500))
     ),
 }

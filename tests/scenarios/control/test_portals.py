@@ -29,13 +29,13 @@ def test_bad_portals_are_refused(client: BaseClient, product: dict) -> None:
     arn, before = client.get_portal_product(**product)["PortalProductArn"], client.list_portals()
     domain = {"CertificateArn": "no certificate", "DomainName": "docs.example.com"}
     for members, expected in [
-        ({"Authorization": {}}, "400 Exactly one of cognitoConfig and none"),
+        ({"Authorization": {}}, "400 Exactly one of 'cognitoConfig' and 'none'"),
         ({"Authorization": {"CognitoConfig": {}}}, "400 AppClientId must be specified"),
         ({"EndpointConfiguration": {"AcmManaged": domain}}, "400 Invalid certificateArn"),
         ({"PortalContent": {"DisplayName": "ab"}}, "must have 3 to 255 characters"),
         ({"PortalContent": {"DisplayName": "abc"}}, "400 Theme must be specified"),
         ({"IncludedPortalProductArns": [arn + "x"]}, "400 Invalid ARN"),
-        ({"IncludedPortalProductArns": [arn, arn]}, "is named twice"),
+        ({"IncludedPortalProductArns": [arn, arn]}, "is specified more than once"),
     ]:
         assert expected in refusal(client, "CreatePortal", **PORTAL | members), members
     assert client.list_portals()["Items"] == before["Items"]

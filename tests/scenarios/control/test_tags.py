@@ -115,7 +115,7 @@ def test_tags_are_refused_in_awss_words(call, tagged):
             tag(arn, {"aws:a": "1"}),
             "BadRequestException",
             400,
-            "Invalid tag 'aws:a': keys that begin with aws: are reserved",
+            "Invalid tag 'aws:a': keys that start with aws: are reserved",
         ),
         (tag(arn, {"k" * 129: ""}), "BadRequestException", 400, None),
         (tag(arn, {"k": "v" * 257}), "BadRequestException", 400, None),

@@ -61,7 +61,10 @@ REFUSALS = {
         ({"CorsConfiguration": {"AllowMethods": ["FETCH"]}}, "400 Invalid allowMethods"),
         ({"CorsConfiguration": {"AllowHeaders": ["a\r\nb"]}}, "400 Invalid allowHeaders"),
         ({"CorsConfiguration": {"MaxAge": 86401}}, "400 MaxAge"),
-        ({"ApiKeySelectionExpression": "$context.authorizer.usageIdentifierKey"}, "has api-keys"),
+        (
+            {"ApiKeySelectionExpression": "$context.authorizer.usageIdentifierKey"},
+            "includes api-keys",
+        ),
     ],
     "CreateRoute": [
         ({"RouteKey": "GET /a/{x}"}, "409 Route with key GET /a/{x} already exists"),
@@ -75,7 +78,7 @@ REFUSALS = {
         ({"RouteKey": "GET /a{b}"}, "invalid characters"),
         ({"RouteKey": "ANY /$default"}, "is reserved"),
         ({"RouteKey": "GET /b", "ApiKeyRequired": True}, "rest-features has api-keys"),
-        ({"RouteKey": "GET /b", "RequestModels": {"$default": "M"}}, "has validation"),
+        ({"RouteKey": "GET /b", "RequestModels": {"$default": "M"}}, "includes validation"),
         ({"RouteKey": "GET /b", "AuthorizationScopes": ["a"]}, "only valid for the JWT"),
         ({"RouteKey": "GET /b", "AuthorizationType": "JWT"}, "400 Unable to update route"),
         (SCOPED, "400 Invalid Authorizer identifier"),
@@ -306,7 +309,9 @@ def test_a_domain_name_is_shared_with_rest_apis_alone(
     chat = client.create_api(Name="chat", ProtocolType="WEBSOCKET", RouteSelectionExpression="a")[
         "ApiId"
     ]
-    assert "but not both" in refusal(client, "CreateApiMapping", **name, ApiId=chat, Stage="live")
+    assert "cannot share a domain name" in refusal(
+        client, "CreateApiMapping", **name, ApiId=chat, Stage="live"
+    )
     rest, _ = build(one.client(), backend)
     one.client().create_deployment(restApiId=rest, stageName="live")
     client.create_api_mapping(**name, ApiId=rest, Stage="live")

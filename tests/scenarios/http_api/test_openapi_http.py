@@ -145,17 +145,17 @@ def test_a_problem_changes_nothing(client: BaseClient) -> None:
     jwt = authorizer(type="jwt", identitySource="$request.header.a", jwtConfiguration=broken)
     for body, message in [
         ("{", "Invalid OpenAPI input"),
-        ('{"swagger": "2.0", "paths": {}}', "imported from OpenAPI 3.0"),
+        ('{"swagger": "2.0", "paths": {}}', "require OpenAPI 3.0"),
         (document({"/{a}": {"get": {}}, "/{b}": {"get": {}}}), "already exists"),
-        (document({"/a": {"get": {}}, "/a/": {"get": {}}}), "is there twice"),
+        (document({"/a": {"get": {}}, "/a/": {"get": {}}}), "is defined more than once"),
         (document({f"/{n}": {"get": {}} for n in range(301)}), "at most 300 routes"),
         (get({}, {X + "cors": {"allowOrigins": ["*"], "allowCredentials": True}}), "credentials"),
-        (get({}, {X + "importexport-version": "2.0"}), "1.0 is wanted"),
-        (get({X + "integration": {"$ref": "#/none"}}), "nothing is at the reference"),
-        (get({X + "integration": 5}), "an object is wanted"),
+        (get({}, {X + "importexport-version": "2.0"}), "expected 1.0"),
+        (get({X + "integration": {"$ref": "#/none"}}), "the target of the reference"),
+        (get({X + "integration": 5}), "expected an object"),
         (get(forward(requestParameters={"append:header.via": "a"})), "restricted"),
         (get(forward(connectionType="VPC_LINK", connectionId="none")), "Invalid VpcLink"),
-        (get(secured), "no security scheme 's'"),
+        (get(secured), "scheme 's' is not defined"),
         (get({"security": {"s": []}}, schemes(s=iam)), "a list of objects"),
         (get({"security": [{"s": []}, {"t": []}]}, schemes(s=iam, t=iam)), "only one security"),
         (get(secured, schemes(s=authorizer(type="token"))), "Unable to create Authorizer 's'"),
@@ -170,10 +170,10 @@ def test_a_problem_changes_nothing(client: BaseClient) -> None:
 
 def test_what_only_rest_apis_have_is_named(client: BaseClient) -> None:
     for body, message in [
-        (get(forward(type="http")), "names templates"),
+        (get(forward(type="http")), "not include templates"),
         (get(forward(cacheKeyParameters=[])), "cacheKeyParameters"),
         (get(forward(requestParameters={"integration.request.header.a": "'b'"})), "header.a"),
-        (get({"security": [{"s": []}]}, schemes(s=KEY_SCHEME)), "names api-keys"),
+        (get({"security": [{"s": []}]}, schemes(s=KEY_SCHEME)), "not include api-keys"),
         (get({}, schemes(s=authorizer(type="token"))), "Unable to create Authorizer"),
         (get({}, {X + "policy": {}}), "policy"),
     ]:

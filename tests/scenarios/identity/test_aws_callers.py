@@ -118,10 +118,10 @@ def test_what_proves_nothing(aws: Node, node: Node) -> None:
 
 def test_only_accounts_in_the_settings_count(aws: Node, one: Node, tmp_path: os.PathLike) -> None:
     url = presigned(aws.admin)
-    off = "This node takes no callers from AWS: see --aws-caller-account."
+    off = "This node does not accept AWS identities. To accept them, start it with --aws-caller-account."
     refused(lambda: assume(one, url), *INVALID, off)
     with nodes(tmp_path, 1, lambda _: asking(aws.admin, "444455556666")) as (other,):
-        message = f"This node takes no callers of the account {AT_AWS}."
+        message = f"This node does not accept identities from the AWS account {AT_AWS}. See --aws-caller-account."
         refused(lambda: assume(other, url), *INVALID, message)
 
 

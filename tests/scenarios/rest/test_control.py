@@ -515,7 +515,7 @@ def test_a_body_that_is_too_large_is_refused_with_its_size(one):
             lambda: call(**words, **{member: b"x" * (8 * mebibyte)}),
             code,
             413,
-            f"The request's body of {8 * mebibyte} bytes is too large: the limit is {limit * mebibyte} bytes.",
+            f"The request body of {8 * mebibyte} bytes is too large: the limit is {limit * mebibyte} bytes.",
         )
 
 

@@ -289,7 +289,7 @@ def test_a_stage_that_deploys_itself_serves_every_change(client, api):
     # What changes nothing deploys nothing.
     client.update_integration(**api, IntegrationId=integration, TimeoutInMillis=100)
     assert client.get_stage(**stage)["DeploymentId"] in seen
-    words = "Stage auto deploys by itself: its deployment can't be chosen while autoDeploy is true."
+    words = "Cannot set the deployment of stage auto while autoDeploy is true. Disable autoDeploy first."
     refused(lambda: client.create_deployment(**api, StageName="auto"), *BAD, words)
     refused(lambda: client.update_stage(**stage, DeploymentId=min(seen)), *BAD, words)
     # From then on it is as others are.
@@ -515,7 +515,7 @@ def test_refusals_have_words(client, api):
             "create_route",
             {**api, "RouteKey": "$other"},
             BAD,
-            "The provided route key is not formatted properly for WEBSOCKET protocol. Keys that begin with $ are reserved: "
+            "The provided route key is not formatted properly for WEBSOCKET protocol. Keys that start with $ are reserved: "
             "$connect, $disconnect, $default",
         ),
         (
@@ -640,7 +640,7 @@ def test_refusals_have_words(client, api):
             "update_integration",
             {**integration, "RequestTemplates": {"a": "x" * (300 * 1024 + 1)}},
             BAD,
-            "Invalid template specified for a: a template may have at most 307200 bytes.",
+            "Invalid template specified for a: a template must not exceed 307200 bytes.",
         ),
         (
             "get_integration",

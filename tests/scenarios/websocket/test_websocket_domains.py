@@ -158,7 +158,7 @@ def test_a_domain_name_serves_websocket_apis_or_others(turns, second, name, chat
     mapping = second.create_api_mapping(
         DomainName=name, ApiId=pets, Stage="prod", ApiMappingKey="pets/v1"
     )
-    words = "A domain name can serve WebSocket APIs, or REST and HTTP APIs, but not both: it serves the others already."
+    words = "WebSocket APIs cannot share a domain name with REST or HTTP APIs. Use a separate domain name."
     refused(
         lambda: second.create_api_mapping(DomainName=name, ApiId=chat, Stage="prod"), *BAD, words
     )
@@ -190,7 +190,7 @@ def test_refusals_of_mappings_have_words(second, name, chat):
         (
             {"ApiMappingKey": "a/b"},
             BAD,
-            "API mappings of WEBSOCKET protocol Apis have one level: no '/' is allowed.",
+            "The API mapping key of a WEBSOCKET protocol Api must not contain '/'.",
         ),
         (
             {"ApiMappingKey": "taken"},

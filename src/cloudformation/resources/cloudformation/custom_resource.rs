@@ -102,9 +102,9 @@ async fn invoke(step: &Step<'_>, mailbox: &Mailbox<'_>, mut event: Value) -> Res
         .until(|| match response()? {
             None if has_crashed => {
                 let error: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
-                missing(&format!("Its function has failed: {}", text(&error["errorMessage"])))
+                missing(&format!("The function failed: {}", text(&error["errorMessage"])))
             }
-            None if step.has_waited(timeout)? => missing("Please check its logs."),
+            None if step.has_waited(timeout)? => missing("Check the function's logs."),
             response => Ok(response),
         })
         .await

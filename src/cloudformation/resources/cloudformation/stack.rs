@@ -29,7 +29,7 @@ impl Handler for NestedStack {
             (step.context, step.generated_name(MAX_NAME));
         if parent.parents.len() >= MAX_NESTING {
             return Err(Error::validation(format!(
-                "Stacks may be nested at most {MAX_NESTING} deep."
+                "Stacks may be nested at most {MAX_NESTING} levels deep."
             )));
         }
         if stacks.store.find(&name)?.is_none() {

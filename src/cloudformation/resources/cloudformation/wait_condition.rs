@@ -32,7 +32,7 @@ impl Handler for WaitCondition {
             scalar(&settings["Timeout"]).map_or(Some(DEFAULT_TIMEOUT), |timeout| seconds(&timeout));
         let (Some(count), Some(timeout @ 0..=MAX_TIMEOUT)) = (count, timeout) else {
             return Err(Error::validation(format!(
-                "Count must be a number, and Timeout at most {MAX_TIMEOUT} seconds."
+                "Count must be a number, and Timeout must not exceed {MAX_TIMEOUT} seconds."
             )));
         };
         let waiting = stacks.store.until(|| {

@@ -27,7 +27,7 @@ impl Handler for Certificate {
         if !stacks.control.settings.has_authority {
             return Err(refusal(
                 declared,
-                "the cluster has no certificate authority. Set TURNPIKE_ACME_DIRECTORY",
+                "no certificate authority is configured. Set TURNPIKE_ACME_DIRECTORY",
             ));
         }
         let unsupported = "CertificateAuthorityArn CertificateExport=DISABLED \

@@ -67,8 +67,8 @@ impl Handler for Any {
         let (kind, service) = (declared.kind, namespace(declared.kind));
         if OWN.split_whitespace().any(|own| own == service) {
             return Err(format_error(format!(
-                "Unrecognized resource types: [{kind}]. Turnpike has its own {service}, which does \
-                 not support the type of {}.",
+                "Unrecognized resource types: [{kind}]. Turnpike's built-in {service} does not \
+                 support the type of resource {}.",
                 declared.name
             )));
         }
@@ -201,8 +201,9 @@ fn reference<'a>(step: &Step<'_>, identifier: &'a str) -> &'a str {
 async fn describe(step: &Step<'_>) -> Result<Value, Error> {
     let input = json!({"TypeName": step.kind, "Identifier": step.attribute(IDENTIFIER)});
     let found = call("GetResource", input).read(step).await?;
-    serde_json::from_str(text(&found["ResourceDescription"]["Properties"]))
-        .map_err(|_| Error::conflict("Cloud Control's description of the resource can't be read."))
+    serde_json::from_str(text(&found["ResourceDescription"]["Properties"])).map_err(|_| {
+        Error::conflict("Unable to parse the resource description that Cloud Control returned.")
+    })
 }
 
 async fn take_attributes(step: &Step<'_>) -> Result<(), Error> {

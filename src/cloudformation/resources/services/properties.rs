@@ -102,7 +102,7 @@ fn is_off(value: &Value) -> bool {
 /// The error for a resource that this cluster can't make.
 pub(super) fn refusal(declared: &Declared<'_>, why: &str) -> Error {
     Error::validation(format!(
-        "Resource {} of type {} can't be made: {why}.",
+        "Resource {} of type {} cannot be created: {why}.",
         declared.name, declared.kind
     ))
 }

@@ -122,7 +122,7 @@ async fn find(
             return Ok(found.cloned());
         }
     }
-    Err(Error::limit_exceeded(format!("{action} has more than {MAX_PAGES} pages.")))
+    Err(Error::limit_exceeded(format!("{action} returned more than {MAX_PAGES} pages.")))
 }
 
 async fn subscribe(step: &Step<'_>, old: &Value) -> Result<(), Error> {

@@ -22,7 +22,7 @@ impl Handler for Parameter {
     fn check(_: &Stacks, declared: &Declared<'_>) -> Result<(), Error> {
         match text(&declared.properties["Type"]) {
             "String" | "StringList" | UNKNOWN => refuse(declared, "DataType=text Policies=[]"),
-            _ => Err(refusal(declared, "its Type must be String or StringList")),
+            _ => Err(refusal(declared, "Type must be String or StringList")),
         }
     }
 

@@ -31,7 +31,7 @@ impl Protocol {
             Error::Overtaken => (
                 409,
                 "ConcurrentModification",
-                "Another request has changed this at the same time. Try again.",
+                "The resource was modified by a concurrent request. Try again.",
             ),
         };
         let error = ServiceError::new(status, code, message);

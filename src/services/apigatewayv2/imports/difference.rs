@@ -114,5 +114,5 @@ fn name_of(api: &Snapshot, integration: &Integration) -> String {
     let routes = api.routes.iter().map(|found| &found.route);
     let routes = routes.filter(|route| route.target.as_ref() == Some(&integration.id));
     let keys: Vec<_> = routes.map(|route| route.key.as_str()).collect();
-    if keys.is_empty() { "of no route".to_owned() } else { format!("of {}", keys.join(", ")) }
+    if keys.is_empty() { "without a route".to_owned() } else { format!("of {}", keys.join(", ")) }
 }

@@ -132,10 +132,12 @@ fn check_numbers(described: &HttpDescription) -> Result<(), String> {
         ("integrations", described.integrations.len(), integrations::MAX_INTEGRATIONS),
         ("authorizers", described.authorizers.len(), authorizers::MAX_AUTHORIZERS),
         ("models", described.models.len(), models::MAX_MODELS),
-        ("responses of an integration", responses.unwrap_or(0), MAX_RESPONSES),
+        ("responses per integration", responses.unwrap_or(0), MAX_RESPONSES),
     ] {
         if count > most {
-            return Err(format!("An API may have at most {most} {what}, not {count}"));
+            return Err(format!(
+                "An API may have at most {most} {what}, but the document has {count}"
+            ));
         }
     }
     Ok(())

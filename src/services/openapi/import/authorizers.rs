@@ -42,8 +42,10 @@ impl<'a> Reader<'a> {
             let Some(scheme) = self.resolve(scheme) else { continue };
             let Some(extension) = scheme.get(AUTHORIZER) else { continue };
             if self.description.authorizers.len() >= MAX_AUTHORIZERS {
-                self.report
-                    .refuse(&scheme, format!("an API has at most {MAX_AUTHORIZERS} authorizers"));
+                self.report.refuse(
+                    &scheme,
+                    format!("an API can have at most {MAX_AUTHORIZERS} authorizers"),
+                );
                 return;
             }
             match authorizer(name, &scheme, &extension) {
@@ -74,7 +76,7 @@ impl<'a> Reader<'a> {
         match kind.text().map(str::to_ascii_uppercase).as_deref() {
             Some("NONE") => unauthorized(method, AuthorizationType::None),
             Some("AWS_IAM") => unauthorized(method, AuthorizationType::AwsIam),
-            _ => self.report.refuse(kind, "NONE or AWS_IAM is wanted"),
+            _ => self.report.refuse(kind, "expected NONE or AWS_IAM"),
         }
     }
 
@@ -83,7 +85,7 @@ impl<'a> Reader<'a> {
             if name != NONE {
                 self.report.warn(
                     scopes,
-                    format!("there is no security scheme '{name}': callers are not asked for it"),
+                    format!("the security scheme '{name}' is not defined, so it is not enforced"),
                 );
             }
             return;
@@ -97,14 +99,18 @@ impl<'a> Reader<'a> {
             Scheme::Nothing => {
                 return self.report.warn(
                     scopes,
-                    format!("the security scheme '{name}' has no {AUTHORIZER}: callers are not asked for it"),
+                    format!(
+                        "the security scheme '{name}' has no {AUTHORIZER}, so it is not enforced"
+                    ),
                 );
             }
             Scheme::Iam => (AuthorizationType::AwsIam, None),
             Scheme::Authorizer(kind) => (kind, Some(name.to_owned())),
         };
         if method.authorization_type != AuthorizationType::None {
-            return self.report.warn(scopes, "a method has one authorizer: this one is ignored");
+            return self
+                .report
+                .warn(scopes, "ignored, because a method can have only one authorizer");
         }
         method.authorization_type = kind;
         method.authorizer_id = id;
@@ -183,7 +189,7 @@ fn authorizer(name: &str, scheme: &Node<'_>, extension: &Node<'_>) -> Result<Aut
         }
         // Without a cache nothing has to tell callers apart.
         AuthorizerType::Request if identity_source.is_none() && ttl != Some(0) => {
-            return Err("Identity source must be specified where results are cached".to_owned());
+            return Err("Identity source must be specified when caching is enabled".to_owned());
         }
         AuthorizerType::Jwt if jwt.is_none() => {
             return Err("A JWT configuration must be specified".to_owned());

@@ -22,7 +22,7 @@ impl<'a> Reader<'a> {
     ) {
         self.document_body(path, method.verb, parameter);
         let Some(schema) = parameter.get("schema") else {
-            return self.report.refuse(parameter, "a body has a schema");
+            return self.report.refuse(parameter, "a body parameter must have a schema");
         };
         if let Some(model) = self.request_model(method.verb, path, &schema) {
             let types = self.types(operation, "consumes");
@@ -79,7 +79,8 @@ impl<'a> Reader<'a> {
             Dialect::Swagger => {
                 let schema = response.get("schema")?;
                 if schema.text_of("type").as_deref() == Some("file") {
-                    self.report.warn(&schema, "there are no models of files: it is ignored");
+                    self.report
+                        .warn(&schema, "ignored, because models do not support the type 'file'");
                     return None;
                 }
                 let types = self.types(operation, "produces");
@@ -107,7 +108,7 @@ impl<'a> Reader<'a> {
         self.expect(
             &content,
             fine,
-            &format!("an object of at most {MAX_TYPES} content types is wanted"),
+            &format!("expected an object with at most {MAX_TYPES} content types"),
         );
         let types = content.members().into_iter().take(MAX_TYPES);
         types

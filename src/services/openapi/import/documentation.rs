@@ -69,9 +69,10 @@ impl<'a> Reader<'a> {
         let kind = place.as_ref().and_then(|place| place.text_of("type"));
         let Some((place, kind)) = place.zip(kind.and_then(|kind| LocationType::parse(&kind)))
         else {
-            return self
-                .report
-                .refuse(part.place("location"), "a location has a type that AWS knows");
+            return self.report.refuse(
+                part.place("location"),
+                "expected a location with a valid type, such as API, RESOURCE or METHOD",
+            );
         };
         use LocationType as Kind;
         let has_path = !matches!(kind, Kind::Api | Kind::Authorizer | Kind::Model);
@@ -87,11 +88,12 @@ impl<'a> Reader<'a> {
                 | Kind::ResponseHeader
         );
         let name = place.text_of("name");
-        self.expect(
-            &place,
-            name.is_some() == needs_name,
-            "name is wanted for named things, and for no other",
-        );
+        let rule = if needs_name {
+            "this location type requires a name"
+        } else {
+            "this location type does not allow a name"
+        };
+        self.expect(&place, name.is_some() == needs_name, rule);
         let or_all = |has: bool, name: &str, all: &str| {
             has.then(|| place.text_of(name).unwrap_or(all.to_owned()))
         };
@@ -110,7 +112,7 @@ impl<'a> Reader<'a> {
                 let parsed = properties.text().and_then(|text| serde_json::from_str(text).ok());
                 match parsed.filter(Value::is_object) {
                     Some(parsed) => self.add_part(location, parsed),
-                    None => self.report.refuse(&properties, "properties are an object"),
+                    None => self.report.refuse(&properties, "expected an object"),
                 }
             }
             None => self.report.refuse(part, "Documentation part properties must be non-empty"),
@@ -192,7 +194,7 @@ impl<'a> Reader<'a> {
         if self.description.documentation.len() >= MAX_PARTS {
             return self.report.refuse(
                 "documentation",
-                format!("an API has at most {MAX_PARTS} documentation parts"),
+                format!("an API can have at most {MAX_PARTS} documentation parts"),
             );
         }
         self.description.documentation.insert(place, properties.to_string());

@@ -32,7 +32,7 @@ impl<'a> Reader<'a> {
     ) -> Option<Integration> {
         let place = Place { verb: method.verb, path };
         if extension.object().is_none() {
-            self.report.refuse(place.unable("integration"), "the integration is no object");
+            self.report.refuse(place.unable("integration"), "the integration must be an object");
             return None;
         }
         let input = self.input(place, extension);
@@ -50,7 +50,8 @@ impl<'a> Reader<'a> {
                 Ok((status, response)) => {
                     if integration.responses.insert(status.clone(), response).is_some() {
                         let told = format!(
-                            "status code {status} has another response already: it is replaced"
+                            "this response replaces an earlier one with the same status code \
+                             {status}"
                         );
                         self.report.warn(&node, told);
                     }
@@ -74,9 +75,9 @@ impl<'a> Reader<'a> {
                     (self.mappings(place, name, &node), "an object")
                 }
                 "requestTemplates" | "responseTemplates" => (self.templates(&node), "an object"),
-                "timeoutInMillis" => (node.whole().map(Value::from), "a whole number"),
+                "timeoutInMillis" => (node.whole().map(Value::from), "an integer"),
                 "cacheKeyParameters" => {
-                    (node.value.is_array().then(|| node.texts().into()), "a list of texts")
+                    (node.value.is_array().then(|| node.texts().into()), "a list of strings")
                 }
                 "tlsConfig" => {
                     let skip = node.get("insecureSkipVerification").and_then(|skip| skip.flag());
@@ -89,10 +90,10 @@ impl<'a> Reader<'a> {
                 | "contentHandling"
                 | "responseTransferMode"
                 | "httpMethod" => {
-                    (node.spelled().map(|text| text.to_ascii_uppercase().into()), "a text")
+                    (node.spelled().map(|text| text.to_ascii_uppercase().into()), "a string")
                 }
                 "uri" | "credentials" | "connectionId" | "cacheNamespace" | "integrationTarget" => {
-                    (node.spelled().map(Value::from), "a text")
+                    (node.spelled().map(Value::from), "a string")
                 }
                 _ => continue,
             };
@@ -100,7 +101,7 @@ impl<'a> Reader<'a> {
                 Some(value) => {
                     members.insert(name.to_owned(), value);
                 }
-                None => self.report.refuse(&node, format!("{wanted} is wanted")),
+                None => self.report.refuse(&node, format!("expected {wanted}")),
             }
         }
         Input::from(members)
@@ -134,7 +135,7 @@ impl<'a> Reader<'a> {
                 None if template.value.is_null() => {
                     templates.insert(content_type.to_owned(), Value::Null);
                 }
-                None => self.report.refuse(&template, "a template is a text"),
+                None => self.report.refuse(&template, "a template must be a string"),
             }
         }
         Some(templates.into())

@@ -42,7 +42,7 @@ impl<'a> Reader<'a> {
         if responses.object().is_none_or(|all| all.len() > MAX_RESPONSES) {
             return self.report.refuse(
                 &responses,
-                format!("an object of at most {MAX_RESPONSES} responses is wanted"),
+                format!("expected an object with at most {MAX_RESPONSES} responses"),
             );
         }
         for (status, node) in responses.members() {
@@ -52,7 +52,7 @@ impl<'a> Reader<'a> {
             if !is_status(status) {
                 self.report.warn(
                     &node,
-                    "a method's response has a status code of three digits: it is ignored",
+                    "ignored, because a method response must have a three-digit status code",
                 );
                 continue;
             }

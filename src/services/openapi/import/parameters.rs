@@ -21,7 +21,7 @@ impl<'a> Reader<'a> {
             self.expect(
                 &list,
                 fine,
-                &format!("a list of at most {MAX_PARAMETERS} parameters is wanted"),
+                &format!("expected a list of at most {MAX_PARAMETERS} parameters"),
             );
             for parameter in list.items().into_iter().take(MAX_PARAMETERS) {
                 let Some(parameter) = self.resolve(parameter) else { continue };
@@ -31,7 +31,7 @@ impl<'a> Reader<'a> {
                     }
                     _ => self
                         .report
-                        .refuse(&parameter, "a parameter has a name and says where it is (in)"),
+                        .refuse(&parameter, "a parameter must have the fields 'name' and 'in'"),
                 }
             }
         }
@@ -58,7 +58,7 @@ impl<'a> Reader<'a> {
                 other => {
                     self.report.warn(
                         &parameter,
-                        format!("parameters in '{other}' are not supported: it is ignored"),
+                        format!("ignored, because parameters in '{other}' are not supported"),
                     );
                     continue;
                 }

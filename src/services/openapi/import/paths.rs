@@ -18,11 +18,12 @@ impl<'a> Reader<'a> {
     /// The paths as they are written, each with its item.
     pub(super) fn path_items(&mut self) -> Vec<(&'a str, Node<'a>)> {
         let Some(paths) = self.root.get("paths") else {
-            self.report.refuse("paths", "it is missing");
+            self.report.refuse("paths", "this required field is missing");
             return Vec::new();
         };
         if paths.object().is_none_or(|all| all.len() > MAX_PATHS) {
-            self.report.refuse(&paths, format!("an object of at most {MAX_PATHS} paths is wanted"));
+            self.report
+                .refuse(&paths, format!("expected an object with at most {MAX_PATHS} paths"));
             return Vec::new();
         }
         paths.members().into_iter().filter(|(path, _)| !path.starts_with("x-")).collect()
@@ -48,8 +49,10 @@ impl<'a> Reader<'a> {
             let known = self.description.paths.entry(full).or_default();
             for (verb, method) in methods {
                 if known.insert(verb, method).is_some() {
-                    self.report
-                        .refuse(&item, format!("the method {verb} of this path is there twice"));
+                    self.report.refuse(
+                        &item,
+                        format!("the method {verb} is defined more than once for this path"),
+                    );
                 }
             }
         }
@@ -58,7 +61,7 @@ impl<'a> Reader<'a> {
     fn read_path(&mut self, path: &str, item: &Node<'a>) -> BTreeMap<Verb, Method> {
         let mut methods = BTreeMap::new();
         if item.object().is_none() {
-            self.report.refuse(item, "an object is wanted");
+            self.report.refuse(item, "expected an object");
             return methods;
         }
         self.document_resource(path, item);
@@ -68,13 +71,17 @@ impl<'a> Reader<'a> {
                 Some(verb) if operation.object().is_some() => {
                     methods.insert(verb, self.read_method(path, verb, item, &operation));
                 }
-                Some(_) => self.report.refuse(&operation, "an operation is an object"),
+                Some(_) => self.report.refuse(&operation, "an operation must be an object"),
                 None if name.starts_with("x-") || BESIDE_VERBS.contains(&name) => {}
                 None if name == "trace" && self.dialect == Dialect::OpenApi => {
-                    self.report
-                        .warn(&operation, "REST APIs have no method for this verb: it is ignored");
+                    self.report.warn(
+                        &operation,
+                        "ignored, because REST APIs do not support this HTTP method",
+                    );
                 }
-                None => self.report.warn(&operation, "this means nothing in a path: it is ignored"),
+                None => self
+                    .report
+                    .warn(&operation, "ignored, because this is not a valid field of a path item"),
             }
         }
         methods

@@ -24,19 +24,25 @@ impl<'a> Reader<'a> {
             let Some(pointer) = pointer else {
                 self.report.refuse(
                     &current,
-                    format!("the reference {reference} leads out of the document"),
+                    format!(
+                        "the reference {reference} points outside the document; external \
+                         references are not supported"
+                    ),
                 );
                 return None;
             };
             let pointer = percent_decode_str(pointer).decode_utf8_lossy();
             let Some(value) = self.root.value.pointer(&pointer) else {
-                self.report.refuse(&current, format!("nothing is at the reference {reference}"));
+                self.report.refuse(
+                    &current,
+                    format!("the target of the reference {reference} does not exist"),
+                );
                 return None;
             };
             work::spend(weight(value)).ok()?;
             current = Node::at(value, place_of(&pointer));
         }
-        self.report.refuse(start, "the reference leads back to itself");
+        self.report.refuse(start, "the reference is circular");
         None
     }
 
@@ -59,8 +65,8 @@ impl<'a> Reader<'a> {
             self.report.refuse(
                 schema,
                 format!(
-                    "Model reference must be in canonical form: \"{reference}\" leads out of the \
-                     document, whose parts must be in one file"
+                    "Model reference must be in canonical form: \"{reference}\" points outside the \
+                     document; external references are not supported"
                 ),
             );
             return None;

@@ -53,7 +53,7 @@ impl<'a> Reader<'a> {
             let text = info.text_of(name)?;
             if text.chars().count() > MAX_TEXT {
                 self.report
-                    .refuse(info.place(name), format!("it can have at most {MAX_TEXT} characters"));
+                    .refuse(info.place(name), format!("must not exceed {MAX_TEXT} characters"));
             }
             Some(text)
         };
@@ -66,7 +66,7 @@ impl<'a> Reader<'a> {
             text.truncate(end);
             self.report.warn(
                 info.place("description"),
-                format!("the API's has the first {MAX_TEXT} characters alone"),
+                format!("the API's description is truncated to {MAX_TEXT} characters"),
             );
         }
         self.description.description = text;
@@ -77,7 +77,7 @@ impl<'a> Reader<'a> {
         if let Some(node) = root.get(API_KEY_SOURCE) {
             let parsed =
                 node.text().and_then(|text| ApiKeySource::parse(&text.to_ascii_uppercase()));
-            self.expect(&node, parsed.is_some(), "HEADER or AUTHORIZER is wanted");
+            self.expect(&node, parsed.is_some(), "expected HEADER or AUTHORIZER");
             self.description.api_key_source = parsed;
         }
         if let Some(node) = root.get(BINARY_MEDIA_TYPES) {
@@ -86,7 +86,7 @@ impl<'a> Reader<'a> {
                 .value
                 .as_array()
                 .is_some_and(|all| all.len() == types.len() && all.len() <= MAX_ENTRIES);
-            self.expect(&node, fine, "a list of texts is wanted");
+            self.expect(&node, fine, "expected a list of strings");
             self.description.binary_media_types = types;
         }
         if let Some(node) = root.get(MINIMUM_COMPRESSION_SIZE) {
@@ -102,7 +102,7 @@ impl<'a> Reader<'a> {
         }
         if let Some(node) = root.get(POLICY) {
             let policy = node.value.to_string();
-            self.expect(&node, node.object().is_some(), "a policy is an object");
+            self.expect(&node, node.object().is_some(), "a policy must be an object");
             self.expect(
                 &node,
                 policy.len() <= MAX_POLICY,
@@ -113,7 +113,7 @@ impl<'a> Reader<'a> {
         self.description.security_policy = root.text_of(SECURITY_POLICY);
         if let Some(node) = root.get(ENDPOINT_ACCESS_MODE) {
             let mode = node.text().and_then(EndpointAccessMode::parse);
-            self.expect(&node, mode.is_some(), "BASIC or STRICT is wanted");
+            self.expect(&node, mode.is_some(), "expected BASIC or STRICT");
             self.description.endpoint_access_mode = mode;
         }
     }
@@ -134,7 +134,7 @@ impl<'a> Reader<'a> {
         self.expect(
             &validators,
             validators.object().is_some_and(|all| all.len() <= MAX_ENTRIES),
-            "an object is wanted",
+            "expected an object",
         );
         for (name, node) in validators.members().into_iter().take(MAX_ENTRIES) {
             let flag = |name: &str| node.get(name).and_then(|flag| flag.flag()).unwrap_or_default();
@@ -147,7 +147,7 @@ impl<'a> Reader<'a> {
             self.expect(
                 &node,
                 node.object().is_some() && !name.is_empty(),
-                "an object with a name is wanted",
+                "a request validator must be an object with a non-empty name",
             );
             self.description.request_validators.insert(name.to_owned(), validator);
         }
@@ -159,7 +159,7 @@ impl<'a> Reader<'a> {
         for (name, node) in responses {
             // The example in SAM's repository has `DEFAULT_4xx`.
             let Some(kind) = GatewayResponseType::parse(&name.to_ascii_uppercase()) else {
-                self.report.refuse(&node, "there is no such gateway response");
+                self.report.refuse(&node, "unknown gateway response type");
                 continue;
             };
             let status = node.text_of("statusCode");
@@ -169,7 +169,7 @@ impl<'a> Reader<'a> {
             self.expect(
                 &node,
                 status.as_deref().is_none_or(is_status),
-                "the statusCode has three digits",
+                "statusCode must be between 100 and 599",
             );
             let parameters = self.strings(&node, "responseParameters").unwrap_or_default();
             for name in parameters.keys() {
@@ -194,7 +194,7 @@ impl<'a> Reader<'a> {
         self.expect(
             &map,
             map.object().is_some_and(|all| all.len() <= MAX_ENTRIES),
-            "an object of texts is wanted",
+            "expected an object with string values",
         );
         let mut strings = Strings::new();
         for (name, value) in map.members().into_iter().take(MAX_ENTRIES) {
@@ -202,7 +202,7 @@ impl<'a> Reader<'a> {
                 Some(text) => {
                     strings.insert(name.to_owned(), text);
                 }
-                None => self.report.refuse(&value, "a text is wanted"),
+                None => self.report.refuse(&value, "expected a string"),
             }
         }
         Some(strings)
@@ -221,7 +221,7 @@ impl<'a> Reader<'a> {
             if name.starts_with(PREFIX) && !known.contains(&name.as_str()) {
                 self.report.warn(
                     node.place(name),
-                    "there is no such extension of REST APIs: it is ignored",
+                    "ignored, because REST APIs do not support this extension here",
                 );
             }
         }

@@ -35,7 +35,7 @@ impl<'a> Reader<'a> {
     pub(super) fn read_models(&mut self) {
         let Some(schemas) = self.schemas() else { return };
         if schemas.object().is_none() {
-            return self.report.refuse(&schemas, "an object is wanted");
+            return self.report.refuse(&schemas, "expected an object");
         }
         for (name, schema) in schemas.members() {
             if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
@@ -54,7 +54,7 @@ impl<'a> Reader<'a> {
     /// The name of the model for a schema: the one that it refers to, or one that is made for it.
     pub(super) fn model_for(&mut self, schema: &Node<'a>) -> Option<String> {
         if schema.object().is_none() {
-            self.report.refuse(schema, "a schema is an object");
+            self.report.refuse(schema, "a schema must be an object");
             return None;
         }
         if schema.value.get("$ref").is_some() {
@@ -105,7 +105,10 @@ impl<'a> Reader<'a> {
             let place = self.places.get(name).map(String::as_str).unwrap_or_default();
             let cause = match error {
                 schema::Error::NotDraft4 { place: inside, .. } => {
-                    format!("{place}{} is not of JSON Schema draft 4", inside.replace('/', "."))
+                    format!(
+                        "{place}{} is not valid in JSON Schema draft 4",
+                        inside.replace('/', ".")
+                    )
                 }
                 other => format!("{place}: {other}"),
             };
@@ -121,16 +124,18 @@ impl<'a> Reader<'a> {
 
     fn add_model(&mut self, name: String, schema: &Node<'a>, description: Option<String>) {
         if schema.object().is_none() {
-            return self.report.refuse(schema, "a schema is an object");
+            return self.report.refuse(schema, "a schema must be an object");
         }
         if self.description.models.len() >= MAX_MODELS {
-            return self.report.refuse(schema, format!("an API has at most {MAX_MODELS} models"));
+            return self
+                .report
+                .refuse(schema, format!("an API can have at most {MAX_MODELS} models"));
         }
         let text = format!("{:#}", self.convert(schema));
         if text.len() > MAX_SCHEMA {
             return self
                 .report
-                .refuse(schema, format!("a model's schema takes at most {MAX_SCHEMA} bytes"));
+                .refuse(schema, format!("a model's schema must not exceed {MAX_SCHEMA} bytes"));
         }
         let model = Model {
             id: lowercase_alphanumeric(6),

@@ -57,7 +57,9 @@ pub(crate) async fn find(
             return Ok(found.clone());
         }
         if page[next].is_null() {
-            return Err(Error::not_found(format!("{path} has nothing whose {member} is {value}.")));
+            return Err(Error::not_found(format!(
+                "No item with {member} {value} was found in {path}."
+            )));
         }
     }
 }

@@ -49,7 +49,11 @@ impl Service {
     pub(crate) fn endpoint(&self, stacks: &Stacks) -> Result<Arc<Endpoint>, String> {
         let found = stacks.control.aws.endpoint(self.name, &stacks.control.settings.region);
         found.ok().filter(|endpoint| !endpoint.is_aws).ok_or_else(|| {
-            format!("its service is outside the cluster. Set {} on every node to the URL of that service at AWS, or of an emulator", self.setting)
+            format!(
+                "its service is not built into Turnpike. Set {} on every node to the URL of that \
+                 service at AWS or of an emulator",
+                self.setting
+            )
         })
     }
 
@@ -115,7 +119,7 @@ impl Service {
         Error::Told {
             status: BUSY,
             code: "NetworkFailure",
-            message: format!("The endpoint of {} does not answer: {why}", self.name),
+            message: format!("The {} endpoint did not respond: {why}", self.name),
         }
     }
 
@@ -128,7 +132,7 @@ impl Service {
                 _ => serde_json::from_slice(body).ok(),
             };
             return answer.ok_or_else(|| {
-                Error::conflict(format!("The answer of {} can't be read.", self.name))
+                Error::conflict(format!("Unable to parse the response from {}.", self.name))
             });
         }
         let ServiceError { code: name, message, .. } = ServiceError::parse(status, None, body);

@@ -149,15 +149,17 @@ fn refuse_other_keys(table: &Value, new: &Value) -> Result<(), Error> {
     };
     let local = items(&new[LOCAL_INDEXES]);
     let what = if items(&new[INDEXES]).iter().any(|index| is_same(INDEXES, index) == Some(false)) {
-        "The keys and the projection of an index"
+        "The key schema and projection of an index"
     } else if local.len() != items(&table[LOCAL_INDEXES]).len()
         || local.iter().any(|index| is_same(LOCAL_INDEXES, index) != Some(true))
     {
         "The local indexes of a table"
     } else if items(&new["AttributeDefinitions"]).iter().any(is_retyped) {
-        "The types of the keys of a table"
+        "The key attribute types of a table"
     } else {
         return Ok(());
     };
-    Err(Error::validation(format!("{what} can't be changed: make one with another name.")))
+    Err(Error::validation(format!(
+        "{what} cannot be changed. Create a replacement with a different name."
+    )))
 }

@@ -35,7 +35,10 @@ pub(super) async fn find(
             return Ok(found.clone());
         }
         if page["NextMarker"].is_null() {
-            return Err(Error::not_found(format!("The resource of {} does not exist.", step.name)));
+            return Err(Error::not_found(format!(
+                "The physical resource for {} does not exist.",
+                step.name
+            )));
         }
         input["Marker"] = page["NextMarker"].clone();
     }

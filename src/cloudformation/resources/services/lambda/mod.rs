@@ -25,6 +25,6 @@ fn qualified_arn(step: &Step<'_>, qualifier: &str) -> Result<String, Error> {
 
 fn require_functions(stacks: &Stacks, declared: &Declared<'_>) -> Result<(), Error> {
     let off =
-        || refusal(declared, "functions are off. Start every node with TURNPIKE_FUNCTIONS=on");
+        || refusal(declared, "functions are disabled. Start every node with TURNPIKE_FUNCTIONS=on");
     stacks.control.functions().map(drop).ok_or_else(off)
 }

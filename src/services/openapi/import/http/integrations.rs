@@ -29,7 +29,9 @@ impl<'a> HttpReader<'a> {
         let has_templates = matches!(kind.as_str(), "HTTP" | "AWS" | "MOCK");
         if has_templates && !self.has(RestFeature::Templates) {
             let ignored = ignored_without(RestFeature::Templates);
-            self.common.report.warn(&place, format!("{kind} is no proxy integration: {ignored}"));
+            self.common
+                .report
+                .warn(&place, format!("{kind} is not a proxy integration: {ignored}"));
             return None;
         }
         let mut body = self.translate(&extension, |name, node| member(name, node, has_templates));

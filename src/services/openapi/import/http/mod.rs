@@ -78,7 +78,7 @@ pub(crate) fn read(
     let common = Reader::new(&document, options)?;
     if common.dialect == Dialect::Swagger {
         return Err(format!(
-            "{INVALID}\n\tit is Swagger 2.0: HTTP APIs are imported from OpenAPI 3.0"
+            "{INVALID}\n\tthe document is Swagger 2.0, but HTTP APIs require OpenAPI 3.0"
         ));
     }
     let mut reader = HttpReader { common, tags, described: HttpDescription::default() };
@@ -102,7 +102,7 @@ impl HttpReader<'_> {
         for tag in self.common.root.get("tags").iter().flat_map(Node::items) {
             let Some(value) = tag.get(TAG_VALUE) else { continue };
             let read = tag.text_of("name").zip(value.spelled());
-            self.common.expect(&tag, read.is_some(), "a tag has a name and a text as its value");
+            self.common.expect(&tag, read.is_some(), "a tag must have a name and a string value");
             self.described.tags.extend(read);
         }
         self.tags.extend(self.described.tags.clone());
@@ -117,12 +117,12 @@ impl HttpReader<'_> {
             &[API_KEY_SOURCE, CORS, ENDPOINT_CONFIGURATION, IMPORT_EXPORT_VERSION],
         );
         if let Some(version) = root.get(IMPORT_EXPORT_VERSION) {
-            self.common.expect(&version, as_version(&version) == "1.0", "1.0 is wanted");
+            self.common.expect(&version, as_version(&version) == "1.0", "expected 1.0");
         }
         if self.common.description.vpc_endpoint_ids.is_some() {
             self.common.report.warn(
                 ENDPOINT_CONFIGURATION,
-                "HTTP APIs can't be private: vpcEndpointIds is ignored",
+                "vpcEndpointIds is ignored, because HTTP APIs cannot be private",
             );
         }
         let key_source = root.get(API_KEY_SOURCE).and_then(|node| self.key_source(&node));
@@ -145,7 +145,7 @@ impl HttpReader<'_> {
             }
             Some("HEADER") => return Some(KEY_FROM_HEADER),
             Some("AUTHORIZER") => return Some(KEY_FROM_AUTHORIZER),
-            _ => self.common.report.refuse(node, "HEADER or AUTHORIZER is wanted"),
+            _ => self.common.report.refuse(node, "expected HEADER or AUTHORIZER"),
         }
         None
     }
@@ -187,7 +187,7 @@ impl HttpReader<'_> {
         extension: &Node<'n>,
         member: impl Fn(&'n str, &Node<'n>) -> Option<(&'n str, Value)>,
     ) -> Value {
-        self.common.expect(extension, extension.object().is_some(), "an object is wanted");
+        self.common.expect(extension, extension.object().is_some(), "expected an object");
         let mut body = Map::new();
         for (name, node) in extension.members() {
             match member(name, &node) {
@@ -208,12 +208,12 @@ impl HttpReader<'_> {
     }
 
     fn warn_of_unsupported(&mut self, place: impl std::fmt::Display) {
-        self.common.report.warn(place, "HTTP APIs don't support this: it is ignored");
+        self.common.report.warn(place, "ignored, because HTTP APIs do not support it");
     }
 }
 
 fn ignored_without(feature: RestFeature) -> String {
-    format!("it is ignored, unless the API's tag {FEATURES_TAG} names {feature}")
+    format!("ignored, because the API's tag {FEATURES_TAG} does not include {feature}")
 }
 
 // YAML makes numbers of texts, and CloudFormation texts of numbers. What the functions below can't

@@ -18,7 +18,7 @@ impl<'a> HttpReader<'a> {
                 ));
             }
             let Some(item) = self.common.resolve(item) else { continue };
-            self.common.expect(&item, item.object().is_some(), "an object is wanted");
+            self.common.expect(&item, item.object().is_some(), "expected an object");
             self.warn_of_unknown(&item, &[ANY_METHOD]);
             let path = path.trim_matches('/');
             for (name, operation) in item.members() {
@@ -39,7 +39,11 @@ impl<'a> HttpReader<'a> {
         item: &Node<'a>,
         operation: &Node<'a>,
     ) {
-        self.common.expect(operation, operation.object().is_some(), "an operation is an object");
+        self.common.expect(
+            operation,
+            operation.object().is_some(),
+            "an operation must be an object",
+        );
         self.warn_of_unknown(operation, &[AUTH, INTEGRATION]);
         let is_default = (verb, path) == (Verb::Any, DEFAULT)
             || operation.get("isDefaultRoute").is_some_and(|flag| as_flag(&flag) == true);
@@ -68,7 +72,9 @@ impl<'a> HttpReader<'a> {
             self.inform_of_validation(item, operation);
         }
         if self.described.routes.contains_key(&key) {
-            self.common.report.refuse(operation, format!("the route {key} is there twice"));
+            self.common
+                .report
+                .refuse(operation, format!("the route {key} is defined more than once"));
         }
         self.described.routes.insert(key, route);
     }

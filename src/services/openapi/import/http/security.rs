@@ -45,7 +45,7 @@ impl<'a> HttpReader<'a> {
             // Written in another way it would leave the route open.
             let fine =
                 security.value.as_array().is_some_and(|all| all.iter().all(Value::is_object));
-            self.common.expect(&security, fine, "a list of objects is wanted");
+            self.common.expect(&security, fine, "expected a list of objects");
             for (name, scopes) in security.items().iter().flat_map(Node::members) {
                 self.require(route, name, &scopes);
             }
@@ -54,13 +54,13 @@ impl<'a> HttpReader<'a> {
         match auth.text_of("type").unwrap_or_default().to_ascii_uppercase().as_str() {
             kind if route.body["authorizationType"] == kind || kind == NONE => {}
             "AWS_IAM" => self.authorize(route, "AWS_IAM", &auth),
-            _ => self.common.report.refuse(auth, "the type NONE or AWS_IAM is wanted"),
+            _ => self.common.report.refuse(auth, "expected the type NONE or AWS_IAM"),
         }
     }
 
     fn require(&mut self, route: &mut DescribedRoute, name: &str, scopes: &Node<'a>) {
         let Some(scheme) = self.common.schemes().and_then(|schemes| schemes.get(name)) else {
-            let missing = format!("there is no security scheme '{name}'");
+            let missing = format!("the security scheme '{name}' is not defined");
             return self.common.expect(scopes, name == NONE, &missing);
         };
         let Some(scheme) = self.common.resolve(scheme) else { return };
@@ -72,7 +72,8 @@ impl<'a> HttpReader<'a> {
                 self.common.report.warn(scopes, ignored_without(RestFeature::ApiKeys))
             }
             Scheme::Nothing => {
-                let open = format!("it has no {AUTHORIZER}: callers are not asked for it");
+                let open =
+                    format!("the security scheme has no {AUTHORIZER}, so it is not enforced");
                 self.common.report.warn(scheme, open);
             }
             Scheme::Iam => self.authorize(route, "AWS_IAM", scopes),
