@@ -129,18 +129,26 @@ class Terraform:
         assert plan.returncode == 0, plan.stdout
 
 
-def configurations(tmp_path, node, backend):
-    """Makes folders with configurations, for the provider to apply at a node."""
-    program, plugin = shutil.which("terraform"), provider()
-    if not program or not plugin:
+def settings() -> dict[str, str]:
+    """The variables that make Terraform use the shared provider, and no network."""
+    plugin = provider()
+    if not shutil.which("terraform") or not plugin:
         pytest.skip("Terraform or its AWS provider is missing; run tests/fetch-tools")
-    environment = {
-        **os.environ,
+    return {
         "TF_REATTACH_PROVIDERS": attachment(plugin),
         "TF_IN_AUTOMATION": "1",
         "CHECKPOINT_DISABLE": "1",
-        **ENVIRONMENT,
+        "GOGC": ENVIRONMENT["GOGC"],
         "TF_CLI_CONFIG_FILE": os.devnull,
+    }
+
+
+def configurations(tmp_path, node, backend):
+    """Makes folders with configurations, for the provider to apply at a node."""
+    environment = {
+        **os.environ,
+        **settings(),
+        **ENVIRONMENT,
         "TF_VAR_endpoint": node.admin,
         "TF_VAR_backend": backend,
     }
@@ -148,7 +156,7 @@ def configurations(tmp_path, node, backend):
     def configured(*names):
         for name in ("provider.tf", *names):
             shutil.copy(CONFIGURATIONS / name, tmp_path)
-        made = Terraform(program, tmp_path, environment)
+        made = Terraform(shutil.which("terraform"), tmp_path, environment)
         made.run("init", "-input=false")
         return made
 

@@ -7,7 +7,8 @@ import re
 import pytest
 
 from conftest import fetch
-from terraform import CONFIGURATIONS, configurations
+from manual import block, free_ports, quickstart, replaced, run
+from terraform import CONFIGURATIONS, configurations, settings
 
 # How many APIs of 30 methods are applied at once; the promise is of 50.
 APIS = int(os.environ.get("TURNPIKE_TERRAFORM_APIS", "3"))
@@ -40,6 +41,19 @@ def test_a_configuration_applies_plans_empty_changes_and_destroys(terraform, thr
     pets.destroy(*second)
     assert fetch(three[0].url(api, "prod", "/pets/7")).status == 403
     assert api not in [item["id"] for item in three[1].client().get_rest_apis(limit=500)["items"]]
+
+
+def test_the_example_of_the_manual(tmp_path, backend, monkeypatch):
+    for name, value in settings().items():
+        monkeypatch.setenv(name, value)
+    ports = free_ports() | {"7002": backend.split(":")[1]}
+    (tmp_path / "main.tf").write_text(replaced(block("terraform_configuration"), ports))
+    with quickstart(tmp_path, ports):
+        output = run(block("terraform_provider") + block("terraform_apply"), tmp_path, timeout=600)
+    assert '"path": "/index.html"' in output
+    # The page warns of this attribute.
+    state = (tmp_path / "terraform.tfstate").read_text()
+    assert re.search(r'"invoke_url": "https://\S+\.amazonaws\.com/live"', state)
 
 
 def test_everything_that_the_provider_has_applies_plans_empty_changes_in_place_and_destroys(
