@@ -5,13 +5,64 @@ import zipfile
 
 import pytest
 
-from conftest import fetch, free_port
+from conftest import KEY, SECRET, Node, build, fetch, free_port
 from manual import block, free_ports, quickstart, replaced, run
+from user_pools import Issuer
 
 
 @pytest.fixture
 def ports():
     return free_ports()
+
+
+@pytest.fixture(scope="module")
+def issuer():
+    issuer = Issuer()
+    yield issuer
+    issuer.shutdown()
+
+
+@pytest.fixture(scope="module")
+def configured(tmp_path_factory, issuer):
+    """A node with the guides' settings, in which this machine is the issuer and the network."""
+    directory = tmp_path_factory.mktemp("configured")
+    settings = block("user_pool_setting") + block("private_network_setting")
+    settings = settings.replace("https://login.example.com/realms/shop", f"{issuer.url}/own")
+    (directory / "turnpike.toml").write_text(settings.replace("10.1.0.0/16", "127.0.0.0/8"))
+    node = Node(directory, 1).start("--config", str(directory / "turnpike.toml"))
+    try:
+        yield node.wait_ready()
+    finally:
+        node.stop()
+
+
+def test_authorizers_admit_only_callers_with_credentials(tmp_path, configured, issuer, backend):
+    variables = f"""
+        export AWS_ENDPOINT_URL={configured.admin} TURNPIKE_ADMIN_URL={configured.admin}
+        export AWS_ACCESS_KEY_ID='{KEY}' AWS_SECRET_ACCESS_KEY='{SECRET}'
+        export AWS_DEFAULT_REGION=us-east-1
+        issuer={issuer.url}/own audience=client-1 token={issuer.token("own")}
+    """
+    script = block("jwt_http_api") + block("jwt_rest_api")
+    script += block("cognito_authorizer") + block("iam_authorization")
+    ports = {"4566": configured.ports["gateway"], "7002": backend.split(":")[1]}
+    output = run(variables + replaced(script, ports), tmp_path, timeout=300)
+    # Each call has its status in a comment.
+    promised = re.findall(r"# (\d{3})$", script, re.M)
+    assert promised and re.findall(r"HTTP/1.1 (\d{3})", output) == promised, output
+
+
+def test_the_policy_of_a_private_api_admits_its_network(configured, backend):
+    client = configured.client()
+    api, _ = build(client, backend)
+    changes = {
+        "/endpointConfiguration/types/EDGE": "PRIVATE",
+        "/policy": block("private_api_policy"),
+    }
+    patch = [{"op": "replace", "path": path, "value": value} for path, value in changes.items()]
+    client.update_rest_api(restApiId=api, patchOperations=patch)
+    client.create_deployment(restApiId=api, stageName="live")
+    assert fetch(configured.url(api, "live", "/pets")).status == 200
 
 
 def test_an_http_api_as_the_docs_make_it(tmp_path, ports, backend):
@@ -45,18 +96,20 @@ def test_rest_api_guides(tmp_path, ports, backend):
     with quickstart(tmp_path, ports):
         # The blocks of a page go on from one to the next.
         scripts = [
-            'eval "$(turnpike env)"',
-            block("openapi"),
+            block("weather_api"),
+            block("routing_rules"),
+            block("export_stage"),
             block("sticky"),
             block("clients"),
             block("explain"),
             block("canary"),
             block("template"),
         ]
-        said = run(replaced("\n".join(scripts), ports), tmp_path)
-        assert '{"sky": "blue"}' in said and "x-amazon-apigateway-integration:" in said
+        said = run(replaced("\n".join(scripts), ports), tmp_path, timeout=300)
+        assert len(re.findall(r'^{"sky": "blue"}', said, re.M)) == 2, "the stage and the rule"
+        assert "x-amazon-apigateway-integration:" in said
         link = re.search(r"http://\S+/docs/\S+", said).group(0)
-        assert "How it is today" in fetch(link).text
+        assert "The weather today" in fetch(link).text
         assert (
             re.search(r"GET /live/today on \w+/live \(base\), node 1: 200 in \d+ µs", said)
             and "MOCK, status 200" in said
@@ -71,3 +124,7 @@ def test_rest_api_guides(tmp_path, ports, backend):
         said = run(replaced(block("moving") + block("convert"), with_backend), tmp_path)
         assert '"path": "/"' in said and "the CORS configuration" in said
         assert "made status-rest as" in said and zipfile.is_zipfile(tmp_path / "status.zip")
+        with (tmp_path / "status.yaml").open("a") as document:
+            document.write(block("feature_tags"))
+        script = "turnpike import status.yaml --type http --yes; turnpike export status --yaml"
+        assert "api-keys validation templates" in run(f"{script} --extensions apigateway", tmp_path)
