@@ -108,8 +108,9 @@ def test_certificates_from_files_imported_and_of_callers(tmp_path, ports):
         # No API is mapped, so any response shows that the handshake succeeded.
         shell(f"{curl} --cacert tls/default.pem https://localhost:8443/")
         shell(block("tls_import") + domain)
-        assert '"truststoreUri": "s3://_turnpike/clients.pem"' in shell(block("tls_mutual"))
+        shell(block("tls_mutual"))
         shell(f"{domain} --cert caller.pem --key caller.key")
+        assert shell(f"{domain} || true").endswith(" 000")
 
 
 def test_a_certificate_from_an_authority(tmp_path, ports):
