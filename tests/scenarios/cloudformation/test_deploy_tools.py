@@ -1,7 +1,12 @@
-"""The CDK, the SAM CLI, the Serverless Framework and the AWS CLI deploy tests/stacks/tools/."""
+"""The CDK, the SAM CLI, the Serverless Framework and the AWS CLI deploy tests/stacks/tools/.
+
+The commands and variables that docs/deploy-tools.md shows are taken from that page.
+"""
 
 import json
 import os
+import re
+import shlex
 import shutil
 import subprocess
 import time
@@ -12,8 +17,8 @@ from urllib.parse import urlsplit
 import pytest
 
 from conftest import BINARY, KEY, SECRET, TOOLS, Node, fetch, nodes
+from manual import ROOT, block
 
-ROOT = Path(__file__).resolve().parents[3]
 PROJECTS = ROOT / "tests/stacks/tools"
 SETTINGS = {
     "AWS_ACCESS_KEY_ID": KEY,
@@ -23,17 +28,24 @@ SETTINGS = {
     "CDK_VALIDATION": "false",
     "NODE_PATH": f"{TOOLS}/deploy/node_modules",
     "PATH": f"{TOOLS}/deploy/node_modules/.bin:{os.environ['PATH']}",
-    "SAM_CLI_POLL_DELAY": "0.5",
-    "SLS_AWS_MONITORING_FREQUENCY": "500",
     # No tool calls anybody but the node.
     "AWS_EC2_METADATA_DISABLED": "true",
     "CDK_DISABLE_CLI_TELEMETRY": "true",
     "CDK_DISABLE_VERSION_CHECK": "true",
-    "NODE_OPTIONS": f'--require "{ROOT}/docs/serverless-endpoint.cjs"',
     "SAM_CLI_TELEMETRY": "0",
     "SLS_NOTIFICATIONS_MODE": "off",
     "SLS_TELEMETRY_DISABLED": "1",
 }
+
+
+def exported(script: str) -> dict[str, str]:
+    """The variables that the first line of an example exports."""
+    return dict(word.split("=", 1) for word in shlex.split(script.splitlines()[0])[1:])
+
+
+def arguments(script: str, tool: str) -> list[str]:
+    """The arguments of each command of an example that runs this tool."""
+    return re.findall(rf"^{tool} (.*)", script, re.M)
 
 
 def needs(tools: str) -> pytest.MarkDecorator:
@@ -54,12 +66,21 @@ class Project:
         self.node, self.tool, self.home = node, tool, node.data.parent
         self.directory = shutil.copytree(PROJECTS / name, self.home / name)
         shutil.copytree(PROJECTS / "function", self.directory / "function")
+        self.environment = {
+            **SETTINGS,
+            **exported(block("tools_endpoint").replace("https://admin.example.com", node.admin)),
+            **exported(block("tools_polling")),
+            **exported(block("tools_serverless").replace("/path/to", f"{ROOT}/docs")),
+            "HOME": str(self.home),
+        }
+        # Without this variable, the tools would call AWS.
+        assert self.environment["AWS_ENDPOINT_URL"] == node.admin
 
     def run(self, words: str, status: int = 0) -> str:
         done = subprocess.run(
             [*self.tool, *words.split()],
             cwd=self.directory,
-            env=SETTINGS | {"AWS_ENDPOINT_URL": self.node.admin, "HOME": str(self.home)},
+            env=self.environment,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -103,8 +124,9 @@ def leftovers(node: Node) -> list:
 
 @needs("deploy")
 def test_cdk(node: Node) -> None:
-    project, deploy = Project(node, "cdk", "cdk", "--no-notices"), "deploy --require-approval never"
-    project.run("bootstrap")
+    project = Project(node, "cdk", "cdk", "--no-notices")
+    bootstrap, deploy = arguments(block("tools_cdk"), "cdk")
+    project.run(bootstrap)
     project.run(deploy)
     assert greetings(node, "by-cdk") == ["hello, cdk"] * 2
     project.change_code("hello", "welcome")
@@ -129,7 +151,7 @@ def test_sam(node: Node) -> None:
     (project.home / ".aws-sam/metadata.json").write_text(
         json.dumps({"lastVersionCheck": time.time()})
     )
-    deploy = "deploy --stack-name by-sam --resolve-s3 --capabilities CAPABILITY_IAM"
+    (deploy,) = arguments(block("tools_sam"), "sam")
     project.run(f"{deploy} --parameter-overrides Tool=sam")
     assert greetings(node, "by-sam") == ["hello, sam"] * 2
     project.change_code("hello", "welcome")
@@ -142,11 +164,12 @@ def test_sam(node: Node) -> None:
 @needs("deploy")
 def test_serverless(node: Node) -> None:
     project = Project(node, "serverless", "serverless")
+    (deploy,) = arguments(block("tools_serverless"), "serverless")
     node.client("ssm").put_parameter(Name="/tools/serverless", Value="sls", Type="SecureString")
-    project.run("deploy")
+    project.run(deploy)
     assert greetings(node, "by-serverless-dev") == ["hello, sls"] * 2
     project.change_code("hello", "welcome")
-    project.run("deploy")
+    project.run(deploy)
     assert greetings(node, "by-serverless-dev") == ["welcome, sls"] * 2
     project.run("remove")
     assert leftovers(node) + node.client("s3").list_buckets()["Buckets"] == []
