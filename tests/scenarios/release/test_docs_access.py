@@ -1,58 +1,115 @@
-"""The examples of the guides to identities, functions and stacks."""
+"""The examples of the guides to identities, permissions, functions and stacks.
+
+test_deploy_tools.py runs those of docs/deploy-tools.md.
+"""
+
+import shutil
 
 import pytest
 
-from manual import block, free_ports, quickstart, replaced, run
+from conftest import KEY, SECRET, nodes
+from identities import credentials, trust
+from manual import ROOT, block, free_ports, quickstart, replaced, run
+from user_pools import Issuer
+
+ENV = 'eval "$(turnpike env)"'
 
 
-@pytest.fixture
-def ports():
-    return free_ports()
+@pytest.fixture(scope="module")
+def shell(tmp_path_factory):
+    """Runs examples in the directory of a quickstart that the module shares."""
+    directory, ports = tmp_path_factory.mktemp("access"), free_ports()
+    with quickstart(directory, ports, arguments=["--functions", "on"]):
+        yield lambda *scripts: run(replaced("\n".join(scripts), ports), directory), directory
 
 
-def test_users_and_roles_as_the_docs_make_them(tmp_path, ports):
-    with quickstart(tmp_path, ports):
-        said = run(replaced(block("users"), ports), tmp_path)
-        assert "export AWS_SECRET_ACCESS_KEY=" in said and "ann   AKIA" in said
-        start = replaced(block("users"), ports).splitlines()[0]
-        said = run("\n".join([start, replaced(block("roles"), ports)]), tmp_path)
-        assert "assumed-role/deployer/today" in said
-        said = run("\n".join([start, replaced(block("admin"), ports)]), tmp_path)
-        assert '"leader"' in said
+def exports(**variables):
+    return "export " + " ".join(f"AWS_{name}='{value}'" for name, value in variables.items())
 
 
-def test_functions_as_the_docs_make_them(tmp_path, ports):
-    with quickstart(tmp_path, ports, arguments=["--functions", "on"]):
-        said = run(replaced(block("functions"), ports), tmp_path)
-        assert (
-            '{"hello": "you", "left": ' in said
-            and "asked by you" in said
-            and "REPORT RequestId: " in said
+def exported(line):
+    """The variables that an `export` command sets."""
+    return dict(word.split("=", 1) for word in line.removeprefix("export ").split())
+
+
+def test_users_roles_and_policies(shell):
+    sh, directory = shell
+    output = sh(block("users"))
+    assert "export AWS_SECRET_ACCESS_KEY=" in output and "ann   AKIA" in output
+    assert "assumed-role/deployer/today" in sh(ENV, block("roles"))
+    shutil.copy(ROOT / "docs/policies/read-only.json", directory)
+    sh(ENV, block("read_only_policy"))
+
+
+def test_a_signed_call_of_the_admin_api(shell):
+    sh, _ = shell
+    assert '"leader"' in sh(ENV, block("admin"))
+
+
+def test_a_job_exchanges_its_token_for_a_session(shell):
+    sh, directory = shell
+    with Issuer() as issuer:
+        provider, github = f"{issuer.url}/own", "token.actions.githubusercontent.com"
+        setup = block("oidc_role").replace(f"https://{github}", provider)
+        sh(ENV, setup.replace(github, provider.removeprefix("http://")))
+        token = issuer.token("own", aud="turnpike", sub="repo:acme/shop:ref:refs/heads/main")
+        (directory / "token").write_text(token)
+        # The CLI caches the session in the home directory.
+        job = exports(ENDPOINT_URL="http://127.0.0.1:9000", DEFAULT_REGION="us-east-1")
+        assert "assumed-role/ci/" in sh(f"{job} HOME=$PWD", block("oidc_job"))
+        issuer.shutdown()
+
+
+def test_a_caller_at_aws_assumes_a_role(tmp_path):
+    """A node of another cluster acts as AWS."""
+    settings = exported(block("aws_caller_settings"))
+    account = settings["TURNPIKE_AWS_CALLER_ACCOUNT"]
+    (tmp_path / "aws").mkdir()
+    at_aws = {"environment": {"TURNPIKE_ACCOUNT": account}}
+    with nodes(tmp_path / "aws", 1, lambda _: at_aws) as (aws,):
+        role = aws.client("iam").create_role(
+            RoleName="billing", AssumeRolePolicyDocument=trust({"AWS": account}, "sts:AssumeRole")
         )
-        said = run(
-            "\n".join(
-                [
-                    replaced(block("functions"), ports).splitlines()[0],
-                    replaced(block("guarded"), ports),
-                ]
-            ),
-            tmp_path,
+        keys = credentials(
+            aws.client("sts").assume_role(RoleArn=role["Role"]["Arn"], RoleSessionName="job")
         )
-        assert '{"orders of": "ali"}' in said and said.endswith('{"message":"Unauthorized"}')
+        settings["AWS_ENDPOINT_URL_STS"] = aws.admin
+        with nodes(tmp_path, 1, lambda _: {"environment": settings}) as (node,):
+            script = [
+                exports(ENDPOINT_URL=node.admin, DEFAULT_REGION="us-east-1"),
+                exports(ACCESS_KEY_ID=KEY, SECRET_ACCESS_KEY=SECRET),
+                block("aws_caller_role"),
+                exports(ENDPOINT_URL=aws.admin, SESSION_TOKEN=keys["token"]),
+                exports(ACCESS_KEY_ID=keys["key"], SECRET_ACCESS_KEY=keys["secret"]),
+                block("aws_caller").replace("https://turnpike.example.com:9443", node.admin),
+            ]
+            assert "assumed-role/billing/nightly" in run("\n".join(script), tmp_path)
 
 
-def test_a_stack_as_the_docs_deploy_it(tmp_path, ports):
-    with quickstart(tmp_path, ports):
-        assert run(replaced(block("stack"), ports), tmp_path).endswith('["Middlemarch"]')
+def test_a_function_and_its_update_from_a_bucket(shell):
+    sh, _ = shell
+    output = sh(block("functions"))
+    assert '{"hello": "you", "remaining_ms": ' in output
+    assert "called by you" in output and "REPORT RequestId: " in output
+    output = sh(block("assets"))
+    assert '"FunctionName": "hello"' in output and '"Version": 1' in output
 
 
-def test_aws_services_at_an_emulator(tmp_path, ports, moto):
-    ports["5000"] = moto.rpartition(":")[2]
-    start = replaced(block("emulated"), ports).splitlines()
-    assert start[1] == "turnpike quickstart"
-    environment = dict(
-        setting.split("=", 1) for setting in start[0].removeprefix("export ").split()
-    )
-    with quickstart(tmp_path, ports, environment):
-        said = run(replaced(block("services"), ports), tmp_path)
-    assert '{"taken": true}' in said and '"S": "paint the fence"' in said
+def test_functions_behind_an_api(shell):
+    sh, _ = shell
+    output = sh(ENV, block("guarded"))
+    assert '{"customer": "ali"}' in output and output.endswith('{"message":"Unauthorized"}')
+
+
+def test_a_stack(shell):
+    sh, _ = shell
+    assert sh(block("stack")).endswith('["Middlemarch"]')
+
+
+def test_aws_services_at_an_emulator(tmp_path, moto):
+    ports = free_ports() | {"5000": moto.rpartition(":")[2]}
+    variables, command = replaced(block("emulated"), ports).splitlines()
+    assert command == "turnpike quickstart"
+    with quickstart(tmp_path, ports, exported(variables)):
+        output = run(replaced(block("services"), ports), tmp_path)
+    assert '{"accepted": true}' in output and '"S": "paint the fence"' in output
