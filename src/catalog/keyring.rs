@@ -270,7 +270,7 @@ impl Catalog {
         Some(bytes)
     }
 
-    fn unwrapped(&self, wrapped: &Sealed) -> Option<[u8; 32]> {
+    pub(super) fn unwrapped(&self, wrapped: &Sealed) -> Option<[u8; 32]> {
         self.keyring.operator.read().as_ref()?.open(wrapped)
     }
 }

@@ -4,6 +4,7 @@
 //! reads, decides, and commits an [`Edit`]; the data plane watches and compiles. Reads are local;
 //! [`Catalog::fresh`] makes the following ones linearizable.
 
+mod backup_secrets;
 mod blobs;
 mod change_listener;
 mod document;
@@ -25,6 +26,7 @@ use std::time::Duration;
 
 use turnpike_cluster::{Cluster, NoSpace, Settled, TransactError, View, Watch};
 
+pub use backup_secrets::SecretMismatch;
 pub use change_listener::ChangeListener;
 pub use document::{Document, EncodedDocument, Stored};
 pub use edit::{Edit, Guard};

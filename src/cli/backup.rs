@@ -35,7 +35,10 @@ const LOOK: Duration = Duration::from_millis(500);
 pub(super) async fn make(remote: &Remote, file: &Path, force: bool) -> anyhow::Result<Value> {
     let refuse_to_replace = || {
         if !force && file.exists() {
-            bail!("{} exists: choose another name, or say --force to replace it", file.display());
+            bail!(
+                "{} already exists; choose another name, or use --force to replace it",
+                file.display()
+            );
         }
         Ok(())
     };
@@ -50,8 +53,11 @@ pub(super) async fn make(remote: &Remote, file: &Path, force: bool) -> anyhow::R
             // So that the half of a file goes as well.
             _ = tokio::signal::ctrl_c() => bail!("interrupted: {} was not written", file.display()),
         };
-        let next = next.context("the node sends nothing more; make the backup again")?;
-        let Some(piece) = next.context("the backup broke off; make it again")? else { break };
+        let next = next.context("the node stopped sending data; run the backup again")?;
+        let Some(piece) = next.context("the download was interrupted; run the backup again")?
+        else {
+            break;
+        };
         begun.file.write_all(&piece).with_context(writing)?;
         received += piece.len() as u64;
         progress.show(format!("received {}", output::size(received)));
@@ -59,7 +65,7 @@ pub(super) async fn make(remote: &Remote, file: &Path, force: bool) -> anyhow::R
     drop(progress);
     begun.file.sync_all().with_context(writing)?;
     let summary =
-        check(&begun.path).context("the backup that was received can't be used; make it again")?;
+        check(&begun.path).context("the downloaded backup is invalid; run the backup again")?;
     refuse_to_replace()?;
     begun.keep(file).with_context(writing)?;
     Ok(describe(file, &summary))
@@ -67,14 +73,17 @@ pub(super) async fn make(remote: &Remote, file: &Path, force: bool) -> anyhow::R
 
 /// Verifies a backup.
 pub(super) fn verify(file: &Path) -> anyhow::Result<Value> {
-    let summary =
-        check(file).with_context(|| format!("{} is no backup to rely on", file.display()))?;
+    let summary = check(file).with_context(|| format!("invalid backup {}", file.display()))?;
     Ok(describe(file, &summary))
 }
 
 /// Restores a backup that was verified here, and is verified again by the node.
-pub(super) async fn restore(remote: &Remote, file: &Path) -> anyhow::Result<Value> {
-    let unusable = || format!("{} can't be restored", file.display());
+pub(super) async fn restore(
+    remote: &Remote,
+    file: &Path,
+    allow_different_secret: bool,
+) -> anyhow::Result<Value> {
+    let unusable = || format!("can't restore {}", file.display());
     let input = File::open(file).with_context(unusable)?;
     let mut input = Hashed { input, hash: digest::Context::new(&SHA256) };
     let summary = backup::verify(&mut input).with_context(unusable)?;
@@ -84,7 +93,8 @@ pub(super) async fn restore(remote: &Remote, file: &Path) -> anyhow::Result<Valu
     let sent = Arc::new(AtomicU64::new(0));
     let body =
         Body::wrap_stream(pieces(File::open(file).with_context(unusable)?, Arc::clone(&sent)));
-    let restoring = remote.upload(RESTORE, &hash, body);
+    let target = format!("{RESTORE}?allowDifferentSecret={allow_different_secret}");
+    let restoring = remote.upload(&target, &hash, body);
     let answer = tokio::select! {
         answer = restoring => answer?,
         never = watch(remote, &summary, &sent) => match never {},
@@ -177,41 +187,42 @@ pub(super) fn table(backup: &Value) -> String {
 pub(super) fn restored(answer: &Value) -> String {
     let backup = &answer["backup"];
     let mut told = format!(
-        "restored {} documents of cluster {} as they were on {}",
+        "restored {} documents of cluster {} from the backup of {}",
         answer["documents"],
         backup["cluster"].as_str().unwrap_or("-"),
         backup["made"].as_str().unwrap_or("-"),
     );
     if answer["left_out"].as_u64().is_some_and(|left_out| left_out > 0) {
         told.push_str(
-            "\nleft out: root credentials and encryption keys, where this cluster has its own",
+            "\nskipped: root credentials and encryption keys, because this cluster keeps its own",
         );
     }
     if backup["absent_packages"].as_u64().is_some_and(|absent| absent > 0) {
         told.push_str(
-            "\nthe packages of its functions are not in the backup, as an earlier release made it: upload their code again",
+            "\nthe backup has no function packages, because release 0.1.0 created it: upload the \
+             code of each function again",
         );
     }
     let missing = items(&answer["missing_encryption_keys"]).iter();
     let missing: Vec<&str> = missing.filter_map(Value::as_str).collect();
     if !missing.is_empty() {
         told.push_str(&format!(
-            "\nits secrets can't be read here: they need the encryption key {}, which was in use when it was made. Give it \
-             to all nodes, in a line below the one that they have, and run turnpike cluster rekey; nodes that have none \
-             are restarted with it",
+            "\nthe restored secrets can't be read: they need the encryption key {}, which was in use \
+             when the backup was created. Add it on all nodes, on a line below the current key, and \
+             run `turnpike cluster rekey`. Restart nodes that have no key with this one",
             missing.join(" and ")
         ));
     } else if answer["opens_api_keys"].as_bool() == Some(false) {
         told.push_str(
-            "\nthe values of its API keys can't be read here: the backup is of a cluster with another secret, and callers \
-             need new keys",
+            "\nthe restored API keys can't be used: the backup was made with a different cluster \
+             secret, so callers need new keys",
         );
     }
     let behind = ["lagging", "absent"].iter().flat_map(|name| items(&answer[*name]).iter());
     let behind: Vec<String> = behind.map(Value::to_string).collect();
     if !behind.is_empty() {
         told.push_str(&format!(
-            "\nnodes that do not serve it yet: {}; see turnpike cluster status",
+            "\nnodes that do not serve the restored data yet: {}; see `turnpike cluster status`",
             behind.join(", ")
         ));
     }
@@ -240,7 +251,9 @@ struct Begun {
 
 impl Begun {
     fn create(target: &Path) -> io::Result<Self> {
-        let name = target.file_name().ok_or_else(|| io::Error::other("it names no file"))?;
+        let name = target
+            .file_name()
+            .ok_or_else(|| io::Error::other("the path must end with a file name"))?;
         let name = format!(".{}.{}.part", name.to_string_lossy(), std::process::id());
         let path = target.with_file_name(name);
         // For its owner alone: it holds what the cluster keeps to itself.

@@ -14,12 +14,12 @@ use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
 use serde_json::{Value, json};
-use turnpike_cluster::backup::{Backup, BackupError, RestoreError};
+use turnpike_cluster::backup::{Backup, BackupError, RestoreError, Scratch};
 use turnpike_cluster::{BlobError, BlobId, Cluster};
 
 use super::errors::chain;
 use super::shared::Shared;
-use turnpike_catalog::{Catalog, keys};
+use turnpike_catalog::{Catalog, SecretMismatch, keys};
 use turnpike_control::listener;
 use turnpike_control::wire::{Answer, Call, Error};
 
@@ -34,7 +34,8 @@ pub(super) async fn send(shared: &Shared) -> Result<HttpResponse, Error> {
         BackupError::Read(_) => Error::unavailable(chain(&error)),
         BackupError::Restoring => Error::conflict(error.to_string()),
         BackupError::Blob(BlobError::Unknown(id)) => Error::unavailable(format!(
-            "{}. It is the package of functions: {}. Upload their code again, or delete them.",
+            "{}. The package belongs to these functions: {}. Upload their code again, or delete \
+             them.",
             chain(&error),
             users(&shared.control.catalog, id)
         )),
@@ -64,7 +65,7 @@ fn pieces(backup: Backup) -> impl Stream<Item = io::Result<Bytes>> {
         let read = tokio::task::spawn_blocking(move || (backup.next(), backup)).await;
         let (piece, backup) = read.ok()?;
         if let Some(Err(error)) = &piece {
-            tracing::error!(%error, "a backup broke off");
+            tracing::error!(%error, "failed to read a backup while sending it");
         }
         Some((piece?.map(Bytes::from), backup))
     })
@@ -84,12 +85,15 @@ pub(super) async fn receive(
     signed: Option<String>,
 ) -> Result<Answer, Error> {
     let _turn = shared.restoring.try_lock().map_err(|_| {
-        Error::conflict("This node is restoring another backup; see turnpike cluster status for when it is done.")
+        Error::conflict(
+            "This node is already restoring a backup. Run `turnpike cluster status` to see whether \
+             it has finished.",
+        )
     })?;
     shared.cluster.can_restore(keys::is_kept).await.map_err(refused)?;
     let not_stored = |error: io::Error| {
         Error::unavailable(format!(
-            "The backup can't be stored in the node's data directory, to be verified: {error}."
+            "Can't store the backup in the node's data directory for verification: {error}."
         ))
     };
     let mut file = shared.cluster.scratch().map_err(not_stored)?;
@@ -102,8 +106,11 @@ pub(super) async fn receive(
     listener::stream(&mut payload, head, MAX_BACKUP, take).await?;
     if signed.is_some_and(|signed| signed != hex::encode(hash.finish().as_ref())) {
         return Err(Error::bad_request(
-            "The backup that arrived is not the one that was signed; nothing was restored.",
+            "The uploaded backup does not match the signed SHA-256 hash. Nothing was restored.",
         ));
+    }
+    if head.parameter("allowDifferentSecret").as_deref() != Some("true") {
+        file = check_secrets(shared.control.catalog.clone(), file).await?;
     }
     let restored = shared.cluster.restore_beside(file, keys::is_own, keys::is_kept);
     let restored = restored.await.map_err(refused)?;
@@ -114,11 +121,11 @@ pub(super) async fn receive(
     if !missing_keys.is_empty() {
         tracing::warn!(
             ?missing_keys,
-            "secrets of the backup are encrypted with a key of its operator's that this node does not have"
+            "the restored secrets need an encryption key that this node does not have"
         );
     } else if !opens_api_keys {
         tracing::warn!(
-            "the API keys of the backup are sealed with another cluster's secret: callers can't use them"
+            "the restored API keys depend on a different cluster secret, so callers can't use them"
         );
     }
     let answer = json!({
@@ -131,6 +138,32 @@ pub(super) async fn receive(
         "absent": settled.absent,
     });
     Ok(Answer::json(200, answer))
+}
+
+/// Rejects a backup whose secrets this cluster could not use. A restore can't be undone, and a second
+/// attempt would need new data directories.
+async fn check_secrets(catalog: Catalog, mut file: Scratch) -> Result<Scratch, Error> {
+    let checked = tokio::task::spawn_blocking(move || (catalog.check_backup(&mut file), file));
+    let (found, file) = checked.await.map_err(|_| Error::internal())?;
+    let SecretMismatch { has_different_secret, missing_keys } =
+        found.map_err(|error| refused(RestoreError::Backup(error)))?;
+    if has_different_secret {
+        return Err(Error::conflict(
+            "The backup was made with a different cluster secret. Nothing was restored. Restore it \
+             into a cluster that was started with the original secret (TURNPIKE_CLUSTER_SECRET), or \
+             pass --allow-different-secret and then replace all API keys, access keys, private \
+             keys and other secrets.",
+        ));
+    }
+    if !missing_keys.is_empty() {
+        return Err(Error::conflict(format!(
+            "The backup's secrets need the encryption key {}, which this node does not have. \
+             Nothing was restored. Give the key to all nodes (TURNPIKE_ENCRYPTION_KEY) and try \
+             again, or pass --allow-different-secret to restore now and add the key later.",
+            Vec::from_iter(missing_keys).join(" and ")
+        )));
+    }
+    Ok(file)
 }
 
 /// The restore that goes on or was cut short, for the cluster's status.

@@ -29,7 +29,7 @@ use crate::Index;
 use crate::blob_store::BlobId;
 pub use crate::frames::FrameError;
 use crate::frames::Stored;
-pub use read::verify;
+pub use read::{inspect, verify};
 pub use restore::{IsOwn, RestoreError, Restored, Restoring};
 pub use scratch::Scratch;
 pub use write::{Backup, BackupError};

@@ -14,8 +14,15 @@ use crate::transaction::{MAX_BYTES, MAX_KEY, RESTORE_MARKER};
 
 /// Reads a backup to its end, checks all of it, and returns a summary.
 pub fn verify(backup: impl Read) -> Result<Summary, Error> {
+    inspect(backup, |_, _| {})
+}
+
+/// Verifies a backup, and calls `visit` with the key and value of each document.
+pub fn inspect(backup: impl Read, mut visit: impl FnMut(&str, &[u8])) -> Result<Summary, Error> {
     let mut reader = Reader::open(backup)?;
-    while reader.group()?.is_some() {}
+    while let Some(documents) = reader.group()? {
+        documents.iter().for_each(|document| visit(&document.key, &document.value));
+    }
     Ok(reader.summary)
 }
 

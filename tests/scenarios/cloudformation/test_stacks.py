@@ -427,7 +427,8 @@ def test_a_stack_comes_back_from_a_backup(
     stack.create(mock_api(1))
     assert node.command("cluster", "backup", tmp_path / "backup").returncode == 0
     with nodes(tmp_path, 1, lambda _: {"environment": settings}) as (other,):
-        restored = other.command("cluster", "restore", tmp_path / "backup")
+        flags = ["--allow-different-secret"] if settings else []
+        restored = other.command("cluster", "restore", tmp_path / "backup", *flags)
         assert restored.returncode == 0, restored.stderr
         stack.client = other.client("cloudformation")
         if settings:

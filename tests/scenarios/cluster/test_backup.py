@@ -11,7 +11,7 @@ import botocore.awsrequest
 import botocore.credentials
 import pytest
 
-from conftest import KEY, SECRET, Node, build, fetch, nodes, plain, refused, serve
+from conftest import KEY, SECRET, Node, build, eventually, fetch, nodes, plain, refused, serve
 from functions import make, package, permit
 from lambda_api import proxy
 from operations import CERTIFICATE, FUNCTION
@@ -19,6 +19,7 @@ from releases import FIRST, PREVIOUS, needs_first, needs_previous
 from workload import Workload
 
 FUNCTIONS = {"environment": {"TURNPIKE_FUNCTIONS": "on"}}
+ALLOW, DIFFERENT = "--allow-different-secret", "made with a different cluster secret"
 PETS = {"app.py": "def handler(event, context):\n    return {'statusCode': 200, 'body': 'a cat'}\n"}
 
 
@@ -93,7 +94,7 @@ def test_a_backup_under_writes_is_restored_into_a_new_cluster_and_served_there(
     assert [entry.name for entry in tmp_path.iterdir() if "part" in entry.name] == []
 
     # Nothing is replaced unless that is said.
-    assert "say --force" in refusal(turnpike(cluster[1], "backup", file))
+    assert "use --force" in refusal(turnpike(cluster[1], "backup", file))
     again = answer(turnpike(cluster[2], "backup", file, "--force", "--output", "json"))
     assert (
         again["index"] > made["index"]
@@ -132,7 +133,7 @@ def test_a_backup_under_writes_is_restored_into_a_new_cluster_and_served_there(
     # The node relies on no client to have verified what it sends, nor on what it says of it.
     for body, stated, status, why in (
         (damaged.read_bytes(), None, 400, "the backup can't be restored: it is damaged"),
-        (whole, hashlib.sha256(b"another").hexdigest(), 400, "not the one that was signed"),
+        (whole, hashlib.sha256(b"another").hexdigest(), 400, "does not match the signed"),
         (whole, "UNSIGNED-PAYLOAD", 403, "must be the body's SHA-256"),
     ):
         told = upload(new, body, stated)
@@ -211,7 +212,7 @@ def test_websocket_apis_are_restored_with_all_that_they_are_made_of(one, new, tm
     client.create_api_mapping(**place, DomainName="chat.example.com", Stage="prod")
     file = tmp_path / "backup"
     answer(turnpike(one, "backup", file, "--output", "json"))
-    answer(turnpike(new, "restore", file, "--output", "json"))
+    answer(turnpike(new, "restore", file, ALLOW, "--output", "json"))
     assert described(new, api, route, integration) == described(one, api, route, integration)
     # Names are as taken as they were, and what is changed is deployed.
     again = new.client("apigatewayv2")
@@ -275,7 +276,10 @@ def test_the_root_credentials_stay_those_of_each_cluster(tmp_path):
         assert "403" in refusal(turnpike(second, "backup", tmp_path / "stolen", **first_key))
         assert "403" in refusal(turnpike(second, "restore", file, **first_key))
         assert not (tmp_path / "stolen").exists()
-        restored = answer(turnpike(second, "restore", file, "--output", "json", **second_key))
+        assert DIFFERENT in refusal(turnpike(second, "restore", file, **second_key))
+        restored = answer(
+            turnpike(second, "restore", file, ALLOW, "--output", "json", **second_key)
+        )
         assert (restored["documents"], restored["left_out"]) == (made["documents"] - 1, 1)
         second.kill()
         second.start().wait_ready()
@@ -286,6 +290,35 @@ def test_the_root_credentials_stay_those_of_each_cluster(tmp_path):
     finally:
         for node, _ in started.values():
             node.kill()
+
+
+@pytest.mark.parametrize(
+    "source, environment",
+    [
+        pytest.param({}, {}, id="cluster secret"),
+        pytest.param({}, {"TURNPIKE_ENCRYPTION_KEY": "k" * 32}, id="encryption key"),
+        pytest.param({"binary": PREVIOUS}, {}, id="0.2.0", marks=needs_previous),
+        pytest.param({"binary": FIRST}, {}, id="0.1.0", marks=needs_first),
+    ],
+)
+def test_a_different_secret_is_rejected_before_anything_is_written(tmp_path, source, environment):
+    file, empty = tmp_path / "backup", tmp_path / "without-secrets"
+    with nodes(tmp_path, 1, lambda _: source | {"environment": environment}) as (old,):
+        if environment:
+            eventually(lambda: old.status()["encryption"]["state"] == "complete")
+        old.client().create_rest_api(name="old")
+        answer(turnpike(old, "backup", empty, "--output", "json"))
+        old.client().create_api_key(name="key")
+        answer(turnpike(old, "backup", file, "--output", "json"))
+    (tmp_path / "new").mkdir()
+    different = environment | {"TURNPIKE_CLUSTER_SECRET": "the secret of a different cluster"}
+    with nodes(tmp_path / "new", 1, lambda _: {"environment": different}) as (node,):
+        why = refusal(turnpike(node, "restore", file))
+        assert DIFFERENT in why and ALLOW in why
+        assert names(node) == set()
+        # The cluster is still empty, and a backup without secrets loses nothing.
+        answer(turnpike(node, "restore", empty, "--output", "json"))
+        assert names(node) == {"old"}
 
 
 def serve_function(node):
@@ -350,7 +383,7 @@ def test_backups_of_the_first_release_are_restored_without_packages(tmp_path):
         assert (made["packages"], made["absent_packages"]) == (0, 1)
     with nodes(tmp_path / "present", 1, lambda _: place["present"]) as (node,):
         done = turnpike(node, "restore", files["first"])
-        assert done.returncode == 0 and "upload their code again" in done.stdout, done
+        assert done.returncode == 0 and "upload the code of each function" in done.stdout, done
         assert fetch(node.url(api, "prod", "/pets")).status == 500
         client = node.client("lambda")
         client.update_function_code(FunctionName="pets", ZipFile=package(PETS))

@@ -111,7 +111,9 @@ def test_a_cluster_with_secrets_is_given_a_key(cluster, secrets, tmp_path):
     new = Node(tmp_path / "new", 1, environment={"TURNPIKE_FUNCTIONS": "on"})
     new.start().wait_ready()
     try:
-        restored = new.command("cluster", "restore", backup)
+        rejected = new.command("cluster", "restore", backup)
+        assert rejected.returncode == 1 and f"encryption key {found['key']}" in rejected.stderr
+        restored = new.command("cluster", "restore", backup, "--allow-different-secret")
         assert restored.returncode == 0, restored.stderr
         assert f"they need the encryption key {found['key']}" in restored.stdout
         refused(lambda: value_of(new, key), "ConflictException", 409)

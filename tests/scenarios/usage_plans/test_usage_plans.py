@@ -859,7 +859,7 @@ def test_a_backup_gives_no_value_away_and_needs_the_clusters_secret(tmp_path):
         assert chosen not in node.tail()
     with nodes(tmp_path / "same", 1) as [node]:
         told = cluster(node, "restore", file, "--output", "table")
-        assert "values" not in told
+        assert "API keys" not in told
         client = node.client()
         assert client.get_api_key(apiKey=key, includeValue=True)["value"] == chosen
         refused(
@@ -870,8 +870,8 @@ def test_a_backup_gives_no_value_away_and_needs_the_clusters_secret(tmp_path):
         )
     other = {"environment": {"TURNPIKE_CLUSTER_SECRET": "the secret of quite another cluster"}}
     with nodes(tmp_path / "other", 1, place=lambda number: other) as [node]:
-        told = cluster(node, "restore", file, "--output", "table")
-        assert "the values of its API keys can't be read" in told
+        told = cluster(node, "restore", file, "--allow-different-secret")
+        assert "the restored API keys can't be used" in told
         client = node.client()
         reason = (
             f"The value of API Key {key} can't be read: the secret or the encryption key of another cluster "
