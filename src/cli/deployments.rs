@@ -17,35 +17,38 @@ const TIME: &[BorrowedFormatItem<'static>] =
 /// Maximum length of a value that is shown of a difference.
 const MAX_SHOWN: usize = 60;
 
-/// Show what a stage has served, since when, and who has deployed it; or what two deployments
-/// differ in.
+/// Show a stage's deployment history, or compare two deployments.
 #[derive(Args)]
 pub(super) struct History {
-    /// The API: its id, or its name if no other has it.
+    /// API ID, or API name if it is unique.
     api: String,
-    /// The stage.
+    /// Stage name.
     stage: String,
-    /// Show what has changed from one deployment to another.
+    /// Show the changes between two deployments.
     #[arg(long, num_args = 2, value_names = ["FROM", "TO"])]
     diff: Vec<String>,
-    /// How to print the answer.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
     #[command(flatten)]
     admin: Admin,
 }
 
-/// Have a stage serve what it served before, at once. A canary ends.
+/// Roll a stage back to its previous deployment, ending any canary.
+///
+/// If the stage has a canary, the stage keeps its base deployment. A second rollback toggles: it
+/// returns to the deployment that the first one replaced. Use --to to go further back. The command
+/// prints a warning if the deployment that it selects was itself rolled back.
 #[derive(Args)]
 pub(super) struct Rollback {
-    /// The API: its id, or its name if no other has it.
+    /// API ID, or API name if it is unique.
     api: String,
-    /// The stage.
+    /// Stage name.
     stage: String,
-    /// The deployment to serve [default: the one before].
+    /// ID of the deployment to serve [default: the previous deployment].
     #[arg(long)]
     to: Option<String>,
-    /// How to print the answer.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
     #[command(flatten)]
@@ -73,6 +76,12 @@ pub(super) async fn roll_back(arguments: Rollback) -> anyhow::Result<()> {
     let asked = arguments.to.map_or_else(|| json!({}), |id| json!({ "deploymentId": id }));
     let answer = remote.call("POST", &target, Some(asked)).await?;
     let id = answer["deploymentId"].as_str().unwrap_or_default();
+    if let Some(warning) = answer["warning"].as_str() {
+        output::mention(format!(
+            "warning: {warning}; to choose another one, list them with `turnpike deployments` and \
+             pass --to"
+        ));
+    }
     arguments.output.print(&answer, format!("{} serves deployment {id}", arguments.stage))
 }
 

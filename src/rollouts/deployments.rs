@@ -7,6 +7,7 @@ use turnpike_model::id::{ApiId, DeploymentId, StageName};
 
 use crate::difference::{Difference, Parts, differences, parts_of_http, parts_of_rest};
 use crate::error::Error;
+use crate::rollout::{self, StageRollouts, State};
 use crate::rollouts::Rollouts;
 use crate::stage::{Change, Stage};
 use crate::turn::{self, Turn};
@@ -16,6 +17,7 @@ impl Rollouts {
     pub fn history(&self, api: &ApiId, name: &StageName) -> Result<Value, Error> {
         self.catalog().read(|documents| {
             let stage = Stage::read(documents, api, name)?.ok_or(Error::NoStage)?;
+            let rollouts = rollouts(documents, api, name)?;
             let mut served = Vec::new();
             for past in stage.history().iter().rev() {
                 let id = &past.deployment;
@@ -26,6 +28,7 @@ impl Rollouts {
                     "by": past.by,
                     "description": description(documents, api, id)?,
                     "isDeleted": !exists,
+                "wasRolledBack": was_rolled_back(&stage, &rollouts, id),
                 }));
             }
             if served.is_empty() {
@@ -50,22 +53,26 @@ impl Rollouts {
     }
 
     /// Has a stage serve another deployment at once: `to`, or what it served before. A canary ends.
-    /// Returns the index of the commit, and the deployment that is served.
+    /// Returns the index of the commit, the deployment that is served, and whether that deployment
+    /// had itself been rolled back.
     pub fn roll_back<'a>(
         &'a self,
         api: &'a ApiId,
         stage: &'a StageName,
         to: Option<DeploymentId>,
         by: String,
-    ) -> BoxFuture<'a, Result<(u64, DeploymentId), Error>> {
+    ) -> BoxFuture<'a, Result<(u64, DeploymentId, bool), Error>> {
         Box::pin(async move {
-            let chosen = self.catalog().read(|documents| {
+            let (chosen, is_suspect) = self.catalog().read(|documents| {
                 let found = Stage::read(documents, api, stage)?.ok_or(Error::NoStage)?;
-                match to {
+                let chosen = match to {
                     Some(id) if found.has(documents, api, &id) => Ok(id),
                     Some(id) => Err(Error::NoDeployment(id)),
                     None => before(documents, api, &found).ok_or(Error::NothingBefore),
-                }
+                }?;
+                let is_suspect =
+                    was_rolled_back(&found, &rollouts(documents, api, stage)?, &chosen);
+                Ok::<_, Error>((chosen, is_suspect))
             })?;
             let index = self.change(api, stage, |found, rollouts, now| {
                 let mut rollouts = rollouts.clone();
@@ -80,7 +87,7 @@ impl Rollouts {
                 };
                 Ok(Turn { rollouts, change: Some(change) })
             });
-            Ok((index.await?, chosen))
+            Ok((index.await?, chosen, is_suspect))
         })
     }
 
@@ -106,6 +113,34 @@ fn before(documents: &Documents<'_>, api: &ApiId, stage: &Stage) -> Option<Deplo
     }
     let mut past = stage.history().iter().rev().map(|past| &past.deployment);
     past.find(|id| *id != present && stage.has(documents, api, id)).cloned()
+}
+
+fn rollouts(
+    documents: &Documents<'_>,
+    api: &ApiId,
+    stage: &StageName,
+) -> Result<StageRollouts, turnpike_catalog::Error> {
+    Ok(documents.get(&rollout::key(api, stage))?.map(|found| found.value).unwrap_or_default())
+}
+
+/// Whether a deployment's last use in a stage ended with a rollback: its rollout was rolled back, or
+/// the stage returned from it to a deployment that it had served earlier. Deriving this from the
+/// history also covers rollbacks by `UpdateStage` and by nodes of earlier releases.
+fn was_rolled_back(stage: &Stage, rollouts: &StageRollouts, id: &DeploymentId) -> bool {
+    if stage.deployment() == Some(id) {
+        return false;
+    }
+    let history: Vec<_> = stage.history().iter().collect();
+    let last = history.iter().rposition(|past| past.deployment == *id);
+    let was_reverted = last.is_some_and(|at| {
+        let next = history.get(at + 1).map(|next| &next.deployment);
+        history[..at].iter().any(|past| Some(&past.deployment) == next)
+    });
+    let served_since = last.and_then(|at| u64::try_from(history[at].since?).ok());
+    let rollout = rollouts.rollouts.iter().rfind(|rollout| rollout.canary.deployment == *id);
+    let failed = rollout.filter(|rollout| rollout.state == State::RolledBack);
+    let failed_at = failed.and_then(|rollout| Some(rollout.decisions.last()?.at / 1000));
+    was_reverted || failed_at.is_some_and(|at| served_since.is_none_or(|since| since <= at))
 }
 
 fn description(

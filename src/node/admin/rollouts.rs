@@ -54,9 +54,15 @@ pub(super) async fn roll_back(context: &Context) -> Result<Answer, Error> {
     let (Context { shared, call, .. }, (api, stage)) = (context, context.stage());
     let to = body(call)?.get("deploymentId").and_then(Value::as_str).map(DeploymentId::new);
     let done = shared.rollouts.roll_back(&api, &stage, to, call.caller()).await;
-    let (index, deployment) = done.map_err(refused)?;
+    let (index, deployment, was_rolled_back) = done.map_err(refused)?;
     shared.control.settle(index).await?;
-    Ok(Answer::json(200, json!({ "deploymentId": deployment })))
+    let mut response = json!({ "deploymentId": deployment });
+    if was_rolled_back {
+        response["warning"] = json!(format!(
+            "deployment {deployment} was itself rolled back earlier, and is now served again"
+        ));
+    }
+    Ok(Answer::json(200, response))
 }
 
 fn order(action: &str, body: &Map<String, Value>) -> Option<Order> {

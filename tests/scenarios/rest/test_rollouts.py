@@ -202,6 +202,31 @@ def test_operators_steer_a_rollout(stage):
     assert stage.shown()["deploymentId"] == stage.base
 
 
+@pytest.mark.parametrize("by", ["command", "UpdateStage", "rollout"])
+def test_a_rollback_warns_if_its_target_was_rolled_back(stage, by):
+    def switch(deployment):
+        patch = replace("/deploymentId", deployment)
+        stage.client.update_stage(**stage.place, patchOperations=patch)
+
+    if by == "rollout":
+        stage.start("--hold", "1h")
+        assert "warning" not in stage.run("rollback", stage.api, "prod")
+    else:
+        switch(stage.next)
+        if by == "command":
+            assert "warning" not in stage.run("rollback", stage.api, "prod")
+        else:
+            switch(stage.base)
+        path = f"/restapis/{stage.api}/stages/prod/history?do=rollback&on={stage.next}"
+        assert "was itself rolled back" in Visitor(stage.nodes[1]).as_root().page(path)
+    target = ["--to", stage.next] if by == "rollout" else []
+    done = stage.nodes[1].command("rollback", stage.api, "prod", *target, "--output", "json")
+    warning = f"deployment {stage.next} was itself rolled back"
+    assert done.returncode == 0 and f"warning: {warning}" in done.stderr
+    assert warning in json.loads(done.stdout)["warning"]
+    assert stage.shown()["deploymentId"] == stage.next
+
+
 def test_calls_of_aws_adjust_a_rollout_or_end_it(stage):
     stage.start("--steps", "10,60", "--hold", "1h")
     change = lambda *patch: stage.client.update_stage(**stage.place, patchOperations=list(patch))

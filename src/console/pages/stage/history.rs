@@ -21,22 +21,32 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
             (0, _) => row["state"] = "active".into(),
             (_, true) => row["state"] = "deleted".into(),
             _ if row["deploymentId"] == active => {}
-            _ => row["earlier"] = row["deploymentId"].clone(),
+            _ => {
+                row["earlier"] = row["deploymentId"].clone();
+                if row["wasRolledBack"] == true {
+                    row["state"] = "rolled-back".into();
+                }
+            }
         }
     }
     let columns = [
         Id("Deployment", "deploymentId"),
         Badge("State", "state"),
-        Time("Since", "since"),
-        Text("By", "by"),
+        Time("Deployed at", "since"),
+        Text("Deployed by", "by"),
         Text("Description", "description"),
         Act("Roll back", "earlier", "rollback"),
     ];
-    let advice = "Nothing is served yet. Deploy the API to this stage.";
+    let advice = "No deployments yet. Deploy the API to this stage.";
     page.plain(view::table(visit, &columns, &rows, advice));
+    let is_suspect = |row: &Value| row["earlier"] == visit.on() && row["wasRolledBack"] == true;
+    let warning = "Warning: this deployment was itself rolled back earlier. ";
+    let warning = if rows.iter().any(is_suspect) { warning } else { "" };
     page.offer(
         Form::new("rollback", "Roll back", ROLL_BACK)
-            .about("The stage serves this deployment again, at once. A canary ends.")
+            .about(&format!(
+                "{warning}The stage switches to this deployment immediately. Any canary is ended."
+            ))
             .with(json!({"deploymentId": visit.on()}))
             .confirm(visit.name("stageName")),
     );
@@ -55,24 +65,34 @@ async fn differences(api: &Api<'_>, previous: &str, active: &str) -> Result<Mark
         let all = deployments.iter().map(|(id, label)| (id.as_str(), label.as_str()));
         [("", first)].into_iter().chain(all).collect::<Vec<_>>()
     };
-    let (before, after) = (choices("The one before"), choices("The active one"));
+    let (before, after) = (choices("Previous deployment"), choices("Active deployment"));
     let filters = view::filters(visit, &[("before", "From", &before), ("after", "To", &after)]);
     let columns = [
-        Id("Of", "of"),
+        Badge("Change", "change"),
+        Id("Item", "of"),
         Id("Setting", "member"),
         Shown("Before", "before", value),
         Shown("After", "after", value),
     ];
     let found = visit.call(DIFFERENCES, asked).await?;
-    let table = view::table(visit, &columns, found.list("differences"), "They are the same.");
+    let mut rows = found.list("differences").to_vec();
+    for row in &mut rows {
+        let change = match (row["before"].is_null(), row["after"].is_null()) {
+            (true, _) => "added",
+            (_, true) => "removed",
+            _ => "changed",
+        };
+        row["change"] = change.into();
+    }
+    let table = view::table(visit, &columns, &rows, "The deployments are identical.");
     Ok(html! { (filters) (table) })
 }
 
 fn value(value: &Value) -> Markup {
     match value {
-        Value::Null => html! { span.muted { "Not there" } },
+        Value::Null => html! { span.muted { "–" } },
         Value::Object(_) => {
-            html! { details { summary { "There" } (view::block(&format!("{value:#}"))) } }
+            html! { details { summary { "Details" } (view::block(&format!("{value:#}"))) } }
         }
         _ => view::block(&value.text("")),
     }
