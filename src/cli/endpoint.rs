@@ -13,12 +13,12 @@ const ADMIN: &str = "http://127.0.0.1:9000";
 /// The APIs of such a node.
 const GATEWAY: &str = "http://127.0.0.1:8080";
 /// Region that calls are signed for.
-const REGION: &str = "us-east-1";
+pub(super) const REGION: &str = "us-east-1";
 
 /// The node whose control plane a command calls.
 #[derive(Args)]
 pub(super) struct Admin {
-    /// Admin address of any node [default: the quickstart that runs in this directory, or else
+    /// Admin address of any node [default: the quickstart running in this directory, otherwise
     /// http://127.0.0.1:9000]
     #[arg(long, global = true, env = "TURNPIKE_ADMIN_URL")]
     admin_url: Option<String>,
@@ -27,8 +27,8 @@ pub(super) struct Admin {
 /// The node whose APIs a command calls.
 #[derive(Args)]
 pub(super) struct Gateway {
-    /// Address at which any node serves APIs [default: the quickstart that runs in this directory,
-    /// or else http://127.0.0.1:8080]
+    /// Gateway address of any node [default: the quickstart running in this directory, otherwise
+    /// http://127.0.0.1:8080]
     #[arg(long, global = true, env = "TURNPIKE_GATEWAY_URL")]
     gateway_url: Option<String>,
 }
@@ -55,21 +55,24 @@ fn remote(url: Option<&str>, default: &str) -> anyhow::Result<Remote> {
         let credentials = Secrets::of_environment().root()?.unwrap_or_else(|| left.credentials());
         return Remote::new(&left.endpoint, credentials, &left.region);
     }
-    let (credentials, token) = match from_environment()? {
-        Some(found) => found,
-        None => {
-            let left = quickstart::read(&default_data())?;
-            let credentials = left.map(|left| left.credentials()).with_context(|| {
-                format!(
-                    "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to those of a user or of \
-                     the root user, or run this where {} is, the quickstart's directory",
-                    default_data().display()
-                )
-            })?;
-            (credentials, None)
-        }
-    };
+    let (credentials, token) = credentials()?;
     Ok(Remote::new(url.unwrap_or(default), credentials, REGION)?.in_session(token))
+}
+
+/// The credentials and session token from the environment, or else the quickstart's credentials.
+pub(super) fn credentials() -> anyhow::Result<(Credentials, Option<String>)> {
+    if let Some(found) = from_environment()? {
+        return Ok(found);
+    }
+    let left = quickstart::read(&default_data())?.with_context(|| {
+        format!(
+            "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to a user's access \
+             key or the root credentials, or run this command in the directory that contains the \
+             quickstart's {}",
+            default_data().display()
+        )
+    })?;
+    Ok((left.credentials(), None))
 }
 
 /// The root credentials as nodes read them, or whichever AWS's clients would use, with the session
@@ -78,10 +81,14 @@ fn from_environment() -> anyhow::Result<Option<(Credentials, Option<String>)>> {
     if let Some(root) = Secrets::of_environment().root()? {
         return Ok(Some((root, None)));
     }
-    let variable = |name: &str| std::env::var(name).ok().filter(|text| !text.is_empty());
     let (id, secret) = (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"));
     let found = id.zip(secret).map(|(access_key_id, secret_access_key)| {
         (Credentials { access_key_id, secret_access_key }, variable("AWS_SESSION_TOKEN"))
     });
     Ok(found)
+}
+
+/// The value of an environment variable, unless it is unset or empty.
+pub(super) fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|text| !text.is_empty())
 }
