@@ -14,29 +14,29 @@ use super::output::{self, Output};
 use super::remote::{Remote, encoded};
 use turnpike_model::json::text;
 
-/// Make an HTTP API from a REST API, or a REST API from an HTTP API.
+/// Create an HTTP API from a REST API, or a REST API from an HTTP API.
 ///
-/// The API is read as it is now, and stays as it is. Everything that can't come along is listed. The
-/// new API has no stage, so it serves nothing until you deploy it.
+/// The command reads the source API's current definition and does not change it. It lists everything
+/// that can't be converted. The new API has no stage, so it serves no requests until you deploy it.
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// The API: its id, or its name if no other has it.
+    /// API ID, or API name if it is unique.
     api: String,
-    /// The name of the new API [default: the old name with -http or -rest behind it].
+    /// Name of the new API [default: the source name with the suffix -http or -rest].
     #[arg(long)]
     name: Option<String>,
     /// Keep API keys, request validation and mapping templates, which HTTP APIs don't have at AWS.
     #[arg(long)]
     rest_features: bool,
-    /// Go on if routes lose their protection, and give them AWS_IAM authorization instead.
+    /// Use AWS_IAM authorization for routes that would lose their protection, instead of failing.
     #[arg(long)]
     lock_routes: bool,
-    /// List what can't come along, and make nothing.
+    /// List everything that can't be converted, without creating the API.
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
     admin: Admin,
-    /// How to print the answer.
+    /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
@@ -70,8 +70,8 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let rows: Vec<_> = findings.as_array().into_iter().flatten().map(row).collect();
     output::say(output::table(&["EFFECT", "PLACE", "WHAT"], &rows));
     output::say(match made? {
-        Some(id) => format!("\nmade {name} as {id}\n{}", kind.first_steps(&remote, &id).await),
-        None => format!("\n{name} was not made: this is a dry run"),
+        Some(id) => format!("\ncreated {name} as {id}\n{}", kind.first_steps(&remote, &id).await),
+        None => format!("\n{name} was not created: this is a dry run"),
     });
     Ok(())
 }
@@ -103,7 +103,7 @@ async fn make(
     let mut findings = conversion["findings"].as_array().into_iter().flatten();
     if findings.any(|finding| finding["effect"] == "locked") && !arguments.lock_routes {
         bail!(
-            "nothing was made, because the routes that are listed as locked would lose their \
+            "no API was created, because the routes listed as locked would lose their \
              protection; --lock-routes gives them AWS_IAM authorization instead"
         );
     }
@@ -114,7 +114,9 @@ async fn make(
         let arn = format!("arn:aws:apigateway:{}::/restapis/{id}", text(&conversion["region"]));
         let target = format!("/tags/{}", encoded(&arn));
         let tagged = remote.call("PUT", &target, Some(json!({"tags": tags}))).await;
-        tagged.with_context(|| format!("the API was made as {id}, but without its tags"))?;
+        tagged.with_context(|| {
+            format!("the API was created as {id}, but its tags could not be set")
+        })?;
     }
     Ok(Some(id.to_owned()))
 }

@@ -10,17 +10,17 @@ use super::remote::encoded;
 /// A link is good for a week at most, as all presigned URLs.
 const MAX_MINUTES: i64 = 7 * 24 * 60;
 
-/// Print a link to the documentation of a stage, for a browser.
+/// Print a link to a stage's documentation page.
 ///
-/// Whoever has the link can read this page, and nothing else, while the link is valid. It begins
-/// with the admin address: give one that the browser can reach.
+/// Anyone who has the link can read that page, and nothing else, until the link expires. The link
+/// starts with the admin address, so use an address that the browser can reach.
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// The API: its id, or its name if no other has it.
+    /// API ID, or API name if it is unique.
     api: String,
-    /// The stage.
+    /// Stage name.
     stage: String,
-    /// How long the link is valid; at most a week.
+    /// Minutes until the link expires, up to one week (10080).
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(i64).range(1..=MAX_MINUTES))]
     valid_minutes: i64,
     #[command(flatten)]

@@ -11,29 +11,29 @@ use super::output;
 use super::remote::encoded;
 use turnpike_services::openapi::export::Extensions;
 
-/// Write what a stage serves as an OpenAPI document.
+/// Export a stage's deployment as an OpenAPI document.
 ///
-/// What is written is what was deployed, not what the API has become since.
+/// The document describes the deployed API. It does not include changes made since the deployment.
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// The API: its id, or its name if no other has it.
+    /// API ID, or API name if it is unique.
     api: String,
-    /// The stage. Without one, an HTTP API is written as it is now.
+    /// Stage name. If omitted, an HTTP API's current definition is exported.
     stage: Option<String>,
-    /// The version of OpenAPI.
+    /// OpenAPI version.
     #[arg(long, value_enum, default_value_t = Format::Oas30)]
     format: Format,
     /// Write YAML.
     #[arg(long)]
     yaml: bool,
-    /// Write JSON, as without this flag.
+    /// Write JSON (the default).
     #[arg(long, conflicts_with = "yaml")]
     json: bool,
-    /// Extensions of API Gateway to include, separated by commas: apigateway (all, for an import),
-    /// integrations, authorizers, postman. An HTTP API has all or none.
+    /// Comma-separated API Gateway extensions to include: apigateway (all that an import needs),
+    /// integrations, authorizers, postman. HTTP APIs support only apigateway.
     #[arg(long, default_value = "")]
     extensions: String,
-    /// The file to write, instead of standard output.
+    /// Write to this file instead of standard output.
     #[arg(long)]
     file: Option<PathBuf>,
     #[command(flatten)]
@@ -62,7 +62,8 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Some(file) => std::fs::write(file, document)
             .with_context(|| format!("can't write {}", file.display())),
         None => {
-            let text = String::from_utf8(document).context("the node sends no text")?;
+            let text =
+                String::from_utf8(document).context("the exported document is not valid UTF-8")?;
             output::document(&format!("{}\n", text.trim_end()));
             Ok(())
         }
@@ -75,8 +76,10 @@ fn of_rest_api(arguments: &Arguments) -> anyhow::Result<String> {
         Format::Oas30 => "oas30",
         Format::Swagger => "swagger",
     };
-    let stage =
-        arguments.stage.as_ref().context("a REST API is exported from a stage: name one")?;
+    let stage = arguments
+        .stage
+        .as_ref()
+        .context("exporting a REST API requires a stage; add the stage name")?;
     let mut target = format!("/stages/{}/exports/{format}", encoded(stage));
     if !arguments.extensions.is_empty() {
         target.push_str(&format!("?extensions={}", encoded(&arguments.extensions)));
@@ -87,13 +90,19 @@ fn of_rest_api(arguments: &Arguments) -> anyhow::Result<String> {
 /// The target of ExportApi, below the API.
 fn of_http_api(arguments: &Arguments) -> anyhow::Result<String> {
     if matches!(arguments.format, Format::Swagger) {
-        bail!("an HTTP API is exported as OpenAPI 3.0 only: leave out --format");
+        bail!("an HTTP API can only be exported as OpenAPI 3.0; omit --format");
     }
-    let extensions = Extensions::parse(&arguments.extensions)
-        .map_err(|unknown| anyhow!("there are no extensions called {unknown}"))?;
+    let extensions = Extensions::parse(&arguments.extensions).map_err(|unknown| {
+        anyhow!(
+            "unknown extension {unknown}; expected apigateway, integrations, authorizers or \
+ postman"
+        )
+    })?;
     let all = extensions.apigateway;
     if !all && extensions != Extensions::default() {
-        bail!("an HTTP API is exported with all extensions or none: say --extensions apigateway");
+        bail!(
+            "an HTTP API must be exported with all extensions or none; use --extensions apigateway"
+        );
     }
     let notation = if arguments.yaml { "YAML" } else { "JSON" };
     let stage = arguments.stage.as_ref().map(|stage| format!("&stageName={}", encoded(stage)));

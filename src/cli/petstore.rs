@@ -43,7 +43,8 @@ async fn get(pets: web::Data<Pets>, id: web::Path<u64>) -> HttpResponse {
 async fn add(pets: web::Data<Pets>, pet: web::Json<Value>) -> HttpResponse {
     let mut pets = pets.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
     if pets.len() >= 1000 || !pet.is_object() {
-        return HttpResponse::BadRequest().json(json!({"message": "no room for this pet"}));
+        return HttpResponse::BadRequest()
+            .json(json!({"message": "expected a JSON object, and at most 1000 pets"}));
     }
     let mut pet = pet.into_inner();
     pet["id"] = json!(pets.len() + 1);

@@ -10,21 +10,28 @@ use super::output;
 /// Ports that a user may choose.
 #[derive(Args)]
 pub(super) struct Ports {
-    /// Port of the APIs [default: 8080, or a free one]
+    /// Port for API requests [default: 8080, or a free port]
     #[arg(long)]
     gateway_port: Option<u16>,
-    /// Port of the control plane [default: 9000, or a free one]
+    /// Port for the control plane [default: 9000, or a free port]
     #[arg(long)]
     admin_port: Option<u16>,
-    /// Port of the metrics [default: 9090, or a free one]
+    /// Port for metrics [default: 9090, or a free port]
     #[arg(long)]
     metrics_port: Option<u16>,
-    /// Port for other nodes [default: 9400, or a free one]
+    /// Port for traffic between nodes [default: 9400, or a free port]
     #[arg(long)]
     cluster_port: Option<u16>,
-    /// Port of both planes together [default: 4566, or a free one]
+    /// Port for both API requests and the control plane [default: 4566, or a free port]
     #[arg(long)]
     edge_port: Option<u16>,
+    /// Also serve APIs over HTTPS, with a certificate for localhost. Clients must trust the local
+    /// certificate authority, which is ca.pem in the data directory.
+    #[arg(long)]
+    tls: bool,
+    /// Port for API requests over HTTPS [default: 8443, or a free port]
+    #[arg(long, requires = "tls")]
+    tls_port: Option<u16>,
 }
 
 /// Where the quickstart's node listens, on this machine alone.
@@ -34,6 +41,7 @@ pub(super) struct Listen {
     pub(super) metrics: SocketAddr,
     pub(super) cluster: SocketAddr,
     pub(super) edge: SocketAddr,
+    pub(super) tls: Option<SocketAddr>,
 }
 
 impl Ports {
@@ -64,6 +72,7 @@ impl Ports {
             metrics: port("metrics-port", self.metrics_port, 9090)?,
             cluster: port("cluster-port", self.cluster_port, 9400)?,
             edge: port("edge-port", self.edge_port, 4566)?,
+            tls: self.tls.then(|| port("tls-port", self.tls_port, 8443)).transpose()?,
         })
     }
 }
@@ -84,6 +93,8 @@ mod tests {
             metrics_port: any,
             cluster_port: any,
             edge_port: any,
+            tls: false,
+            tls_port: None,
         }
     }
 
@@ -102,7 +113,7 @@ mod tests {
     fn a_usual_port_that_is_taken_is_replaced_and_none_is_found_twice() {
         // Somebody on this machine may have 8080 already: then this is tried just the same.
         let _taken = bind(8080);
-        let Listen { gateway, admin, metrics, cluster, edge } =
+        let Listen { gateway, admin, metrics, cluster, edge, .. } =
             chosen(None).find().expect("free ports");
         assert_ne!(gateway.port(), 8080);
         let mut ports = [gateway, admin, metrics, cluster, edge].map(|address| address.port());

@@ -1,30 +1,36 @@
 //! `turnpike quickstart`: one node, a pet store behind it, a sample API in front of that, and how
 //! to try it.
 
+mod local_authority;
+
 use std::fs::{File, TryLockError};
 use std::io::Write;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use clap::Args;
+use clap::{Args, Command};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use turnpike_cluster::{RESERVE, Start};
 
+use super::env::Shell;
 use super::ports::Ports;
 use super::remote::Remote;
 use super::secrets::Secrets;
-use super::{default_data, log, output, petstore, serve};
-use crate::node::{Config, Connections, Limits, Node};
+use super::unflagged::{ROOT_ACCESS_KEY_ID, ROOT_SECRET_ACCESS_KEY, Unflagged};
+use super::{default_data, log, output, petstore, serve, settings};
+use crate::node::{Config, Connections, Limits, Node, Tls};
 use turnpike_console::Console;
+use turnpike_control::PublicUrl;
 use turnpike_functions::{CredentialsOf, Settings};
 use turnpike_http::client::Destinations;
 use turnpike_identity::sigv4::Credentials;
+use turnpike_observe::clock::Clock;
 use turnpike_traffic::execute::PrivateNetwork;
 
-/// Start one node on this machine with a sample API, and print how to try it.
+/// Start a local node with a sample API, and print commands to try it.
 #[derive(Args)]
 pub(super) struct Arguments {
     /// The node's data directory.
@@ -32,15 +38,18 @@ pub(super) struct Arguments {
     data: PathBuf,
     #[command(flatten)]
     ports: Ports,
-    /// Run Lambda functions as processes of this machine. The value is their working directory, or
-    /// "on" for one in the quickstart's own. `turnpike serve --help` says how far they are
-    /// isolated.
+    /// URL to show in API endpoints, exports and SDKs, if clients reach the quickstart through a
+    /// proxy or tunnel [default: the quickstart's own address]
+    #[arg(long, env = "TURNPIKE_PUBLIC_URL", value_name = "URL")]
+    public_url: Option<PublicUrl>,
+    /// Run Lambda functions as local processes. The value is their working directory, or "on" to
+    /// use one inside the data directory. See `turnpike serve --help` for how they are isolated.
     #[arg(long, env = "TURNPIKE_FUNCTIONS", value_name = "DIR")]
     functions: Option<PathBuf>,
-    /// Whose AWS credentials functions have in their environment: "node" for the node's own, or
-    /// "role" for those of the function's execution role at AWS, which the node assumes. With "none"
-    /// they have those of the execution role if it is one of the cluster's, and they are for the
-    /// cluster.
+    /// AWS credentials to put in each function's environment. "node": the node's own credentials.
+    /// "role": credentials for the function's execution role at AWS, which the node assumes.
+    /// "none": no AWS credentials, but credentials for the cluster if the execution role exists in
+    /// the cluster.
     #[arg(
         long,
         env = "TURNPIKE_FUNCTIONS_CREDENTIALS",
@@ -75,15 +84,37 @@ const STAGE: &str = "dev";
 
 pub(super) fn run(arguments: Arguments) -> anyhow::Result<()> {
     log::start("warn,access=info");
+    warn_of_ignored_variables();
     actix_web::rt::System::new().block_on(serve(arguments))
+}
+
+/// Warns about each variable that is set and that only `turnpike serve` reads.
+fn warn_of_ignored_variables() {
+    let variables = |command: Command| -> Vec<String> {
+        let names = command.get_arguments().filter_map(|flag| flag.get_env()?.to_str());
+        names.map(str::to_owned).collect()
+    };
+    let mut read = variables(Arguments::augment_args(Command::new("quickstart")));
+    for root in [ROOT_ACCESS_KEY_ID, ROOT_SECRET_ACCESS_KEY] {
+        read.extend([root.variable(), format!("{}_FILE", root.variable())]);
+    }
+    let unflagged = Unflagged::ALL.map(|setting| setting.variable());
+    for name in variables(settings::flags()).into_iter().chain(unflagged) {
+        if !read.contains(&name) && std::env::var_os(&name).is_some_and(|it| !it.is_empty()) {
+            let tls = if name.starts_with("TURNPIKE_TLS_") { "; for HTTPS, use --tls" } else { "" };
+            output::mention(format!(
+                "warning: the quickstart ignores {name}, which only `turnpike serve` reads{tls}"
+            ));
+        }
+    }
 }
 
 /// Refuses to start beside a quickstart that uses the same directory.
 fn refuse_second(data: &Path) -> anyhow::Result<()> {
     if let Some(running) = running(data) {
         bail!(
-            "a quickstart already runs in {}, at {}; use it, or give this one another directory \
-             with --data",
+            "a quickstart is already running in {}, at {}; use it, or choose another data \
+             directory with --data",
             data.display(),
             running.endpoint
         );
@@ -101,10 +132,18 @@ fn start_backend(last_port: Option<u16>) -> anyhow::Result<u16> {
     Ok(port)
 }
 
+/// The settings of the HTTPS listener, with a newly issued certificate.
+fn tls(data: &Path, address: SocketAddr) -> anyhow::Result<Tls> {
+    let certificates = local_authority::issue(data, REGION, Clock::system().seconds());
+    let certificates = Some(certificates.context("can't create the certificate for --tls")?);
+    Ok(Tls { gateway: Some(address), admin: None, metrics: None, certificates })
+}
+
 fn config(arguments: &Arguments, console: Console) -> anyhow::Result<Config> {
     let (listen, credentials) = (arguments.ports.find()?, arguments.functions_credentials);
     let functions = Settings::from_flag(arguments.functions.clone(), &arguments.data)
         .map(|settings| Settings { credentials, ..settings });
+    let own_url = format!("http://{}", listen.edge).parse().ok();
     Ok(Config {
         data: arguments.data.clone(),
         node_id: None,
@@ -113,8 +152,8 @@ fn config(arguments: &Arguments, console: Console) -> anyhow::Result<Config> {
         metrics: listen.metrics,
         cluster: listen.cluster,
         edge: Some(listen.edge),
-        tls: None,
-        public_url: None,
+        tls: listen.tls.map(|address| tls(&arguments.data, address)).transpose()?,
+        public_url: arguments.public_url.clone().or(own_url),
         advertise: None,
         start: Start::Bootstrap,
         learner: false,
@@ -186,7 +225,7 @@ async fn sample(remote: &Remote, backend_port: u16) -> anyhow::Result<(String, b
         remote.call("PATCH", &format!("/restapis/{id}/stages/{STAGE}"), Some(patch)).await?;
         return Ok((id, true));
     }
-    let description = "A sample that the quickstart made";
+    let description = "Sample API created by the quickstart";
     let new = json!({"name": API_NAME, "description": description, "endpointConfiguration": {"types": ["REGIONAL"]}});
     let api = remote.call("POST", "/restapis", Some(new)).await?;
     let (id, root) = (text(&api["id"]), text(&api["rootResourceId"]));
@@ -225,19 +264,27 @@ async fn sample(remote: &Remote, backend_port: u16) -> anyhow::Result<(String, b
 fn tell(node: &Node, api: &str, found: bool, console: &Console, data: &Path) {
     let (addresses, credentials) = (node.addresses, &node.root.credentials);
     let edge = addresses.edge.unwrap_or(addresses.admin);
-    let binary = std::env::current_exe()
-        .map_or_else(|_| "turnpike".to_owned(), |path| path.display().to_string());
+    let binary = std::env::current_exe().map_or_else(|_| "turnpike".to_owned(), |path| word(&path));
     let made =
         if found { "Found the sample API of an earlier run" } else { "Deployed a sample API" };
     let data_flag =
-        if data == default_data() { String::new() } else { format!(" --data {}", data.display()) };
+        if data == default_data() { String::new() } else { format!(" --data {}", word(data)) };
+    let pets = format!("/_aws/execute-api/{api}/{STAGE}/pets");
+    let (https, curl_https) = addresses.tls_gateway.map_or_else(Default::default, |address| {
+        let authority = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
+        let authority = word(&authority.join(local_authority::CERTIFICATE));
+        (
+            format!("\n  APIs over HTTPS          https://{address}"),
+            format!("\n\n  curl --cacert {authority} https://{address}{pets}"),
+        )
+    });
     output::say(format!(
         "
-Turnpike is running. Its data is in {data}; end it with Ctrl-C.
+Turnpike is running. Its data is in {data}. Press Ctrl-C to stop it.
 
   Control plane and APIs   http://{edge}
-  APIs alone               http://{gateway}
-  Control plane alone      http://{admin}
+  APIs only                http://{gateway}{https}
+  Control plane only       http://{admin}
   Metrics                  http://{metrics}/metrics
   Access key               {key}
   Secret key               {secret}
@@ -245,9 +292,9 @@ Turnpike is running. Its data is in {data}; end it with Ctrl-C.
 
 {made} ({api}) in front of a pet store.
 
-Try it, in another shell:
+Try it in another shell:
 
-  curl http://{edge}/_aws/execute-api/{api}/{STAGE}/pets
+  curl http://{edge}{pets}{curl_https}
 
   eval \"$({binary} env{data_flag})\" && aws apigateway get-resources --rest-api-id {api}
 
@@ -261,6 +308,13 @@ Try it, in another shell:
         key = credentials.access_key_id,
         secret = credentials.secret_access_key,
     ));
+}
+
+/// A path as one word of a shell command, quoted only if necessary.
+fn word(path: &Path) -> String {
+    let text = path.display().to_string();
+    let is_plain = text.chars().all(|it| it.is_alphanumeric() || "/._-".contains(it));
+    if is_plain { text } else { Shell::Sh.quote(&text) }
 }
 
 /// What the last quickstart left in a directory.

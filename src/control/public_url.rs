@@ -46,6 +46,13 @@ impl PublicUrl {
         ApiAddress { scheme, host, path }
     }
 
+    /// The host that DNS records of custom domain names point to. If each API has its own host,
+    /// only the names below the domain are known to resolve, so `label` takes the API's place.
+    pub fn dns_target(&self, label: &str) -> String {
+        let host = self.host.host().trim_matches(['[', ']']);
+        if self.is_by_api { format!("{label}.{host}") } else { host.to_owned() }
+    }
+
     /// The domain that has a name for each API, if there is one.
     pub fn domain_of_apis(&self) -> Option<&str> {
         self.is_by_api.then(|| self.host.host())
@@ -66,9 +73,9 @@ impl FromStr for PublicUrl {
         let with = |scheme| Some((scheme, text.strip_prefix(scheme)?.strip_prefix("://")?));
         let (scheme, rest) = with("https")
             .or_else(|| with("http"))
-            .ok_or("it begins with https:// or http://, as in https://apis.example.com")?;
+            .ok_or("must start with https:// or http://, as in https://apis.example.com")?;
         if rest.contains(['?', '#']) {
-            return Err("it has no query and no fragment");
+            return Err("must not contain a query or fragment");
         }
         let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         let by_api = host.strip_prefix(API).and_then(|rest| rest.strip_prefix('.'));
@@ -76,16 +83,18 @@ impl FromStr for PublicUrl {
         let host = by_api.unwrap_or(host);
         if host.contains(API) || path.contains(API) {
             return Err(
-                "{api} is the first part of the host, as in https://{api}.apis.example.com",
+                "{api} must be the first label of the host, as in https://{api}.apis.example.com",
             );
         }
-        let host: Authority = host.parse().map_err(|_| "its host is not valid")?;
+        let host: Authority = host
+            .parse()
+            .map_err(|_| "must contain a valid host, as in https://apis.example.com")?;
         if host.host().is_empty() || host.as_str().contains('@') {
-            return Err("it has a host, and no user");
+            return Err("must contain a host and must not contain a user name or password");
         }
         let path = path.trim_end_matches('/').to_owned();
         if !path.is_empty() && path.parse::<PathAndQuery>().is_err() {
-            return Err("its path is not valid");
+            return Err("the path contains a character that must be percent-encoded");
         }
         Ok(Self { scheme, is_by_api, host, path })
     }

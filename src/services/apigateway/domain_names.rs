@@ -11,10 +11,10 @@ use super::rest_apis::policy;
 use super::tagging::Shown;
 use super::{Target, access_associations, domain_certificates, mappings, tagging, trust_stores};
 use turnpike_catalog::{Edit, Stored, keys};
-use turnpike_control::Control;
 use turnpike_control::wire::{
     Answer, Error, Input, Members, Operation, Page, Violations, operations, patched,
 };
+use turnpike_control::{Control, Settings};
 use turnpike_model::arn;
 use turnpike_model::id::lowercase_alphanumeric;
 use turnpike_model::rest::{
@@ -221,12 +221,12 @@ impl Target<'_> {
             .some("regionalCertificateName", domain.regional_certificate.name.clone())
             .some("regionalCertificateArn", domain.regional_certificate.arn.clone());
         if domain.has(EndpointType::Edge) {
-            let (host, zone) = edge_host(domain);
+            let (host, zone) = edge_host(domain, settings);
             members =
                 members.set("distributionDomainName", host).set("distributionHostedZoneId", zone);
         }
         if domain.has(EndpointType::Regional) {
-            let (host, zone) = regional_host(domain, &settings.region);
+            let (host, zone) = regional_host(domain, settings);
             members = members.set("regionalDomainName", host).set("regionalHostedZoneId", zone);
         }
         let trust = domain.mutual_tls.as_ref().map(trust_members);
@@ -263,7 +263,7 @@ pub(crate) async fn create(
         }
         if documents.has_at_least(&keys::domain_names(), MAX_DOMAIN_NAMES) {
             return Err(Error::limit_exceeded(format!(
-                "There may be at most {MAX_DOMAIN_NAMES} domain names"
+                "The limit of {MAX_DOMAIN_NAMES} domain names has been reached. Delete one first."
             )));
         }
         Ok(())
@@ -329,8 +329,8 @@ pub(crate) async fn delete(control: &Control, label: &str) -> Result<(), Error> 
 }
 
 /// The host of a domain name's edge endpoint, and its zone.
-pub(crate) fn edge_host(domain: &DomainName) -> (String, &'static str) {
-    (format!("d{}.cloudfront.net", domain.target), EDGE_ZONE)
+pub(crate) fn edge_host(domain: &DomainName, settings: &Settings) -> (String, &'static str) {
+    (host(&format!("d{}", domain.target), "cloudfront.net", settings), EDGE_ZONE)
 }
 
 /// The settings of mutual TLS, which both versions of the API show alike.
@@ -342,9 +342,16 @@ pub(crate) fn trust_members(trust: &MutualTls) -> Members {
 }
 
 /// The host of a domain name's regional endpoint, and its zone.
-pub(crate) fn regional_host(domain: &DomainName, region: &str) -> (String, &'static str) {
+pub(crate) fn regional_host(domain: &DomainName, settings: &Settings) -> (String, &'static str) {
     let start = domain.target.get(..10).unwrap_or(&domain.target);
-    (format!("d-{start}.execute-api.{region}.amazonaws.com"), zone(region))
+    let at_aws = format!("execute-api.{}.amazonaws.com", settings.region);
+    (host(&format!("d-{start}"), &at_aws, settings), zone(&settings.region))
+}
+
+/// An endpoint's host. It is computed for each response, so it follows the public URL.
+fn host(label: &str, at_aws: &str, settings: &Settings) -> String {
+    let public = settings.public_url.as_ref();
+    public.map_or_else(|| format!("{label}.{at_aws}"), |url| url.dns_target(label))
 }
 
 fn zone(region: &str) -> &'static str {

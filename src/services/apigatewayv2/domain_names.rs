@@ -10,6 +10,7 @@ use super::{Target, date};
 use crate::apigateway::domain_certificates::check_arn;
 use crate::apigateway::{self, domain_name_lookup, domain_names};
 use turnpike_catalog::{Documents, Stored, keys};
+use turnpike_control::Settings;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::arn;
 use turnpike_model::id::lowercase_alphanumeric;
@@ -91,7 +92,7 @@ impl Target<'_> {
         let configurations: Vec<serde_json::Value> = domain
             .endpoints
             .iter()
-            .map(|kind| configuration(domain, *kind, region).into())
+            .map(|kind| configuration(domain, *kind, &self.control.settings).into())
             .collect();
         let trust = domain.mutual_tls.as_ref().map(domain_names::trust_members);
         let mode = ROUTING_MODES.iter().find(|(_, mode)| *mode == domain.routing_mode);
@@ -176,12 +177,12 @@ fn configure(domain: &mut DomainName, input: &Input) -> Result<(), Error> {
 }
 
 /// An endpoint of a domain name, as this plane shows it.
-fn configuration(domain: &DomainName, kind: EndpointType, region: &str) -> Members {
+fn configuration(domain: &DomainName, kind: EndpointType, settings: &Settings) -> Members {
     let is_regional = kind == EndpointType::Regional;
     let certificate = if is_regional { &domain.regional_certificate } else { &domain.certificate };
     let (host, zone) = match is_regional {
-        true => domain_names::regional_host(domain, region),
-        false => domain_names::edge_host(domain),
+        true => domain_names::regional_host(domain, settings),
+        false => domain_names::edge_host(domain, settings),
     };
     Members::new()
         .set("apiGatewayDomainName", host)

@@ -11,6 +11,7 @@ import pytest
 
 from commands import turnpike
 from conftest import Node, fetch, serve
+from operations import CERTIFICATE
 from sockets import make
 
 MOCK = {
@@ -89,11 +90,38 @@ def test_what_is_shown_answers(tmp_path, public, shown, path):
     assert node.stop() == 0
 
 
+def test_the_hosts_of_domain_names_follow_the_public_url(tmp_path):
+    node = Node(tmp_path, 1).start().wait_ready()
+    try:
+        for kind, certificate in [
+            ("REGIONAL", "regionalCertificateArn"),
+            ("EDGE", "certificateArn"),
+        ]:
+            node.client().create_domain_name(
+                domainName=f"{kind}.example.com",
+                endpointConfiguration={"types": [kind]},
+                **{certificate: CERTIFICATE},
+            )
+        for public, host in [
+            ("https://{api}.apis.example.com:8443/base", r"d[\w-]+\.apis\.example\.com"),
+            ("https://gateway.example.com", r"gateway\.example\.com"),
+        ]:
+            node.stop()
+            node.start("--public-url", public).wait_ready()
+            edge, regional = node.client().get_domain_names()["items"]
+            found = node.client("apigatewayv2").get_domain_name(DomainName="regional.example.com")
+            assert re.fullmatch(host, edge["distributionDomainName"])
+            assert re.fullmatch(host, regional["regionalDomainName"])
+            assert re.fullmatch(host, found["DomainNameConfigurations"][0]["ApiGatewayDomainName"])
+    finally:
+        node.stop()
+
+
 def test_other_urls_are_refused_at_the_start(tmp_path):
     for url, expected in [
-        ("apis.example.com", "it begins with https:// or http://"),
-        ("https://example.com?x=1", "it has no query"),
-        ("https://example.com/{api}", "{api} is the first part of the host"),
+        ("apis.example.com", "must start with https:// or http://"),
+        ("https://example.com?x=1", "must not contain a query"),
+        ("https://example.com/{api}", "{api} must be the first label of the host"),
     ]:
         done = turnpike("serve", "--bootstrap", "--data", tmp_path / "data", "--public-url", url)
         assert done.returncode == 2

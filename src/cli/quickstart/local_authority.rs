@@ -1,0 +1,133 @@
+//! The quickstart's certificate authority, and the server certificate that it signs.
+//!
+//! Users may add the authority to a trust store, so it is kept between runs, and name constraints
+//! restrict it to this machine. The server certificate is issued again at every start.
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{ErrorKind, Write};
+use std::net::{Ipv4Addr, Ipv6Addr};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use rcgen::{
+    BasicConstraints, CertificateParams, CidrSubnet, DistinguishedName, DnType,
+    ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose,
+    NameConstraints,
+};
+use time::{Duration, OffsetDateTime};
+
+use crate::cli::output;
+use turnpike_identity::certificate::{Facts, read_chain, with_key};
+
+/// The file in the data directory that clients must trust.
+pub(super) const CERTIFICATE: &str = "ca.pem";
+const KEY: &str = "ca.key";
+const AUTHORITY_VALIDITY: Duration = Duration::days(3650);
+/// Some clients reject server certificates that are valid for more than 398 days.
+const SERVER_VALIDITY: Duration = Duration::days(365);
+/// An authority with less time left is replaced, so that it does not expire during a run.
+const RENEW_BEFORE: Duration = Duration::days(30);
+
+/// Issues the server certificate and returns its directory. `now` is in seconds since 1970.
+pub(super) fn issue(data: &Path, region: &str, now: i64) -> anyhow::Result<PathBuf> {
+    let (directory, now) = (data.join("tls"), OffsetDateTime::from_unix_timestamp(now)?);
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(&directory);
+    created.with_context(|| format!("can't create {}", directory.display()))?;
+    let issuer = authority(data, now)?;
+    let mut server = parameters("localhost", now, SERVER_VALIDITY);
+    let regional = format!("*.execute-api.{region}.localhost");
+    let names = ["localhost", "*.execute-api.localhost", &regional, "127.0.0.1", "::1"];
+    server.subject_alt_names = CertificateParams::new(names.map(str::to_owned))?.subject_alt_names;
+    server.is_ca = IsCa::ExplicitNoCa;
+    server.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    server.use_authority_key_identifier_extension = true;
+    let key = KeyPair::generate()?;
+    write(&directory.join("default.key"), &key.serialize_pem(), 0o600)?;
+    write(&directory.join("default.pem"), &server.signed_by(&key, &issuer)?.pem(), 0o644)?;
+    Ok(directory)
+}
+
+/// Loads the authority, or creates one if it is missing, damaged or about to expire.
+fn authority(data: &Path, now: OffsetDateTime) -> anyhow::Result<Issuer<'static, KeyPair>> {
+    let mut authority = parameters("Turnpike quickstart authority", now, AUTHORITY_VALIDITY);
+    authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    authority.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+    let permitted_subtrees = vec![
+        GeneralSubtree::DnsName("localhost".to_owned()),
+        GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(Ipv4Addr::LOCALHOST.into(), 32)),
+        GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(Ipv6Addr::LOCALHOST.into(), 128)),
+    ];
+    authority.name_constraints =
+        Some(NameConstraints { permitted_subtrees, excluded_subtrees: Vec::new() });
+    let path = data.join(CERTIFICATE);
+    if let Some(certificate) = read(&path)? {
+        let key = read(&data.join(KEY))?;
+        if let Some(key) = key.and_then(|key| usable_key(&certificate, &key, now)) {
+            return Ok(Issuer::new(authority, key));
+        }
+        output::mention(format!(
+            "replacing the certificate authority in {}, which is expiring, expired or damaged; \
+             clients must trust the new file",
+            path.display()
+        ));
+    }
+    let key = KeyPair::generate()?;
+    write(&data.join(KEY), &key.serialize_pem(), 0o600)?;
+    write(&path, &authority.self_signed(&key)?.pem(), 0o644)?;
+    Ok(Issuer::new(authority, key))
+}
+
+/// Returns the key if it matches the certificate and the certificate is not due for renewal.
+fn usable_key(certificate: &[u8], key: &[u8], now: OffsetDateTime) -> Option<KeyPair> {
+    let chain = read_chain(certificate).ok()?;
+    let expires = Facts::read(chain.first()?)?.not_after;
+    let pair = KeyPair::from_pem(str::from_utf8(key).ok()?).ok()?;
+    let is_valid = expires > (now + RENEW_BEFORE).unix_timestamp();
+    (is_valid && with_key(chain, key).is_ok()).then_some(pair)
+}
+
+fn parameters(name: &str, now: OffsetDateTime, validity: Duration) -> CertificateParams {
+    let mut parameters = CertificateParams::default();
+    parameters.distinguished_name = DistinguishedName::new();
+    parameters.distinguished_name.push(DnType::CommonName, name);
+    parameters.not_before = now - Duration::DAY;
+    parameters.not_after = now + validity;
+    parameters
+}
+
+fn read(path: &Path) -> anyhow::Result<Option<Vec<u8>>> {
+    match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        bytes => bytes.map(Some).with_context(|| format!("can't read {}", path.display())),
+    }
+}
+
+fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
+    // An existing file would keep its permissions.
+    let _ = fs::remove_file(path);
+    let file = File::options().create_new(true).write(true).mode(mode).open(path);
+    file.and_then(|mut file| file.write_all(text.as_bytes()))
+        .with_context(|| format!("can't write {}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_authority_is_kept_until_it_expires_or_loses_its_key() {
+        let data = tempfile::tempdir().expect("a directory");
+        let on_day = |day: i64| {
+            issue(data.path(), "us-east-1", 1_800_000_000 + day * 86_400).expect("issued");
+            fs::read(data.path().join(CERTIFICATE)).expect("written")
+        };
+        let first = on_day(0);
+        assert_eq!(on_day(3000), first);
+        let renewed = on_day(3651);
+        assert_ne!(renewed, first);
+        fs::copy(data.path().join("tls/default.key"), data.path().join(KEY)).expect("copied");
+        assert_ne!(on_day(3651), renewed);
+    }
+}
