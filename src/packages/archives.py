@@ -20,7 +20,7 @@ def put(path, content, mode=0o644):
     if isinstance(content, pathlib.Path):
         shutil.copyfile(content, path)
     else:
-        path.write_text(content)
+        path.write_text(content, encoding="utf-8")
     path.chmod(mode)
 
 

@@ -34,11 +34,11 @@ def libraries(binary):
     """The shared libraries of a program and their loader, where the loader looks for them."""
     listed = output("ldd", binary)
     if "not found" in listed:
-        raise SystemExit(f"{binary} has libraries that this machine doesn't have:\n{listed}")
+        raise SystemExit(f"{binary} needs libraries that are not installed:\n{listed}")
     return [pathlib.Path(path) for path in re.findall(r"(/\S+) \(0x", listed)]
 
 
-def make_root(root, binary):
+def make_root(root, binary, documents):
     """Writes the files of the image. They can be mounted read-only: a node writes to its data
     directory alone."""
     put(root / PROGRAM, binary, 0o755)
@@ -47,6 +47,8 @@ def make_root(root, binary):
     put(root / str(CERTIFICATES)[1:], CERTIFICATES)
     for licence in filter(pathlib.Path.exists, LICENCES):
         put(root / str(licence)[1:], licence)
+    for name, content in documents.items():
+        put(root / "usr/share/doc/turnpike" / name, content)
     put(root / "etc/passwd", f"root:x:0:0::/:\nturnpike:x:{USER}:{USER}::/{DATA}:\n")
     put(root / "etc/group", f"root:x:0:\nturnpike:x:{USER}:\n")
     put(root / "etc/nsswitch.conf", "hosts: files dns\n")
@@ -109,11 +111,11 @@ class Layout:
         return self.keep(part, "layer.v1.tar+gzip"), bare
 
 
-def write(file, binary, architecture, version, about):
-    """Writes the image; `about` are its labels."""
+def write(file, binary, architecture, version, about, documents):
+    """Writes the image; `about` are its labels, and `documents` its licence and notices."""
     with tempfile.TemporaryDirectory() as directory:
         root = pathlib.Path(directory, "root")
-        make_root(root, binary)
+        make_root(root, binary, documents)
         layout = Layout(pathlib.Path(directory, "layout"))
         layer, bare = layout.layer(root)
         config = layout.document("config.v1", settings(architecture, about, bare))

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Makes the packages of a release: container image, Debian package, tarball, and their checksums.
+"""Builds the release packages: container image, Debian package, tarball, and their checksums.
 
-They are for the machine that it runs on: x86_64 or aarch64. From the same program it makes the
-same bytes; files get the time in SOURCE_DATE_EPOCH, or that of the latest commit.
+The packages are for the machine that runs this script: x86_64 or aarch64. The same binary always
+gives the same bytes. Files get the time in SOURCE_DATE_EPOCH, or the time of the latest commit.
 
-Needs Python 3.11, dpkg-deb, and binutils, which come with a C compiler.
+Requires Python 3.11, Cargo, dpkg-deb and binutils.
 """
 
 import argparse
@@ -17,6 +17,7 @@ import tempfile
 import tomllib
 
 import image
+import licences
 from archives import gzipped, output, put, sha256, tar, time
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -39,7 +40,7 @@ def machine(binary):
         head = file.read(20)
     number = int.from_bytes(head[18:20], "little")
     if head[:4] != b"\x7fELF" or number not in MACHINES:
-        raise SystemExit(f"{binary} is no program for x86_64 or aarch64")
+        raise SystemExit(f"{binary} is not an x86_64 or aarch64 Linux executable")
     return MACHINES[number]
 
 
@@ -49,7 +50,7 @@ def glibc(binary):
     least = max(int(minor) for minor in re.findall(r"GLIBC_2\.(\d+)", needs))
     if least < 34:
         # Name lookups were in files of their own, which the image doesn't have.
-        raise SystemExit(f"{binary} was built with a glibc before 2.34")
+        raise SystemExit(f"{binary} must be built with glibc 2.34 or later")
     return least
 
 
@@ -71,21 +72,33 @@ def install(prefix, binary, zsh="site-functions"):
             put(prefix / "share/man/man1" / page.name, page)
 
 
-def write_tarball(file, binary, top):
+def legal_documents() -> dict[str, str | pathlib.Path]:
+    """The licence and the notices that every package has in share/doc/turnpike, by file name."""
+    return {
+        "LICENSE": TOP / "LICENSE",
+        "NOTICE": TOP / "NOTICE",
+        "THIRD-PARTY-LICENSES": licences.render(licences.linked_crates()),
+    }
+
+
+def write_tarball(file, binary, top, documents):
     with tempfile.TemporaryDirectory() as directory, gzipped(file) as stream:
         prefix = pathlib.Path(directory)
         install(prefix, binary)
-        put(prefix / "share/doc/turnpike/LICENSE", TOP / "LICENSE")
+        for name, content in documents.items():
+            put(prefix / "share/doc/turnpike" / name, content)
         put(prefix / "share/doc/turnpike/turnpike.toml", HERE / "turnpike.toml")
         tar(stream, prefix, top=top)
 
 
-def write_deb(path, binary, architecture, version, description):
+def write_deb(path, binary, architecture, version, description, documents):
     with tempfile.TemporaryDirectory() as directory:
         root = pathlib.Path(directory)
         root.chmod(0o755)
         install(root / "usr", binary, zsh="vendor-completions")
-        put(root / "usr/share/doc/turnpike/copyright", TOP / "LICENSE")
+        for name, content in documents.items():
+            debian_name = "copyright" if name == "LICENSE" else name
+            put(root / "usr/share/doc/turnpike" / debian_name, content)
         put(root / "etc/turnpike.toml", HERE / "turnpike.toml", 0o640)
         size = sum(file.stat().st_size for file in root.rglob("*") if file.is_file())
         control = {
@@ -113,13 +126,16 @@ def write_deb(path, binary, architecture, version, description):
 
 def main():
     arguments = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    arguments.add_argument("directory", type=pathlib.Path, help="where the packages are written")
-    arguments.add_argument("--binary", type=pathlib.Path, help="package this program, build none")
+    arguments.add_argument("directory", type=pathlib.Path, help="output directory")
+    arguments.add_argument(
+        "--binary", type=pathlib.Path, help="package this binary; skip the build"
+    )
     given = arguments.parse_args()
     if "SOURCE_DATE_EPOCH" not in os.environ:
         committed = output("git", "-C", TOP, "show", "--no-patch", "--format=%ct")
         os.environ["SOURCE_DATE_EPOCH"] = committed.strip()
     os.umask(0o022)
+    documents = legal_documents()
     binary = (given.binary or build()).resolve()
     name, architecture = machine(binary)
     glibc(binary)
@@ -141,10 +157,10 @@ def main():
         place(f"turnpike_{version.replace('-', '~')}_{architecture}.deb"),
     ]
     with packages[0].open("wb") as file:
-        image.write(file, binary, architecture, version, about)
+        image.write(file, binary, architecture, version, about, documents)
     with packages[1].open("wb") as file:
-        write_tarball(file, binary, f"turnpike-{version}")
-    write_deb(packages[2], binary, architecture, version, description)
+        write_tarball(file, binary, f"turnpike-{version}", documents)
+    write_deb(packages[2], binary, architecture, version, description, documents)
     sums = ""
     for package in packages:
         with package.open("rb") as file:

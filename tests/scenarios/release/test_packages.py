@@ -1,10 +1,13 @@
 """The packages of a release: what they hold, and that a node works in them as it is installed."""
 
+import contextlib
 import hashlib
+import io
 import json
 import os
 import pathlib
 import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -95,6 +98,47 @@ def test_the_same_program_gives_the_same_bytes(tmp_path):
     deb = only(first, "turnpike_1.2.0~rc.1_*.deb")
     order = ["dpkg", "--compare-versions", deb.name.split("_")[1], "lt", "1.2.0"]
     assert subprocess.run(order, check=False).returncode == 0
+
+
+def test_every_package_has_the_licence_notices(packages):
+    deb = subprocess.run(
+        ["dpkg-deb", "--fsys-tarfile", only(packages, "*.deb")], capture_output=True, check=True
+    )
+    with tarfile.open(only(packages, "*.oci.tar")) as file:
+        layer = file.extractfile(max(file, key=lambda member: member.size)).read()
+    lists = set()
+    for archive in (deb.stdout, layer, only(packages, "*.tar.gz").read_bytes()):
+        with tarfile.open(fileobj=io.BytesIO(archive), mode="r|*") as file:
+            documents = {
+                member.name.rpartition("/")[2]: file.extractfile(member).read().decode()
+                for member in file
+                if "share/doc/turnpike/" in member.name
+            }
+        assert documents["NOTICE"] == (ROOT / "NOTICE").read_text()
+        lists.add(documents["THIRD-PARTY-LICENSES"])
+    [listed] = lists
+    for part in ("\ntokio 1.", "--- aws-lc/LICENSE", "--- jemalloc/COPYING", "\nRust standard"):
+        assert part in listed
+    # Neither the crates of tests nor the paths of the build machine are listed.
+    for part in ("\nproptest ", str(ROOT) + "/", ".cargo/", ".rustup/"):
+        assert part not in listed
+
+
+@pytest.mark.parametrize(
+    ("licence", "error"),
+    [
+        ("(GPL-3.0-only OR MIT) AND Apache-2.0", None),
+        ("MIT/GPL-3.0-only", None),
+        ("", r"crate odd 1.0.0 has no known licence \(it declares none\)"),
+        ("MIT AND (GPL-3.0-only OR SSPL-1.0)", "crate odd 1.0.0 has no known licence"),
+    ],
+)
+def test_a_crate_needs_a_known_licence(tmp_path, licence, error):
+    licences = runpy.run_path(str(SOURCES / "licences.py"))
+    (tmp_path / "LICENSE").write_text("Copyright Odd")
+    crate = licences["Crate"]("odd 1.0.0", licence, [], tmp_path)
+    with pytest.raises(SystemExit, match=error) if error else contextlib.nullcontext():
+        assert licences["notices"](crate, tmp_path) == {"LICENSE": "Copyright Odd"}
 
 
 class Image:
