@@ -99,8 +99,10 @@ const INDEPENDENT: &[(&str, &str)] = &[
 ];
 
 /// Crates that know nothing about APIs, with all that they may use of other crates of ours.
-const GENERAL: &[(&str, &[&str])] =
-    &[("turnpike-cluster", &[]), ("turnpike-http", &["turnpike_observe::clock"])];
+const GENERAL: &[(&str, &[&str])] = &[
+    ("turnpike-cluster", &[]),
+    ("turnpike-http", &["turnpike_identity::pem", "turnpike_observe::clock"]),
+];
 
 /// The only module of the data plane that services may use: a test invocation is a request.
 const INVOKE: &str = "turnpike_traffic::execute::invoke";
@@ -114,6 +116,7 @@ const ROOT: &[&str] = &[
     "Cargo.lock",
     "Cargo.toml",
     "LICENSE",
+    "NOTICE",
     "README.md",
     "bench",
     "cluster",

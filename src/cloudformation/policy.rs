@@ -10,10 +10,12 @@ use turnpike_model::work;
 
 /// Maximum length of a policy, in bytes.
 const MAX_POLICY: usize = 16_384;
+const INVALID: &str = "Error validating stack policy: Invalid stack policy";
 
 /// Reads a policy.
 pub(crate) fn parse(body: &str) -> Result<Value, Error> {
-    let policy: Value = serde_json::from_str(body).unwrap_or_default();
+    let policy = turnpike_identity::json::parse(body)
+        .map_err(|cause| Error::validation(format!("{INVALID} ({cause})")))?;
     let is_valid = |statement: &Value| {
         let has = |name: &str| {
             statement.get(name).is_some() != statement.get(format!("Not{name}")).is_some()
@@ -30,7 +32,7 @@ pub(crate) fn parse(body: &str) -> Result<Value, Error> {
     let statements = items(&policy["Statement"]);
     match body.len() <= MAX_POLICY && !statements.is_empty() && statements.iter().all(is_valid) {
         true => Ok(policy),
-        false => Err(Error::validation("Error validating stack policy: Invalid stack policy")),
+        false => Err(Error::validation(INVALID)),
     }
 }
 

@@ -2,12 +2,13 @@
 //! is theirs.
 
 use rustls::crypto::aws_lc_rs::default_provider;
-use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use x509_parser::extensions::GeneralName;
 use x509_parser::objects::{oid_registry, oid2abbrev};
 use x509_parser::prelude::{FromDer, X509Certificate, X509Name};
+
+use crate::pem::{self, Problem};
 
 /// What a certificate says of itself.
 #[derive(Clone, Debug, PartialEq)]
@@ -73,33 +74,39 @@ fn escaped(value: &str) -> String {
 }
 
 /// Why a certificate can't be used with a key.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, thiserror::Error)]
 pub enum Unusable {
-    /// It is no certificate in PEM.
-    Certificate,
-    /// The key is no unencrypted private key in PEM, or of a kind that can't be used.
-    Key,
+    /// The certificate is unreadable.
+    #[error("{0}")]
+    Certificate(Problem),
+    /// The key is unreadable or unsupported.
+    #[error("{0}")]
+    Key(Problem),
     /// The key is another certificate's.
+    #[error("the private key does not match the certificate")]
     OtherKey,
 }
 
-/// Reads the certificates of a text in PEM: at least one.
+/// Reads the certificates of a PEM file: at least one.
 pub fn read_chain(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Unusable> {
-    let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
-    chain.ok().filter(|chain| !chain.is_empty()).ok_or(Unusable::Certificate)
+    pem::certificates(pem).map_err(Unusable::Certificate)
 }
 
 /// A certificate, the first of its chain, with its private key in PEM.
 pub fn with_key(chain: Vec<CertificateDer<'static>>, key: &[u8]) -> Result<CertifiedKey, Unusable> {
-    pair(chain, PrivateKeyDer::from_pem_slice(key).map_err(|_| Unusable::Key)?)
+    pair(chain, pem::private_key(key).map_err(Unusable::Key)?)
 }
 
 /// A private key in PEM as it is stored: in DER, which takes a quarter less of every node's memory,
 /// unless that would not tell which kind of key it is.
 pub fn key_to_store(pem: &[u8]) -> Vec<u8> {
-    let key = PrivateKeyDer::from_pem_slice(pem).ok();
-    let key = key.filter(|key| PrivateKeyDer::try_from(key.secret_der()).as_ref() == Ok(key));
-    key.as_ref().map_or(pem, PrivateKeyDer::secret_der).to_vec()
+    match pem::private_key(pem) {
+        Ok(key) if PrivateKeyDer::try_from(key.secret_der()).as_ref() == Ok(&key) => {
+            key.secret_der().to_vec()
+        }
+        Ok(key) => pem::write_key(&key).into_bytes(),
+        Err(_) => pem.to_vec(),
+    }
 }
 
 /// A certificate, the first of its chain, with its stored private key: in PEM or in DER.
@@ -107,8 +114,8 @@ pub fn with_stored_key(
     chain: Vec<CertificateDer<'static>>,
     key: &[u8],
 ) -> Result<CertifiedKey, Unusable> {
-    let read = PrivateKeyDer::from_pem_slice(key).or_else(|_| key.to_vec().try_into());
-    pair(chain, read.map_err(|_| Unusable::Key)?)
+    let read = pem::private_key(key).or_else(|why| key.to_vec().try_into().map_err(|_| why));
+    pair(chain, read.map_err(Unusable::Key)?)
 }
 
 fn pair(
@@ -118,8 +125,10 @@ fn pair(
     match CertifiedKey::from_der(chain, key, &default_provider()) {
         Ok(certified) => Ok(certified),
         Err(rustls::Error::InconsistentKeys(_)) => Err(Unusable::OtherKey),
-        Err(rustls::Error::InvalidCertificate(_)) => Err(Unusable::Certificate),
-        Err(_) => Err(Unusable::Key),
+        Err(rustls::Error::InvalidCertificate(_)) => {
+            Err(Unusable::Certificate(Problem::InvalidCertificate))
+        }
+        Err(_) => Err(Unusable::Key(Problem::UnsupportedKey)),
     }
 }
 
@@ -184,8 +193,8 @@ mod tests {
         let [own, other] = keys.map(|key| key.serialize_pem());
         assert_eq!(read(&pem, &own), Ok(()));
         assert_eq!(read(&pem, &other), Err(Unusable::OtherKey));
-        assert_eq!(read(&pem, &pem), Err(Unusable::Key));
-        assert_eq!(read(&own, &own), Err(Unusable::Certificate));
-        assert_eq!(read("", &own), Err(Unusable::Certificate));
+        assert!(matches!(read(&pem, &pem), Err(Unusable::Key(_))));
+        assert!(matches!(read(&own, &own), Err(Unusable::Certificate(_))));
+        assert_eq!(read("", &own), Err(Unusable::Certificate(Problem::Empty)));
     }
 }

@@ -43,7 +43,7 @@ enum Curve {
 
 /// The text is not a key set.
 #[derive(Debug, PartialEq, thiserror::Error)]
-#[error("the answer is not a JSON Web Key Set")]
+#[error("the response is not a JSON Web Key Set")]
 pub struct Malformed;
 
 impl KeySet {

@@ -19,7 +19,7 @@ impl Aws {
     ) -> Result<String, String> {
         // The name becomes a part of the host that is called.
         if bucket.is_empty() || !bucket.bytes().all(is_name_byte) {
-            return Err(format!("{bucket} is no name of a bucket"));
+            return Err(format!("{bucket} is not a valid bucket name"));
         }
         let session = self.0.node.get().await.map_err(|error| error.to_string())?;
         let endpoint = self

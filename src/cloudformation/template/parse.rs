@@ -24,11 +24,12 @@ pub(crate) fn parse(text: &str) -> Result<Value, Error> {
     }
     work::spend(STEPS_PER_BYTE * text.len())?;
     let text = text.trim_start_matches('\u{feff}');
-    let value = match text.trim_start().starts_with('{') {
+    // No YAML template starts with `//` or `/*`: such a file is JSON with a comment.
+    let is_json = ["{", "//", "/*"].iter().any(|start| text.trim_start().starts_with(start));
+    let value = match is_json {
         true => serde_json::from_str(text).map_err(|error| {
-            let told = error.to_string();
-            let cause = told.split(" at line ").next().unwrap_or_default();
-            malformed("JSON", (error.line(), error.column()), cause)
+            let cause = turnpike_identity::json::cause(text, &error);
+            malformed("JSON", (error.line(), error.column()), &cause)
         })?,
         false => Yaml::new(text).document()?,
     };
@@ -50,7 +51,9 @@ fn depth(value: &Value) -> usize {
 fn check_depth(depth: usize) -> Result<(), Error> {
     match depth {
         ..=MAX_DEPTH => Ok(()),
-        _ => Err(format_error(format!("the template is nested deeper than {MAX_DEPTH} levels."))),
+        _ => {
+            Err(format_error(format!("the template is nested more than {MAX_DEPTH} levels deep.")))
+        }
     }
 }
 
@@ -120,7 +123,7 @@ impl<'a> Yaml<'a> {
             alias => {
                 let found = alias.alias_id().and_then(|id| self.anchors.get(&id));
                 let found = found.ok_or_else(|| {
-                    malformed("YAML", self.place, "an alias within its own anchor")
+                    malformed("YAML", self.place, "an alias refers to its own anchor")
                 })?;
                 self.budget.spend(weight(found))?;
                 check_depth(level + depth(found))?;

@@ -13,4 +13,4 @@ pub use destinations::{Denied, Destinations, Network, is_local};
 pub use general::{Proxy, builder, restricted};
 pub use origin::Origin;
 pub use proxy::{InvalidProxy, Tunnel, configured_proxy};
-pub use tls::{EndpointTls, Identity, Kinds, Upstream, describe_tls_failure};
+pub use tls::{Authorities, EndpointTls, Identity, Kinds, Upstream, describe_tls_failure};

@@ -66,14 +66,15 @@ struct Network {
 
 /// Parses the conditions of a statement.
 pub(super) fn parse(conditions: &Value, has_variables: bool) -> Result<Vec<Condition>, Error> {
-    let operators = conditions.as_object().ok_or_else(|| Error::new("a condition is no object"))?;
+    let operators =
+        conditions.as_object().ok_or_else(|| Error::new("Condition must be an object"))?;
     let mut all = Vec::new();
     for (operator, keys) in operators {
         let keys = keys
             .as_object()
-            .ok_or_else(|| Error::new(format!("the keys of {operator:.60} are no object")))?;
+            .ok_or_else(|| Error::new(format!("Condition.{operator:.60} must be an object")))?;
         for (key, values) in keys {
-            all.push(Condition::parse(operator, key, &texts(values)?, has_variables)?);
+            all.push(Condition::parse(operator, key, &texts(key, values)?, has_variables)?);
         }
     }
     Ok(all)
@@ -156,7 +157,9 @@ impl Test {
         };
         let arns =
             || Self::Arn(values.iter().map(|it| ArnPattern::parse(it, has_variables)).collect());
-        let networks = || each(name, values, Network::parse).map(Self::Network);
+        let networks = || {
+            each((name, "an IP address or a CIDR block"), values, Network::parse).map(Self::Network)
+        };
         Ok(Some(match name {
             "StringEquals" => (texts(Pattern::literal), false),
             "StringNotEquals" => (texts(Pattern::literal), true),
@@ -183,11 +186,12 @@ impl Test {
     fn parse_comparison(name: &str, values: &[String]) -> Result<Option<(Self, bool)>, Error> {
         let named = |kind| name.strip_prefix(kind).and_then(Compare::named);
         if let Some((compare, negated)) = named("Numeric") {
-            let numbers = each(name, values, |value| value.trim().parse().ok())?;
+            let numbers = each((name, "a number"), values, |value| value.trim().parse().ok())?;
             return Ok(Some((Self::Number(compare, numbers), negated)));
         }
         let Some((compare, negated)) = named("Date") else { return Ok(None) };
-        Ok(Some((Self::Date(compare, each(name, values, date)?), negated)))
+        let dates = each((name, "a date such as 2030-01-31T12:00:00Z"), values, date)?;
+        Ok(Some((Self::Date(compare, dates), negated)))
     }
 
     fn passes(&self, value: &str, context: Context<'_>) -> bool {
@@ -286,15 +290,15 @@ fn date(text: &str) -> Option<OffsetDateTime> {
 }
 
 fn unknown(operator: &str) -> Error {
-    Error::new(format!("there is no condition {operator:.60}"))
+    Error::new(format!("unknown condition operator \"{operator:.60}\""))
 }
 
 /// Parses the values of an operator.
 fn each<T>(
-    operator: &str,
+    (operator, expected): (&str, &str),
     values: &[String],
     parse: impl Fn(&str) -> Option<T>,
 ) -> Result<Vec<T>, Error> {
-    let unfit = |value| Error::new(format!("{value:.60} is no value for {operator}"));
+    let unfit = |value| Error::new(format!("{operator} expects {expected}, not \"{value:.60}\""));
     values.iter().map(|value| parse(value).ok_or_else(|| unfit(value))).collect()
 }

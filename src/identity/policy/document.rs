@@ -1,28 +1,18 @@
 //! Checks documents before they are stored, with AWS's messages in the order in which AWS finds
 //! errors (docs/aws-behaviour/authorization.md#documents). What passes can be evaluated.
+//! Where AWS's message names no cause, the position or the element follows it.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
+use super::syntax::{self, listed, mismatch};
 use super::{Policy, ResourcePolicy, condition};
+use crate::json;
 
 const SYNTAX: &str = "Syntax errors in policy.";
 const LEGACY: &str = "The policy failed legacy parsing";
-/// Elements of a document.
-const ELEMENTS: &[&str] = &["Version", "Id", "Statement"];
-/// Elements of a statement.
-const STATEMENT: &[&str] = &[
-    "Sid",
-    "Effect",
-    "Principal",
-    "NotPrincipal",
-    "Action",
-    "NotAction",
-    "Resource",
-    "NotResource",
-    "Condition",
-];
+const INVALID_JSON: &str = "This policy contains invalid Json";
 /// Actions that a trust policy may allow.
 const TRUST_ACTIONS: &[&str] = &[
     "sts:AssumeRole",
@@ -59,40 +49,40 @@ fn ensure(is_valid: bool, message: &str) -> Checked {
     if is_valid { Ok(()) } else { malformed(message) }
 }
 
+/// AWS's message, followed by the cause.
+fn because(message: &str, cause: &str) -> Malformed {
+    Malformed(format!("{message} ({cause})"))
+}
+
 /// Checks a document, and returns it parsed. Its size is not checked.
 pub fn check_document(text: &str, kind: DocumentKind) -> Result<Value, Malformed> {
-    let document = serde_json::from_str::<Value>(text);
-    match kind {
+    let message = if kind == DocumentKind::Trust { INVALID_JSON } else { SYNTAX };
+    let document = json::parse(text).map_err(|cause| because(message, &cause))?;
+    let parsed = match kind {
         DocumentKind::Identity => {
-            let Ok(document) = document else { return malformed(SYNTAX) };
             check_identity(&document)?;
             // What is left are our own limits.
-            Policy::parse(&document).or_else(|_| malformed(SYNTAX))?;
-            Ok(document)
+            Policy::parse(&document).map(drop)
         }
         DocumentKind::Trust => {
-            let Ok(document) = document else {
-                return malformed("This policy contains invalid Json");
-            };
             check_trust(&document)?;
-            ResourcePolicy::of_role(&document).or_else(|_| malformed(SYNTAX))?;
-            Ok(document)
+            ResourcePolicy::of_role(&document).map(drop)
         }
         DocumentKind::Resource => {
-            let Ok(document) = document else { return malformed(SYNTAX) };
-            let Some(statements) = statements(&document) else { return malformed(SYNTAX) };
+            let statements = statements(&document)?;
             for statement in &statements {
                 check_principal(statement)?;
             }
             check_targets(&statements)?;
-            ResourcePolicy::parse(&document).or_else(|_| malformed(SYNTAX))?;
-            Ok(document)
+            ResourcePolicy::parse(&document).map(drop)
         }
-    }
+    };
+    parsed.map_err(|error| because(SYNTAX, &error.0))?;
+    Ok(document)
 }
 
 fn check_identity(document: &Value) -> Checked {
-    let Some(statements) = statements(document) else { return malformed(SYNTAX) };
+    let statements = statements(document)?;
     let has = |element: &str| statements.iter().any(|one| one.contains_key(element));
     ensure(
         !has("Principal") && !has("NotPrincipal"),
@@ -102,22 +92,30 @@ fn check_identity(document: &Value) -> Checked {
         document["Version"] == "2012-10-17",
         "Policy document must be version 2012-10-17 or greater.",
     )?;
-    ensure(statements.iter().all(|statement| is_legacy(statement)), LEGACY)?;
+    for (statement, number) in statements.iter().zip(1..) {
+        check_legacy(statement)
+            .map_err(|cause| because(LEGACY, &format!("statement {number}: {cause}")))?;
+    }
     let mut resources = statements.iter().flat_map(|statement| resources(statement));
     // A resource in no ARN's format is reported later.
-    if resources.clone().all(|resource| check_resource(resource).is_ok()) {
-        ensure(resources.all(is_legacy_arn), LEGACY)?;
+    if resources.clone().all(|resource| check_resource(resource).is_ok())
+        && let Some(resource) = resources.find(|resource| !is_legacy_arn(resource))
+    {
+        let cause = format!("Resource \"{resource:.200}\" is not a complete ARN");
+        return Err(because(LEGACY, &cause));
     }
     check_sids(&statements, "Statement IDs (SID) in a single policy must be unique.")?;
     check_targets(&statements)
 }
 
 /// AWS has two parsers. The second wants effects and values of conditions as they are written.
-fn is_legacy(statement: &Map<String, Value>) -> bool {
-    let effect = statement.get("Effect").and_then(Value::as_str);
-    let condition = statement.get("Condition");
-    matches!(effect, Some("Allow" | "Deny"))
-        && condition.is_none_or(|condition| condition::parse(condition, true).is_ok())
+fn check_legacy(statement: &Map<String, Value>) -> Result<(), String> {
+    let effect = statement.get("Effect").unwrap_or(&Value::Null);
+    if !matches!(effect.as_str(), Some("Allow" | "Deny")) {
+        return Err(mismatch("Effect", "\"Allow\" or \"Deny\"", effect));
+    }
+    let Some(condition) = statement.get("Condition") else { return Ok(()) };
+    condition::parse(condition, true).map(drop).map_err(|error| error.0)
 }
 
 fn is_legacy_arn(resource: &str) -> bool {
@@ -222,7 +220,7 @@ fn check_trust(document: &Value) -> Checked {
             "AssumeRole policy may only specify STS AssumeRole actions.",
         )?;
     }
-    let Some(statements) = statements(document) else { return malformed(SYNTAX) };
+    let statements = statements(document)?;
     check_sids(&statements, "The Statement Ids in the policy are not unique")
 }
 
@@ -235,7 +233,9 @@ fn check_principal(statement: &Map<String, Value>) -> Checked {
         }
         Some(Value::Object(kinds)) => kinds,
         Some(Value::String(everybody)) if everybody == "*" => return Ok(()),
-        Some(_) => return malformed(SYNTAX),
+        Some(other) => {
+            return Err(because(SYNTAX, &mismatch("Principal", "\"*\" or an object", other)));
+        }
     };
     for kind in kinds.keys() {
         for name in texts(kinds, kind) {
@@ -283,56 +283,8 @@ fn is_identity(name: &str) -> bool {
         && (is_known || (*service == "iam" && *identity == "root"))
 }
 
-/// The statements of a document whose elements are known and have values of the right types.
-fn statements(document: &Value) -> Option<Vec<&Map<String, Value>>> {
-    let members = document.as_object()?;
-    let statements = match members.get("Statement")? {
-        Value::Array(statements) => statements.as_slice(),
-        statement => std::slice::from_ref(statement),
-    };
-    let version = members.get("Version");
-    let is_valid = members.keys().all(|name| ELEMENTS.contains(&name.as_str()))
-        && version.is_none_or(|it| *it == "2012-10-17" || *it == "2008-10-17")
-        && members.get("Id").is_none_or(Value::is_string)
-        && !statements.is_empty();
-    let statements: Option<Vec<_>> = statements.iter().map(Value::as_object).collect();
-    statements.filter(|all| is_valid && all.iter().all(|statement| is_statement(statement)))
-}
-
-fn is_statement(statement: &Map<String, Value>) -> bool {
-    let get = |element: &str| statement.get(element);
-    let effect = get("Effect").and_then(Value::as_str).unwrap_or_default();
-    let has_both = |one: &str, other: &str| get(one).is_some() && get(other).is_some();
-    let is_listed = |element: &&str| match get(element) {
-        Some(Value::Array(list)) => list.iter().all(Value::is_string),
-        other => other.is_none_or(Value::is_string),
-    };
-    statement.keys().all(|name| STATEMENT.contains(&name.as_str()))
-        && ["Allow", "Deny"].iter().any(|known| known.eq_ignore_ascii_case(effect))
-        && !has_both("Action", "NotAction")
-        && !has_both("Resource", "NotResource")
-        && !has_both("Principal", "NotPrincipal")
-        && ["Action", "NotAction", "Resource", "NotResource"].iter().all(is_listed)
-        && get("Sid").is_none_or(Value::is_string)
-        && get("Condition").is_none_or(is_condition)
-}
-
-/// Whether all operators are known and their values are texts, numbers or booleans. An unknown
-/// operator may be empty.
-fn is_condition(condition: &Value) -> bool {
-    let is_plain =
-        |value: &Value| !matches!(value, Value::Null | Value::Array(_) | Value::Object(_));
-    let is_value = |value: &Value| match value {
-        Value::Array(list) => list.iter().all(is_plain),
-        value => is_plain(value),
-    };
-    let is_operator = |(name, keys): (&String, &Value)| {
-        let keys = keys.as_object();
-        keys.is_some_and(|keys| {
-            keys.values().all(is_value) && (keys.is_empty() || condition::is_operator(name))
-        })
-    };
-    condition.as_object().is_some_and(|operators| operators.iter().all(is_operator))
+fn statements(document: &Value) -> Result<Vec<&Map<String, Value>>, Malformed> {
+    syntax::statements(document).map_err(|cause| because(SYNTAX, &cause))
 }
 
 fn resources(statement: &Map<String, Value>) -> impl Iterator<Item = &str> + Clone {
@@ -344,10 +296,5 @@ fn texts<'a>(
     members: &'a Map<String, Value>,
     element: &str,
 ) -> impl Iterator<Item = &'a str> + Clone + use<'a> {
-    let listed = match members.get(element) {
-        Some(Value::Array(list)) => list.as_slice(),
-        Some(value) => std::slice::from_ref(value),
-        None => &[],
-    };
-    listed.iter().filter_map(Value::as_str)
+    members.get(element).map(listed).unwrap_or_default().iter().filter_map(Value::as_str)
 }

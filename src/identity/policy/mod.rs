@@ -16,10 +16,12 @@ mod position;
 mod principals;
 mod resource;
 mod statement;
+mod syntax;
 
 use serde_json::Value;
 
 use statement::{Asked, Resources, Statement};
+use syntax::{listed, mismatch};
 
 pub use document::{DocumentKind, Malformed, check_document};
 pub use grants::{Grants, Layer, Match, Named, Ruling};
@@ -62,12 +64,17 @@ pub enum Decision {
 
 /// The document is not a valid policy.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the policy can't be read: {0}")]
+#[error("invalid policy: {0}")]
 pub struct Error(String);
 
 impl Error {
     fn new(what: impl Into<String>) -> Self {
         Self(what.into())
+    }
+
+    /// Adds the number of the statement that has the error.
+    fn in_statement(self, number: usize) -> Self {
+        Self(format!("statement {number}: {}", self.0))
     }
 }
 
@@ -78,24 +85,34 @@ impl Policy {
     }
 
     fn read(document: &Value, resources: Resources) -> Result<Self, Error> {
-        let document = document.as_object().ok_or_else(|| Error::new("it is no object"))?;
+        let document = document.as_object().ok_or_else(|| Error::new("expected a JSON object"))?;
         // Policies of the first version have no variables: `${…}` is literal text.
         let has_variables = match document.get("Version") {
             None => false,
             Some(Value::String(version)) if version == "2012-10-17" => true,
             Some(Value::String(version)) if version == "2008-10-17" => false,
-            Some(other) => return Err(Error::new(format!("there is no version {other:.40}"))),
+            Some(other) => {
+                return Err(Error::new(mismatch(
+                    "Version",
+                    "\"2012-10-17\" or \"2008-10-17\"",
+                    other,
+                )));
+            }
         };
         let statements = match document.get("Statement") {
             Some(Value::Array(statements)) if statements.len() <= MAX_MEMBERS => {
                 statements.as_slice()
             }
             Some(statement @ Value::Object(_)) => std::slice::from_ref(statement),
-            Some(_) => return Err(Error::new("its statements are no list, or too many")),
-            None => return Err(Error::new("it has no statement")),
+            Some(other) => {
+                let expected = format!("an object or a list of at most {MAX_MEMBERS} objects");
+                return Err(Error::new(mismatch("Statement", &expected, other)));
+            }
+            None => return Err(Error::new("Statement is missing")),
         };
         let statements = statements.iter().zip(1..).map(|(statement, number)| {
             Statement::parse(statement, number, has_variables, resources)
+                .map_err(|error| error.in_statement(number))
         });
         Ok(Self { statements: statements.collect::<Result<_, _>>()? })
     }
@@ -140,20 +157,21 @@ impl Policy {
     }
 }
 
-/// Parses one text or a list of texts; numbers and booleans count as texts.
-fn texts(value: &Value) -> Result<Vec<String>, Error> {
+/// Parses the element `name`: one string or a list. Numbers and booleans count as strings.
+fn texts(name: &str, value: &Value) -> Result<Vec<String>, Error> {
     let text = |value: &Value| match value {
         Value::String(text) => Ok(text.clone()),
         Value::Bool(_) | Value::Number(_) => Ok(value.to_string()),
-        Value::Null | Value::Array(_) | Value::Object(_) => {
-            Err(Error::new("a list has a member that is no text"))
-        }
+        Value::Null | Value::Array(_) | Value::Object(_) => Err(Error::new(mismatch(
+            &format!("{name:.60}"),
+            "a string or a list of strings",
+            value,
+        ))),
     };
-    match value {
-        Value::Array(list) if list.len() > MAX_MEMBERS => Err(Error::new("a list is too long")),
-        Value::Array(list) => list.iter().map(text).collect(),
-        value => Ok(vec![text(value)?]),
+    if listed(value).len() > MAX_MEMBERS {
+        return Err(Error::new(format!("{name:.60} has more than {MAX_MEMBERS} values")));
     }
+    listed(value).iter().map(text).collect()
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-use super::{Error, texts};
+use super::{Error, mismatch, texts};
 use crate::principal::{Kind, Principal};
 
 /// Who asks for access to a resource.
@@ -64,9 +64,9 @@ impl Principals {
         let (element, except) = match (statement.get("Principal"), statement.get("NotPrincipal")) {
             (Some(element), None) => (element, false),
             (None, Some(element)) => (element, true),
-            (None, None) => return Err(Error::new("a statement has no principal")),
+            (None, None) => return Err(Error::new("Principal is missing")),
             (Some(_), Some(_)) => {
-                return Err(Error::new("a statement has both Principal and NotPrincipal"));
+                return Err(Error::new("Principal and NotPrincipal cannot be used together"));
             }
         };
         let names = match element {
@@ -74,14 +74,18 @@ impl Principals {
             Value::Object(kinds) if !kinds.is_empty() => {
                 let mut names = Vec::new();
                 for (kind, listed) in kinds {
-                    for name in texts(listed)? {
+                    for name in texts(&format!("Principal.{kind}"), listed)? {
                         names.push(Name::new(kind, name, everybody)?);
                     }
                 }
                 names
             }
             other => {
-                return Err(Error::new(format!("{:.60} is no principal", other.to_string())));
+                return Err(Error::new(mismatch(
+                    "Principal",
+                    "\"*\" or a non-empty object",
+                    other,
+                )));
             }
         };
         Ok(Self { names, except })
@@ -141,7 +145,7 @@ impl Name {
             "Service" => Self::Service(name),
             "Federated" => Self::Federated(name),
             "CanonicalUser" => Self::Nobody,
-            _ => return Err(Error::new(format!("there are no principals of kind {kind:.40}"))),
+            _ => return Err(Error::new(format!("unknown principal type \"{kind:.40}\""))),
         })
     }
 

@@ -52,17 +52,18 @@ impl ResourcePolicy {
         };
         let statements = statements.iter().filter_map(Value::as_object);
         if is_trust && statements.clone().any(|one| one.contains_key("NotPrincipal")) {
-            return Err(Error::new("a trust policy has no NotPrincipal"));
+            return Err(Error::new("a trust policy must not contain NotPrincipal"));
         }
-        let principals = statements.map(|statement| Principals::parse(statement, everybody));
+        let principals = statements.zip(1..).map(|(statement, number)| {
+            Principals::parse(statement, everybody).map_err(|error| error.in_statement(number))
+        });
         Ok(Self { policy, principals: principals.collect::<Result<_, _>>()?, is_trust })
     }
 
     /// Parses the policy of an API with this ID, as it was written. A resource may have the short
     /// form `execute-api:/STAGE/METHOD/PATH`.
     pub fn of_api(text: &str, api: &str) -> Result<Self, Error> {
-        let document = serde_json::from_str(text).map_err(|error| Error::new(error.to_string()));
-        let mut document = document?;
+        let mut document = crate::json::parse(text).map_err(Error::new)?;
         write_whole_arns(&mut document, api);
         Self::parse(&document)
     }

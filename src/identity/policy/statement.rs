@@ -62,13 +62,12 @@ impl Statement {
         has_variables: bool,
         resources: Resources,
     ) -> Result<Self, Error> {
-        let members =
-            statement.as_object().ok_or_else(|| Error::new("a statement is no object"))?;
+        let members = statement.as_object().ok_or_else(|| Error::new("expected an object"))?;
         let allows = match members.get("Effect").and_then(Value::as_str) {
             Some("Allow") => true,
             Some("Deny") => false,
             Some(_) | None => {
-                return Err(Error::new("the effect of a statement is neither Allow nor Deny"));
+                return Err(Error::new("Effect must be \"Allow\" or \"Deny\""));
             }
         };
         let actions = listed(members, "Action", "NotAction", |text| Pattern::parse(text, false))?;
@@ -165,11 +164,13 @@ fn listed<T>(
     parse: impl Fn(&str) -> T,
 ) -> Result<Listed<T>, Error> {
     let list =
-        |value: &Value| Ok::<_, Error>(texts(value)?.iter().map(|text| parse(text)).collect());
+        |name, value| Ok::<_, Error>(texts(name, value)?.iter().map(|text| parse(text)).collect());
     match (members.get(only), members.get(except)) {
-        (Some(value), None) => Ok(Listed::Only(list(value)?)),
-        (None, Some(value)) => Ok(Listed::Except(list(value)?)),
-        (None, None) => Err(Error::new(format!("a statement has neither {only} nor {except}"))),
-        (Some(_), Some(_)) => Err(Error::new(format!("a statement has both {only} and {except}"))),
+        (Some(value), None) => Ok(Listed::Only(list(only, value)?)),
+        (None, Some(value)) => Ok(Listed::Except(list(except, value)?)),
+        (None, None) => Err(Error::new(format!("{only} or {except} is required"))),
+        (Some(_), Some(_)) => {
+            Err(Error::new(format!("{only} and {except} cannot be used together")))
+        }
     }
 }

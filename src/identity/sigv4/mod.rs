@@ -455,7 +455,7 @@ impl ReceivedSignature {
         if now > end {
             return match self.expires {
                 Some(seconds) => invalid(format!(
-                    "Signature expired: {} is now later than its {seconds} s.",
+                    "Signature expired: {} is more than {seconds} seconds ago (X-Amz-Expires).",
                     self.stamp
                 )),
                 None => invalid(format!(

@@ -63,7 +63,7 @@ impl ReceivedSignature {
             return Ok(());
         }
         let invalid =
-            || Refusal::Invalid("The chunks of the body don't have their signatures.".to_owned());
+            || Refusal::Invalid("The body's chunk signatures are missing or invalid.".to_owned());
         let Chunked { chunks, trailers } = Chunked::parse(request.body).ok_or_else(invalid)?;
         let (key, mut previous) = (self.signing_key(secret), self.signature.clone());
         let mut check = |kind: &str, hashes: &str, stated: &str| {

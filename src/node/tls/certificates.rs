@@ -7,7 +7,8 @@ use std::{fs, io};
 
 use rustls::sign::CertifiedKey;
 use time::OffsetDateTime;
-use turnpike_identity::certificate::{Facts, Unusable, read_chain, with_key};
+use turnpike_identity::certificate::{Facts, Unusable, with_key};
+use turnpike_identity::pem::{self, Problem};
 
 /// How the names of files with certificates end.
 const CERTIFICATE: [&str; 2] = ["crt", "pem"];
@@ -33,40 +34,47 @@ pub(crate) struct Certificate {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A file or the directory can't be read.
-    #[error("can't read {}", .0.display())]
+    #[error("cannot read {}", .0.display())]
     Read(PathBuf, #[source] io::Error),
     /// There is none.
     #[error(
-        "{} has no certificates: put NAME.pem with NAME.key into it, or tls.crt with tls.key",
+        "{} has no certificates: add NAME.pem and NAME.key, or tls.crt and tls.key",
         .0.display()
     )]
     Empty(PathBuf),
     /// A certificate without a private key.
-    #[error("{} has no private key: put {} beside it", .0.display(), file(&.0.with_extension(KEY)))]
+    #[error(
+        "{} has no private key: add {} to the same directory",
+        .0.display(), file(&.0.with_extension(KEY))
+    )]
     NoKey(PathBuf),
     /// A private key without a certificate.
     #[error(
-        "{} has no certificate: put {} beside it",
+        "{} has no certificate: add {} to the same directory",
         .0.display(), file(&.0.with_extension(CERTIFICATE[1]))
     )]
     NoCertificate(PathBuf),
     /// Not a certificate.
-    #[error("{} is not a certificate in PEM", .0.display())]
-    BadCertificate(PathBuf),
+    #[error("{} is not a valid PEM certificate: {}", .0.display(), .1)]
+    BadCertificate(PathBuf, Problem),
     /// Not a private key.
-    #[error("{} is not an unencrypted private key in PEM", .0.display())]
-    BadKey(PathBuf),
+    #[error("{} is not a usable PEM private key: {}", .0.display(), .1)]
+    BadKey(PathBuf, Problem),
     /// Two certificates for one key.
     #[error("{} and {} have the same name: remove one of them", .0.display(), .1.display())]
     Doubled(PathBuf, PathBuf),
     /// The key of another certificate.
-    #[error("{} is not the private key of the certificate beside it", .0.display())]
-    OtherKey(PathBuf),
+    #[error(
+        "{} does not match the first certificate in {}: use that certificate's key, and put the \
+         server certificate before its chain",
+        .0.display(), file(.1)
+    )]
+    OtherKey(PathBuf, PathBuf),
     /// Clients would refuse it.
-    #[error("{} expired on {}: renew it, or remove it with its key", .0.display(), date(*.1))]
+    #[error("{} expired on {}: renew it, or remove it and its key", .0.display(), date(*.1))]
     Expired(PathBuf, i64),
     /// The library for TLS refuses its settings.
-    #[error("can't set up TLS")]
+    #[error("cannot set up TLS")]
     Settings(#[from] rustls::Error),
 }
 
@@ -134,9 +142,10 @@ impl Certificate {
         };
         let bytes =
             |path: &PathBuf| fs::read(path).map_err(|error| Error::Read(path.clone(), error));
-        let bad = || Error::BadCertificate(certificate.clone());
-        let chain = read_chain(&bytes(certificate)?).map_err(|_| bad())?;
-        let facts = chain.first().and_then(|first| Facts::read(first)).ok_or_else(bad)?;
+        let bad = |problem| Error::BadCertificate(certificate.clone(), problem);
+        let chain = pem::certificates(&bytes(certificate)?).map_err(bad)?;
+        let facts = chain.first().and_then(|first| Facts::read(first));
+        let facts = facts.ok_or_else(|| bad(Problem::InvalidCertificate))?;
         if facts.not_after <= now {
             return Err(Error::Expired(certificate.clone(), facts.not_after));
         }
@@ -144,9 +153,9 @@ impl Certificate {
             Ok(key) => {
                 Ok(Self { names: facts.names, expires: facts.not_after, key: Arc::new(key) })
             }
-            Err(Unusable::Certificate) => Err(bad()),
-            Err(Unusable::OtherKey) => Err(Error::OtherKey(key.clone())),
-            Err(Unusable::Key) => Err(Error::BadKey(key.clone())),
+            Err(Unusable::Certificate(problem)) => Err(bad(problem)),
+            Err(Unusable::OtherKey) => Err(Error::OtherKey(key.clone(), certificate.clone())),
+            Err(Unusable::Key(problem)) => Err(Error::BadKey(key.clone(), problem)),
         }
     }
 }
@@ -164,5 +173,5 @@ fn file(path: &Path) -> String {
 /// The day of a time.
 pub(crate) fn date(seconds: i64) -> String {
     OffsetDateTime::from_unix_timestamp(seconds)
-        .map_or_else(|_| "a day long ago".to_owned(), |time| time.date().to_string())
+        .map_or_else(|_| "an unknown date".to_owned(), |time| time.date().to_string())
 }

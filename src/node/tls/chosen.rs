@@ -73,7 +73,7 @@ impl Chosen {
             tokio::time::sleep(INTERVAL).await;
             let chosen = Arc::clone(&self);
             if let Err(error) = tokio::task::spawn_blocking(move || chosen.refresh(now())).await {
-                tracing::error!(%error, "the certificates could not be looked at");
+                tracing::error!(%error, "failed to check the certificate files for changes");
             }
         }
     }
@@ -118,7 +118,7 @@ impl Chosen {
                 }
             }
         }
-        tracing::info!(certificates = files.len(), "the certificates were read again");
+        tracing::info!(certificates = files.len(), "reloaded the certificates");
         *self.current.write() = Arc::new(Set::new(files, versions));
     }
 }
@@ -160,7 +160,7 @@ impl ResolvesServerCert for Chosen {
 
 fn report(error: &Error) {
     let cause = std::error::Error::source(error).map(ToString::to_string);
-    tracing::error!(%error, cause, "a certificate can't be used; what was read before stays in use");
+    tracing::error!(%error, cause, "failed to load a certificate; keeping the previous one");
 }
 
 fn versions(listed: &Directory) -> Vec<Version> {

@@ -84,7 +84,7 @@ impl Domains {
                 Some(config)
             }
             Err(error) => {
-                tracing::error!(label, %error, "a domain name's settings for TLS can't be used");
+                tracing::error!(label, %error, "failed to apply a domain name's TLS settings");
                 self.unusable.insert(label, index);
                 None
             }
@@ -175,10 +175,10 @@ impl Domains {
             let found = self.sealed(label, certificate)?;
             let Some(Locked { pem, key }) = found else { continue };
             let Some(key) = self.catalog.unseal(&key) else {
-                tracing::error!(label, "the private key of a domain name can't be decrypted");
+                tracing::error!(label, "failed to decrypt a domain name's private key");
                 continue;
             };
-            let unusable = |why| anyhow::anyhow!("its certificate can't be used: {why:?}");
+            let unusable = |why| anyhow::anyhow!("invalid certificate: {why}");
             let chain = read_chain(pem.as_bytes()).map_err(unusable)?;
             let facts = chain.first().and_then(|first| Facts::read(first));
             let expires = facts.map_or(0, |facts| facts.not_after);

@@ -60,7 +60,7 @@ impl Handshakes {
         if stream.get_ref().1.alpn_protocol() == Some(acme::PROTOCOL) {
             // The handshake was all that the authority wants (RFC 8737, 3).
             stream.shutdown().await?;
-            return Err(io::Error::other("it was for the validation of a host name"));
+            return Err(io::Error::other("the connection was only an ACME validation"));
         }
         Ok(ClientStream::Tls(Box::new(stream)))
     }

@@ -9,8 +9,8 @@ use rustls::sign::CertifiedKey;
 pub(super) fn report_missing(host: Option<&str>) {
     tracing::debug!(
         host,
-        "a client was refused, because there is no certificate for the host that it asks for: import one for a \
-         domain name, or use --tls-certificates"
+        "rejected a TLS client because there is no certificate for the requested host; import \
+             one for a custom domain name, or use --tls-certificates"
     );
 }
 

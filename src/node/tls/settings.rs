@@ -29,8 +29,8 @@ impl Settings {
     pub(in crate::node) fn serve_domains(&self, catalog: &Catalog) {
         if self.files.is_none() {
             tracing::info!(
-                "there is no --tls-certificates: clients with TLS are served under custom domain names that have a \
-                 certificate, and refused for all other hosts"
+                "--tls-certificates is not set: TLS works only for custom domain names that have a \
+                 certificate, and handshakes fail for all other hosts"
             );
         }
         self.domains.get_or_init(|| {

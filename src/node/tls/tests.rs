@@ -37,24 +37,22 @@ fn what_is_wrong_with_a_certificate_is_said_with_what_to_do() {
         (&[("a.pem", &good), ("a.key", &key)][..], None),
         (&[("tls.crt", &good), ("tls.key", &key), ("ca.crt", &good)], None),
         (&[("a.pem", &good), ("a.key", &key), ("..data", &good), ("notes.txt", &good)], None),
+        (&[], Some("has no certificates: add NAME.pem and NAME.key, or tls.crt and tls.key")),
+        (&[("a.pem", &good)], Some("/a.pem has no private key: add a.key to the same directory")),
+        (&[("a.key", &key)], Some("/a.key has no certificate: add a.pem to the same directory")),
         (
-            &[],
-            Some(
-                "has no certificates: put NAME.pem with NAME.key into it, or tls.crt with tls.key",
-            ),
+            &[("a.pem", &key), ("a.key", &key)],
+            Some("/a.pem is not a valid PEM certificate: expected a certificate but"),
         ),
-        (&[("a.pem", &good)], Some("/a.pem has no private key: put a.key beside it")),
-        (&[("a.key", &key)], Some("/a.key has no certificate: put a.pem beside it")),
-        (&[("a.pem", &key), ("a.key", &key)], Some("/a.pem is not a certificate in PEM")),
         (
             &[("a.pem", &good), ("a.key", &good)],
-            Some("/a.key is not an unencrypted private key in PEM"),
+            Some("/a.key is not a usable PEM private key: expected a private key but"),
         ),
         (
             &[("a.pem", &good), ("a.key", &other)],
-            Some("/a.key is not the private key of the certificate beside it"),
+            Some("/a.key does not match the first certificate in a.pem"),
         ),
-        (&[("a.pem", &old), ("a.key", &old_key)], Some(": renew it, or remove it with its key")),
+        (&[("a.pem", &old), ("a.key", &old_key)], Some(": renew it, or remove it and its key")),
     ] {
         let directory = tempfile::tempdir().expect("a directory");
         for (name, text) in files {
@@ -62,7 +60,7 @@ fn what_is_wrong_with_a_certificate_is_said_with_what_to_do() {
         }
         let error = Chosen::read(directory.path()).err().map(|error| error.to_string());
         match (&error, expected) {
-            (Some(error), Some(expected)) => assert!(error.ends_with(expected), "{error}"),
+            (Some(error), Some(expected)) => assert!(error.contains(expected), "{error}"),
             _ => assert_eq!(error.as_deref(), expected),
         }
     }

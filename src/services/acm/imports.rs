@@ -6,9 +6,8 @@ use uuid::Uuid;
 use super::{Target, errors, json, tags};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::{Answer, Error, Members};
-use turnpike_identity::certificate::{
-    Facts, Unusable, is_signed_by, key_to_store, read_chain, with_key,
-};
+use turnpike_identity::certificate::{Facts, Unusable, is_signed_by, key_to_store, with_key};
+use turnpike_identity::pem::{self, Problem};
 use turnpike_model::certificate::ImportedCertificate;
 
 /// Maximum number of imported certificates.
@@ -83,43 +82,49 @@ impl Target<'_> {
         let part = |name: &str, member: &str, limit: usize| {
             let bytes = self.body.blob(name)?.filter(|bytes| !bytes.is_empty());
             match bytes {
-                Some(bytes) if bytes.len() > limit => Err(errors::invalid(format!(
+                Some(bytes) if pem::size(&bytes) > limit => Err(errors::invalid(format!(
                     "1 validation error detected: Value at '{member}' failed to satisfy constraint: Member must have \
                      length less than or equal to {limit}"
                 ))),
                 bytes => Ok(bytes),
             }
         };
-        // Each part is kept with exactly one line feed at its end, so that they can be joined.
-        let text = |bytes: Vec<u8>| {
-            let text = String::from_utf8(bytes).map_err(|_| errors::invalid(NOT_PEM))?;
-            Ok::<_, Error>(text.trim().to_owned() + "\n")
-        };
+        let text =
+            |member, bytes: Vec<u8>| parse(member, &bytes).map(|it| pem::write_certificates(&it));
         let body = part("Certificate", "certificate", MAX_BODY)?;
         let key = part("PrivateKey", "privateKey", MAX_KEY)?;
         let chain = part("CertificateChain", "certificateChain", MAX_CHAIN)?;
         Ok(Given {
-            body: text(body.ok_or_else(|| errors::missing("certificate"))?)?,
-            chain: chain.map(text).transpose()?,
+            body: text("Certificate", body.ok_or_else(|| errors::missing("certificate"))?)?,
+            chain: chain.map(|chain| text("CertificateChain", chain)).transpose()?,
             key: key.ok_or_else(|| errors::missing("privateKey"))?,
         })
     }
 }
 
-const NOT_PEM: &str =
-    "Unable to parse certificate. Please ensure the certificate is in PEM format.";
+fn parse(member: &str, input: &[u8]) -> Result<Vec<CertificateDer<'static>>, Error> {
+    pem::certificates(input).map_err(|problem| unreadable(member, problem))
+}
+
+/// AWS's message ends before the parenthesis.
+fn unreadable(member: &str, problem: Problem) -> Error {
+    errors::invalid(format!(
+        "Unable to parse certificate. Please ensure the certificate is in PEM format. \
+         ({member}: {problem})"
+    ))
+}
 
 /// The certificate is valid now, the key is its own, and each certificate of the chain has signed
 /// the one before it (docs/aws-behaviour/certificates.md#what-can-be-imported).
 fn check(given: &Given, now: i64) -> Result<(), Error> {
-    let parse = |pem: &str| read_chain(pem.as_bytes()).map_err(|_| errors::invalid(NOT_PEM));
-    let leaf = parse(&given.body)?;
+    let leaf = parse("Certificate", given.body.as_bytes())?;
     let [leaf] = leaf.as_slice() else {
         return Err(errors::invalid(
             "The certificate field contains more than one certificate. You can specify only one certificate in this field.",
         ));
     };
-    let facts = Facts::read(leaf).ok_or_else(|| errors::invalid(NOT_PEM))?;
+    let facts =
+        Facts::read(leaf).ok_or_else(|| unreadable("Certificate", Problem::InvalidCertificate))?;
     let period = "You can Import a certificate only during its validity period.";
     if facts.not_after <= now {
         return Err(errors::invalid(format!("The certificate is expired. {period}")));
@@ -129,14 +134,16 @@ fn check(given: &Given, now: i64) -> Result<(), Error> {
     }
     match with_key(vec![leaf.clone()], &given.key) {
         Ok(_) => {}
-        Err(Unusable::Certificate) => return Err(errors::invalid(NOT_PEM)),
-        Err(Unusable::Key) => return Err(errors::invalid("The private key is not supported.")),
+        Err(Unusable::Certificate(problem)) => return Err(unreadable("Certificate", problem)),
+        Err(Unusable::Key(problem)) => {
+            return Err(errors::invalid(format!("The private key is not supported. ({problem})")));
+        }
         Err(Unusable::OtherKey) => {
             return Err(errors::invalid("The private key does not match the certificate."));
         }
     }
     match &given.chain {
-        Some(chain) => check_chain(leaf, &parse(chain)?),
+        Some(chain) => check_chain(leaf, &parse("CertificateChain", chain.as_bytes())?),
         None if is_signed_by(leaf, leaf) => Ok(()),
         None => Err(errors::invalid(
             "Provided certificate is not a valid self signed. Please provide either a valid self-signed certificate or \

@@ -6,6 +6,7 @@ use turnpike_catalog::{Edit, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Error, Input};
 use turnpike_identity::certificate::{self, Unusable};
+use turnpike_identity::pem::{self, Problem};
 use turnpike_model::arn;
 use turnpike_model::rest::{Certificate, DomainName, EndpointType};
 
@@ -45,12 +46,7 @@ pub(super) fn read(body: &Input) -> Result<Given, Error> {
             if certificate.name.is_none() {
                 return Err(Error::bad_request("Certificate name must be specified"));
             }
-            let pem: String = [Some(leaf), chain]
-                .into_iter()
-                .flatten()
-                .map(|pem| pem.trim().to_owned() + "\n")
-                .collect();
-            check_pair(&pem, &key)?;
+            let (pem, key) = read_pair(&leaf, chain.as_deref(), &key)?;
             certificate.uploaded = Some(pem);
             Some(key)
         }
@@ -107,15 +103,30 @@ pub(super) fn check_name(text: Option<String>) -> Result<Option<String>, Error> 
     bounded(text, "certificateName", MAX_NAME)
 }
 
-/// A certificate and its private key belong together.
-fn check_pair(pem: &str, key: &str) -> Result<(), Error> {
-    let pair = certificate::read_chain(pem.as_bytes());
-    match pair.and_then(|chain| certificate::with_key(chain, key.as_bytes())) {
-        Ok(_) => Ok(()),
-        Err(Unusable::Certificate) => {
-            Err(Error::bad_request("Invalid certificate body or chain specified"))
-        }
-        Err(Unusable::Key) => Err(Error::bad_request("Invalid certificate private key specified")),
+/// Checks that a certificate and its private key belong together. Returns the certificate with its
+/// chain, and the key, in strict PEM.
+fn read_pair(leaf: &str, chain: Option<&str>, key: &str) -> Result<(String, String), Error> {
+    let bad_certificate = |member: &str, problem: Problem| {
+        Error::bad_request(format!(
+            "Invalid certificate body or chain specified ({member}: {problem})"
+        ))
+    };
+    let bad_key = |problem: Problem| {
+        Error::bad_request(format!("Invalid certificate private key specified ({problem})"))
+    };
+    let read = |member, text: &str| {
+        pem::certificates(text.as_bytes()).map_err(|problem| bad_certificate(member, problem))
+    };
+    let mut all = read("certificateBody", leaf)?;
+    if let Some(chain) = chain.filter(|chain| !chain.trim().is_empty()) {
+        all.extend(read("certificateChain", chain)?);
+    }
+    let key = pem::write_key(&pem::private_key(key.as_bytes()).map_err(bad_key)?);
+    let whole = pem::write_certificates(&all);
+    match certificate::with_key(all, key.as_bytes()) {
+        Ok(_) => Ok((whole, key)),
+        Err(Unusable::Certificate(problem)) => Err(bad_certificate("certificateBody", problem)),
+        Err(Unusable::Key(problem)) => Err(bad_key(problem)),
         Err(Unusable::OtherKey) => {
             Err(Error::bad_request("The private key does not belong to the certificate"))
         }
@@ -163,7 +174,8 @@ mod tests {
                 "certificateName": name, "certificateBody": leaf, "certificatePrivateKey": key,
             });
             let body = Input::read(body.to_string().as_bytes()).expect("JSON");
-            assert_eq!(read(&body).err(), expected.map(Error::bad_request));
+            let message = read(&body).err().map(|error| error.to_string());
+            assert_eq!(message.as_deref().and_then(|it| it.split(" (").next()), expected);
         }
     }
 }

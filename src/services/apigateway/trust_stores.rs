@@ -8,7 +8,8 @@
 use turnpike_catalog::{Edit, Guarded, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Call, Error, Members};
-use turnpike_identity::certificate::{Facts, read_chain};
+use turnpike_identity::certificate::Facts;
+use turnpike_identity::pem::{self, Problem};
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_model::arn;
 use turnpike_model::certificate::TrustStore;
@@ -22,7 +23,7 @@ const MAX_SIZE: usize = 64 * 1024;
 const MAX_NAME: usize = 255;
 /// Length of a trust store's version, in characters.
 const VERSION: usize = 16;
-const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+const NONE_VALID: &str = "The truststore has no valid certificate, so it accepts no clients.";
 
 /// Gives a domain name its trust store as it is now, or takes it away. A domain name that has none
 /// yet may name one that can't be read, and then lets nobody in: a warning says so. Where there is
@@ -42,16 +43,17 @@ pub(super) async fn renew(
     }
     match read(control, trust).await {
         Ok(store) => {
-            let (pem, warnings) = usable(&store.pem, control.clock.seconds());
+            let (pem, warnings) = usable(store.pem.as_bytes(), control.clock.seconds());
             trust.warnings = warnings;
             Ok(edit.put(&key, &TrustStore { pem, ..store }))
         }
         Err(why) if control.catalog.read(|documents| documents.exists(&key)) => {
-            Err(Error::bad_request(format!("The truststore can't be read: {why}")))
+            Err(Error::bad_request(format!("The truststore cannot be read: {why}")))
         }
         Err(why) => {
             trust.warnings = vec![format!(
-                "The truststore can't be read, and no client is let in until the domain name is updated: {why}"
+                "The truststore cannot be read, so all clients are rejected until the domain name \
+                 is updated: {why}"
             )];
             Ok(edit)
         }
@@ -65,7 +67,7 @@ fn place(trust: &MutualTls) -> Option<(&str, &str)> {
 
 /// Reads the trust store that a domain name names.
 async fn read(control: &Control, trust: &MutualTls) -> Result<TrustStore, String> {
-    let (bucket, key) = place(trust).ok_or("its address is none of S3")?;
+    let (bucket, key) = place(trust).ok_or("expected a URI such as s3://bucket/key")?;
     let version = trust.truststore_version.as_deref();
     if bucket != OWN_BUCKET {
         let pem = Box::pin(control.aws.object(bucket, key, version)).await?;
@@ -73,36 +75,37 @@ async fn read(control: &Control, trust: &MutualTls) -> Result<TrustStore, String
     }
     let found = control.catalog.read(|documents| documents.get(&keys::trust_store(key)));
     let found = found.map_err(|error| error.to_string())?;
-    let found = found.ok_or("there is no such truststore in this cluster: upload it first")?.value;
+    let found = found.ok_or("no such truststore exists in this cluster; upload it first")?.value;
     match version {
         Some(version) if version != found.version => {
-            Err(format!("its version is {}, and not {version}", found.version))
+            Err(format!("the current version is {}, not {version}", found.version))
         }
         _ => Ok(found),
     }
 }
 
 /// The certificates of a trust store that can be used, and what is wrong with the others.
-fn usable(pem: &str, now: i64) -> (String, Vec<String>) {
-    let (mut usable, mut warnings) = (String::new(), Vec::new());
-    for (number, entry) in pem.split(BEGIN).skip(1).enumerate() {
-        let entry = format!("{BEGIN}{}\n", entry.trim_end());
-        let facts = read_chain(entry.as_bytes()).ok();
-        let facts = facts.and_then(|chain| Facts::read(chain.first()?));
-        let number = number + 1;
-        match facts {
-            None => warnings.push(format!("Certificate {number} of the truststore is invalid.")),
-            Some(facts) if facts.not_after <= now => warnings.push(format!(
+fn usable(input: &[u8], now: i64) -> (String, Vec<String>) {
+    let (mut usable, mut warnings) = (Vec::new(), Vec::new());
+    let entries = match pem::entries(input) {
+        Ok(entries) => entries,
+        Err(problem) => return (String::new(), vec![format!("{NONE_VALID} ({problem})")]),
+    };
+    for (entry, number) in entries.into_iter().zip(1..) {
+        match entry.and_then(|it| Ok((Facts::read(&it).ok_or(Problem::InvalidCertificate)?, it))) {
+            Err(problem) => warnings
+                .push(format!("Certificate {number} of the truststore is invalid. ({problem})")),
+            Ok((facts, _)) if facts.not_after <= now => warnings.push(format!(
                 "Certificate {number} of the truststore has expired: {}",
                 facts.subject
             )),
-            Some(_) => usable.push_str(&entry),
+            Ok((_, certificate)) => usable.push(certificate),
         }
     }
     if usable.is_empty() {
-        warnings.push("The truststore has no valid certificate: no client is let in.".to_owned());
+        warnings.push(NONE_VALID.to_owned());
     }
-    (usable, warnings)
+    (pem::write_certificates(&usable), warnings)
 }
 
 /// Keeps, shows or deletes a trust store of the cluster's own.
@@ -127,23 +130,25 @@ pub async fn trust_store(control: &Control, call: &Call, name: &str) -> Result<A
             control.catalog.commit(Edit::new().delete(&key, &found)).await?;
             Ok(Answer::empty(204))
         }
-        other => Err(Error::unknown_operation(format!("There is no {other} {}", call.path))),
+        other => Err(Error::unknown_operation(format!("Unknown operation: {other} {}", call.path))),
     }
 }
 
 /// What was uploaded, if there is a certificate in it.
 fn uploaded(control: &Control, call: &Call, name: &str) -> Result<(String, Vec<String>), Error> {
-    if name.len() > MAX_NAME || call.body.len() > MAX_SIZE {
+    if name.len() > MAX_NAME || pem::size(&call.body) > MAX_SIZE {
         return Err(Error::bad_request(format!(
-            "A truststore has at most {MAX_SIZE} bytes, and its name {MAX_NAME}"
+            "A truststore must not exceed {MAX_SIZE} bytes, and its name {MAX_NAME} bytes"
         )));
     }
-    let pem = String::from_utf8(call.body.to_vec()).unwrap_or_default();
-    let (usable, warnings) = usable(&pem, control.clock.seconds());
+    let (usable, warnings) = usable(&call.body, control.clock.seconds());
     if usable.is_empty() {
-        return Err(Error::bad_request("The truststore has no valid certificate in PEM"));
+        let shown = &warnings[warnings.len().saturating_sub(2)..];
+        return Err(Error::bad_request(shown.join("\n")));
     }
-    Ok((pem, warnings))
+    // Expired certificates are kept, so that domain names warn about them too.
+    let all: Vec<_> = pem::entries(&call.body).into_iter().flatten().flatten().collect();
+    Ok((pem::write_certificates(&all), warnings))
 }
 
 fn missing(name: &str) -> Error {
@@ -171,13 +176,13 @@ mod tests {
             parameters.self_signed(&key).expect("a certificate").pem().replace("\r\n", "\n")
         };
         let (good, old) = (make(2040), make(2020));
-        let broken = format!("{BEGIN}\nAAAA\n-----END CERTIFICATE-----\n");
+        let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
         let now = 1_800_000_000;
-        let (kept, warnings) = usable(&format!("# ours\n{good}{old}{broken}{good}"), now);
+        let (kept, warnings) = usable(format!("# ours\n{good}{old}{broken}{good}").as_bytes(), now);
         assert_eq!(kept, format!("{good}{good}"));
         let [expired, invalid] = warnings.as_slice() else { panic!("{warnings:?}") };
         assert!(expired.starts_with("Certificate 2 of the truststore has expired"), "{expired}");
-        assert_eq!(invalid, "Certificate 3 of the truststore is invalid.");
-        assert_eq!(usable("nothing", now).1.len(), 1);
+        assert!(invalid.starts_with("Certificate 3 of the truststore is invalid."), "{invalid}");
+        assert_eq!(usable(b"nothing", now).1.len(), 1);
     }
 }

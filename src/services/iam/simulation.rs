@@ -68,7 +68,9 @@ impl Target<'_> {
     fn resource_policy(&self) -> Result<Option<ResourcePolicy>, Error> {
         let Some(text) = self.unless_empty("ResourcePolicy") else { return Ok(None) };
         let malformed = |error: &dyn ToString| errors::malformed(error.to_string());
-        let document: Value = serde_json::from_str(&text).map_err(|error| malformed(&error))?;
+        let document = turnpike_identity::json::parse(&text).map_err(|cause| {
+            malformed(&format!("Syntax errors in policy. (ResourcePolicy: {cause})"))
+        })?;
         ResourcePolicy::parse(&document).map(Some).map_err(|error| malformed(&error))
     }
 

@@ -101,7 +101,8 @@ impl Target<'_> {
 /// Reads a bucket's policy.
 pub(super) fn parse_policy(text: &str) -> Result<ResourcePolicy, Error> {
     let malformed = |why: &str| errors::told(400, "MalformedPolicy", why);
-    let document = serde_json::from_str(text)
-        .map_err(|_| malformed("Policies must be valid JSON and the first byte must be '{'"))?;
+    let document = turnpike_identity::json::parse(text).map_err(|cause| {
+        malformed(&format!("Policies must be valid JSON and the first byte must be '{{' ({cause})"))
+    })?;
     ResourcePolicy::parse(&document).map_err(|error| malformed(&error.to_string()))
 }

@@ -10,6 +10,7 @@ from identities import adding, statement, user
 from terraform import configurations
 
 MISSING = "arn:aws:acm:us-east-1:000000000000:certificate/11111111-2222-3333-4444-555555555555"
+NO_BLOCK = "no PEM block was found; expected a line that starts with -----BEGIN"
 
 
 @pytest.fixture
@@ -78,10 +79,11 @@ def test_what_can_not_be_used_changes_nothing(acm, pair, tmp_path):
             {**one, "PrivateKey": other["PrivateKey"]},
             "The private key does not match the certificate.",
         ),
-        ({**one, "PrivateKey": b"no key"}, "The private key is not supported."),
+        ({**one, "PrivateKey": b"no key"}, f"The private key is not supported. ({NO_BLOCK})"),
         (
             {**one, "Certificate": b"none"},
-            "Unable to parse certificate. Please ensure the certificate is in PEM format.",
+            "Unable to parse certificate. Please ensure the certificate is in PEM format. "
+            f"(Certificate: {NO_BLOCK})",
         ),
         (
             {**signed, "CertificateChain": one["Certificate"]},

@@ -313,8 +313,8 @@ def test_a_trust_store_is_read_from_s3_with_warnings(secured, moto, tmp_path):
     client = secured[0].client()
     for place, expected in [
         ("trust/a b/store.pem", "Certificate 2 of the truststore is invalid."),
-        ("trust/none.pem", "The truststore can't be read, and no client is let in"),
-        ("localhost?/store.pem", "The truststore can't be read, and no client is let in"),
+        ("trust/none.pem", "The truststore cannot be read, so all clients are rejected"),
+        ("localhost?/store.pem", "The truststore cannot be read, so all clients are rejected"),
     ]:
         trust = {"truststoreUri": f"s3://{place}"}
         made = client.create_domain_name(

@@ -104,7 +104,7 @@ def test_a_regional_domain_name_has_mutual_tls(call, name):
     assert made["regionalHostedZoneId"] == "Z1UJRXOUMOOFQ8"
     # The node has no access to S3.
     (warning,) = made["mutualTlsAuthentication"].pop("truststoreWarnings")
-    assert "no client is let in" in warning
+    assert "all clients are rejected" in warning
     assert made["mutualTlsAuthentication"] == trust and made["tags"] == {"a": "b"}
     assert not [member for member in made if member.startswith(("distribution", "certificate"))]
     # An empty text turns it off.

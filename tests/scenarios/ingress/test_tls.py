@@ -127,7 +127,7 @@ def test_a_new_certificate_is_used_while_clients_go_on(secured, echo):
         right = key.readlink()
         key.unlink()
         key.write_text("no key")
-        eventually(lambda: "is not an unencrypted private key" in secured.node.tail(), what="a log")
+        eventually(lambda: "is not a usable PEM private key" in secured.node.tail(), what="a log")
         assert is_presented(old)
         key.unlink()
         key.symlink_to(right)
@@ -172,4 +172,4 @@ def test_a_node_does_not_start_without_a_key(tmp_path):
     words += ["--tls-gateway", f"127.0.0.1:{free_port()}", "--tls-certificates", certificates]
     done = subprocess.run([BINARY, *words], capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode != 0
-    assert "a.pem has no private key: put a.key beside it" in done.stderr, done.stderr
+    assert "a.pem has no private key: add a.key to the same directory" in done.stderr, done.stderr

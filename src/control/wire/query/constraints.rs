@@ -4,6 +4,9 @@
 use super::Form;
 use crate::wire::{Error, Violations};
 
+/// Maximum number of characters of a policy document that an error message quotes.
+const MAX_QUOTED: usize = 40;
+
 /// What a parameter's value must be.
 enum Rule {
     /// A text with a length between these, in characters, of this form.
@@ -55,13 +58,24 @@ impl Pattern {
             Self::Word => only(""),
             Self::Path => text == "/" || is_enclosed(text) && visible(),
             Self::Prefix => text.starts_with('/') && visible(),
-            Self::Document => {
-                text.chars().all(|c| matches!(c, '\t' | '\n' | '\r' | ' '..='\u{ff}'))
-            }
+            Self::Document => forbidden_character(text).is_none(),
             Self::Version => version_number(text).is_some(),
             Self::External => only("+=,.@:/-"),
         }
     }
+}
+
+/// Describes the first character that a policy document must not contain, with its position.
+fn forbidden_character(document: &str) -> Option<String> {
+    document.split('\n').zip(1..).find_map(|(text, line)| {
+        let is_allowed = |c: char| matches!(c, '\t' | '\r' | ' '..='\u{ff}');
+        let (found, column) = text.chars().zip(1..).find(|(c, _)| !is_allowed(*c))?;
+        let cause = match found {
+            '\u{feff}' => "found a byte-order mark; save the file as UTF-8 without one".to_owned(),
+            _ => format!("the character U+{:04X} is not allowed", u32::from(found)),
+        };
+        Some(format!("line {line}, column {column}: {cause}"))
+    })
 }
 
 /// Whether a text has something between two slashes.
@@ -158,8 +172,13 @@ pub fn check(form: &Form, parameters: &str) -> Result<Form, Error> {
 }
 
 fn check_value(violations: &mut Violations, position: &str, value: &str, rule: &Rule) {
+    let is_document = matches!(rule, Rule::Text(_, _, Pattern::Document));
+    let shown = match value.char_indices().nth(MAX_QUOTED).filter(|_| is_document) {
+        Some((end, _)) => &format!("{}...", &value[..end]),
+        None => value,
+    };
     let mut holds = |holds: bool, constraint: &str| {
-        violations.holds(holds, value, position, constraint);
+        violations.holds(holds, shown, position, constraint);
     };
     match *rule {
         Rule::Text(least, most, pattern) => {
@@ -169,9 +188,11 @@ fn check_value(violations: &mut Violations, position: &str, value: &str, rule: &
             holds(length >= least, &more);
             holds(length <= most, &less);
             let expression = pattern.expression();
+            let cause = is_document.then(|| forbidden_character(value)).flatten();
+            let cause = cause.map(|cause| format!(" ({cause})")).unwrap_or_default();
             holds(
                 value.is_empty() || pattern.fits(value),
-                &format!("Member must satisfy regular expression pattern: {expression}"),
+                &format!("Member must satisfy regular expression pattern: {expression}{cause}"),
             );
         }
         Rule::Number(least, most) => match value.parse::<i64>() {

@@ -1,6 +1,7 @@
 //! TLS for connections to backends: the trusted certificate authorities, and the gateway's client
 //! certificate.
 
+mod authorities;
 mod failure;
 mod p521;
 mod verifier;
@@ -13,12 +14,13 @@ use std::sync::{Arc, LazyLock};
 
 use rustls::client::WantsClientCert;
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, ConfigBuilder, Error, RootCertStore};
+use turnpike_identity::pem;
 
 use verifier::{Trust, Verifier};
 
+pub use authorities::Authorities;
 pub use failure::describe_tls_failure;
 
 /// The TLS settings for backends. Cheap to clone.
@@ -38,11 +40,8 @@ pub struct Identity {
 impl Identity {
     /// Reads a certificate and its private key, both in PEM.
     pub fn read(certificate: &str, key: &[u8]) -> Option<Self> {
-        let chain: Vec<_> = CertificateDer::pem_slice_iter(certificate.as_bytes())
-            .collect::<Result<_, _>>()
-            .ok()?;
-        Some(Self { chain, key: PrivateKeyDer::from_pem_slice(key).ok()? })
-            .filter(|read| !read.chain.is_empty())
+        let chain = pem::certificates(certificate.as_bytes()).ok()?;
+        Some(Self { chain, key: pem::private_key(key).ok()? })
     }
 }
 
@@ -50,14 +49,15 @@ impl Identity {
 pub(super) fn machine_roots() -> Arc<RootCertStore> {
     static ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
         let mut roots = RootCertStore::empty();
-        let found = rustls_native_certs::load_native_certs();
+        let found = Authorities::load();
         for error in &found.errors {
-            tracing::warn!(%error, "some of the machine's certificate authorities can't be read");
+            tracing::warn!(%error, "failed to read some trusted certificate authorities");
         }
         let (added, _) = roots.add_parsable_certificates(found.certs);
         if added == 0 {
             tracing::warn!(
-                "the machine has no certificate authorities: no https backend will be trusted"
+                "no trusted certificate authorities were found, so no HTTPS backend can be \
+                 verified; install ca-certificates or set SSL_CERT_FILE"
             );
         }
         Arc::new(roots)
@@ -164,7 +164,7 @@ impl<'a> Kinds<'a> {
         let config = match self.upstream.special(is_lax, self.identity) {
             Ok(config) => Arc::new(config),
             Err(error) => {
-                tracing::error!(%error, "a client certificate can't be used; backends are called without it");
+                tracing::error!(%error, "invalid client certificate; calling backends without it");
                 Arc::clone(self.upstream.plain())
             }
         };

@@ -12,8 +12,11 @@ const RESOURCES: &str = "Policy statement must contain resources.";
 const VENDOR: &str = "Actions/Conditions must be prefaced by a vendor, e.g., iam, sdb, ec2, etc.";
 const BUCKET: &str = "arn:aws:s3:::bucket";
 
+/// AWS's part of the message, without the cause that follows it.
 fn found(document: &str, kind: DocumentKind) -> String {
-    check_document(document, kind).map_or_else(|error| error.to_string(), |_| String::new())
+    let message = check_document(document, kind).err().map(|it| it.to_string()).unwrap_or_default();
+    let mut explained = [SYNTAX, LEGACY, "This policy contains invalid Json"].into_iter();
+    explained.find(|it| message.starts_with(&format!("{it} ("))).map_or(message, str::to_owned)
 }
 
 /// A valid statement with other values for some elements. `null` removes one.

@@ -1,0 +1,60 @@
+"""A policy with a syntax error is rejected with the line and column, or with the element."""
+
+import json
+
+import botocore.exceptions
+import pytest
+
+ELEMENTS = {
+    "identity": {"Action": "s3:GetObject", "Resource": "*"},
+    "trust": {"Action": "sts:AssumeRole", "Principal": {"Service": "lambda.amazonaws.com"}},
+    "resource": {"Action": "execute-api:Invoke", "Resource": "*", "Principal": "*"},
+}
+BAD_DATE = {"DateLessThan": {"aws:CurrentTime": "2030-01-31 12:00:00"}}
+
+
+def mistakes(kind):
+    """Documents with one mistake each, and the cause that the error must name."""
+
+    def document(**changes):
+        statement = {"Effect": "Allow", **ELEMENTS[kind], **changes}
+        return f'{{"Version": "2012-10-17",\n"Statement": [\n{json.dumps(statement)}\n]}}'
+
+    return [
+        (document().replace("\n]", ",\n]"), "line 4, column 1: trailing comma"),
+        (document().replace("[\n", "[\n// mine\n"), "line 3, column 1: JSON does not allow comm"),
+        ("\ufeff" + document(), "line 1, column 1: found a byte-order mark"),
+        (document(Action=None), "statement 1: Action must be a string or a list of strings"),
+        (document(Condition=BAD_DATE), "statement 1: DateLessThan expects a date such as"),
+    ]
+
+
+def test_every_kind_of_policy_names_the_cause(one):
+    iam, sts, gateway = one.client("iam"), one.client("sts"), one.client()
+    simulate = lambda *policies, **more: iam.simulate_custom_policy(
+        PolicyInputList=policies, ActionNames=["s3:GetObject"], **more
+    )
+    statement = {"Effect": "Allow", **ELEMENTS["identity"]}
+    valid = json.dumps({"Version": "2012-10-17", "Statement": statement})
+    inline = {"UserName": "mistaken", "PolicyName": "mistaken"}
+    iam.create_user(UserName="mistaken")
+    for kind, call in [
+        ("identity", lambda text: iam.create_policy(PolicyName="mistaken", PolicyDocument=text)),
+        ("identity", lambda text: iam.put_user_policy(**inline, PolicyDocument=text)),
+        ("identity", lambda text: sts.get_federation_token(Name="mistaken", Policy=text)),
+        ("identity", simulate),
+        ("trust", lambda text: iam.create_role(RoleName="mistaken", AssumeRolePolicyDocument=text)),
+        ("resource", lambda text: simulate(valid, ResourcePolicy=text)),
+        ("resource", lambda text: gateway.create_rest_api(name="mistaken", policy=text)),
+    ]:
+        for text, cause in mistakes(kind):
+            with pytest.raises(botocore.exceptions.ClientError, match=cause) as caught:
+                call(text)
+            assert "Effect" not in str(caught.value), "the error repeats the document"
+    iam.delete_user(UserName="mistaken")
+
+
+def test_a_json_template_with_a_comment_gets_a_json_error(one):
+    expected = r"JSON not well-formed. \(line 2, column 1\): JSON does not allow comments"
+    with pytest.raises(botocore.exceptions.ClientError, match=expected):
+        one.client("cloudformation").validate_template(TemplateBody='\n// a\n{\n"Resources": {}}')
