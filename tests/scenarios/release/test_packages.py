@@ -81,7 +81,7 @@ def digest(path):
     return hashlib.sha256(path.read_bytes()).hexdigest()
 
 
-def test_the_same_program_gives_the_same_bytes(tmp_path):
+def test_the_same_program_gives_the_same_bytes_with_licence_notices(tmp_path):
     if not shutil.which("cc"):
         pytest.skip("there is no C compiler")
     source = tmp_path / "stand_in.c"
@@ -94,13 +94,15 @@ def test_the_same_program_gives_the_same_bytes(tmp_path):
     named = dict(reversed(line.split("  ")) for line in sums.splitlines())
     assert named == {path.name: digest(path) for path in first.iterdir() if path.suffix}
     assert len(named) == 3
+    check_notices(first)
     # A release candidate comes before its release.
     deb = only(first, "turnpike_1.2.0~rc.1_*.deb")
     order = ["dpkg", "--compare-versions", deb.name.split("_")[1], "lt", "1.2.0"]
     assert subprocess.run(order, check=False).returncode == 0
 
 
-def test_every_package_has_the_licence_notices(packages):
+def check_notices(packages):
+    """Every package has NOTICE and the same list of third-party licences."""
     deb = subprocess.run(
         ["dpkg-deb", "--fsys-tarfile", only(packages, "*.deb")], capture_output=True, check=True
     )
