@@ -63,7 +63,7 @@ pub(super) struct Arguments {
 
 /// An output syntax.
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
-pub(super) enum Shell {
+enum Shell {
     /// sh, bash, zsh
     Sh,
     /// fish
@@ -76,7 +76,7 @@ pub(super) enum Shell {
 
 impl Shell {
     /// Returns a string literal in which no character of `value` is interpreted.
-    pub(super) fn quote(self, value: &str) -> String {
+    fn quote(self, value: &str) -> String {
         match self {
             Self::Sh => format!("'{}'", value.replace('\'', r"'\''")),
             Self::Fish => format!("'{}'", value.replace('\\', r"\\").replace('\'', r"\'")),

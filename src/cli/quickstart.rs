@@ -15,7 +15,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use turnpike_cluster::{RESERVE, Start};
 
-use super::env::Shell;
 use super::ports::Ports;
 use super::remote::Remote;
 use super::secrets::Secrets;
@@ -314,7 +313,7 @@ Try it in another shell:
 fn word(path: &Path) -> String {
     let text = path.display().to_string();
     let is_plain = text.chars().all(|it| it.is_alphanumeric() || "/._-".contains(it));
-    if is_plain { text } else { Shell::Sh.quote(&text) }
+    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
 /// What the last quickstart left in a directory.

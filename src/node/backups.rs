@@ -109,9 +109,7 @@ pub(super) async fn receive(
             "The uploaded backup does not match the signed SHA-256 hash. Nothing was restored.",
         ));
     }
-    if head.parameter("allowDifferentSecret").as_deref() != Some("true") {
-        file = check_secrets(shared.control.catalog.clone(), file).await?;
-    }
+    let file = check_secrets(shared.control.catalog.clone(), head, file).await?;
     let restored = shared.cluster.restore_beside(file, keys::is_own, keys::is_kept);
     let restored = restored.await.map_err(refused)?;
     let settled =
@@ -142,7 +140,10 @@ pub(super) async fn receive(
 
 /// Rejects a backup whose secrets this cluster could not use. A restore can't be undone, and a second
 /// attempt would need new data directories.
-async fn check_secrets(catalog: Catalog, mut file: Scratch) -> Result<Scratch, Error> {
+async fn check_secrets(catalog: Catalog, call: &Call, mut file: Scratch) -> Result<Scratch, Error> {
+    if call.parameter("allowDifferentSecret").as_deref() == Some("true") {
+        return Ok(file);
+    }
     let checked = tokio::task::spawn_blocking(move || (catalog.check_backup(&mut file), file));
     let (found, file) = checked.await.map_err(|_| Error::internal())?;
     let SecretMismatch { has_different_secret, missing_keys } =
