@@ -39,18 +39,19 @@ pub struct OperatorKeys {
 #[derive(Debug, thiserror::Error, PartialEq)]
 pub enum OperatorKeyError {
     /// There is no key.
-    #[error("there is no encryption key in it")]
+    #[error("the file contains no encryption key")]
     Empty,
     /// A key could be guessed.
     #[error(
-        "line {line}: an encryption key must have at least {MIN_KEY} characters, as `openssl rand -base64 32` makes them"
+        "line {line}: an encryption key must have at least {MIN_KEY} \
+         characters; generate one with `openssl rand -base64 32`"
     )]
     Short {
         /// The line of the key, counted from 1.
         line: usize,
     },
     /// There are more keys than anybody needs.
-    #[error("there are more than {MAX_KEYS} encryption keys in it")]
+    #[error("the file contains more than {MAX_KEYS} encryption keys")]
     TooMany,
 }
 

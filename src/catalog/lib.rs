@@ -58,13 +58,13 @@ pub struct Catalog {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A document that the edit depends on has changed meanwhile: read again and decide again.
-    #[error("{key} was changed at the same time")]
+    #[error("{key} was modified concurrently")]
     Conflict {
         /// The document's key.
         key: String,
     },
     /// Nothing was changed; a retry may succeed.
-    #[error("the cluster can't agree on anything at the moment")]
+    #[error("the cluster is currently unable to commit changes")]
     Unavailable(#[source] Arc<dyn std::error::Error + Send + Sync>),
     /// A backup is being restored. Nothing was changed.
     #[error("a backup is being restored")]
@@ -73,7 +73,7 @@ pub enum Error {
     #[error(transparent)]
     NoSpace(NoSpace),
     /// The edit may or may not have been made.
-    #[error("it is not known whether the change was made")]
+    #[error("the change may or may not have been applied")]
     Unknown(#[source] Arc<dyn std::error::Error + Send + Sync>),
     /// The edit is larger than one transaction may be.
     #[error("the change is too large")]

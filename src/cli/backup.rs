@@ -78,8 +78,11 @@ pub(super) fn verify(file: &Path) -> anyhow::Result<Value> {
 }
 
 /// Restores a backup that was verified here, and is verified again by the node.
-pub(super) async fn restore(remote: &Remote, file: &Path) -> anyhow::Result<Value> {
-    let allow_different_secret = false;
+pub(super) async fn restore(
+    remote: &Remote,
+    file: &Path,
+    allow_different_secret: bool,
+) -> anyhow::Result<Value> {
     let unusable = || format!("can't restore {}", file.display());
     let input = File::open(file).with_context(unusable)?;
     let mut input = Hashed { input, hash: digest::Context::new(&SHA256) };

@@ -122,6 +122,10 @@ enum Command {
     /// root credentials. If a restore is interrupted, run it again. The cluster rejects all other
     /// changes until the restore completes.
     Restore {
+        /// Restore even if the backup needs a different cluster secret, or an encryption key that
+        /// the nodes do not have. Its API keys and other secrets will be unusable.
+        #[arg(long)]
+        allow_different_secret: bool,
         /// Backup file to restore.
         file: PathBuf,
     },
@@ -172,7 +176,9 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             (backup::make(&remote()?, file, *force).await?, backup::table)
         }
         Command::Verify { file } => (backup::verify(file)?, backup::table),
-        Command::Restore { file } => (backup::restore(&remote()?, file).await?, backup::restored),
+        Command::Restore { file, allow_different_secret } => {
+            (backup::restore(&remote()?, file, *allow_different_secret).await?, backup::restored)
+        }
         Command::Repair { data } => return repair(data, output),
     };
     output.print(&response, describe(&response))

@@ -159,8 +159,7 @@ mod tests {
                 "expected a value (line 2, column 12)\n #set($x = )\n           ^".to_owned(),
             ),
             ("é#end", {
-                let message =
-                    "there is no directive open that this could belong to (line 1, column 6)";
+                let message = "this directive has no matching opening directive (line 1, column 6)";
                 format!("{message}\né#end\n     ^")
             }),
             (long.as_str(), {

@@ -88,15 +88,16 @@ pub struct Summary {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The file is not a backup.
-    #[error("it is not a backup of a cluster")]
+    #[error("the file is not a Turnpike cluster backup")]
     NotABackup,
     /// The backup has a format that this release does not know.
     #[error(
-        "it has format {0} and this release reads formats up to {WITH_BLOBS}: use the release that made it"
+        "the backup has format {0}, but this release reads only formats up \
+         to {WITH_BLOBS}; use the release that created the backup"
     )]
     Format(u32),
     /// The number of documents does not match the header.
-    #[error("it is damaged: it holds {found} documents and says that they are {expected}")]
+    #[error("the file is damaged: expected {expected} documents, found {found}")]
     Documents {
         /// How many documents were found.
         found: u64,
@@ -104,10 +105,10 @@ pub enum Error {
         expected: u64,
     },
     /// The bytes of a blob do not have its hash.
-    #[error("it is damaged: the bytes of the blob {0} do not have its hash")]
+    #[error("the file is damaged: the content of blob {0} does not match its hash")]
     Blob(BlobId),
     /// A blob is missing that a document registers.
-    #[error("it is damaged: the blob {0} is not where it belongs")]
+    #[error("the file is damaged: blob {0} is missing or out of order")]
     NoBlob(BlobId),
     /// A frame is damaged.
     #[error(transparent)]

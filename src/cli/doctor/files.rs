@@ -48,7 +48,7 @@ pub(super) fn private(name: String, path: &Path) -> Finding {
         Err(error) => Finding::error(
             name,
             format!("{place} can't be read: {error}"),
-            "give the node's user read access",
+            "fix the file, or give the node's user read access to it",
         ),
         Ok(mode) if mode & READABLE_BY_ALL != 0 => Finding::warning(
             name,
@@ -62,10 +62,10 @@ pub(super) fn private(name: String, path: &Path) -> Finding {
 /// The certificates that https backends are checked by.
 fn authorities() -> Finding {
     const CHECK: &str = "certificate authorities";
-    let found = rustls_native_certs::load_native_certs();
+    let found = turnpike_http::client::Authorities::load();
     let count = found.certs.len();
     match found.errors.first() {
-        _ if count == 0 => Finding::warning(
+        None if count == 0 => Finding::warning(
             CHECK,
             "this host has no CA certificates, so no HTTPS backend will be trusted",
             "install the ca-certificates package, or set SSL_CERT_FILE",
@@ -73,7 +73,7 @@ fn authorities() -> Finding {
         Some(error) => Finding::warning(
             CHECK,
             format!("loaded {count} CA certificates, but others failed to load: {error}"),
-            "give the node's user read access",
+            "fix the file, or give the node's user read access to it",
         ),
         None => Finding::ok(CHECK, format!("loaded {count} CA certificates")),
     }

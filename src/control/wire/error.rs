@@ -1,4 +1,4 @@
-//! Every error that a management plane answers with: this is the one place that makes their bodies.
+//! The errors of control plane calls. `turnpike_aws::protocol` encodes their response bodies.
 
 use super::Answer;
 use turnpike_aws::protocol::ServiceError;

@@ -38,6 +38,8 @@ pub(super) async fn status(shared: &Shared) -> Result<Answer, Error> {
             "health": health::summary(&state),
             "restoring": backups::restoring(&shared.cluster),
             "drained": drained,
+            "region": shared.control.settings.region,
+            "gatewayPort": shared.control.settings.gateway_port,
             "publicUrl": shared.control.settings.public_url.as_ref().map(ToString::to_string),
             "encryption": shared.encryption.status().await?,
         }),

@@ -185,7 +185,7 @@ mod tests {
         for (content, command, expected) in [
             (KEY, "cat FILE", Ok(())),
             (&KEY[..9], "cat FILE", Err("line 1: an encryption key must have at least 32")),
-            ("", "cat FILE", Err("there is no encryption key in it")),
+            ("", "cat FILE", Err("the file contains no encryption key")),
             (&KEY.repeat(9999), "cat FILE", Err("is larger than the limit")),
             (KEY, "cat FILE FILE.missing", Err("failed with exit status: 1")),
             (KEY, "FILE.missing", Err("No such file")),

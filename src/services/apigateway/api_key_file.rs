@@ -1,5 +1,5 @@
 //! Files of API keys: CSV in AWS's format, and as spreadsheets write it
-//! (docs/aws-behaviour/control-plane.md#files-of-api-keys).
+//! (docs/aws-behaviour/control-plane.md#api-key-files).
 
 use std::collections::HashMap;
 

@@ -62,7 +62,7 @@ impl Target<'_> {
         let now = OffsetDateTime::from_unix_timestamp(self.control.clock.seconds());
         let now = now.unwrap_or(OffsetDateTime::UNIX_EPOCH);
         let body = pack(&files, now).map_err(|error| {
-            tracing::error!(%error, "an SDK can't be packed");
+            tracing::error!(%error, "failed to create an SDK archive");
             Error::internal()
         })?;
         let stamp = now.format(STAMP).unwrap_or_default();

@@ -111,6 +111,6 @@ def test_certificates_are_checked_before_a_node_starts(tmp_path, flags):
     (directory / "a.key").unlink()
     assert examine(*flags, status=1)["certificate a"] == (
         "error",
-        f"{directory}/a.pem has no private key: put a.key beside it",
+        f"{directory}/a.pem has no private key: add a.key to the same directory",
         "fix or remove the certificate; otherwise the node will not start",
     )

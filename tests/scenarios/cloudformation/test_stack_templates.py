@@ -76,7 +76,7 @@ REFUSED = {
     "Number of resources, 501, is greater than maximum allowed, 500": json.dumps(
         {"Resources": {f"R{number}": {} for number in range(501)}}
     ),
-    "the template is nested deeper than 100 levels": "a: " + "[" * 120 + "]" * 120,
+    "the template is nested more than 100 levels deep": "a: " + "[" * 120 + "]" * 120,
     "functions and conditions are nested more than": (
         ONE + "Conditions:\n" + "".join(f"  C{n}: !Condition C{n + 1}\n" for n in range(500))
     ),

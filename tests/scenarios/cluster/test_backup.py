@@ -121,18 +121,18 @@ def test_a_backup_under_writes_is_restored_into_a_new_cluster_and_served_there(
     for at in (0, 5, 20, len(whole) // 2, len(whole) - 1):
         damaged.write_bytes(whole[:at] + bytes([whole[at] ^ 4]) + whole[at + 1 :])
         why = refusal(turnpike(new, "verify", damaged, **nowhere))
-        assert re.search("not a backup|format|damaged|cut off", why), why
+        assert re.search("not a Turnpike|format|damaged|truncated", why), why
         refusal(turnpike(new, "restore", damaged))
     damaged.write_bytes(whole[: len(whole) // 2])
-    assert "cut off" in refusal(turnpike(new, "verify", damaged, **nowhere))
+    assert "truncated" in refusal(turnpike(new, "verify", damaged, **nowhere))
     damaged.write_bytes(whole + b"x")
-    assert "more behind its end" in refusal(turnpike(new, "verify", damaged, **nowhere))
+    assert "unexpected data after" in refusal(turnpike(new, "verify", damaged, **nowhere))
     assert "can't open" in refusal(turnpike(new, "verify", tmp_path / "none", **nowhere))
     assert names(new) == set()
 
     # The node relies on no client to have verified what it sends, nor on what it says of it.
     for body, stated, status, why in (
-        (damaged.read_bytes(), None, 400, "the backup can't be restored: it is damaged"),
+        (damaged.read_bytes(), None, 400, "the backup can't be restored: the file is damaged"),
         (whole, hashlib.sha256(b"another").hexdigest(), 400, "does not match the signed"),
         (whole, "UNSIGNED-PAYLOAD", 403, "must be the body's SHA-256"),
     ):
@@ -141,7 +141,7 @@ def test_a_backup_under_writes_is_restored_into_a_new_cluster_and_served_there(
     assert names(new) == set()
 
     why = refusal(turnpike(cluster[0], "restore", file))
-    assert "409" in why and "begin a new cluster, in empty data directories" in why
+    assert "start a new cluster with empty data directories" in why
 
     restored = answer(turnpike(new, "restore", file, "--output", "json"))
     assert (
@@ -158,7 +158,7 @@ def test_a_backup_under_writes_is_restored_into_a_new_cluster_and_served_there(
         and status["cluster"] != made["cluster"]
         and len(status["members"]) == 1
     )
-    assert "409" in refusal(turnpike(new, "restore", file))
+    assert "new cluster" in refusal(turnpike(new, "restore", file))
 
     # It is a cluster like any other.
     new.client().create_rest_api(name="after")

@@ -90,7 +90,7 @@ def test_a_cluster_with_secrets_is_given_a_key(cluster, secrets, tmp_path):
     key, value, url = secrets
     assert encryption(cluster[0]) is None
     restart(cluster[0], ONE)
-    expected = {node.number: "it is given no encryption key" for node in cluster[1:]}
+    expected = {node.number: "no encryption key is configured" for node in cluster[1:]}
     eventually(lambda: lacking(cluster[0]) == expected, what="the nodes that lack the key")
     for node in cluster[1:]:
         restart(node, ONE)
@@ -102,7 +102,7 @@ def test_a_cluster_with_secrets_is_given_a_key(cluster, secrets, tmp_path):
         there = url.replace(cluster[0].address("gateway"), node.address("gateway"))
         assert ask(there, value).status == 200
         assert call(node.client("lambda"), "tell").json() == "a secret"
-        assert "client certificate's key can't be read" not in node.tail()
+        assert "failed to decrypt a client certificate's key" not in node.tail()
 
     # The cluster's secret alone opens nothing of all that.
     backup = tmp_path / "backup"
@@ -140,7 +140,7 @@ def test_the_key_is_changed_under_traffic(cluster, secrets):
             key_file(node).write_text(TWO)
         done = cluster[0].command("cluster", "rekey")
         assert done.returncode == 1
-        assert f"node {cluster[2].number}: it has the encryption key {before}" in done.stderr
+        assert f"node {cluster[2].number}: has a different encryption key, {before}" in done.stderr
         assert encryption(cluster[0])["key"] == before
         key_file(cluster[2]).write_text(TWO)
         done = cluster[1].command("cluster", "rekey")
@@ -153,9 +153,9 @@ def test_the_key_is_changed_under_traffic(cluster, secrets):
     node = cluster[2]
     assert node.stop() == 0
     key_file(node).write_text(ONE)
-    ends_with(node, f"encrypted with the operator's key {after}, and this node has {before}")
+    ends_with(node, f"encrypted with the encryption key {after}, but this node has {before}")
     file = node.environment.pop("TURNPIKE_ENCRYPTION_KEY_FILE")
-    ends_with(node, f"encrypted with the operator's key {after}, and this node is given none")
+    ends_with(node, f"encrypted with the encryption key {after}, but this node has no key")
     node.environment["TURNPIKE_ENCRYPTION_KEY_FILE"] = file
     key_file(node).write_text(TWO)
     node.start().wait_ready()
@@ -168,7 +168,7 @@ def test_a_node_that_has_decrypted_nothing_changes_the_key(tmp_path):
         for node in cluster:
             restart(node, ONE)
         # The status would have a node decrypt the data key: the log says it as well.
-        complete = "all secrets are encrypted with the operator's key"
+        complete = "all secrets are encrypted with the encryption key"
         leader = eventually(
             lambda: next((node for node in cluster if complete in node.tail()), None),
             what="secrets that are all encrypted again",
@@ -193,7 +193,7 @@ def test_another_node_goes_on_when_the_leader_dies(tmp_path):
             (key, *_) = client.import_api_keys(body=body, format="csv")["ids"]
         for node in cluster:
             restart(node, ONE)
-        begun = "encrypting secrets again"
+        begun = "re-encrypting secrets"
         leader = eventually(
             lambda: next((node for node in cluster if begun in node.tail()), None),
             what="the beginning",
@@ -215,7 +215,7 @@ def test_the_key_waits_for_nodes_of_the_first_release(tmp_path):
         key, value = make_key(cluster[0].client())
         for node in cluster[:2]:
             restart(node, ONE)
-        expected = {cluster[2].number: "it is only just starting, or of an earlier release"}
+        expected = {cluster[2].number: "still starting, or running an earlier release"}
         eventually(lambda: lacking(cluster[0]) == expected, what="the node that lacks the key")
         assert value_of(cluster[2], key) == value
         cluster[2].binary = cluster[1].binary

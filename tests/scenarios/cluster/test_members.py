@@ -32,9 +32,9 @@ def test_nodes_leave_one_after_the_other_and_the_last_keeps_everything(tmp_path)
         # In an update nodes stop, and stay members; this one was told that it won't come back.
         leave(third, "--when-stopped")
         said = leave(third, "--undo").stdout
-        assert said == f"node {third.number} stays in the cluster when it is told to stop\n"
+        assert said == f"node {third.number} will stay in the cluster when it is stopped\n"
         said = leave(third, "--when-stopped").stdout
-        assert said == f"node {third.number} leaves the cluster when it is told to stop\n"
+        assert said == f"node {third.number} will leave the cluster when it is stopped\n"
         assert third.number in numbers(first)
         assert third.stop() == 0
         assert len(numbers(first)) == 2
@@ -46,7 +46,10 @@ def test_nodes_leave_one_after_the_other_and_the_last_keeps_everything(tmp_path)
         eventually(lambda: leave(second).returncode == 0, what="the second node's end")
         assert second.process.wait(20) == 0
 
-        assert leave(first).stdout == "node 1 was the last member; it ends, and keeps its data\n"
+        assert (
+            leave(first).stdout
+            == "node 1 was the last member; it is shutting down and keeps its data\n"
+        )
         assert first.process.wait(20) == 0
         first.start().wait_ready()
         assert first.client().get_rest_api(restApiId=api)["name"] == "stays"
@@ -58,10 +61,10 @@ def test_members_are_called_by_their_addresses(tmp_path):
         done = first.command("cluster", "drain", address)
         assert done.stdout.startswith(f"node {third.number} is drained"), done.stderr
         done = first.command("cluster", "drain", address, "--undo")
-        assert done.stdout == f"node {third.number} serves\n", done.stderr
+        assert done.stdout == f"node {third.number} is in service\n", done.stderr
         # All three are on one machine.
         done = first.command("cluster", "remove", "127.0.0.1")
-        assert done.returncode == 1 and "several members are called 127.0.0.1" in done.stderr
+        assert done.returncode == 1 and "several members are named 127.0.0.1" in done.stderr
         assert all(
             f"{node.number} ({node.address('cluster')})" in done.stderr
             for node in (first, second, third)

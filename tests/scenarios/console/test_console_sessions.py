@@ -267,7 +267,7 @@ def federated(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
         ({}, "another", "started in another browser"),
         ({"nonce": "another"}, None, "does not match this sign-in"),
         ({"aud": "other"}, None, "does not match this sign-in"),
-        ({"header": {"kid": "unknown"}}, None, "not signed with a key of its provider"),
+        ({"header": {"kid": "unknown"}}, None, "not signed with any of its provider"),
     ],
 )
 def test_open_id(federated: Node, claims: dict, state: str | None, expected: str) -> None:

@@ -19,7 +19,7 @@ FUNCTION = f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:"
 VERBS = [f"apigateway:{verb}" for verb in ("GET", "POST", "PUT", "PATCH", "DELETE")]
 POLICIES = pathlib.Path(__file__).parents[3] / "docs" / "policies"
 # What is said of AWS's operations that Turnpike doesn't have.
-UNSERVED = ("not supported", "not one that is served here")
+UNSERVED = ("not supported", "does not support the Lambda operation")
 
 
 @pytest.fixture(scope="module")

@@ -95,7 +95,9 @@ def test_what_can_not_be_used_changes_nothing(acm, pair, tmp_path):
     assert acm("get_certificate", CertificateArn=arn)["Certificate"] == one["Certificate"].decode()
     missing = ("ResourceNotFoundException", 400, f"Could not find certificate {MISSING}.")
     refused(lambda: acm("import_certificate", CertificateArn=MISSING, **one), *missing)
-    with pytest.raises(botocore.exceptions.ClientError, match="Import one with ImportCertificate"):
+    with pytest.raises(
+        botocore.exceptions.ClientError, match="Import a certificate with ImportCertificate"
+    ):
         acm("request_certificate", DomainName="a.example")
     chain = (tmp_path / "authority.pem").read_bytes()
     whole = acm("import_certificate", **signed, CertificateChain=chain)["CertificateArn"]

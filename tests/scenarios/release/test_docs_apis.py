@@ -123,7 +123,7 @@ def test_rest_api_guides(tmp_path, ports, backend):
         with_backend = ports | {"7002": backend.split(":")[1]}
         said = run(replaced(block("moving") + block("convert"), with_backend), tmp_path)
         assert '"path": "/"' in said and "the CORS configuration" in said
-        assert "made status-rest as" in said and zipfile.is_zipfile(tmp_path / "status.zip")
+        assert "created status-rest as" in said and zipfile.is_zipfile(tmp_path / "status.zip")
         with (tmp_path / "status.yaml").open("a") as document:
             document.write(block("feature_tags"))
         script = "turnpike import status.yaml --type http --yes; turnpike export status --yaml"

@@ -222,7 +222,7 @@ def test_a_node_serves_from_the_image(image, tmp_path):
                 check=False,
             )
             assert checked.returncode == 0, checked.stdout + checked.stderr
-            assert "were read" in checked.stdout  # the certificates of authorities
+            assert "loaded " in checked.stdout  # the certificates of authorities
         finally:
             assert node.stop() == 0
 
@@ -298,7 +298,7 @@ def test_a_debian_package_runs_a_node_as_a_service(booted, tmp_path):
     node = Node(tmp_path, 1)
     configure(booted, node)
     booted.must("systemctl", "enable", "--now", "turnpike")
-    assert "node 1 serves" in booted.must("systemctl", "status", "turnpike")
+    assert "node 1 is in service" in booted.must("systemctl", "status", "turnpike")
     assert node.client().get_rest_apis()["items"] == []
     assert booted.must("stat", "-c", "%a %U", "/var/lib/turnpike") == "750 turnpike\n"
 

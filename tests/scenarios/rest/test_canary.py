@@ -97,7 +97,7 @@ def test_callers_stay_with_the_canary_while_its_share_is_raised(stage):
 def test_a_tag_that_a_canary_can_not_follow_is_refused(stage):
     message = (
         f"Invalid value 'cookie' of tag '{TAG}': "
-        "it must be source-ip, api-key, principal or header:NAME"
+        "expected source-ip, api-key, principal or header:NAME"
     )
     refused(lambda: stage.stick_to("cookie"), "BadRequestException", 400, message)
 

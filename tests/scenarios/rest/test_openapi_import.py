@@ -127,7 +127,9 @@ def test_a_refused_import_changes_nothing(three, backend):
     apis = count()
     refused(lambda: import_api(three[1], bad), "BadRequestException", 400, message)
     odd = document(backend, ["/odd"], **{"x-amazon-apigateway-odd": 1})
-    warning = "x-amazon-apigateway-odd: there is no such extension of REST APIs: it is ignored"
+    warning = (
+        "x-amazon-apigateway-odd: ignored, because REST APIs do not support this extension here"
+    )
     refused(
         lambda: put_api(three[1], api, odd, failOnWarnings=True),
         "BadRequestException",

@@ -293,20 +293,23 @@ def test_a_deleted_deployment_is_served_as_long_as_a_stage_needs_it(stage):
 def test_what_is_wrong_is_told(stage):
     for words, message in [
         (("start", "--deployment", "zzz"), "the API has no deployment zzz"),
-        (("start", "--deployment", stage.base), f"serves deployment {stage.base} already"),
-        (("start", "--deployment", stage.next, "--steps", "5,1"), "each above the one before"),
+        (("start", "--deployment", stage.base), f"already serves deployment {stage.base}"),
+        (
+            ("start", "--deployment", stage.next, "--steps", "5,1"),
+            "expected increasing percentages",
+        ),
         (("start", "--deployment", stage.next, "--hold", "soon"), "such as 90s, 2m or 1h30m"),
         (("start", "--deployment", stage.next, "--variable", "a=b c"), "variable value 'b c'"),
-        (("pause",), "no rollout of this stage is under way"),
+        (("pause",), "no rollout of this stage is in progress"),
     ]:
         action, *rest = words
         done = stage.nodes[2].command("canary", action, stage.api, "prod", *rest)
         assert (done.returncode, message in done.stderr) == (1, True), done.stderr
     done = stage.nodes[2].command("canary", "status", stage.api, "none")
-    assert "there is no such stage" in done.stderr
+    assert "the stage does not exist" in done.stderr
     stage.start("--hold", "1h")
     done = stage.nodes[0].command("canary", "start", stage.api, "prod", "--deployment", stage.next)
-    assert "a rollout of this stage is under way" in done.stderr
+    assert "a rollout of this stage is in progress" in done.stderr
     stage.canary("rollback")
     arn = f"arn:aws:apigateway:us-east-1::/restapis/{stage.api}/stages/prod"
     wrong = lambda: stage.client.tag_resource(resourceArn=arn, tags={"canary-rollout": "steps=x"})

@@ -126,7 +126,7 @@ def test_eval_says_why_a_body_has_no_fields(name, body, has_fields, tmp_path):
     file = tmp_path / name
     file.write_text(body)
     done = evaluate("$input.path('$.a')", "--input", file)
-    told = "" if has_fields else f"{file} is no JSON, and so it has no fields: "
+    told = "" if has_fields else f"{file} is not valid JSON, so it has no fields: "
     assert done.returncode == 0 and done.stderr.decode().startswith(told)
     assert bool(done.stderr) != has_fields
 
@@ -219,7 +219,7 @@ def test_eval_points_at_errors(template, told):
             ["--context", "/nowhere/context.json"],
             "can't read /nowhere/context.json: No such file or directory (os error 2)",
         ),
-        (["--stage-variables", "[]"], "--stage-variables: a JSON object is wanted"),
+        (["--stage-variables", "[]"], "--stage-variables: expected a JSON object"),
         (
             ["--parameters", "FILE"],
             "--parameters: there are no parameters of nonsense; there may be some of path, querystring and header",

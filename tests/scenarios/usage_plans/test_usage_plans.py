@@ -640,8 +640,8 @@ def test_a_key_is_in_one_plan_of_a_stage(call, stage, three):
         join(silver),
         "ConflictException",
         409,
-        f"API Key {key} is already in Usage Plan {gold}, which is associated with API Stage {api}:prod as well: an "
-        "API Key can be in one Usage Plan for each API Stage",
+        f"API Key {key} is already in Usage Plan {gold}, which is also associated with API Stage {api}:prod. An "
+        "API Key can be in only one Usage Plan per API Stage",
     )
     open_stage = lambda plan, name: (
         lambda: call(
@@ -784,7 +784,7 @@ def test_usage_is_told_by_day_and_extended(call):
             lambda: call("get_usage", **{**span, "startDate": "2020-01-01"}),
             "BadRequestException",
             400,
-            "Invalid date range specified: it can be at most 90 days",
+            "Invalid date range specified: the range must not exceed 90 days",
         ),
         (
             lambda: call("get_usage", **{**span, "endDate": "2020-01-01"}),
@@ -874,8 +874,9 @@ def test_a_backup_gives_no_value_away_and_needs_the_clusters_secret(tmp_path):
         assert "the restored API keys can't be used" in told
         client = node.client()
         reason = (
-            f"The value of API Key {key} can't be read: the secret or the encryption key of another cluster "
-            "sealed it, whose backup was restored here. Give that to the nodes, or replace the API key."
+            f"The value of API Key {key} cannot be decrypted: it was restored from the backup of a cluster "
+            "with a different cluster secret or encryption key. Configure the nodes with that "
+            "secret or key, or replace the API key."
         )
         assert client.get_api_key(apiKey=key)["name"] == "kept"
         refused(

@@ -173,13 +173,13 @@ fn parse(bytes: &[u8], options: &Options) -> Result<Value, String> {
 
 fn dialect(root: &Node<'_>) -> Result<Dialect, String> {
     if root.object().is_none() {
-        return Err(format!("{INVALID}\n\tthe document is no object"));
+        return Err(format!("{INVALID}\n\tthe document must be an object"));
     }
     let version = |name: &str| root.get(name).and_then(|node| node.spelled());
     let (kind, version) = match (version("swagger"), version("openapi")) {
         (None, None) => return Err(NO_VERSION.to_owned()),
         (Some(_), Some(_)) => {
-            return Err(format!("{INVALID}\n\tthe document says both swagger and openapi"));
+            return Err(format!("{INVALID}\n\tthe document has both swagger and openapi fields"));
         }
         (Some(version), None) if matches!(version.as_str(), "2" | "2.0") => {
             return Ok(Dialect::Swagger);
@@ -191,7 +191,7 @@ fn dialect(root: &Node<'_>) -> Result<Dialect, String> {
         (None, Some(version)) => ("OpenAPI", version),
     };
     Err(format!(
-        "{INVALID}\n\tit is {kind} {version}: only Swagger 2.0 and OpenAPI 3.0 can be imported"
+        "{INVALID}\n\tfound {kind} {version}: only Swagger 2.0 and OpenAPI 3.0 can be imported"
     ))
 }
 

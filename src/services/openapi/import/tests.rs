@@ -70,8 +70,8 @@ fn documentation_has_the_order_of_the_document() {
 
 #[test]
 fn versions_are_told_apart() {
-    let swagger_1 = "Invalid OpenAPI input.\n\tit is Swagger 1.2: only Swagger 2.0 and OpenAPI 3.0 can be imported";
-    let openapi_3_1 = "Invalid OpenAPI input.\n\tit is OpenAPI 3.1.0: only Swagger 2.0 and OpenAPI 3.0 can be imported";
+    let swagger_1 = "Invalid OpenAPI input.\n\tfound Swagger 1.2: only Swagger 2.0 and OpenAPI 3.0 can be imported";
+    let openapi_3_1 = "Invalid OpenAPI input.\n\tfound OpenAPI 3.1.0: only Swagger 2.0 and OpenAPI 3.0 can be imported";
     for (members, expected) in [
         (json!({"swagger": "2.0"}), None),
         (json!({"swagger": 2.0}), None),
@@ -80,7 +80,7 @@ fn versions_are_told_apart() {
         (json!({"swagger": "1.2"}), Some(swagger_1)),
         (
             json!({"swagger": "2.0", "openapi": "3.0.0"}),
-            Some("Invalid OpenAPI input.\n\tthe document says both swagger and openapi"),
+            Some("Invalid OpenAPI input.\n\tthe document has both swagger and openapi fields"),
         ),
         (json!({}), Some("Unable to determine OAS/Swagger version")),
     ] {

@@ -27,7 +27,7 @@ pub(super) fn parse(bytes: &[u8], options: &Options) -> Result<Value, String> {
     let text = substituted.as_deref().unwrap_or(&text);
     let start = text.trim_start();
     if start.starts_with("//") || start.starts_with("/*") {
-        return Err("the document begins with a comment, which JSON has none of".to_owned());
+        return Err("the document starts with a comment, which JSON does not allow".to_owned());
     }
     if start.starts_with('{') {
         check_document(text)?;
@@ -40,7 +40,7 @@ pub(super) fn parse(bytes: &[u8], options: &Options) -> Result<Value, String> {
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().stack_size(YAML_STACK);
         let reading = thread.spawn_scoped(scope, || parse_yaml(text)).map_err(|e| e.to_string())?;
-        reading.join().unwrap_or_else(|_| Err("the YAML reader has failed".to_owned()))
+        reading.join().unwrap_or_else(|_| Err("the YAML parser failed".to_owned()))
     })
 }
 
@@ -82,7 +82,7 @@ fn told(error: &DeserializeError, text: &str) -> String {
         | DeserializeError::AliasReplayLimitExceeded { .. }
         | DeserializeError::AliasExpansionLimitExceeded { .. }
         | DeserializeError::AliasReplayStackDepthExceeded { .. } => format!(
-            "the document is too large once its aliases are written out, or nested too deeply: \
+            "the document is too large after its aliases are expanded, or nested too deeply: \
              {} values and {MAX_DEPTH} levels are the limits for a document of this length",
             document_values(text.len())
         ),
@@ -140,7 +140,7 @@ impl<'de> Visitor<'de> for Reader {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a value of JSON")
+        f.write_str("a JSON value")
     }
 
     fn visit_bool<E>(self, value: bool) -> Result<Value, E> {
@@ -201,7 +201,7 @@ impl<'de> Visitor<'de> for Reader {
                 entries.next_value_seed(self.of_member(&key))?
             };
             if members.contains_key(&key) {
-                return Err(A::Error::custom(format!("the key '{key}' is there twice")));
+                return Err(A::Error::custom(format!("the key '{key}' is duplicated")));
             }
             members.insert(key, value);
         }

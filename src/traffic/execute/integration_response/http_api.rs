@@ -1,4 +1,4 @@
-//! The responses of an HTTP API's proxy integrations (docs/aws-behaviour/http-apis.md#answers-of-functions).
+//! The responses of an HTTP API's proxy integrations (docs/aws-behaviour/http-apis.md#function-responses).
 
 use bytes::Bytes;
 use futures_util::stream;
