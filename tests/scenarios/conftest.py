@@ -60,6 +60,9 @@ LONGEST = (
     "test_docs_apis",
     "test_docs_access",
     "test_docs_operate",
+    "test_docs",
+    "test_slow_peer",
+    "test_rollouts",
     "test_crashes",
     "test_quotas",
     "test_replacement",
@@ -475,7 +478,8 @@ def one(tmp_path_factory):
         yield started[0]
 
 
-@pytest.fixture(scope="session")
+# Clusters are shared within a file only: idle clusters in all workers would use a fifth of the CPU.
+@pytest.fixture(scope="module")
 def three(tmp_path_factory):
     """Three nodes, shared by scenarios that don't hurt them."""
     with nodes(tmp_path_factory.mktemp("three"), 3) as started:
@@ -490,7 +494,7 @@ def functions():
     lambda_.close()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def calling(functions, tmp_path_factory):
     """Three nodes that call `functions`, shared by scenarios that don't hurt them."""
     environment = {

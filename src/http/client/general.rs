@@ -2,10 +2,12 @@
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::{Client, ClientBuilder, Url, redirect};
+use rustls::RootCertStore;
 
 use super::{Destinations, Origin, Tunnel, proxy, tls};
 
@@ -43,9 +45,19 @@ impl Proxy {
 /// Starts to build a client that trusts the same certificate authorities as calls to backends do.
 /// It follows no redirects, which could send credentials or a body to another host.
 pub fn builder(proxy: Proxy) -> ClientBuilder {
+    trusting(tls::machine_roots(), proxy)
+}
+
+/// Like [`builder`], for `http://` URLs only. It does not load the machine's certificate
+/// authorities, which takes longer than the rest of a short command.
+pub fn plain_builder() -> ClientBuilder {
+    trusting(Arc::new(RootCertStore::empty()), Proxy::Direct)
+}
+
+fn trusting(roots: Arc<RootCertStore>, proxy: Proxy) -> ClientBuilder {
     let builder = Client::builder()
         .user_agent(USER_AGENT)
-        .tls_backend_preconfigured(tls::config(tls::machine_roots()))
+        .tls_backend_preconfigured(tls::config(roots))
         .redirect(redirect::Policy::none());
     match proxy {
         Proxy::Direct => builder.no_proxy(),

@@ -10,7 +10,7 @@ mod proxy;
 mod tls;
 
 pub use destinations::{Denied, Destinations, Network, is_local};
-pub use general::{Proxy, builder, restricted};
+pub use general::{Proxy, builder, plain_builder, restricted};
 pub use origin::Origin;
 pub use proxy::{InvalidProxy, Tunnel, configured_proxy};
 pub use tls::{Authorities, EndpointTls, Identity, Kinds, Upstream, describe_tls_failure};

@@ -19,6 +19,7 @@ def test_the_table_is_up_to_date(models):
     assert written, "`python tests/scenarios/support/service_table.py` writes the table anew"
 
 
+@pytest.mark.long
 def test_services_are_where_botocore_finds_them(models):
     table = json.loads(TABLE.read_text())
 
