@@ -2,8 +2,10 @@
 
 use anyhow::bail;
 use clap::ValueEnum;
+use reqwest::Url;
 use serde_json::Value;
 
+use super::output;
 use super::remote::{Refused, Remote, STATUS, encoded};
 use turnpike_control::PublicUrl;
 
@@ -51,11 +53,7 @@ impl ApiType {
 
     /// Two lines that say how an API without stages is deployed and called.
     pub(super) async fn first_steps(self, remote: &Remote, id: &str) -> String {
-        let status = remote.call("GET", STATUS, None).await.unwrap_or_default();
-        let address = match status["publicUrl"].as_str().map(str::parse::<PublicUrl>) {
-            Some(Ok(url)) => url.endpoint(id).to_string(),
-            _ => format!("http://GATEWAY/_aws/execute-api/{id}"),
-        };
+        let address = address(remote, id).await;
         let (deploy, stage) = match self {
             Self::Rest => (
                 format!("apigateway create-deployment --rest-api-id {id} --stage-name dev"),
@@ -70,6 +68,26 @@ impl ApiType {
         };
         format!("deploy it:  aws {deploy}\ncall it:    curl {address}{stage}/PATH")
     }
+}
+
+/// An API's URL without the stage. It has a placeholder if the caller may not read the status.
+pub(super) async fn address(remote: &Remote, id: &str) -> String {
+    let status = remote.call("GET", STATUS, None).await.unwrap_or_default();
+    if let Some(Ok(url)) = status["publicUrl"].as_str().map(str::parse::<PublicUrl>) {
+        return url.endpoint(id).to_string();
+    }
+    let host = Url::parse(remote.endpoint()).ok().and_then(|url| url.host_str().map(str::to_owned));
+    let gateway = match (host, status["gatewayPort"].as_u64()) {
+        (Some(host), Some(port)) => format!("http://{host}:{port}"),
+        _ => std::env::var("TURNPIKE_GATEWAY_URL").unwrap_or_else(|_| {
+            output::mention(
+                "can't read the gateway address from the cluster status; replace GATEWAY with it, \
+                 or set TURNPIKE_GATEWAY_URL",
+            );
+            "http://GATEWAY".to_owned()
+        }),
+    };
+    format!("{}/_aws/execute-api/{id}", gateway.trim_end_matches('/'))
 }
 
 /// The list of an API's version: its path with the parameter that limits a page, the parameter of
@@ -147,9 +165,9 @@ async fn search(remote: &Remote, list: &List, wanted: &str) -> anyhow::Result<Ve
 fn choose(wanted: &str, named: Vec<String>) -> anyhow::Result<String> {
     match named.as_slice() {
         [only] => Ok(only.clone()),
-        [] => bail!("there is no API with the id or the name {wanted}"),
+        [] => bail!("no API has the ID or name {wanted}"),
         several => bail!(
-            "{} APIs are called {wanted}: say which by its id, {}",
+            "{} APIs are named {wanted}; specify one by its ID: {}",
             several.len(),
             several.join(" or ")
         ),

@@ -9,7 +9,7 @@ use reqwest::{Body, RequestBuilder, Response, StatusCode};
 use serde_json::Value;
 
 use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, query};
-use turnpike_http::client::{Proxy, builder};
+use turnpike_http::client::{Proxy, builder, plain_builder};
 use turnpike_identity::sigv4::{self, Credentials};
 use turnpike_observe::clock::Clock;
 
@@ -98,7 +98,9 @@ impl Remote {
             format!("{endpoint} is not a URL; expected a URL such as http://127.0.0.1:9000")
         })?;
         // Direct: admin addresses are internal, and a proxy would see plain HTTP with secrets.
-        let client = builder(Proxy::Direct).connect_timeout(DEADLINE).build()?;
+        let is_plain = endpoint.starts_with("http://");
+        let client = if is_plain { plain_builder() } else { builder(Proxy::Direct) };
+        let client = client.connect_timeout(DEADLINE).build()?;
         let region = region.to_owned();
         Ok(Self {
             client,
@@ -110,6 +112,11 @@ impl Remote {
             service: "apigateway",
             clock: Clock::system(),
         })
+    }
+
+    /// The node's URL, without a trailing slash.
+    pub(super) fn endpoint(&self) -> &str {
+        &self.endpoint
     }
 
     /// The same with temporary credentials.
@@ -255,8 +262,8 @@ impl Remote {
     /// Sends a request. A response with an error status is returned as [`Refused`].
     async fn send(&self, request: RequestBuilder) -> anyhow::Result<Response> {
         let sent = request.send().await;
-        let response = sent
-            .with_context(|| format!("no response from {}; is the node running?", self.endpoint))?;
+        let response =
+            sent.with_context(|| format!("no response from the node at {}", self.endpoint))?;
         let status = response.status();
         if status.is_success() {
             return Ok(response);
@@ -278,6 +285,11 @@ fn quote(text: &str) -> String {
 }
 
 async fn read(response: Response) -> anyhow::Result<Value> {
+    let origin = response.url().origin().ascii_serialization();
+    let kind = response.headers().get("content-type");
+    if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/html")) {
+        bail!("{origin} returned a web page; check that this is the address of a node");
+    }
     Ok(serde_json::from_slice(&response.bytes().await?).unwrap_or_default())
 }
 

@@ -101,7 +101,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 /// The items in the member `list` of all pages. `target` ends with `?` or `&`.
-async fn all(remote: &Remote, target: &str, list: &str) -> anyhow::Result<Vec<Value>> {
+pub(super) async fn all(remote: &Remote, target: &str, list: &str) -> anyhow::Result<Vec<Value>> {
     let (mut found, mut position) = (Vec::new(), String::new());
     loop {
         let page = remote.call("GET", &format!("{target}limit={PAGE}{position}"), None).await?;

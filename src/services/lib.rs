@@ -1,9 +1,10 @@
 //! The AWS services of the control plane: a folder each, with its table in `operations.rs`.
 //!
-//! `turnpike_control` has the frame that serves the tables. `openapi`, `sdk` and `conversion` read
-//! and write descriptions of APIs for both versions of API Gateway.
+//! `turnpike_control` has the frame that serves the tables. `openapi`, `adapter`, `sdk` and
+//! `conversion` read and write descriptions of APIs for both versions of API Gateway.
 
 pub mod acm;
+pub mod adapter;
 pub mod apigateway;
 pub mod apigatewayv2;
 mod blobs;

@@ -49,7 +49,7 @@ mod patches;
 pub(crate) mod plan_stages;
 mod references;
 mod request_validators;
-mod resources;
+pub(crate) mod resources;
 mod rest_apis;
 mod sdk_types;
 mod sdks;

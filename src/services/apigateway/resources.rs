@@ -164,7 +164,7 @@ impl Target<'_> {
 }
 
 /// Refuses characters that AWS doesn't take, and `.` and `..`, which no request could reach.
-pub(super) fn check_part(part: &str) -> Result<(), Error> {
+pub(crate) fn check_part(part: &str) -> Result<(), Error> {
     let inner = match PathPart::parse(part) {
         PathPart::Literal(text) | PathPart::Variable(text) | PathPart::Greedy(text) => text,
     };

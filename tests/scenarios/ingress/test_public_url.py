@@ -70,7 +70,7 @@ def test_what_is_shown_answers(tmp_path, public, shown, path):
         assert any(url.encode() in archive.read(name) for name in archive.namelist())
 
     document = tmp_path / "api.json"
-    document.write_text(json.dumps(export("oas30") | {"info": {"title": "new", "version": "1"}}))
+    document.write_text(json.dumps({"openapi": "3.0.1", "info": {"title": "new"}, "paths": {}}))
     imported = node.command("import", document, "--yes").stdout
     new = re.search(r"imported as (\w+)", imported).group(1)
     assert f"curl {shown.replace(api, new)}/dev/PATH" in imported

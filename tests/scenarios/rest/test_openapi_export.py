@@ -271,7 +271,7 @@ def test_the_command_exports_by_name_or_id(three, pets, tmp_path):
     client = three[0].client()
     twins = [client.create_rest_api(name="exported twins")["id"] for _ in range(2)]
     told = turnpike(three[2], "export", "exported twins", "prod", fails=True)
-    assert "2 APIs are called exported twins" in told and all(twin in told for twin in twins)
+    assert "2 APIs are named exported twins" in told and all(twin in told for twin in twins)
 
 
 def test_a_stage_has_a_page(three, pets):

@@ -246,7 +246,7 @@ def test_the_command_shows_what_changes_and_imports(three, backend, tmp_path):
     file.write_text(json.dumps(described))
     # Nobody is there to be asked.
     done = command(three[0], file)
-    assert done.returncode == 1 and "say --yes" in done.stderr
+    assert done.returncode == 1 and "add --yes" in done.stderr
     done = command(three[0], file, "--yes")
     assert done.returncode == 0, done.stderr
     assert (

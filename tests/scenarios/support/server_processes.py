@@ -17,6 +17,7 @@ COMMANDS = {
     "node": "node host_app.js {host} {port}",
     "gunicorn": "python -m gunicorn --threads 4 --no-control-socket -b {host}:{port} host_app:wsgi",
     "uvicorn": "python -m uvicorn --lifespan off --host {host} --port {port} host_app:asgi",
+    "fastapi": "python -m uvicorn --host {host} --port {port} orders_app:app",
     "target": "python -S ../targets.py {host} {port}",
 }
 #: The idle times after which they close a connection, in seconds. Newer releases of Node announce 5

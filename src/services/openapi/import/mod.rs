@@ -17,11 +17,13 @@ mod schemas;
 mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
-pub(crate) use text::yaml_budget;
+pub(crate) use text::{parse_verbatim, yaml_budget};
 
 use indexmap::IndexMap;
 use node::Node;
+pub(crate) use paths::MAX_PATHS;
 pub(crate) use problems::Report;
+pub(crate) use schemas::DROPPED;
 use serde_json::Value;
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::{

@@ -9,7 +9,7 @@ use turnpike_model::rest::{Method, Verb};
 use turnpike_model::work;
 
 /// Maximum number of paths of a document.
-const MAX_PATHS: usize = 2000;
+pub(crate) const MAX_PATHS: usize = 2000;
 /// What a path may have that is no verb.
 pub(super) const BESIDE_VERBS: &[&str] =
     &["parameters", "summary", "description", "servers", "$ref"];

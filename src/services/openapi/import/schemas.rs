@@ -17,7 +17,7 @@ const MAX_MODELS: usize = 4000;
 const MAX_SCHEMA: usize = 400 * 1024;
 /// Keywords that AWS drops (docs/aws-behaviour/openapi.md#schemas), and those of OpenAPI that no
 /// JSON Schema has.
-const DROPPED: &[&str] = &[
+pub(crate) const DROPPED: &[&str] = &[
     "deprecated",
     "example",
     "discriminator",

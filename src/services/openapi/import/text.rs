@@ -24,7 +24,15 @@ pub(super) fn parse(bytes: &[u8], options: &Options) -> Result<Value, String> {
     let text = text_file::decode(bytes).map_err(|error| error.to_string())?;
     let substituted =
         if text.contains("${AWS::") { Some(substitute(&text, options)) } else { None };
-    let text = substituted.as_deref().unwrap_or(&text);
+    parse_text(substituted.as_deref().unwrap_or(&text))
+}
+
+/// Reads a document and leaves AWS's variables in it.
+pub(crate) fn parse_verbatim(bytes: &[u8]) -> Result<Value, String> {
+    parse_text(&text_file::decode(bytes).map_err(|error| error.to_string())?)
+}
+
+fn parse_text(text: &str) -> Result<Value, String> {
     let start = text.trim_start();
     if start.starts_with("//") || start.starts_with("/*") {
         return Err("the document starts with a comment, which JSON does not allow".to_owned());
@@ -82,8 +90,8 @@ fn told(error: &DeserializeError, text: &str) -> String {
         | DeserializeError::AliasReplayLimitExceeded { .. }
         | DeserializeError::AliasExpansionLimitExceeded { .. }
         | DeserializeError::AliasReplayStackDepthExceeded { .. } => format!(
-            "the document is too large after its aliases are expanded, or nested too deeply: \
-             {} values and {MAX_DEPTH} levels are the limits for a document of this length",
+            "the document is too large after its aliases are expanded, or nested too deeply: a \
+             document of this length can have at most {} values and {MAX_DEPTH} levels",
             document_values(text.len())
         ),
         DeserializeError::MultipleDocuments { .. } => {

@@ -1,0 +1,64 @@
+//! Gives schemas names that are valid for models: letters and digits only.
+
+use std::collections::{HashMap, HashSet};
+
+use percent_encoding::percent_decode_str;
+use serde_json::Value;
+
+use super::{Log, models_pointer};
+
+/// Renames schemas such as `Page_Order_` or `shop.Order`, and updates the references to them.
+pub(super) fn rename(root: &mut Value, log: &mut Log) {
+    let pointer = models_pointer(root);
+    let Some(Value::Object(schemas)) = root.pointer_mut(pointer) else { return };
+    let mut taken: HashSet<String> = schemas.keys().cloned().collect();
+    let mut renamed = HashMap::new();
+    for (mut name, schema) in std::mem::take(schemas) {
+        if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+            let base = alphanumeric(&name);
+            let (mut new, mut number) = (base.clone(), 1);
+            while !taken.insert(new.clone()) {
+                number += 1;
+                new = format!("{base}{number}");
+            }
+            let change = format!("renamed to {new}, because model names must be alphanumeric");
+            log.add(format!("schema {name}"), change);
+            renamed.insert(std::mem::replace(&mut name, new.clone()), new);
+        }
+        schemas.insert(name, schema);
+    }
+    if !renamed.is_empty() {
+        update_references(root, &format!("#{pointer}/"), &renamed);
+    }
+}
+
+/// Joins the words of a name in camel case.
+fn alphanumeric(name: &str) -> String {
+    let words = name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let joined: String = words.map(|word| word[..1].to_ascii_uppercase() + &word[1..]).collect();
+    if joined.is_empty() { "Model".to_owned() } else { joined }
+}
+
+/// The parser limits the nesting of a document, and thereby this recursion.
+fn update_references(value: &mut Value, prefix: &str, renamed: &HashMap<String, String>) {
+    if let Some(Value::String(reference)) = value.get_mut("$ref")
+        && let Some(rest) = reference.strip_prefix(prefix)
+    {
+        let new_name = |written: &str| {
+            let decoded = percent_decode_str(written).decode_utf8_lossy();
+            renamed.get(&decoded.replace("~1", "/").replace("~0", "~"))
+        };
+        // Some generators do not escape a slash in a name.
+        let (name, inner) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+        let found = new_name(rest).map(|new| (new, "")).or_else(|| Some((new_name(name)?, inner)));
+        if let Some((new, inner)) = found {
+            *reference = format!("{prefix}{new}{inner}");
+        }
+    }
+    let update = |inner| update_references(inner, prefix, renamed);
+    match value {
+        Value::Object(members) => members.values_mut().for_each(update),
+        Value::Array(items) => items.iter_mut().for_each(update),
+        _ => {}
+    }
+}
