@@ -6,16 +6,20 @@ import re
 
 import pytest
 
-from conftest import BINARY, fetch
+from conftest import BINARY, fetch, free_port
 from manual import NOT_RUN, PAGES, ROOT, RUN, block, free_ports, quickstart, replaced, run
+
+STOP_SERVICES = "trap 'kill $(jobs -p); wait' EXIT\n"
+# Runs a command, and then the `curl` command that it prints.
+CALL_IT = "({}) | tee printed\neval \"$(sed -n 's/^call it: *//p' printed)\"\n"
 
 
 @pytest.fixture
 def ports():
-    return free_ports()
+    return free_ports() | {shown: free_port() for shown in ("8000", "8001", "8443")}
 
 
-def test_the_quickstart_and_what_it_says_to_try(tmp_path, ports, backend):
+def test_the_quickstart_and_what_it_says_to_try(tmp_path, ports):
     with quickstart(tmp_path, ports) as printed:
         assert "Deployed a sample API" in printed and (tmp_path / ".turnpike").is_dir()
         api = re.search(r"sample API \((\w+)\)", printed).group(1)
@@ -32,8 +36,11 @@ def test_the_quickstart_and_what_it_says_to_try(tmp_path, ports, backend):
         assert "'stageName': 'dev'" in run(boto, tmp_path)
         one = run(curl + "/2", tmp_path)
         assert json.loads(one)["type"] == "cat"
-        # The block of the README, in the same directory, as a user would go on.
-        assert run(replaced(block("talk"), ports), tmp_path).endswith('["Middlemarch"]')
+        # The examples of the README and of the import, in the same directory.
+        script = STOP_SERVICES + block("readme_service") + CALL_IT.format(block("readme_import"))
+        said = run(replaced(script + block("openapi"), ports), tmp_path)
+        assert said.count('["Middlemarch"]') == 2
+        assert "1000 requests per day" in said and "deployed to stage dev: http://" in said
         # For other shells, and for Terraform.
         program = pathlib.Path(BINARY).resolve()
         assert "set -gx AWS_ACCESS_KEY_ID" in run(f"{program} env --shell fish", tmp_path)
@@ -46,10 +53,34 @@ def test_the_quickstart_and_what_it_says_to_try(tmp_path, ports, backend):
         assert secrets & 0o077 == 0
     # Again: what was there is found, under the same id.
     with quickstart(tmp_path, ports) as printed:
-        assert f"Found the sample API of an earlier run ({api})" in printed
+        assert f"Found the sample API from an earlier run ({api})" in printed
         assert (
             fetch(f"http://127.0.0.1:{ports['4566']}/_aws/execute-api/{api}/dev/pets").status == 200
         )
+
+
+def test_getting_started_from_top_to_bottom(tmp_path, ports):
+    assert block("start_node") == "turnpike quickstart --tls\n"
+    steps = [
+        # The packages are in tests/requirements.txt, so this installs nothing.
+        "export PIP_NO_INDEX=1\n" + block("start_packages"),
+        block("start_env") + block("start_service"),
+        block("start_import") + block("start_calls"),
+        block("start_issuer") + block("start_jwt"),
+        block("start_domain") + block("start_logs"),
+    ]
+    script = replaced(STOP_SERVICES + "".join(steps), ports)
+    with quickstart(tmp_path, ports, arguments=["--tls", "--tls-port", str(ports["8443"])]):
+        said = run(script, tmp_path, timeout=300)
+    # Each response that a comment on the page announces, in that order.
+    expected = re.findall(r"  # ([\[{].*)", script)
+    assert len(expected) == 6 and re.search(".*".join(map(re.escape, expected)), said, re.S), said
+    assert "amazonaws.com" not in said
+
+
+def test_the_index_lists_every_page():
+    listed = set(re.findall(r"\]\(([\w-]+\.md)\)", (ROOT / "docs/README.md").read_text()))
+    assert listed == {page.name for page in PAGES} - {"README.md"}
 
 
 def test_the_readme_shows_how_to_set_up_and_test():
