@@ -68,7 +68,7 @@ pub(crate) async fn redeem(
     let (redeemed, outdated) = redemptions(&cluster, clock);
     if redeemed >= MAX_REDEMPTIONS {
         return Err(Refused::Final(format!(
-            "{MAX_REDEMPTIONS} join tokens were used recently, which is the limit; wait until \
+            "reached the limit of {MAX_REDEMPTIONS} recently used join tokens; wait until \
              some have expired"
         )));
     }

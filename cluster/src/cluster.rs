@@ -93,7 +93,7 @@ impl Cluster {
     pub fn exempt_from_reserve<T: Into<String>>(&self, beginnings: impl IntoIterator<Item = T>) {
         let beginnings = beginnings.into_iter().map(Into::into).collect();
         if self.inner.exempt.set(beginnings).is_err() {
-            tracing::debug!("the exemptions from the disk space reserve are already set");
+            tracing::debug!("ignoring a second list of keys that may use the reserved disk space");
         }
     }
 

@@ -209,7 +209,7 @@ pub(super) fn restored(answer: &Value) -> String {
         told.push_str(&format!(
             "\nthe restored secrets can't be read: they need the encryption key {}, which was in use \
              when the backup was created. Add it on all nodes, on a line below the current key, and \
-             run `turnpike cluster rekey`. Restart nodes that have no key with this one",
+             run `turnpike cluster rekey`. If a node has no key, restart it with this key",
             missing.join(" and ")
         ));
     } else if answer["opens_api_keys"].as_bool() == Some(false) {

@@ -23,7 +23,7 @@ pub(super) fn text(standing: &Value) -> String {
     }
     let text = |value: &Value| value.as_str().unwrap_or("-").to_owned();
     let mut out = format!(
-        "rollout {}: {}, deployment {} gets {} % of the requests, {} gets the rest\n",
+        "rollout {}: {}, deployment {} gets {} % of the requests, deployment {} gets the rest\n",
         rollout["number"],
         text(&rollout["state"]),
         text(&rollout["deploymentId"]),
@@ -112,7 +112,8 @@ mod tests {
         let half = "█".repeat(15);
         let none = " ".repeat(30);
         let expected = format!(
-            "rollout 3: running, deployment new gets 5.0 % of the requests, old gets the rest\n\
+            "rollout 3: running, deployment new gets 5.0 % of the requests, deployment old gets \
+             the rest\n\
              plan: 1.0, 5.0 %, each for at least 120 s\n\
              \n\
              current step, running for 30 s:\n\

@@ -104,7 +104,7 @@ async fn make(
     if findings.any(|finding| finding["effect"] == "locked") && !arguments.lock_routes {
         bail!(
             "no API was created, because the routes listed as locked would lose their \
-             protection; --lock-routes gives them AWS_IAM authorization instead"
+             protection; add --lock-routes to protect them with AWS_IAM authorization"
         );
     }
     let made = remote.call(verb, target, Some(body)).await.context("the API can't be converted")?;

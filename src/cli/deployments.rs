@@ -78,8 +78,8 @@ pub(super) async fn roll_back(arguments: Rollback) -> anyhow::Result<()> {
     let id = answer["deploymentId"].as_str().unwrap_or_default();
     if let Some(warning) = answer["warning"].as_str() {
         output::mention(format!(
-            "warning: {warning}; to choose another one, list them with `turnpike deployments` and \
-             pass --to"
+            "warning: {warning}; to choose another deployment, run `turnpike deployments` and \
+             pass its ID to --to"
         ));
     }
     arguments.output.print(&answer, format!("{} serves deployment {id}", arguments.stage))

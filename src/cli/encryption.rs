@@ -18,7 +18,7 @@ pub(super) fn rekeyed(answer: &Value) -> String {
         return told;
     }
     format!(
-        "{told}\nthese nodes did not respond and need the key before they start: {}",
+        "{told}\nthese nodes did not respond; give them the key before they start: {}",
         absent.join(", ")
     )
 }
@@ -72,7 +72,7 @@ mod tests {
             (
                 json!({"key": "ab", "changed": false, "absent": [2, 3]}),
                 "no change was needed: the newest encryption key is ab\n\
-                 these nodes did not respond and need the key before they start: 2, 3",
+                 these nodes did not respond; give them the key before they start: 2, 3",
             ),
         ] {
             assert_eq!(rekeyed(&answer), expected);

@@ -163,7 +163,9 @@ fn of_cluster(url: &str, region: Option<&str>) -> anyhow::Result<Target> {
         None => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             let status = runtime.block_on(remote.call("GET", STATUS, None));
-            status.context("can't read the region from the cluster status")?
+            status.context(
+                "can't read the region from the cluster status (--region avoids this call)",
+            )?
         }
     };
     let region = region.or(status["region"].as_str()).context(

@@ -126,7 +126,7 @@ fn has_level(settings: &Value) -> bool {
 fn show(batch: Batch, missing: &mut Vec<u64>, output: Output) -> anyhow::Result<()> {
     if !batch.missing_nodes.is_empty() && batch.missing_nodes != *missing {
         output::mention(format!(
-            "turnpike: nodes {:?} do not respond, so their events are missing",
+            "turnpike: nodes {:?} did not respond, so their events are missing",
             batch.missing_nodes
         ));
     }

@@ -265,7 +265,7 @@ fn tell(node: &Node, api: &str, found: bool, console: &Console, data: &Path) {
     let edge = addresses.edge.unwrap_or(addresses.admin);
     let binary = std::env::current_exe().map_or_else(|_| "turnpike".to_owned(), |path| word(&path));
     let made =
-        if found { "Found the sample API of an earlier run" } else { "Deployed a sample API" };
+        if found { "Found the sample API from an earlier run" } else { "Deployed a sample API" };
     let data_flag =
         if data == default_data() { String::new() } else { format!(" --data {}", word(data)) };
     let pets = format!("/_aws/execute-api/{api}/{STAGE}/pets");

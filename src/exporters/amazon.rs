@@ -111,7 +111,7 @@ impl Exporter<LogEvent> for CloudWatch {
         if !is_refused(&created, "ResourceAlreadyExists") {
             created?;
         }
-        Err(Failure::Transient("the log stream was missing".to_owned(), None))
+        Err(Failure::Transient("the log stream did not exist yet".to_owned(), None))
     }
 }
 

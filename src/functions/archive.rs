@@ -59,7 +59,8 @@ pub enum Error {
     Outside(String),
     /// An entry's name is too deep, or has a component that is too long.
     #[error(
-        "The zip file has a path of more than {MAX_DEPTH} levels, or with a name of more than {MAX_COMPONENT} bytes: {0}"
+        "The zip file has a path that is more than {MAX_DEPTH} levels deep or contains a name \
+         longer than {MAX_COMPONENT} bytes: {0}"
     )]
     LongPath(String),
     /// An entry needs a path that another entry uses in another way.

@@ -66,8 +66,8 @@ fn check_user(user: User, directory: &Path) -> io::Result<()> {
         Some(place) => {
             let place = place.display();
             let why = format!(
-                "the user that runs functions can't access {place}; choose another directory, or \
-                 run chmod o+x on it"
+                "the user that runs functions can't access {place}; run chmod o+x on that \
+                 directory, or choose another one"
             );
             Err(io::Error::other(why))
         }

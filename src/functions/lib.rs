@@ -227,10 +227,7 @@ impl Functions {
             let Some(runtime) = self.runtime.lock().take() else { return };
             let queued_kib = self.inner.queue.queued_kib();
             if queued_kib > 0 {
-                tracing::warn!(
-                    "discarding {queued_kib} KiB of events that their functions had not finished \
-                     processing"
-                );
+                tracing::warn!("discarding {queued_kib} KiB of unprocessed function events");
             }
             self.inner.pool.clear();
             let deadline = Instant::now() + STOP_TIMEOUT;

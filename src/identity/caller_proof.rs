@@ -41,7 +41,10 @@ pub struct CallerProof {
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub enum Unfit {
     /// It is something else, or for nobody in particular.
-    #[error("The token is not a presigned GetCallerIdentity with the signed header x-k8s-aws-id.")]
+    #[error(
+        "The token is not a presigned GetCallerIdentity request whose signature covers the \
+        x-k8s-aws-id header."
+    )]
     Malformed,
     /// It was signed too long ago, or in the future.
     #[error("The token has expired.")]

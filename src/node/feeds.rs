@@ -56,7 +56,7 @@ impl Feeds {
         let mut response = handshake
             .ok_or_else(|| Error::bad_request("Expected a WebSocket handshake over HTTP/1.1."))?;
         if is_cross_origin(request) {
-            return Err(Error::access_denied("This request comes from another site."));
+            return Err(Error::access_denied("Cross-site requests are not allowed."));
         }
         let stopping = self.0.subscribe();
         if *stopping.borrow() {

@@ -291,7 +291,7 @@ async fn join(config: &Config) -> Result<(Cluster, Catalog, systemd::Reports), E
     while let Err(error) = catalog.fresh().await {
         // A node that has just joined has no copy of its own to serve.
         if !cluster.was_new() && !cluster.health().is_transferring {
-            tracing::warn!(%error, "could not catch up with the cluster; serving this node's copy");
+            tracing::warn!(%error, "could not catch up with the cluster; serving from local data");
             break;
         }
         tracing::info!("still catching up with the cluster");

@@ -75,7 +75,7 @@ pub(super) fn start(cluster: &Cluster, destinations: &Destinations, bound: Vec<S
     match configured_proxy() {
         Ok(Some(proxy)) => tracing::info!(proxy = proxy.authority, "using HTTPS_PROXY"),
         Ok(None) => {}
-        Err(error) => tracing::warn!(%error, "calling AWS, issuers and collectors without a proxy"),
+        Err(error) => tracing::warn!(%error, "ignoring HTTPS_PROXY; connecting without a proxy"),
     }
     let (own, destinations) = (cluster.id(), destinations.clone());
     let listeners = Arc::new(Listeners { own, destinations, known: Mutex::default() });

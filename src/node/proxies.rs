@@ -45,7 +45,8 @@ impl ProxyCheck {
             tracing::warn!(
                 %peer,
                 %error,
-                "closed a connection from a trusted proxy; enable the PROXY protocol on it, or remove it from --trusted-proxies"
+                "closed a connection from a trusted proxy; enable the PROXY protocol on that \
+                 proxy, or remove its address from --trusted-proxies"
             );
         }
         accepted

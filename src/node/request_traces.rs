@@ -86,7 +86,8 @@ pub(super) async fn find(cluster: &Cluster, explain: &Explain, id: &str) -> Resu
     Err(Error::not_found(format!(
         "No node has a trace of request {id}{silent}. A request is traced only if its method has \
          data tracing enabled or it carries the header from `turnpike explain --allow`. Each node \
-         keeps its last 100 request traces per stage."
+         keeps its last 100 request traces per stage. A request with a wrong API ID or stage \
+         name is not traced, so also check the request's URL."
     )))
 }
 

@@ -60,7 +60,8 @@ metrics! {
     BACKEND_IN_FLIGHT: Gauge "turnpike_backend_in_flight", TARGET_LABELS,
         "Requests in flight from this node to a target.";
     BACKEND_UP: Gauge "turnpike_backend_up", TARGET_LABELS,
-        "0 while a target is unhealthy or ejected on this node, or its last five attempts have failed; otherwise 1.";
+        "Whether this node considers a target up (1) or down (0). A target is down if it is \
+         unhealthy, is ejected, or has failed five attempts in a row.";
     BACKEND_RETRIES: Counter "turnpike_backend_retries_total", &["pool"],
         "Requests to a pool that were retried.";
     BACKEND_REJECTED: Counter "turnpike_backend_rejected_total", &["pool"],
@@ -73,8 +74,8 @@ metrics! {
     SAMPLES_DROPPED: Counter "turnpike_cloudwatch_samples_dropped_total", &[],
         "Requests missing from CloudWatch metrics because the write queue was full.";
     AUDIT_DROPPED: Counter "turnpike_audit_events_dropped_total", &[],
-        "Audit events dropped because a trail's outbox was full, or because too many calls that \
-         changed nothing arrived to be recorded.";
+        "Audit events dropped because a trail's outbox was full, or because there were too many \
+         calls to record. The second cause affects only calls that changed nothing.";
     WEBSOCKET_EVENTS: Counter "turnpike_websocket_events_total",
         &["api", "stage", "route", "metric"],
         "WebSocket API events, by API, stage, route and CloudWatch metric name: ConnectCount, \
@@ -93,8 +94,7 @@ metrics! {
     WEBSOCKET_DELIVERIES: Counter "turnpike_websocket_deliveries_total",
         &["api", "stage", "outcome"],
         "Messages sent to this node's connections through @connections or broadcasts. The outcome \
-         is delivered, or full if \
-         the connection's send queue was full.";
+         is `delivered` or `full`. `full` means that the connection's send queue had no room.";
     WEBSOCKET_HOPS: Counter "turnpike_websocket_hops_total", STAGE_LABELS,
         "Messages for this node's connections that another node received and forwarded.";
     WEBSOCKET_BROADCASTS: Counter "turnpike_websocket_broadcasts_total", STAGE_LABELS,
@@ -102,8 +102,9 @@ metrics! {
     UNROUTED: Counter "turnpike_unrouted_requests_total", &["status"],
         "Requests rejected before they matched a method, by status class.";
     PLAN_REQUESTS: Counter "turnpike_plan_requests_total", &["plan", "outcome"],
-        "Requests with an API key, by usage plan and outcome: allowed, throttled, refused \
-         (quota exceeded), or undecided (rejected because the quota could not be checked in time).";
+        "Requests with an API key, by usage plan and outcome: `allowed`, `throttled`, `refused` \
+         or `undecided`. A refused request exceeded the quota. An undecided request was rejected \
+         because the quota check timed out.";
     LEASES: Counter "turnpike_quota_leases_total", &["plan"],
         "Quota leases that this node acquired, by usage plan.";
     QUOTA_WAITS: Counter "turnpike_quota_waits_total", &["plan"],
@@ -145,15 +146,15 @@ metrics! {
         "Memory reserved for reading and decoding control plane request bodies, in bytes. Limited \
          by --control-bodies-mib.";
     CONTROL_BODIES_REJECTED: Counter "turnpike_control_bodies_rejected_total", &[],
-        "Control plane calls rejected with 503 after waiting for memory, or with 408 because \
-         their slow upload blocked other calls.";
+        "Control plane calls rejected because memory for request bodies was exhausted. A call \
+         gets 503 if it waited too long, or 408 if its slow upload blocked other calls.";
     TELEMETRY_DELIVERED: Counter "turnpike_telemetry_delivered_total", &["signal", "destination"],
-        "Log events (logs) and sampled requests (traces) that were written to disk or sent to \
-         another destination.";
+        "Log events and sampled requests that were written to disk or sent to another \
+         destination. The signal is `logs` or `traces`, respectively.";
     TELEMETRY_DROPPED: Counter "turnpike_telemetry_dropped_total",
         &["signal", "destination", "reason"],
-        "Log events and sampled requests dropped because the destination was too slow \
-         (queue_full) or did not accept them (failed).";
+        "Log events and sampled requests that were dropped. The reason is `queue_full` if the \
+         destination was too slow, or `failed` if it did not accept them.";
     LOG_BYTES: Gauge "turnpike_logs_disk_bytes", &[],
         "Disk space used by log events on this node, in bytes.";
     STAGES: Gauge "turnpike_stages", &[],
@@ -173,8 +174,8 @@ metrics! {
         "1 if this node knows a leader that is in contact with a majority of the voters, \
          otherwise 0. At 0, this node cannot accept changes.";
     STALLED: Gauge "turnpike_cluster_stalled_seconds", &[],
-        "Seconds that pending changes have waited without any commit, on this node or on the \
-         leader. Values below five seconds are reported as 0.";
+        "How long commits have been stalled on this node or the leader while changes are \
+         pending, in seconds. Values below five seconds are reported as 0.";
     ROUND_TRIP: Gauge "turnpike_cluster_round_trip_seconds", &["peer"],
         "Median round-trip time of the latest probes from this node to another member.";
     SYNC: Gauge "turnpike_store_sync_seconds", &[],

@@ -28,7 +28,7 @@ pub enum Error {
     #[error("the stage already serves deployment {0}")]
     Served(DeploymentId),
     /// There is nothing to go back to.
-    #[error("the stage has no earlier deployment that still exists; specify a deployment")]
+    #[error("the stage has no earlier deployment to roll back to; specify a deployment")]
     NothingBefore,
     /// The stage has a canary of another deployment.
     #[error("the stage already has a canary (deployment {0}); promote or remove it first")]

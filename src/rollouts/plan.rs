@@ -120,7 +120,8 @@ impl Plan {
             .collect::<Result<Vec<_>, _>>()?;
         // A leader of release 0.2.0 can't read `off`, and would serve the deployment unchecked.
         if settings.contains(&(CLIENT_ERRORS, OFF)) {
-            let why = "in a tag, write +100 to turn the comparison off";
+            let why = "the value off is not supported in a tag; use +100 to disable the \
+                comparison";
             return Err(PlanError::Value { name: CLIENT_ERRORS.into(), value: OFF.into(), why });
         }
         Self::of(settings)

@@ -297,7 +297,7 @@ impl Rollouts {
             }
             tracing::error!(
                 %api, %stage, %error,
-                "giving up on a rollout's webhook: it was not reached in time"
+                "dropping a rollout notification: the webhook could not be reached in time"
             );
         }
         // The stage may have changed meanwhile.

@@ -139,7 +139,7 @@ impl Stage {
         let Some(id) = self.deployment().filter(|id| !self.has(documents, api, id)) else {
             return Ok(Edit::new());
         };
-        let description = Some("Deleted while another deployment was rolled out".to_owned());
+        let description = Some("Deleted during the rollout of another deployment".to_owned());
         Ok(match (change, self) {
             (Change::Try(_), _) => Edit::new(),
             (Change::Promote | Change::Serve(..), Self::Rest(stage)) => {

@@ -91,8 +91,8 @@ fn rule(rule: &Input) -> Result<ClaimRule, Error> {
     let mut expected = rule.texts("expectedValues")?.unwrap_or_default();
     if expected.len() > 1 || expected.contains(&String::new()) {
         return Err(Error::bad_request(format!(
-            "The additional claim {claim:.100} may have at most one expected value, which must not \
-             be empty"
+            "The additional claim {claim:.100} must have either no expected value or one \
+             expected value that is not empty"
         )));
     }
     let is_required = rule.boolean("required")?.unwrap_or_default();

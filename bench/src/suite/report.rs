@@ -44,34 +44,38 @@ pub(super) fn page(results: &Results) -> String {
     };
     section(
         "Goals",
-        "The median decides. Where the range includes the target, another run may decide otherwise.",
+        "Each verdict is based on the median. If the target lies within the measured range, \
+         another run may give a different verdict.",
         &["goal", "measured", "target", "verdict"],
         goals::judge(results).iter().map(goal).collect(),
     );
     section(
-        "CPU time a request",
-        "Duels: two gateways at once on one core, at full speed. Compare within a row only.\n\n\
-         ![CPU time a request](requests.svg)",
+        "CPU time per request",
+        "In each row, two gateways run at the same time on one core, at full speed. \
+         Do not compare figures from different rows.\n\n\
+         ![CPU time per request](requests.svg)",
         &["job", "peer", "Turnpike µs", "peer µs", "Turnpike / peer", "rounds"],
         results.duels.iter().map(duel).collect(),
     );
     section(
         "Latency at fixed rates",
-        "Open loop, each gateway alone on its core. A peer that falls behind gets no higher rate.\n\n\
+        "Requests are sent at a fixed rate (open loop), and each gateway has a core to itself. \
+         If a peer cannot keep up, it is not tested at higher rates.\n\n\
          ![Latency](latency.svg)",
         &["of nginx's capacity", "requests/s", "gateway", "keeps up", "p50 ms", "p99 ms", "CPU µs"],
         results.latencies.iter().map(latency).collect(),
     );
     section(
         "Other figures",
-        "They are Turnpike's unless they name a peer.",
+        "Each figure is for Turnpike, unless its row names other software.",
         &["job", "figure", "measured"],
         results.figures.iter().map(figure).collect(),
     );
     section(
         "Growth",
-        "The slope is the exponent at the largest sizes; of a cost that must grow, without its \
-         fixed part. Bold: steeper than needed.\n\n\
+        "The slope is the scaling exponent at the largest sizes: 0 is constant, and 1 is linear. \
+         If a cost is expected to grow, its fixed part is subtracted first. \
+         A bold slope means that the cost grows faster than necessary.\n\n\
          ![Growth](growth.svg)",
         &["sizes", "cost", "at these sizes", "slope", "needed"],
         results.growth.iter().map(series).collect(),
@@ -84,8 +88,9 @@ fn preface(results: &Results) -> String {
     let skipped = results.skipped.iter().map(|what| format!("- Skipped: {what}\n"));
     let failed = results.failed.iter().map(|what| format!("- **Failed**: {what}\n"));
     format!(
-        "# Turnpike beside its peers\n\nOne worker, {CONNECTIONS} connections and responses of 1 KB, \
-         unless a job says otherwise.\nFigures are medians of rounds of {} s, with their range.\n\n{}",
+        "# Turnpike compared with its peers\n\nUnless stated otherwise, each job uses one worker, \
+         {CONNECTIONS} connections and 1 KB responses.\n\
+         Each figure is the median of several {} s rounds, followed by the range.\n\n{}",
         results.round_seconds,
         peers.chain(skipped).chain(failed).collect::<String>(),
     )
@@ -144,7 +149,7 @@ fn duel_chart(results: &Results) -> String {
         let peers = duels.iter().map(|duel| (duel.peer, duel.costs.ratio.median.recip()));
         (duels[0].title.clone(), [(OURS, 1.0)].into_iter().chain(peers).collect())
     });
-    let title = "CPU time a request, in multiples of Turnpike's; shorter is better";
+    let title = "CPU time per request, in multiples of Turnpike's; shorter is better";
     chart::bars(title, &results.machine, &panels.collect::<Vec<_>>())
 }
 

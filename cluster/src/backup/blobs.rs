@@ -92,7 +92,7 @@ pub(super) fn copy<R: Read>(
     let mut left = size;
     while left > 0 {
         let Part::Piece(piece) = reader.part().map_err(io::Error::other)? else {
-            return Err(disk::damaged("a blob of the backup"));
+            return Err(disk::damaged("a blob in the backup"));
         };
         file.write_all(&piece)?;
         left = left.saturating_sub(piece.len() as u64);

@@ -224,7 +224,7 @@ impl Peer {
                 state.logged = true;
                 tracing::warn!(
                     address = self.address, %error,
-                    "the peer at this address rejected this node, or this node rejected the peer"
+                    "the handshake with a peer failed; check its address and cluster secret"
                 );
             }
             Err(_) => {}

@@ -307,7 +307,8 @@ async fn open_stores(
     let stores = open(&platform.disk, platform.growth, platform.level, config.timing.open).await;
     let stores = stores.map_err(in_store)?;
     if !has_identity && stores.log.was_used().map_err(in_store)? {
-        return Err(in_store(disk::damaged("the data directory (its identity file is missing)")));
+        let what = "the identity file is missing, so the data directory";
+        return Err(in_store(disk::damaged(what)));
     }
     Ok(stores)
 }

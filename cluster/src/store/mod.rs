@@ -61,7 +61,7 @@ pub(crate) fn open(
     log.check(reached, level)?;
     let (machine, state, feed) = Machine::open(snapshots)?;
     if log.purged()? > machine.applied() {
-        return Err(damaged("the log (no snapshot covers its purged entries)"));
+        return Err(damaged("no snapshot covers the purged entries, so the log"));
     }
     let position = machine.position();
     Ok(Stores { log, machine, state, feed, position })
@@ -149,13 +149,13 @@ mod tests {
         let why = |disk: &Arc<dyn Disk>| open(disk).err().map(|error| error.to_string());
         assert_eq!(why(&with_log(0..=REACHED)), None);
         assert_eq!(why(&with_log(0..=REACHED + 1)), None);
-        let damaged = |what: &str| Some(format!("the log ({what}) is damaged"));
-        assert_eq!(why(&with_log(0..REACHED)), damaged("expected entries up to 5, found up to 4"));
-        assert_eq!(why(&with_log(0..0)), damaged("expected entries up to 5, found up to 0"));
-        assert_eq!(why(&with_log(1..=REACHED)), damaged("gap before entry 1"));
+        let damaged = |what: &str| Some(format!("{what}, so the log is damaged"));
+        assert_eq!(why(&with_log(0..REACHED)), damaged("the last entry is 4 instead of 5"));
+        assert_eq!(why(&with_log(0..0)), damaged("the last entry is 0 instead of 5"));
+        assert_eq!(why(&with_log(1..=REACHED)), damaged("there is a gap before entry 1"));
         assert_eq!(
             why(&with_log((0..=REACHED).filter(|index| *index != 3))),
-            damaged("gap before entry 4")
+            damaged("there is a gap before entry 4")
         );
     }
 
@@ -164,7 +164,7 @@ mod tests {
         let disk = with_log(0..=REACHED);
         disk::write(&*disk, "vote", &Vote::new(2, 1)).expect("written");
         let error = open(&disk).err().expect("refused");
-        assert_eq!(error.to_string(), "the log (a vote is missing) is damaged");
+        assert_eq!(error.to_string(), "a vote is missing, so the log is damaged");
     }
 
     /// openraft's own test suite for stores.

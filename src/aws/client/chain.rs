@@ -160,7 +160,9 @@ impl Chain {
                 }
             };
             let by = by.ok_or_else(|| {
-                "the profile's source has no credentials to assume the role with".to_owned()
+                "can't assume the role: the profile's source_profile or credential_source \
+                 provided no credentials"
+                    .to_owned()
             })?;
             self.sts.assume(&by, &role).await.map(Some)
         })

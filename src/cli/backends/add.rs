@@ -137,7 +137,8 @@ async fn unused_balancer(api: &Api, name: &str) -> anyhow::Result<Option<Value>>
     let Some(balancer) = api.named("LoadBalancers", name).await? else { return Ok(None) };
     ensure!(
         api.listeners(&balancer).await?.is_empty(),
-        "load balancer {name} already exists and does not forward to a pool of that name; choose \
+        "load balancer {name} already exists and does not forward to a pool with the same name; \
+         choose \
          another name"
     );
     Ok(Some(balancer))

@@ -69,7 +69,8 @@ async fn until_idle(api: &Api, name: &str, targets: &[Target]) -> anyhow::Result
             let nodes = node_list(&entry["nodes"]);
             ensure!(
                 started.elapsed() < MAX_LAG,
-                "node {nodes} still uses a target; it lags behind the cluster, or the target was added again"
+                "node {nodes} still uses a target; either the node lags behind the cluster, \
+                 or the target was added again"
             );
             progress.show(format!("waiting for node {nodes}"));
         } else if in_flight > 0 {

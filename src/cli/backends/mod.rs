@@ -97,6 +97,9 @@ fn pool_name(text: &str) -> Result<String, String> {
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
         && text.trim_matches('-') == text;
     is_valid.then(|| text.to_owned()).ok_or_else(|| {
-        format!("expected up to {MAX_NAME} letters, digits and inner hyphens, such as orders-v2")
+        format!(
+            "expected up to {MAX_NAME} letters, digits and hyphens (not at either \
+                 end), such as orders-v2"
+        )
     })
 }

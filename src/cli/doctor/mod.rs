@@ -101,7 +101,7 @@ fn find(arguments: serve::Arguments, file: Option<&SettingsFile>) -> anyhow::Res
     let config = match serve::config(arguments, &secrets) {
         Ok(config) => config,
         Err(error) => {
-            let advice = "fix this error, then run `turnpike doctor` again for the other checks";
+            let advice = "fix this error, then run `turnpike doctor` again to finish the checks";
             findings.insert(0, Finding::error("settings", format!("{error:#}"), advice));
             return Ok(findings);
         }

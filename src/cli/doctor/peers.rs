@@ -20,7 +20,7 @@ const TOO_LATE: u64 = 300_000;
 
 pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
     if !is_running {
-        let message = "not compared: the node must be running to query the other members";
+        let message = "skipped: checking the other members requires a running node";
         return vec![Finding::ok("clock", message)];
     }
     match ask(config).await {
@@ -67,7 +67,7 @@ fn commits(status: &Value) -> Vec<Finding> {
     if problems.is_empty() {
         return vec![Finding::ok("commits", "the cluster has a majority and accepts changes")];
     }
-    let advice = "start the voters that do not respond, and check the network and their disks";
+    let advice = "start the unreachable voters, and check the network and their disks";
     problems.into_iter().map(|problem| Finding::error("commits", problem, advice)).collect()
 }
 

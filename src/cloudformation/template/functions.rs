@@ -17,7 +17,8 @@ const USAGE: [(&str, &str); 14] = [
     ("Fn::Base64", "every Fn::Base64 object must have a String-typed value."),
     (
         "Fn::Cidr",
-        "Fn::Cidr requires an address block, a count of 1 to 256, and a number of bits that fit into the block",
+        "Fn::Cidr requires an address block, a count from 1 to 256, and the number of host bits \
+         per subnet; all subnets must fit in the block",
     ),
     (
         "Fn::FindInMap",

@@ -23,7 +23,8 @@ impl Rule {
         let rule = (text.len() <= MAX_LENGTH).then(|| Self::any(&mut input, 0)).flatten();
         rule.filter(|_| input.0.trim().is_empty()).ok_or_else(|| {
             Error::Invalid(format!(
-                "Error in AlarmRule: the rule is too long, or has invalid syntax at character {}.",
+                "Error in AlarmRule: the syntax is invalid at character {}, or the rule is too \
+                 long.",
                 text.len() - input.0.len() + 1
             ))
         })

@@ -124,8 +124,8 @@ impl Threshold {
             (None, queries) if (1..=MAX_QUERIES).contains(&queries.len()) => queries.to_vec(),
             _ => {
                 return Err(Error::Invalid(format!(
-                    "An alarm must have either Namespace, MetricName, Period and one statistic, or \
-                     up to {MAX_QUERIES} Metrics."
+                    "Specify either a single metric (Namespace, MetricName, Period and one \
+                     statistic) or a Metrics list of 1 to {MAX_QUERIES} queries."
                 )));
             }
         };

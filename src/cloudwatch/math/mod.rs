@@ -57,7 +57,10 @@ impl Scope {
                     ("METRICS", [Value::Text(part)]) => self.metrics_with(part),
                     (name, arguments) => {
                         functions::call(name, arguments, blank).ok_or_else(|| {
-                            format!("Unrecognized function, or unsupported operands for it: {name}")
+                            format!(
+                                "The function {name} is unknown or does not accept these \
+                                arguments"
+                            )
                         })?
                     }
                 }

@@ -199,7 +199,7 @@ impl Sources {
         if self.entries.len() < self.numbers.len() {
             if size > room {
                 tracing::warn!(
-                    "too many distinct metrics; dropping those that have been inactive the longest"
+                    "too many distinct metrics; dropping the least recently active metrics"
                 );
             }
             self.numbers.retain(|_, number| self.entries.contains_key(number));

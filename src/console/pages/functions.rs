@@ -109,7 +109,12 @@ async fn configuration(page: &mut Page<'_>, function: &Value) {
     ];
     let table = visit.find(&operation("GetPolicy GET ~/policy")).await.map(|found| {
         let policy: Value = found.str("Policy").parse().unwrap_or_default();
-        view::table(visit, &columns, policy.list("Statement"), "No API can invoke it yet.")
+        view::table(
+            visit,
+            &columns,
+            policy.list("Statement"),
+            "No API can invoke this function yet.",
+        )
     });
     page.part("Permissions", vec![add.with(json!({"Action": "lambda:InvokeFunction"}))], table);
 }

@@ -63,8 +63,8 @@ impl Format {
             && matches!(self, Self::CompressedJson | Self::CompressedCbor | Self::CompressedForm);
         if is_compressed && cost > BASE_INFLATED + INFLATED_PER_BYTE * body.len() {
             return Err(Error::too_complex(
-                "The request body has too many values for its compressed size. Send it \
-                 uncompressed, or split it into several calls."
+                "The request body has too many values for a compressed body of this size. Send \
+                 it uncompressed, or split it into several calls."
                     .to_owned(),
             ));
         }
@@ -135,7 +135,7 @@ fn limited(tree: usize) -> Result<usize, Error> {
 
 fn at_most(bytes: usize) -> String {
     format!(
-        "the limit is about {} scalars, or {} lists and maps",
+        "the limit is about {} strings and numbers, or about {} arrays and objects",
         bytes / SCALAR,
         bytes / CONTAINER
     )

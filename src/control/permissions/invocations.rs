@@ -197,7 +197,8 @@ impl Invocations {
             return Ok(Some(arn));
         }
         Err(Error::Denied(format!(
-            "{}. This permission is required because {role} is not a role of this cluster.",
+            "{}. The role {role} does not exist in this cluster, so the caller needs its own \
+             permission to invoke the function.",
             denial(caller, policy::ACTION, &arn, &ruling)
         )))
     }

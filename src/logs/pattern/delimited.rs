@@ -36,8 +36,9 @@ impl Fields {
         }
         runs.push(run);
         match runs.iter().find_map(Run::unknown_name) {
-            Some(name) => Err(scanner
-                .expected(format_args!("a field named {name}, which a condition refers to,"))),
+            Some(name) => {
+                Err(scanner.expected(format_args!("a field named {name} (used in a condition)")))
+            }
             None => Ok(Self(runs)),
         }
     }

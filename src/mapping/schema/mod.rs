@@ -57,7 +57,7 @@ const CHECKS_PER_BYTE: u64 = 20;
 /// AWS's message for a body that is not JSON.
 const UNKNOWN: &str = "Unknown error parsing request body";
 /// The message for a body that exceeds the budget.
-const TOO_MUCH: &str = "validating the body exceeds the work limit for its size";
+const TOO_MUCH: &str = "validation exceeds the work limit for a body of this size";
 
 /// A compiled model of an API.
 #[derive(Debug)]

@@ -72,7 +72,7 @@ impl Parser<'_> {
     pub(super) fn set(&mut self) -> Result<Node, Error> {
         self.open()?;
         let Some(Shown { reference: target, .. }) = self.reference()? else {
-            return Err(self.error("expected a reference to set"));
+            return Err(self.error("expected a variable after `#set(`"));
         };
         self.skip_blanks();
         self.expect("=")?;

@@ -22,7 +22,8 @@ pub(super) fn feed(context: Context) -> Result<Messages, Error> {
     let starts: Vec<i64> = starts.iter().filter_map(|start| start.parse().ok()).collect();
     if !(1..=MAX_GROUPS).contains(&groups.len()) || starts.len() != groups.len() {
         return Err(Error::bad_request(format!(
-            "Expected 1 to {MAX_GROUPS} parameters `group`, each with a `start` in milliseconds since 1970."
+            "Expected 1 to {MAX_GROUPS} `group` parameters, each with a `start` in \
+             milliseconds since 1970."
         )));
     }
     let filter = context.call.parameter("filter");

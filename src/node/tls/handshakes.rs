@@ -60,7 +60,7 @@ impl Handshakes {
         if stream.get_ref().1.alpn_protocol() == Some(acme::PROTOCOL) {
             // The handshake was all that the authority wants (RFC 8737, 3).
             stream.shutdown().await?;
-            return Err(io::Error::other("the connection was only an ACME validation"));
+            return Err(io::Error::other("the connection was used only for ACME validation"));
         }
         Ok(ClientStream::Tls(Box::new(stream)))
     }

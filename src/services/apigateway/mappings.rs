@@ -128,7 +128,8 @@ fn rely_on_ends(documents: &Documents<'_>, mapping: &BasePathMapping) -> Result<
         None => return Err(Error::bad_request(UNKNOWN_API)),
         Some(is_private) if is_private != domain.has(EndpointType::Private) => {
             return Err(Error::bad_request(
-                "Private APIs can only be mapped to private domain names, and other APIs only to public ones.",
+                "Private APIs can only be mapped to private domain names. Other APIs can only be \
+                 mapped to public domain names.",
             ));
         }
         Some(_) => {}

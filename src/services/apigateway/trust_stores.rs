@@ -138,7 +138,8 @@ pub async fn trust_store(control: &Control, call: &Call, name: &str) -> Result<A
 fn uploaded(control: &Control, call: &Call, name: &str) -> Result<(String, Vec<String>), Error> {
     if name.len() > MAX_NAME || pem::size(&call.body) > MAX_SIZE {
         return Err(Error::bad_request(format!(
-            "A truststore must not exceed {MAX_SIZE} bytes, and its name {MAX_NAME} bytes"
+            "A truststore must not exceed {MAX_SIZE} bytes, and its name must not exceed \
+             {MAX_NAME} bytes"
         )));
     }
     let (usable, warnings) = usable(&call.body, control.clock.seconds());

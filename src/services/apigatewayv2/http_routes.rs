@@ -83,7 +83,7 @@ fn check_path(path: &str) -> Result<(), Error> {
             PathPart::Literal(_) if path == RouteKey::Default.as_method().1 => "is reserved",
             PathPart::Literal(text) if is_of(text, b"-._~!$&'()*+,;=:@") => continue,
             PathPart::Greedy(_) if parts.peek().is_some() => {
-                "is a greedy variable, but not the last"
+                "is a greedy variable, but is not the last segment"
             }
             PathPart::Variable(name) | PathPart::Greedy(name) if is_of(name, b"-._") => {
                 if names.insert(name) {

@@ -112,8 +112,8 @@ impl Target<'_> {
                 || (is_new && documents.count(&keys::audit_chains::<Chain>()) >= MAX_CHAINS)
             {
                 let message = format!(
-                    "A cluster can have at most {MAX_TRAILS} trails, and can use at most \
-                     {MAX_CHAINS} destinations over its lifetime."
+                    "A cluster can have at most {MAX_TRAILS} trails. Its trails can use at most \
+                     {MAX_CHAINS} destinations in total, including those no longer in use."
                 );
                 return Err(told("MaximumNumberOfTrailsExceededException", message));
             }

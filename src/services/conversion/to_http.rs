@@ -194,8 +194,8 @@ impl Converter<'_> {
         for greedy in new.routes.iter().filter(|found| found.route.key.ends_with("+}")) {
             findings.changed(
                 &greedy.route.key,
-                "the route also matches the paths of other routes, including protected ones, if \
-                 they have a trailing slash",
+                "a request with a trailing slash can match this route instead of another route, \
+                 even one that requires authorization",
             );
         }
         new

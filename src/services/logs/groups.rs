@@ -27,8 +27,8 @@ impl Target<'_> {
             || self.body.boolean("deletionProtectionEnabled")? == Some(true)
         {
             return Err(Error::bad_request(
-                "Turnpike supports only the log group class STANDARD, without a KMS key or \
-                 deletion protection.",
+                "Turnpike supports only the log group class STANDARD. It does not support KMS \
+                 keys or deletion protection for log groups.",
             ));
         }
         if self.group().is_ok() {

@@ -96,7 +96,7 @@ impl Target<'_> {
             || text("DataType")?.is_some_and(|it| it != "text")
         {
             return Err(Error::validation(
-                "Turnpike does not support parameter Policies, or a DataType other than 'text'.",
+                "Turnpike does not support parameter Policies, and DataType must be 'text'.",
             ));
         }
         let asks_advanced = match text("Tier")?.as_deref() {

@@ -24,7 +24,7 @@ pub(super) async fn verify(control: &Control, text: &str) -> Result<Verified, Er
         .map_err(|_| invalid("The ID Token provided is not a valid JWT."))?;
     if !ALGORITHMS.contains(&token.algorithm()) || token.brings_keys() {
         return Err(invalid(
-            "The token uses an unsupported algorithm, or its header supplies its own keys.",
+            "The token uses an unsupported algorithm, or its header specifies a signing key.",
         ));
     }
     let issuer = token.text("iss").unwrap_or_default();

@@ -19,8 +19,8 @@ pub(super) fn name(input: &Input, by_arn: &str, arns: &str) -> Result<String, Er
     };
     name.filter(|name| (1..=MAX_NAME).contains(&name.len())).ok_or_else(|| {
         Error::bad_request(format!(
-            "Specify either the name (1 to {MAX_NAME} characters) or the ARN of a rule in this \
-             account"
+            "Specify either a rule name of 1 to {MAX_NAME} characters or the ARN of a rule in \
+             this account"
         ))
     })
 }

@@ -86,7 +86,7 @@ impl Balancer {
         };
         let Some(group) = choose(&self.groups[at][position]) else {
             return Err(format!(
-                "the listener of {name} on port {port} forwards to no target group"
+                "the listener of {name} on port {port} does not forward to a target group"
             ));
         };
         // TCP on both sides passes the integration's own TLS through.

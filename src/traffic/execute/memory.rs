@@ -138,10 +138,7 @@ impl BodyMemory {
             Ok(Ok(permit)) => Ok(permit),
             Ok(Err(_)) | Err(_) => {
                 metrics::counter_of(metrics::BODIES_REFUSED).increment(1);
-                Err(Refusal::busy(
-                    "the bodies of other requests are using all the memory that --bodies-mib \
-                     allows",
-                ))
+                Err(Refusal::busy("the memory limit for bodies (--bodies-mib) has been reached"))
             }
         }
     }

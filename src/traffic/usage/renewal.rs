@@ -135,7 +135,7 @@ impl<S: LeaseStore> Ledger<'_, S> {
                 plan = %self.plan,
                 key = %quota.key,
                 percent,
-                "a key has reached a threshold of its quota"
+                "an API key has reached a quota usage threshold"
             );
             limits.metrics.crossed(percent);
         }

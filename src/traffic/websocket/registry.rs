@@ -208,8 +208,8 @@ impl Registration {
             let owned = registry.inner.replication_log.is_ours(removal);
             timeout(OWNERSHIP_TIMEOUT, owned).await.unwrap_or_else(|_| {
                 tracing::warn!(
-                    "skipping $disconnect: another node may have run it, and no node is reachable \
-                     to confirm that"
+                    "skipping $disconnect: the cluster is unreachable, and another node may have \
+                     run it already"
                 );
                 false
             })

@@ -80,7 +80,7 @@ impl Upgrader {
         let permit = self.limiter.acquire(&self.context.limits).map_err(|limit| match limit {
             LimitExceeded::Connections => unavailable("the node has reached its connection limit"),
             LimitExceeded::Pending => too_many("too many connections are being opened"),
-            LimitExceeded::Rate => too_many("too many connections were requested in this second"),
+            LimitExceeded::Rate => too_many("the limit of new connections per second was exceeded"),
         })?;
         Ok((handshake::check(request)?, permit))
     }

@@ -304,7 +304,7 @@ def test_a_stack_that_nests_itself_ends(node: Node, stack: Stack) -> None:
     )
     template = of(Again=again) | {"Parameters": {"Url": {"Type": "String"}}}
     stack.create(template, "ROLLBACK_COMPLETE", values={"Url": upload(node, template)})
-    assert "nested at most 8 deep" in stack.failures()["Again"]
+    assert "nested at most 8 levels deep" in stack.failures()["Again"]
 
 
 def test_a_function_makes_changes_and_replaces_a_custom_resource(

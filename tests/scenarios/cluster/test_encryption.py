@@ -178,7 +178,7 @@ def test_a_node_that_has_decrypted_nothing_changes_the_key(tmp_path):
         follower = next(node for node in cluster if node is not leader)
         done = follower.command("cluster", "rekey")
         assert done.returncode == 0, done.stderr
-        assert "from now on" in done.stdout
+        assert "are now protected" in done.stdout
         for node in cluster:
             restart(node, TWO)
             assert value_of(node, key) == value

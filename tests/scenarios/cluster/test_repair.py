@@ -131,7 +131,7 @@ def test_a_store_without_its_identity_is_not_used(tmp_path):
     with nodes(tmp_path, 1) as (node,):
         node.kill()
         (node.data / "identity").unlink()
-        assert "(its identity file is missing) is damaged" in refusal(node)
+        assert "the identity file is missing, so the data directory is damaged" in refusal(node)
 
 
 def test_a_damaged_snapshot_is_found_at_the_start(tmp_path):

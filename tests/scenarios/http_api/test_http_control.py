@@ -77,7 +77,7 @@ REFUSALS = {
         ({"RouteKey": "GET /{a}/{a}"}, "repeats a variable"),
         ({"RouteKey": "GET /a{b}"}, "invalid characters"),
         ({"RouteKey": "ANY /$default"}, "is reserved"),
-        ({"RouteKey": "GET /b", "ApiKeyRequired": True}, "rest-features has api-keys"),
+        ({"RouteKey": "GET /b", "ApiKeyRequired": True}, "rest-features includes api-keys"),
         ({"RouteKey": "GET /b", "RequestModels": {"$default": "M"}}, "includes validation"),
         ({"RouteKey": "GET /b", "AuthorizationScopes": ["a"]}, "only valid for the JWT"),
         ({"RouteKey": "GET /b", "AuthorizationType": "JWT"}, "400 Unable to update route"),
@@ -86,7 +86,7 @@ REFUSALS = {
         ({**SCOPED, "AuthorizationScopes": ["a b"]}, "400 Invalid scope"),
     ],
     "CreateIntegration": [
-        ({"IntegrationType": "MOCK"}, "rest-features has templates"),
+        ({"IntegrationType": "MOCK"}, "rest-features includes templates"),
         ({"IntegrationType": "AWS_PROXY", "IntegrationUri": LAMBDA}, "400 PayloadFormatVersion"),
         ({**INVOKE, "IntegrationUri": f"{LAMBDA}/policy?"}, "400 Role ARN must be specified"),
         ({**PROXY, "PayloadFormatVersion": "2.0"}, "400 Invalid payloadFormatVersion"),
@@ -118,12 +118,12 @@ REFUSALS = {
         ({**ASK, "AuthorizerResultTtlInSeconds": 1, "IdentitySource": []}, "400 Identity source"),
         ({**ASK, "IdentitySource": ["route.request.header.A"]}, "400 Invalid mapping"),
     ],
-    "CreateModel": [({"Name": "M", "Schema": "{}"}, "rest-features has validation")],
+    "CreateModel": [({"Name": "M", "Schema": "{}"}, "rest-features includes validation")],
     "CreateRouteResponse": [({"RouteId": "a", "RouteResponseKey": "$default"}, "HTTP protocol")],
     "CreateStage": [
         ({**LIVE, "DefaultRouteSettings": {"LoggingLevel": "INFO"}}, "400 Execution logs"),
         ({**LIVE, "RouteSettings": {"GET /none": {}}}, "404 Unable to find Route"),
-        ({**LIVE, "Tags": {"response-cache": "ttl=0"}}, "400 The tag response-cache"),
+        ({**LIVE, "Tags": {"response-cache": "ttl=0"}}, "in the tag response-cache"),
         ({**LIVE, "ClientCertificateId": "a"}, "cannot be set for HTTP protocol"),
     ],
     "DeleteStage": [({"StageName": "$default"}, "managed by API Gateway")],
@@ -274,7 +274,7 @@ def test_an_issuer_must_answer_and_routes_must_fit(
 def test_tags_switch_on_what_rest_apis_have(one: Node, client: BaseClient, api: dict) -> None:
     first, resource = one.client(), f"{GATEWAY}/apis/{api['ApiId']}"
     plan = {"name": "of-http", "apiStages": [{"apiId": api["ApiId"], "stage": "$default"}]}
-    assert "rest-features has api-keys" in refusal(first, "CreateUsagePlan", **plan)
+    assert "rest-features includes api-keys" in refusal(first, "CreateUsagePlan", **plan)
     for at, tag in [(resource, "rest-features"), (f"{resource}/stages/$default", "response-cache")]:
         assert tag in refusal(client, "TagResource", ResourceArn=at, Tags={tag: "yes"})
     client.tag_resource(

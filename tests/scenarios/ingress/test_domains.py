@@ -501,7 +501,8 @@ def test_private_domain_names_have_ids_policies_and_associations(call, name, api
         lambda: call("create_base_path_mapping", **named, restApiId=api),
         "BadRequestException",
         400,
-        "Private APIs can only be mapped to private domain names, and other APIs only to public ones.",
+        "Private APIs can only be mapped to private domain names. "
+        "Other APIs can only be mapped to public domain names.",
     )
     private = call("create_rest_api", name="private", endpointConfiguration={"types": ["PRIVATE"]})[
         "id"

@@ -167,7 +167,7 @@ def test_bad_calls_get_the_errors_of_aws(logs: Turns) -> None:
     for operation, members, code, text in [
         ("create_log_group", {}, "ResourceAlreadyExists", "log group already exists"),
         ("create_log_group", {"logGroupName": "a b"}, INVALID, "regular expression"),
-        ("create_log_group", {"kmsKeyId": "key"}, INVALID, "without a KMS key"),
+        ("create_log_group", {"kmsKeyId": "key"}, INVALID, "not support KMS keys"),
         ("create_log_stream", stream, "ResourceAlreadyExists", "log stream already exists"),
         ("create_log_stream", {"logStreamName": "a:b"}, INVALID, "regular expression"),
         ("put_retention_policy", {"retentionInDays": 2}, INVALID, "Invalid retention"),

@@ -48,8 +48,8 @@ def serving(example, directory, ports):
         is_settled = lambda: node.poll() is not None or "ready node=" in log.read_text()
         eventually(is_settled, within=90, what="the node")
         assert node.poll() is None, log.read_text()
-        exports = re.findall(r"^export .*\n", block("cluster_clients"), re.M)
-        yield lambda script: run(replaced(prelude + "".join(exports) + script, ports), directory)
+        connect = block("cluster_clients").splitlines(keepends=True)[0]
+        yield lambda script: run(replaced(prelude + connect + script, ports), directory)
     finally:
         node.kill()
         node.wait()

@@ -454,7 +454,7 @@ def test_typescript_calls_the_api(three, store, tmp_path):
     assert header(post["data"], "x-trace") == "t1"
     assert get["data"]["path"].startswith("/pets/a%2Fb?") and header(get["data"], "x-more") == "yes"
     assert teapot == {"error": "The API responded with status 418", "status": 418}
-    assert up["error"] == 'The path parameter proxy can\'t be "a/../b"'
+    assert up["error"] == 'The path parameter proxy must not be "a/../b"'
     check_signature(
         signed_get["data"],
         three[2].url(store, "prod", "/pets/%C3%A9%27%28?class=x%20y"),

@@ -76,7 +76,7 @@ class Pod(Node):
         """The files of the image, which all pods share, and what Kubernetes adds."""
         image = self.kubernetes.directory / "image"
         if not image.exists():
-            make_root(image, pathlib.Path(BINARY).resolve())
+            make_root(image, pathlib.Path(BINARY).resolve(), documents={})
         shutil.copytree(image, self.root, copy_function=os.link)
         self.mounts = []
         for name in ("/dev", "/proc"):

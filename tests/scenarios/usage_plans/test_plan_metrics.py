@@ -75,7 +75,7 @@ def test_requests_of_a_plan_are_counted_and_what_a_quota_has_come_to_is_told_onc
         events = [
             line
             for line in logs(three).splitlines()
-            if "a key has reached a threshold of its quota" in line
+            if "an API key has reached a quota usage threshold" in line
         ]
         assert len(events) == 2 and all(plan in event and key in event for event in events), events
         told_nowhere(three, value, hasty, chosen, other)

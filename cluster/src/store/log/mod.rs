@@ -83,7 +83,7 @@ impl LogStore {
             let Read { index: kept, entry, bytes } = read?;
             let index = entry.log_id.index;
             if kept != index || index != last.map_or(0, |last| last + 1) {
-                return Err(damaged(&format!("the log (gap before entry {index})")));
+                return Err(damaged(&format!("there is a gap before entry {index}, so the log")));
             }
             if let EntryPayload::Normal(command) = &entry.payload {
                 level::check("the log", command.level(), level)?;
@@ -94,7 +94,7 @@ impl LogStore {
         let last = last.unwrap_or_default();
         if last < reached {
             return Err(damaged(&format!(
-                "the log (expected entries up to {reached}, found up to {last})"
+                "the last entry is {last} instead of {reached}, so the log"
             )));
         }
         self.durable_index.appended(last);
@@ -147,7 +147,7 @@ impl LogStore {
         let beside: Option<Vote> = disk::read(&*self.disk, VOTE_FILE)?;
         // The copy in the engine is on disk before the other one is written, and votes only grow.
         if beside > inside {
-            return Err(damaged("the log (a vote is missing)"));
+            return Err(damaged("a vote is missing, so the log"));
         }
         Ok(inside)
     }

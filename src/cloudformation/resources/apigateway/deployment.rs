@@ -110,7 +110,8 @@ async fn leave_stage(step: &Step<'_>) -> Result<(), Error> {
     if is_served && !has_deployment(step, &before).await? {
         if canary.is_object() && !is_canary && step.context.stack.status.is_cleanup() {
             return Err(Error::conflict(
-                "The stage still serves this deployment as the base of its canary.",
+                "Cannot delete the deployment: the stage uses it for all requests that do not go \
+                 to the canary. Promote the canary first.",
             ));
         }
         return if_found(step.change(Request::new("DELETE", path_of(step, STAGE))).await).map(drop);

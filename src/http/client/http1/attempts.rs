@@ -316,7 +316,7 @@ impl Attempts<'_> {
             // A quick error from the second target must not replace a slow success.
             let is_good = result.as_ref().is_ok_and(|it| side == 0 || !it.status.is_server_error());
             if is_good && side == 1 {
-                self.abandon("no response; another target responded", Failure::Unreachable);
+                self.abandon("another target responded first", Failure::Unreachable);
             }
             if is_good || running[1 - side].is_none() {
                 return result;

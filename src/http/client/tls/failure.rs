@@ -15,8 +15,8 @@ pub fn describe_tls_failure(error: &io::Error) -> String {
                 | AlertDescription::InsufficientSecurity,
             ),
         ) => {
-            "the endpoint must support TLS 1.3, or TLS 1.2 with ECDHE and AES-GCM or ChaCha20, and \
-             must not require a client certificate that the stage lacks"
+            "the endpoint must support TLS 1.3, or TLS 1.2 with ECDHE and AES-GCM or ChaCha20; \
+             if it requires a client certificate, set one on the stage"
         }
         Some(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
             "add the certificate's authority to the node's trust store (SSL_CERT_FILE), and make \
@@ -26,7 +26,7 @@ pub fn describe_tls_failure(error: &io::Error) -> String {
             CertificateError::BadSignature
             | CertificateError::UnsupportedSignatureAlgorithmContext { .. }
             | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
-        )) => "certificates need SHA-256 or stronger, and RSA keys at least 2048 bits",
+        )) => "certificates need SHA-256 or stronger, and RSA keys need at least 2048 bits",
         Some(Error::InvalidMessage(_)) => "check that the endpoint's port serves TLS",
         _ => return error.to_string(),
     };

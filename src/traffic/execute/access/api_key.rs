@@ -110,11 +110,8 @@ pub(crate) fn of_message(
         other => other.map(Arc::clone),
     };
     let key = key.ok_or_else(|| match shown {
-        Some(_) => forbidden(
-            "the API key that was sent when the connection was opened is no longer valid for \
-             the stage",
-        ),
-        None => forbidden("no valid API key for the stage was sent when the connection was opened"),
+        Some(_) => forbidden("the connection's API key is no longer valid for the stage"),
+        None => forbidden("the connection was opened without a valid API key for the stage"),
     });
     key.map(Some)
 }

@@ -50,7 +50,8 @@ pub(crate) fn of_api<'r>(
             return Ok(None);
         }
         let arn = policy::method_arn(context, &routed.path);
-        let reason = "the API is private, and no resource policy says who may call it";
+        let reason = "the API is private and has no resource policy; add a policy that allows \
+            the caller";
         return Err(refusal(&arn, "", reason.to_owned()));
     };
     compiled.0.as_ref().map(Some).map_err(|error| {

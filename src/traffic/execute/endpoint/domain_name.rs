@@ -80,8 +80,8 @@ fn check_connection(base_paths: &BasePaths, request: &Request) -> Result<(), Ref
 /// (docs/aws-behaviour/certificates.md#connections-for-another-host).
 fn misdirected(client: Option<&TlsClient>) -> Refusal {
     let refusal = Refusal::forbidden(
-        "the domain name requires mutual TLS or strict access, but the connection was opened for \
-         another host",
+        "the connection was opened for another host, which is not allowed for a domain name with \
+         mutual TLS or strict access mode",
     );
     match client.is_some_and(TlsClient::shares_connections) {
         true => Refusal::from(Details {

@@ -119,7 +119,8 @@ pub(super) fn check_entrance(
     }
     if outcome.context().is_excluded() {
         return Err(Refusal::forbidden(
-            "the API is private, and the caller is an integration of this cluster; to allow that, set --integrations-reach-private-apis",
+            "this cluster's integrations can't call private APIs; to allow them, set \
+             --integrations-reach-private-apis",
         ));
     }
     Ok(())

@@ -35,7 +35,10 @@ pub(crate) async fn read(body: Body, deadline: Instant) -> Result<Mapped, Refusa
             break end;
         }
         if start.len() > MAX_HEAD + DELIMITER.len() {
-            return Err(wrong("the delimiter is not within the first 16 KB"));
+            return Err(wrong(
+                "the first 16 KB of the streamed response do not contain the \
+                delimiter that ends the metadata",
+            ));
         }
         match next(&mut bytes, deadline).await {
             Ok(Some(piece)) => start.extend_from_slice(&piece),

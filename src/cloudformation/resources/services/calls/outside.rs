@@ -50,8 +50,8 @@ impl Service {
         let found = stacks.control.aws.endpoint(self.name, &stacks.control.settings.region);
         found.ok().filter(|endpoint| !endpoint.is_aws).ok_or_else(|| {
             format!(
-                "its service is not built into Turnpike. Set {} on every node to the URL of that \
-                 service at AWS or of an emulator",
+                "its service is not built into Turnpike. Set {} on every node to the service's \
+                 AWS endpoint or to an emulator's URL",
                 self.setting
             )
         })
