@@ -120,8 +120,7 @@ impl Plan {
             .collect::<Result<Vec<_>, _>>()?;
         // A leader of release 0.2.0 can't read `off`, and would serve the deployment unchecked.
         if settings.contains(&(CLIENT_ERRORS, OFF)) {
-            let why = "the value off is not supported in a tag; use +100 to disable the \
-                comparison";
+            let why = "off is not supported in a tag; use +100 to disable the comparison";
             return Err(PlanError::Value { name: CLIENT_ERRORS.into(), value: OFF.into(), why });
         }
         Self::of(settings)
@@ -286,7 +285,7 @@ mod tests {
             ("max-error-rate=-1", "invalid value \"-1\" for max-error-rate"),
             (
                 "max-client-error-rate=off",
-                "invalid value \"off\" for max-client-error-rate: in a tag",
+                "invalid value \"off\" for max-client-error-rate: off is not supported",
             ),
             ("min-requests=0", "invalid value \"0\" for min-requests"),
             ("watch=status", "invalid value \"status\" for watch: expected an access log variable"),
