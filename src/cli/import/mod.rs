@@ -274,7 +274,7 @@ fn settings(arguments: &Arguments) -> String {
     format!("basepath={base_path}&failonwarnings={}", arguments.fail_on_warnings)
 }
 
-/// Refuses another type than that of the API there is.
+/// Fails if the requested endpoint type differs from the existing API's.
 async fn check_type(
     remote: &Remote,
     api: &str,
@@ -292,7 +292,7 @@ async fn check_type(
     Ok(())
 }
 
-/// The same import, that only tells what it would change.
+/// The target of a dry run, which reports the changes without making them.
 pub(super) fn dry(target: &str) -> String {
     format!("{target}&turnpike-dry-run=true")
 }

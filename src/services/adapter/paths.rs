@@ -176,7 +176,7 @@ fn share_parameters(item: &mut Value, log: &mut Log) -> Result<(), String> {
     Ok(())
 }
 
-/// Adds the operations of `item` to those of a path that has become the same.
+/// Merges `item` into `known`, after both paths were rewritten to the same path.
 fn merge(
     known: &mut Value,
     item: &Value,

@@ -150,6 +150,43 @@ def test_an_update_does_not_drop_an_authorization(one, backend):
     assert done.returncode == 1 and "GET /orders/{id} (AWS_IAM authorization)" in done.stderr
 
 
+def test_a_user_who_may_only_manage_apis(one, backend):
+    iam, user = one.client("iam"), {"UserName": "importer"}
+    iam.create_user(**user)
+    apis = "arn:aws:apigateway:*::/restapis*"
+    statement = {"Effect": "Allow", "Action": "apigateway:*", "Resource": apis}
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+    iam.put_user_policy(**user, PolicyName="apis", PolicyDocument=policy)
+    key = iam.create_access_key(**user)["AccessKey"]
+    credentials = {
+        "TURNPIKE_ROOT_ACCESS_KEY_ID": "",
+        "TURNPIKE_ROOT_SECRET_ACCESS_KEY": "",
+        "AWS_ACCESS_KEY_ID": key["AccessKeyId"],
+        "AWS_SECRET_ACCESS_KEY": key["SecretAccessKey"],
+    }
+    words = ["import", DOCUMENTS / "nestjs.json", "--backend", f"http://{backend}"]
+    words += ["--name", "limited", "--stage", "live"]
+    done = one.command(*words, "--quota", "5/day", **credentials)
+    assert done.returncode == 1 and "can't provide an API key" in done.stderr
+    assert "limited" not in {api["name"] for api in one.client().get_rest_apis(limit=500)["items"]}
+    # The user may not read the cluster status, so the URL comes from TURNPIKE_GATEWAY_URL.
+    printed = one.command(*words, **credentials).stdout
+    assert fetch(re.search(r"curl (\S+)", printed).group(1)).status == 200
+    assert "--region" in one.command("env", "--admin-url", one.admin, **credentials).stderr
+
+
+def test_an_operation_keeps_its_own_validator(one, tmp_path):
+    document = {
+        "openapi": "3.0.1",
+        "info": {"title": "own validator"},
+        "x-amazon-apigateway-request-validators": {"none": {}},
+        "paths": {"/a": {"get": {"x-amazon-apigateway-request-validator": "none"}}},
+    }
+    (tmp_path / "api.json").write_text(json.dumps(document))
+    [repair] = imported(one, tmp_path / "api.json", "--validate")["repairs"]
+    assert repair["place"] == "GET /a" and "own request validator, none" in repair["change"]
+
+
 def test_methods_without_an_integration_are_listed(one, service):
     source = f"{service}/openapi.json"
     done = one.command("import", source, "--stage", "live")
