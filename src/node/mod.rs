@@ -14,6 +14,7 @@ mod config;
 mod console;
 mod control_threads;
 mod credentials;
+mod data_plane;
 mod departure;
 mod drains;
 mod encryption;
@@ -40,38 +41,27 @@ mod systemd;
 mod telemetry;
 pub(crate) mod tls;
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{Actor, Arbiter};
+use actix::Arbiter;
 use turnpike_cluster::Cluster;
 
-use turnpike_aws::client::issuers::Issuers;
-use turnpike_catalog::{Catalog, ChangeListener, keys};
-use turnpike_control::{Control, PublicUrl, Settings};
-use turnpike_functions::{ArnScope, Functions, Settings as FunctionSettings};
-use turnpike_http::client::Upstream;
-use turnpike_http::client::pool::Pools;
-use turnpike_iam::Iam;
+use turnpike_catalog::{Catalog, keys};
+use turnpike_control::{Control, Settings};
+use turnpike_functions::Functions;
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::{self, Recorder};
-use turnpike_rollouts::{Conductor, Rollouts};
-use turnpike_traffic::balancers::Balancers;
-use turnpike_traffic::execute::invoke::Invoker;
-use turnpike_traffic::execute::{BodyMemory, Owner, Reach};
-use turnpike_traffic::integration::lambda::{Lambda, Roles};
-use turnpike_traffic::stage::Directory;
-use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings};
+use turnpike_traffic::execute::Owner;
+use turnpike_traffic::usage::PlanRegistry;
 use turnpike_traffic::websocket::{
-    ConnectionLimiter, ConnectionRouter, DisconnectCoordinator, FailureDetector, Management,
-    OrphanedConnections, Registry,
+    ConnectionLimiter, DisconnectCoordinator, OrphanedConnections, Registry,
 };
 
+use data_plane::{DataPlane, invoker, reach};
 use departure::Departure;
 use encryption::Encryption;
 use feeds::Feeds;
-use figures::Figures;
 use service::Service;
 use shared::Shared;
 use shutdown::Signals;
@@ -86,9 +76,6 @@ pub use listeners::Addresses;
 pub use turnpike_http::client::pool::Settings as Backends;
 pub use turnpike_traffic::execute::Limits;
 pub use turnpike_traffic::websocket::Limits as Connections;
-
-/// Maximum number of threads that compile stages.
-const MAX_COMPILING: usize = 4;
 
 /// A node that serves.
 pub struct Node {
@@ -175,7 +162,7 @@ impl Node {
         let iam = root.identities(&config, &catalog, &clock);
         let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
         let (settings, owner) = (settings(&config, &root, &sockets)?, owner(&config));
-        let (reach, functions) = backends(&config, &catalog, &clock, &plane, &iam, admin)?;
+        let (reach, functions) = reach(&config, &catalog, &clock, &plane, &iam, admin)?;
         let invoker = invoker(&config, &plane.tls, &reach, &clock, &owner);
         let (clients, runtime) = ((reach.aws.clone(), reach.issuers.clone()), functions.clone());
         let (stores, departure) = (plane.telemetry.stores.clone(), Departure::default());
@@ -312,124 +299,6 @@ async fn secrets(
     Ok((encryption, root))
 }
 
-/// What follows the catalog and serves what it says.
-struct DataPlane {
-    directory: Directory,
-    stages: Vec<Arbiter>,
-    tls: Upstream,
-    balancers: Balancers,
-    plans: PlanRegistry,
-    rollouts: Rollouts,
-    connections: Registry,
-    detector: FailureDetector,
-    disconnects: DisconnectCoordinator,
-    orphans: OrphanedConnections,
-    telemetry: Telemetry,
-}
-
-impl DataPlane {
-    /// Returns when all stages are served that there are.
-    async fn start(
-        config: &Config,
-        cluster: &Cluster,
-        catalog: &Catalog,
-        clock: &Clock,
-        iam: &Iam,
-        recorder: &Recorder,
-    ) -> Result<Self, Error> {
-        let domain = config.public_url.as_ref().and_then(PublicUrl::domain_of_apis);
-        let directory = Directory::with_apis_below(domain);
-        let threads = config.workers.clamp(1, MAX_COMPILING);
-        let stages: Vec<_> = (0..threads).map(|_| Arbiter::new()).collect();
-        let tls = Upstream::of_this_machine()?;
-        let telemetry = Telemetry::start(config, cluster, catalog, clock, &tls, recorder);
-        let plans = PlanRegistry::start(UsageSettings {
-            catalog: catalog.clone(),
-            cluster: cluster.clone(),
-            clock: clock.clone(),
-            threads: stages.iter().map(Arbiter::handle).collect(),
-        });
-        let connections = Registry::default();
-        let detector = FailureDetector::start(catalog.clone(), cluster.clone());
-        let (disconnects, orphans) =
-            DisconnectCoordinator::start(catalog.clone(), detector.clone(), connections.clone());
-        let count = stages::count(&directory);
-        let rollouts = Rollouts::new(
-            catalog.clone(),
-            cluster.clone(),
-            clock.clone(),
-            count,
-            config.destinations.clone(),
-        );
-        let balancers = balancers(config, catalog, clock, &tls);
-        backends::serve(cluster, &balancers);
-        let listeners: Vec<Box<dyn ChangeListener>> = vec![
-            Box::new(balancers.clone()),
-            Box::new(plans.clone()),
-            Box::new(disconnects.clone()),
-            Box::new(rollouts.clone()),
-            Box::new(iam.clone()),
-            Box::new(telemetry.sampler.clone()),
-        ];
-        stages::wait_until_served(catalog, &directory, &tls, &stages, listeners).await;
-        Conductor::new(rollouts.clone()).start();
-        Ok(Self {
-            directory,
-            stages,
-            tls,
-            balancers,
-            plans,
-            rollouts,
-            connections,
-            detector,
-            disconnects,
-            orphans,
-            telemetry,
-        })
-    }
-
-    /// The node's metrics.
-    fn figures(
-        &self,
-        recorder: Recorder,
-        cluster: &Cluster,
-        catalog: &Catalog,
-        clock: &Clock,
-    ) -> Figures {
-        Figures {
-            recorder,
-            cluster: cluster.clone(),
-            catalog: catalog.clone(),
-            clock: clock.clone(),
-            directory: self.directory.clone(),
-            connections: self.connections.clone(),
-            pools: self.balancers.pools().clone(),
-        }
-    }
-
-    /// Serves `@connections` calls.
-    fn management(&self, config: &Config, owner: &Arc<Owner>) -> Management {
-        Management::new(
-            self.directory.clone(),
-            ConnectionRouter::start(self.detector.clone(), self.connections.clone()),
-            !config.admin_auth,
-            Arc::clone(owner),
-            &config.connections,
-        )
-    }
-}
-
-/// The pools of backends. Their health checks have a thread of their own, so that other work can't
-/// make them time out.
-fn balancers(config: &Config, catalog: &Catalog, clock: &Clock, tls: &Upstream) -> Balancers {
-    let destinations = config.destinations.clone();
-    let pools = Pools::new(Backends { destinations, ..config.backends.clone() });
-    let balancers = Balancers::new(catalog.clone(), pools, clock.clone());
-    let (checked, tls) = (balancers.clone(), Arc::clone(tls.plain()));
-    Arbiter::new().spawn_fn(|| drop(actix_web::rt::spawn(checked.check_health(tls))));
-    balancers
-}
-
 /// Starts the tasks and the listeners; from then on the node is ready.
 fn serve(
     sockets: listeners::Sockets,
@@ -487,42 +356,4 @@ fn settings(config: &Config, root: &Root, sockets: &listeners::Sockets) -> Resul
         aws_callers: config.aws_callers.clone(),
         has_authority: config.authority.is_some(),
     })
-}
-
-/// What carries out test invocations.
-fn invoker(
-    config: &Config,
-    tls: &Upstream,
-    reach: &Reach,
-    clock: &Clock,
-    owner: &Arc<Owner>,
-) -> Invoker {
-    let (reach, clock, owner) = (reach.clone(), clock.clone(), Arc::clone(owner));
-    Invoker::new(tls.clone(), reach, clock, owner, config.limits)
-}
-
-/// What integrations call: backends by HTTP, services of AWS, and functions, here or at AWS. The
-/// control plane is where functions find the cluster's services.
-fn backends(
-    config: &Config,
-    catalog: &Catalog,
-    clock: &Clock,
-    DataPlane { tls, balancers, telemetry, .. }: &DataPlane,
-    iam: &Iam,
-    admin: SocketAddr,
-) -> Result<(Reach, Option<Functions>), Error> {
-    let aws = telemetry.aws.clone();
-    let scope = ArnScope { account: config.account.clone(), region: config.region.clone() };
-    let start = |settings: FunctionSettings| {
-        let credentials = functions::credentials(&aws, iam, admin, settings.credentials);
-        Functions::start(catalog.clone(), clock.clone(), scope, settings, Some(credentials))
-    };
-    let functions = telemetry.functions(config).map(start).transpose()?;
-    let own = functions.clone().map(|it| (it, Roles::new(iam.clone(), catalog.clone())));
-    let lambda = Lambda::new(aws.clone(), own);
-    let issuers =
-        Issuers::new(clock.clone(), config.user_pools.clone(), config.destinations.clone());
-    let memory = BodyMemory::new(config.limits.bodies);
-    let (tls, balancers) = (Arc::clone(tls.plain()), balancers.clone());
-    Ok((Reach { tls, balancers, aws, lambda, issuers, memory }, functions))
 }

@@ -1,0 +1,191 @@
+//! Startup of the data plane: the components that follow the catalog, and the clients of backends.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use actix::{Actor, Arbiter};
+use turnpike_cluster::Cluster;
+
+use turnpike_aws::client::issuers::Issuers;
+use turnpike_catalog::{Catalog, ChangeListener};
+use turnpike_control::PublicUrl;
+use turnpike_functions::{ArnScope, Functions, Settings as FunctionSettings};
+use turnpike_http::client::Upstream;
+use turnpike_http::client::pool::Pools;
+use turnpike_iam::Iam;
+use turnpike_observe::clock::Clock;
+use turnpike_observe::recorder::Recorder;
+use turnpike_rollouts::{Conductor, Rollouts};
+use turnpike_traffic::balancers::Balancers;
+use turnpike_traffic::execute::invoke::Invoker;
+use turnpike_traffic::execute::{BodyMemory, Owner, Reach};
+use turnpike_traffic::integration::lambda::{Lambda, Roles};
+use turnpike_traffic::stage::Directory;
+use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings};
+use turnpike_traffic::websocket::{
+    ConnectionRouter, DisconnectCoordinator, FailureDetector, Management, OrphanedConnections,
+    Registry,
+};
+
+use super::figures::Figures;
+use super::telemetry::Telemetry;
+use super::{Backends, Config, Error, backends, functions, stages};
+
+/// Maximum number of threads that compile stages.
+const MAX_COMPILING: usize = 4;
+
+/// What follows the catalog and serves what it says.
+pub(super) struct DataPlane {
+    pub(super) directory: Directory,
+    pub(super) stages: Vec<Arbiter>,
+    pub(super) tls: Upstream,
+    pub(super) balancers: Balancers,
+    pub(super) plans: PlanRegistry,
+    pub(super) rollouts: Rollouts,
+    pub(super) connections: Registry,
+    detector: FailureDetector,
+    pub(super) disconnects: DisconnectCoordinator,
+    pub(super) orphans: OrphanedConnections,
+    pub(super) telemetry: Telemetry,
+}
+
+impl DataPlane {
+    /// Returns when all stages are served that there are.
+    pub(super) async fn start(
+        config: &Config,
+        cluster: &Cluster,
+        catalog: &Catalog,
+        clock: &Clock,
+        iam: &Iam,
+        recorder: &Recorder,
+    ) -> Result<Self, Error> {
+        let domain = config.public_url.as_ref().and_then(PublicUrl::domain_of_apis);
+        let directory = Directory::with_apis_below(domain);
+        let threads = config.workers.clamp(1, MAX_COMPILING);
+        let stages: Vec<_> = (0..threads).map(|_| Arbiter::new()).collect();
+        let tls = Upstream::of_this_machine()?;
+        let telemetry = Telemetry::start(config, cluster, catalog, clock, &tls, recorder);
+        let plans = PlanRegistry::start(UsageSettings {
+            catalog: catalog.clone(),
+            cluster: cluster.clone(),
+            clock: clock.clone(),
+            threads: stages.iter().map(Arbiter::handle).collect(),
+        });
+        let connections = Registry::default();
+        let detector = FailureDetector::start(catalog.clone(), cluster.clone());
+        let (disconnects, orphans) =
+            DisconnectCoordinator::start(catalog.clone(), detector.clone(), connections.clone());
+        let count = stages::count(&directory);
+        let rollouts = Rollouts::new(
+            catalog.clone(),
+            cluster.clone(),
+            clock.clone(),
+            count,
+            config.destinations.clone(),
+        );
+        let balancers = balancers(config, catalog, clock, &tls);
+        backends::serve(cluster, &balancers);
+        let listeners: Vec<Box<dyn ChangeListener>> = vec![
+            Box::new(balancers.clone()),
+            Box::new(plans.clone()),
+            Box::new(disconnects.clone()),
+            Box::new(rollouts.clone()),
+            Box::new(iam.clone()),
+            Box::new(telemetry.sampler.clone()),
+        ];
+        stages::wait_until_served(catalog, &directory, &tls, &stages, listeners).await;
+        Conductor::new(rollouts.clone()).start();
+        Ok(Self {
+            directory,
+            stages,
+            tls,
+            balancers,
+            plans,
+            rollouts,
+            connections,
+            detector,
+            disconnects,
+            orphans,
+            telemetry,
+        })
+    }
+
+    /// The node's metrics.
+    pub(super) fn figures(
+        &self,
+        recorder: Recorder,
+        cluster: &Cluster,
+        catalog: &Catalog,
+        clock: &Clock,
+    ) -> Figures {
+        Figures {
+            recorder,
+            cluster: cluster.clone(),
+            catalog: catalog.clone(),
+            clock: clock.clone(),
+            directory: self.directory.clone(),
+            connections: self.connections.clone(),
+            pools: self.balancers.pools().clone(),
+        }
+    }
+
+    /// Serves `@connections` calls.
+    pub(super) fn management(&self, config: &Config, owner: &Arc<Owner>) -> Management {
+        Management::new(
+            self.directory.clone(),
+            ConnectionRouter::start(self.detector.clone(), self.connections.clone()),
+            !config.admin_auth,
+            Arc::clone(owner),
+            &config.connections,
+        )
+    }
+}
+
+/// The pools of backends. Their health checks have a thread of their own, so that other work can't
+/// make them time out.
+fn balancers(config: &Config, catalog: &Catalog, clock: &Clock, tls: &Upstream) -> Balancers {
+    let destinations = config.destinations.clone();
+    let pools = Pools::new(Backends { destinations, ..config.backends.clone() });
+    let balancers = Balancers::new(catalog.clone(), pools, clock.clone());
+    let (checked, tls) = (balancers.clone(), Arc::clone(tls.plain()));
+    Arbiter::new().spawn_fn(|| drop(actix_web::rt::spawn(checked.check_health(tls))));
+    balancers
+}
+
+/// What carries out test invocations.
+pub(super) fn invoker(
+    config: &Config,
+    tls: &Upstream,
+    reach: &Reach,
+    clock: &Clock,
+    owner: &Arc<Owner>,
+) -> Invoker {
+    let (reach, clock, owner) = (reach.clone(), clock.clone(), Arc::clone(owner));
+    Invoker::new(tls.clone(), reach, clock, owner, config.limits)
+}
+
+/// What integrations call: backends by HTTP, services of AWS, and functions, here or at AWS. The
+/// control plane is where functions find the cluster's services.
+pub(super) fn reach(
+    config: &Config,
+    catalog: &Catalog,
+    clock: &Clock,
+    DataPlane { tls, balancers, telemetry, .. }: &DataPlane,
+    iam: &Iam,
+    admin: SocketAddr,
+) -> Result<(Reach, Option<Functions>), Error> {
+    let aws = telemetry.aws.clone();
+    let scope = ArnScope { account: config.account.clone(), region: config.region.clone() };
+    let start = |settings: FunctionSettings| {
+        let credentials = functions::credentials(&aws, iam, admin, settings.credentials);
+        Functions::start(catalog.clone(), clock.clone(), scope, settings, Some(credentials))
+    };
+    let functions = telemetry.functions(config).map(start).transpose()?;
+    let own = functions.clone().map(|it| (it, Roles::new(iam.clone(), catalog.clone())));
+    let lambda = Lambda::new(aws.clone(), own);
+    let issuers =
+        Issuers::new(clock.clone(), config.user_pools.clone(), config.destinations.clone());
+    let memory = BodyMemory::new(config.limits.bodies);
+    let (tls, balancers) = (Arc::clone(tls.plain()), balancers.clone());
+    Ok((Reach { tls, balancers, aws, lambda, issuers, memory }, functions))
+}
