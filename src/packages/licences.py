@@ -1,6 +1,7 @@
 """Lists the licences and copyright notices of the third-party code in the binary.
 
-The list depends only on Cargo.lock, the target and the Rust toolchain. Run this file to print it.
+The list depends only on Cargo.lock, the console's libraries, the target and the Rust toolchain.
+Run this file to print it.
 """
 
 import dataclasses
@@ -118,6 +119,14 @@ def standard_library(documents: pathlib.Path) -> dict[str, str]:
     return {"COPYRIGHT": re.sub(r"\n{3,}", "\n\n", "\n".join(lines)).strip()} | texts
 
 
+def console_libraries() -> list[tuple[str, str, str, dict[str, str]]]:
+    """The name, licence, authors and notices of each npm package that the console includes."""
+    text = read(TOP / "src/console/assets/vendor/licenses.txt")
+    _, *parts = re.split(r"^=== (.+) \((.+)\)$", text, flags=re.MULTILINE)
+    entries = zip(parts[::3], parts[1::3], parts[2::3], strict=True)
+    return [(name, licence, "", {"LICENSE": text.strip()}) for name, licence, text in entries]
+
+
 def render(crates: list[Crate]) -> str:
     """The contents of THIRD-PARTY-LICENSES."""
     documents = pathlib.Path(run("rustc", "--print=sysroot").strip(), "share/doc/rust")
@@ -128,7 +137,7 @@ def render(crates: list[Crate]) -> str:
     ]
     parts = [INTRODUCTION]
     printed: dict[str, str] = {}
-    for name, licence, authors, texts in [*components, rust]:
+    for name, licence, authors, texts in [*components, *console_libraries(), rust]:
         credit = f"Authors: {authors}\n" if authors else ""
         parts.append(f"{RULE}\n{name}\nLicence: {licence}\n{credit}")
         for file, text in texts.items():

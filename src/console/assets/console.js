@@ -2,6 +2,7 @@
 
 import { post } from "./forms.js";
 import { complain } from "./live.js";
+import "./modules.js";
 import "./search.js";
 
 const YEAR = 365 * 24 * 3600;

@@ -28,7 +28,13 @@ function morph(old, fresh) {
     // A link to something else is another link: it must not inherit a click or the focus.
     const isSame = ["nodeName", "id", "href"].every((name) => known[name] === node[name]);
     if (!isSame || !node.attributes) return known.replaceWith(node);
+    if (known.dataset.module !== node.dataset.module) return known.replaceWith(node);
     if (node.nodeName === "FORM") return;
+    // A module owns the children of its element.
+    if (node.dataset.module) {
+      Object.assign(known.dataset, node.dataset);
+      return known.dispatchEvent(new CustomEvent("refresh", { detail: node }));
+    }
     for (const name of known.getAttributeNames()) {
       if (name !== "open" && !node.hasAttribute(name)) known.removeAttribute(name);
     }

@@ -121,6 +121,8 @@ def check_notices(packages):
     [listed] = lists
     for part in ("\ntokio 1.", "--- aws-lc/LICENSE", "--- jemalloc/COPYING", "\nRust standard"):
         assert part in listed
+    for part in ("\nuplot 1.", "Leon Sorokin", "\n@codemirror/view 6.", "Marijn Haverbeke"):
+        assert part in listed
     # Neither the crates of tests nor the paths of the build machine are listed.
     for part in ("\nproptest ", str(ROOT) + "/", ".cargo/", ".rustup/"):
         assert part not in listed
