@@ -1,10 +1,13 @@
 //! Runtimes: the identifiers that AWS knows, and the programs of this machine that can run them.
 
 use std::collections::HashMap;
+use std::io::ErrorKind;
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
+use rustix::process::Signal;
 use tokio::process::Command;
 use tokio::sync::Mutex;
 
@@ -68,6 +71,8 @@ pub const ALL: &[&str] = &[
 ];
 /// Timeout for an interpreter to report its path and version.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(20);
+/// Maximum length of a failed interpreter's output in the log, in characters.
+const MAX_LOGGED_OUTPUT: usize = 1000;
 /// Our runtime interface client for Python.
 const PYTHON: &str = include_str!("bootstrap/python.py");
 /// Our runtime interface client for Node.js.
@@ -173,8 +178,16 @@ impl Runtimes {
         arguments: &[&str],
         script: &str,
     ) -> Result<Launch, String> {
+        let mut failures = Vec::new();
         for name in names {
-            let Some((program, version)) = detect(name, arguments).await else { continue };
+            let (program, version) = match detect(name, arguments).await {
+                Ok(Some(found)) => found,
+                Ok(None) => continue,
+                Err(failure) => {
+                    failures.push(format!("{name} is installed, but {failure}"));
+                    continue;
+                }
+            };
             if !wanted.is_empty() && version != wanted {
                 tracing::warn!(runtime, program = %program.display(), version,
                     "the installed interpreter's version differs from the runtime's version; \
@@ -186,27 +199,61 @@ impl Runtimes {
                 version,
             });
         }
-        Err(format!(
-            "This node can't run {runtime}: there is no {} on its PATH.",
-            names.join(" and no ")
-        ))
+        if failures.is_empty() {
+            failures.push(format!("there is no {} on its PATH", names.join(" and no ")));
+        }
+        Err(format!("This node can't run {runtime}: {}.", failures.join("; ")))
     }
 }
 
 /// Asks an interpreter for its real path and its version: the entry on the PATH may be a shim that
-/// is slow to start.
-async fn detect(name: &str, arguments: &[&str]) -> Option<(PathBuf, String)> {
+/// is slow to start. Returns `None` if the interpreter is not installed, and an error if it fails.
+async fn detect(name: &str, arguments: &[&str]) -> Result<Option<(PathBuf, String)>, String> {
     let mut command = Command::new(name);
-    command.args(arguments).stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-    let output = tokio::time::timeout(DETECTION_TIMEOUT, command.output()).await.ok()?.ok()?;
-    let text = String::from_utf8(output.stdout).ok().filter(|_| output.status.success())?;
+    command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
+    let output = match tokio::time::timeout(DETECTION_TIMEOUT, command.output()).await {
+        Ok(Ok(output)) => output,
+        Ok(Err(error)) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        Ok(Err(error)) => return Err(format!("can't be started: {error}")),
+        Err(_) => return Err(format!("did not respond within {DETECTION_TIMEOUT:?}")),
+    };
+    if !output.status.success() {
+        // The output describes the host, so it goes to the operator and not to the caller.
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let stderr: String = stderr.trim().chars().take(MAX_LOGGED_OUTPUT).collect();
+        tracing::warn!(name, status = %output.status, ?stderr, "an interpreter failed at startup");
+        let advice = match output.status.signal() == Some(Signal::SYS.as_raw()) {
+            true => "a seccomp filter, such as systemd's SystemCallFilter, denied a system call",
+            false => "see the node's log",
+        };
+        return Err(format!("failed at startup with {}; {advice}", output.status));
+    }
+    let text = String::from_utf8_lossy(&output.stdout);
     let mut lines = text.lines();
-    Some((PathBuf::from(lines.next()?), lines.next()?.to_owned()))
+    let (program, version) = lines.next().zip(lines.next()).ok_or("did not report its version")?;
+    Ok(Some((PathBuf::from(program), version.to_owned())))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn an_interpreter_that_fails_is_not_reported_as_missing() {
+        let runtimes = Runtimes { directory: PathBuf::new(), found: Mutex::default() };
+        for (name, script, expected) in [
+            ("no-such-interpreter", "", "there is no no-such-interpreter on its PATH"),
+            ("sh", "ulimit -c 0; kill -s SYS $$", "(SIGSYS); a seccomp filter"),
+            ("sh", "exit 3", "sh is installed, but failed at startup with exit status: 3; see"),
+            ("sh", "echo one line", "sh is installed, but did not report its version"),
+            ("/dev/null", "", "/dev/null is installed, but can't be started"),
+        ] {
+            let (names, arguments) = ([name.to_owned()], ["-c", script]);
+            let found = runtimes.interpreter("nodejs", "", &names, &arguments, "").await;
+            let message = found.err().unwrap_or_default().replace(" (core dumped)", "");
+            assert!(message.contains(expected), "{message}");
+        }
+    }
 
     #[test]
     fn names_belong_to_families() {
