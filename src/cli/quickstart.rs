@@ -160,6 +160,7 @@ fn config(arguments: &Arguments, console: Console) -> anyhow::Result<Config> {
         encryption_key: None,
         join_token: None,
         root: Secrets::of_environment().root()?,
+        backup_key: None,
         admin_auth: true,
         account: "000000000000".to_owned(),
         region: REGION.to_owned(),

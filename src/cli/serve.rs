@@ -167,6 +167,7 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
         encryption_key: secrets.encryption_key()?,
         join_token: secrets.join_token()?,
         root: secrets.root()?,
+        backup_key: arguments.backup_key_file.map(turnpike_iam::BackupKey::open).transpose()?,
         admin_auth: secrets.admin_auth()?,
         account: arguments.account,
         region: arguments.region,

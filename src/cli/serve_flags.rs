@@ -170,6 +170,13 @@ pub(super) struct Arguments {
     pub(super) cluster_delay_ms: Option<u64>,
     #[command(flatten)]
     pub(super) secret_files: SecretFiles,
+    /// File that contains the secret access key of the built-in backup user.
+    ///
+    /// The user's access key ID is TURNPIKEBACKUPUSER, and its only permission is to create
+    /// backups. A changed file is reloaded automatically. Use the same key on all nodes.
+    #[arg(long, help_heading = super::headings::SECRETS, env = "TURNPIKE_BACKUP_KEY_FILE",
+        value_name = "FILE")]
+    pub(super) backup_key_file: Option<PathBuf>,
     /// Maximum integration timeout, in milliseconds.
     ///
     /// The default is 29 seconds, as on AWS. You can raise it to 15 minutes.

@@ -4,6 +4,7 @@
 //! from the catalog when a caller is looked up, so a change counts on a node as soon as the node has
 //! it. Whoever keeps callers for longer compares [`Iam::revision`].
 
+mod backup_user;
 mod caller;
 mod caller_cache;
 mod credentials;
@@ -13,8 +14,8 @@ mod passwords;
 mod service_role;
 mod session;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_identity::principal::{Kind, Principal};
@@ -22,6 +23,7 @@ use turnpike_identity::sigv4::{Credentials, Refusal};
 use turnpike_model::arn;
 use turnpike_observe::clock::Clock;
 
+pub use backup_user::BackupKey;
 pub use caller::Caller;
 pub use caller_cache::{CallerCache, KnownCaller};
 pub use credentials::{new_access_key, new_id};
@@ -39,6 +41,7 @@ struct Inner {
     account: String,
     partition: &'static str,
     root: Credentials,
+    backup_key: OnceLock<BackupKey>,
     revision: AtomicU64,
     attempts: passwords::Attempts,
 }
@@ -58,6 +61,7 @@ impl Iam {
             account: account.to_owned(),
             partition: arn::partition(region),
             root,
+            backup_key: OnceLock::new(),
             revision: AtomicU64::new(0),
             attempts: passwords::Attempts::default(),
         }))
@@ -85,6 +89,7 @@ impl Iam {
         match token {
             Some(token) => self.session_caller(access_key_id, token, at),
             None if self.is_root(access_key_id) => Ok(self.root()),
+            None if access_key_id == backup_user::ACCESS_KEY_ID => self.backup_caller(),
             None => self.user_caller(access_key_id, at),
         }
     }
@@ -102,6 +107,7 @@ impl Iam {
                 opened.map(|(credentials, _)| credentials)
             }
             None if self.is_root(access_key_id) => Ok(self.0.root.clone()),
+            None if access_key_id == backup_user::ACCESS_KEY_ID => self.backup_credentials(),
             None => self.user_credentials(access_key_id),
         }
     }

@@ -53,6 +53,8 @@ pub struct Config {
     pub join_token: Option<JoinToken>,
     /// The root credentials, where they are given.
     pub root: Option<Credentials>,
+    /// The key of the built-in backup user.
+    pub backup_key: Option<turnpike_iam::BackupKey>,
     /// Whether calls to the control plane must be signed.
     pub admin_auth: bool,
     /// The account's digits.

@@ -29,7 +29,12 @@ impl Root {
     /// The account's identities, the root user among them.
     pub(super) fn identities(&self, config: &Config, catalog: &Catalog, clock: &Clock) -> Iam {
         let (account, region) = (&config.account, &config.region);
-        Iam::new(catalog.clone(), clock.clone(), account, region, self.credentials.clone())
+        let root = self.credentials.clone();
+        let iam = Iam::new(catalog.clone(), clock.clone(), account, region, root);
+        if let Some(key) = &config.backup_key {
+            iam.enable_backup_user(key.clone());
+        }
+        iam
     }
 
     /// Whose signatures the control plane takes; everybody's calls, if that is turned off.
