@@ -1,18 +1,21 @@
 {{- if .Values.learners.enabled }}
-{{- $name := printf "%s-learner" (include "turnpike.name" .) }}
-{{- $join := printf "--join=%s" (include "turnpike.members" .) }}
-{{- /* Not a Deployment: each of its pods would be a new member, and stay one after its end. These
-come back as the members that they were. */ -}}
-{{ include "turnpike.nodes" (dict "chart" . "name" $name "role" "learner" "about" .Values.learners "flags" (list "--learner" $join)) }}
+{{- $name := include "turnpike.learnerName" . }}
+{{- $kind := .Values.learners.kind | default "StatefulSet" }}
+{{- $flags := list "--learner" (printf "--join=%s" (include "turnpike.members" .)) }}
+{{- /* A StatefulSet's pods come back as the same members. A Deployment's pods never come back. */}}
+{{- if eq $kind "Deployment" }}
+{{- $flags = append $flags "--ephemeral" }}
+{{- with .Values.learners.timeoutSeconds }}
+{{- $flags = append $flags (printf "--ephemeral-timeout-seconds=%d" (int64 .)) }}
+{{- end }}
+{{- end }}
+{{ include "turnpike.nodes" (dict "chart" . "kind" $kind "name" $name "role" "learner" "flags" $flags) }}
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "turnpike.labels" . | nindent 4 }}
+{{ include "turnpike.metadata" (dict "chart" . "name" $name) }}
 spec:
-  scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: {{ $name }}}
+  scaleTargetRef: {apiVersion: apps/v1, kind: {{ $kind }}, name: {{ $name }}}
   minReplicas: {{ .Values.learners.min }}
   maxReplicas: {{ .Values.learners.max }}
   metrics:
@@ -20,13 +23,14 @@ spec:
       resource:
         name: cpu
         target: {type: Utilization, averageUtilization: {{ .Values.learners.cpu }}}
+  {{- with .Values.learners.behavior }}
+  behavior:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "turnpike.labels" . | nindent 4 }}
+{{ include "turnpike.metadata" (dict "chart" . "name" $name) }}
 spec:
   maxUnavailable: 1
   # An unhealthy pod must not block a Kubernetes node from being drained.

@@ -3,17 +3,11 @@
 {{- if .enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "turnpike.labels" $ | nindent 4 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+{{ include "turnpike.metadata" (dict "chart" $ "name" $name "labels" .labels) }}
 spec:
   selector:
     matchLabels:
-      app.kubernetes.io/instance: {{ $.Release.Name }}
+      app.kubernetes.io/instance: {{ quote $.Release.Name }}
       turnpike/metrics: "yes"
   endpoints:
     - {port: metrics, interval: {{ .interval }}}
@@ -24,15 +18,10 @@ spec:
 {{- if .enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "turnpike.labels" $ | nindent 4 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+{{ include "turnpike.metadata" (dict "chart" $ "name" $name "labels" .labels) }}
 spec:
-  {{- $.Files.Get "alerts.yaml" | nindent 2 }}
+  {{- $ownRunbooks := "http://$1/runbooks" }}
+  {{- $.Files.Get "alerts.yaml" | replace $ownRunbooks (.runbookUrl | default $ownRunbooks) | nindent 2 }}
 {{- end }}
 {{- end }}
 ---
@@ -40,13 +29,7 @@ spec:
 {{- if .enabled }}
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ $name }}-dashboards
-  labels:
-    {{- include "turnpike.labels" $ | nindent 4 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+{{ include "turnpike.metadata" (dict "chart" $ "name" (print $name "-dashboards") "labels" .labels) }}
 data:
   {{- range $path, $text := $.Files.Glob "dashboards/*.json" }}
   turnpike-{{ base $path }}: |

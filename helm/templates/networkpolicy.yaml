@@ -3,10 +3,7 @@
 {{- $clients := list (dict "podSelector" (dict "matchLabels" (dict "turnpike/client" .Release.Name))) }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: {{ include "turnpike.name" . }}
-  labels:
-    {{- include "turnpike.labels" . | nindent 4 }}
+{{ include "turnpike.metadata" (dict "chart" . "name" (include "turnpike.name" .)) }}
 spec:
   podSelector:
     matchLabels:

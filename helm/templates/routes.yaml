@@ -3,14 +3,7 @@
 {{- if .enabled }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "turnpike.labels" $ | nindent 4 }}
-  {{- with .annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+{{ include "turnpike.metadata" (dict "chart" $ "name" $name "annotations" .annotations) }}
 spec:
   {{- with .className }}
   ingressClassName: {{ . }}
@@ -37,10 +30,7 @@ spec:
 {{- if .enabled }}
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "turnpike.labels" $ | nindent 4 }}
+{{ include "turnpike.metadata" (dict "chart" $ "name" $name "annotations" .annotations) }}
 spec:
   parentRefs:
     {{- toYaml .parentRefs | nindent 4 }}

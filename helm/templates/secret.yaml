@@ -1,20 +1,15 @@
 {{- $name := include "turnpike.secret" . }}
 {{- if and (not .Values.secret) (not (lookup "v1" "Secret" .Release.Namespace $name)) }}
-{{- if include "turnpike.exists" . }}
+{{- $isTrial := eq (int .Values.voters.replicas) 1 }}
+{{- if or (include "turnpike.exists" .) (and $isTrial (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name))) }}
 {{- fail (printf "the volumes of %s exist, but the Secret %s that is needed to read them is missing: restore it, or delete the volumes" (include "turnpike.name" .) $name) }}
 {{- end }}
+{{- /* Created once. Like the volumes, it survives upgrades and `helm uninstall`, because the volumes
+cannot be read without it. */}}
+{{- $kept := dict "helm.sh/hook" "pre-install" "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "hook-failed" }}
 apiVersion: v1
 kind: Secret
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "turnpike.labels" . | nindent 4 }}
-  annotations:
-    # Created once. Like the volumes, it survives upgrades and `helm uninstall`, because the
-    # volumes cannot be read without it.
-    helm.sh/hook: pre-install
-    helm.sh/hook-weight: "-1"
-    helm.sh/hook-delete-policy: hook-failed
+{{ include "turnpike.metadata" (dict "chart" . "name" $name "annotations" $kept) }}
 immutable: true
 stringData:
   cluster-secret: {{ randAlphaNum 43 }}

@@ -1,48 +1,58 @@
 {{- $name := include "turnpike.name" . }}
+{{- $service := .Values.service }}
+{{- $families := dict }}
+{{- range list "ipFamilies" "ipFamilyPolicy" }}
+{{- if get $service . }}{{ $_ := set $families . (get $service .) }}{{ end }}
+{{- end }}
+{{- if dig "create" true .Values.serviceAccount }}
 apiVersion: v1
 kind: ServiceAccount
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "turnpike.labels" . | nindent 4 }}
-  {{- with .Values.serviceAccount.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+{{ include "turnpike.metadata" (dict "chart" . "name" (include "turnpike.serviceAccount" .) "annotations" .Values.serviceAccount.annotations) }}
 automountServiceAccountToken: false
+{{- end }}
 ---
 # API traffic.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "turnpike.labels" . | nindent 4 }}
-  {{- with .Values.service.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+{{ include "turnpike.metadata" (dict "chart" . "name" $name "labels" $service.labels "annotations" $service.annotations) }}
 spec:
-  type: {{ .Values.service.type }}
-  {{- with .Values.service.externalTrafficPolicy }}
-  externalTrafficPolicy: {{ . }}
+  type: {{ $service.type }}
+  {{- range $field := list "externalTrafficPolicy" "loadBalancerClass" "loadBalancerSourceRanges" }}
+  {{- with get $service $field }}
+  {{- dict $field . | toYaml | nindent 2 }}
+  {{- end }}
+  {{- end }}
+  {{- with $families }}
+  {{- toYaml . | nindent 2 }}
   {{- end }}
   selector:
     {{- include "turnpike.selector" . | nindent 4 }}
   ports:
-    - {name: gateway, port: {{ .Values.service.port }}, targetPort: gateway, appProtocol: http}
+    - name: gateway
+      port: {{ $service.port }}
+      targetPort: gateway
+      appProtocol: http
+      {{- with $service.nodePort }}
+      nodePort: {{ . }}
+      {{- end }}
     {{- if .Values.tlsSecret }}
-    - {name: tls-gateway, port: {{ .Values.service.tlsPort }}, targetPort: tls-gateway, appProtocol: https}
+    - name: tls-gateway
+      port: {{ $service.tlsPort }}
+      targetPort: tls-gateway
+      appProtocol: https
+      {{- with $service.tlsNodePort }}
+      nodePort: {{ . }}
+      {{- end }}
     {{- end }}
 ---
 # The control plane, for AWS clients and `turnpike cluster`.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $name }}-admin
-  labels:
-    {{- include "turnpike.labels" . | nindent 4 }}
+{{ include "turnpike.metadata" (dict "chart" . "name" (print $name "-admin")) }}
 spec:
+  {{- with $families }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
   selector:
     {{- include "turnpike.selector" . | nindent 4 }}
   ports:
@@ -54,11 +64,7 @@ spec:
 # DNS names for the pods, so that nodes can find each other even before they are ready.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $name }}-peers
-  labels:
-    {{- include "turnpike.labels" . | nindent 4 }}
-    turnpike/metrics: "yes"
+{{ include "turnpike.metadata" (dict "chart" . "name" (print $name "-peers") "labels" (dict "turnpike/metrics" "yes")) }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -1,14 +1,11 @@
 {{- $name := include "turnpike.name" . }}
 {{- $join := printf "--join=%s" (include "turnpike.members" .) }}
 {{- /* None has --bootstrap: a voter that has lost its volume joins the others again. */ -}}
-{{ include "turnpike.nodes" (dict "chart" . "name" $name "role" "voter" "about" .Values.voters "replicas" .Values.voters.replicas "flags" (list $join)) }}
+{{ include "turnpike.nodes" (dict "chart" . "kind" "StatefulSet" "name" $name "role" "voter" "replicas" .Values.voters.replicas "flags" (list $join)) }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ $name }}
-  labels:
-    {{- include "turnpike.labels" . | nindent 4 }}
+{{ include "turnpike.metadata" (dict "chart" . "name" $name) }}
 spec:
   maxUnavailable: 1
   selector:

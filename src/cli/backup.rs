@@ -243,6 +243,12 @@ impl<R: Read> Read for Hashed<R> {
     }
 }
 
+/// The name that a partial file would have received; `None` for any other file.
+pub(super) fn target_of_partial(name: &str) -> Option<&str> {
+    let (target, _process) = name.strip_prefix('.')?.strip_suffix(".part")?.rsplit_once('.')?;
+    Some(target)
+}
+
 /// A file that does not have its name yet; it goes if it never gets it.
 struct Begun {
     path: PathBuf,

@@ -9,7 +9,7 @@ use turnpike_cluster::{MAX_VALIDITY, Repaired};
 use super::endpoint::Admin;
 use super::output::Output;
 use super::remote::{Remote, STATUS};
-use super::{backup, cluster_status, drain, encryption, members};
+use super::{backup, backup_series, cluster_status, drain, encryption, members};
 use turnpike_identity::sigv4;
 use turnpike_model::json::text;
 
@@ -36,6 +36,12 @@ enum Command {
         /// not respond or is far behind.
         #[arg(long)]
         check: bool,
+        /// Exit with status 1 unless all voters are healthy and there are at least N of them.
+        ///
+        /// Use this before you restart a voter. Unlike --check, it ignores learners.
+        #[arg(long, value_name = "N", num_args = 0..=1, default_missing_value = "1",
+            conflicts_with = "check")]
+        check_voters: Option<usize>,
     },
     /// Create a single-use token that lets a node join without the cluster secret.
     ///
@@ -110,6 +116,13 @@ enum Command {
         /// Overwrite the file if it exists.
         #[arg(long)]
         force: bool,
+        /// Append the time in UTC to the file name, as in FILE-20261231T030000Z.backup.
+        #[arg(long)]
+        dated: bool,
+        /// After a successful backup, delete all but the newest N dated backups of FILE.
+        #[arg(long, value_name = "N", requires = "dated",
+            value_parser = clap::value_parser!(u32).range(1..))]
+        keep: Option<u32>,
     },
     /// Verify the integrity of a backup file, without a running node.
     Verify {
@@ -142,7 +155,10 @@ enum Command {
 pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let (remote, output) = (|| arguments.admin.remote(), arguments.output);
     let (response, describe): (Value, fn(&Value) -> String) = match &arguments.command {
-        Command::Status { check } => {
+        Command::Status { check_voters: Some(expected), .. } => {
+            return cluster_status::require_voters(&remote()?, *expected, output).await;
+        }
+        Command::Status { check, .. } => {
             let status = remote()?.call("GET", STATUS, None).await?;
             output.print(&status, cluster_status::table(&status))?;
             return if *check { cluster_status::check(&status) } else { Ok(()) };
@@ -172,7 +188,10 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
                 false => (drain::make(&remote, node, *over_seconds).await?, drain::told),
             }
         }
-        Command::Backup { file, force } => {
+        Command::Backup { file, force, dated: true, keep } => {
+            (backup_series::make(&remote()?, file, *force, *keep).await?, backup_series::table)
+        }
+        Command::Backup { file, force, .. } => {
             (backup::make(&remote()?, file, *force).await?, backup::table)
         }
         Command::Verify { file } => (backup::verify(file)?, backup::table),

@@ -1,8 +1,11 @@
-//! `turnpike cluster status`: the table, and the verdict of `--check`.
+//! `turnpike cluster status`: the table, and the verdicts of `--check` and `--check-voters`.
 
 use serde_json::Value;
 
+use super::output::Output;
+use super::remote::{Remote, STATUS};
 use super::{encryption, output};
+use turnpike_model::json::{items, text};
 
 pub(super) fn table(answer: &Value) -> String {
     let text = |value: &Value| match value {
@@ -72,15 +75,54 @@ pub(super) fn check(status: &Value) -> anyhow::Result<()> {
     let members = status["members"].as_array().into_iter().flatten();
     let furthest = members.clone().filter_map(|member| member["applied"].as_u64()).max();
     let mut problems = problems(status);
-    problems.extend(members.filter_map(|member| match member["applied"].as_u64() {
-        None => Some(format!("node {} does not respond", member["id"])),
-        Some(applied) if applied == 0 || Some(applied + MAX_BEHIND) < furthest => {
-            Some(format!("node {} has not caught up", member["id"]))
-        }
-        Some(_) => None,
-    }));
+    problems.extend(
+        members.filter_map(|it| Some(format!("node {} {}", it["id"], fault(it, furthest)?))),
+    );
     anyhow::ensure!(problems.is_empty(), "the cluster is unhealthy: {}", problems.join("; "));
     Ok(())
+}
+
+/// Prints the status, and fails unless a voter can be restarted safely.
+pub(super) async fn require_voters(
+    remote: &Remote,
+    expected: usize,
+    output: Output,
+) -> anyhow::Result<()> {
+    let problems = match remote.call("GET", STATUS, None).await {
+        Ok(status) => {
+            output.print(&status, table(&status))?;
+            voter_problems(&status, expected)
+        }
+        Err(error) => vec![format!("{error:#}")],
+    };
+    anyhow::ensure!(
+        problems.is_empty(),
+        "restarting a voter is not safe: {}. Restore the voters first. If a Helm upgrade is the \
+         fix, run it with --set upgradeCheck.enabled=false",
+        problems.join("; ")
+    );
+    Ok(())
+}
+
+fn voter_problems(status: &Value, expected: usize) -> Vec<String> {
+    let members = items(&status["members"]);
+    let voters: Vec<_> = members.iter().filter(|member| member["role"] != "learner").collect();
+    let furthest = members.iter().filter_map(|member| member["applied"].as_u64()).max();
+    let mut problems = problems(status);
+    if voters.len() < expected {
+        problems.push(format!("expected {expected} voters, but found {}", voters.len()));
+    }
+    problems.extend(voters.into_iter().filter_map(|voter| {
+        let fault = fault(voter, furthest)?;
+        Some(format!("voter {} at {} {fault}", voter["id"], text(&voter["address"])))
+    }));
+    problems
+}
+
+/// Why a member is unhealthy, given the highest log index that any member has applied.
+fn fault(member: &Value, furthest: Option<u64>) -> Option<&'static str> {
+    let Some(applied) = member["applied"].as_u64() else { return Some("does not respond") };
+    (applied == 0 || Some(applied + MAX_BEHIND) < furthest).then_some("has not caught up")
 }
 
 #[cfg(test)]
@@ -100,6 +142,23 @@ mod tests {
             let members = json!([{"id": 1, "applied": 5000}, {"id": 2, "applied": applied}]);
             let status = json!({"members": members, "health": {"problems": problems}});
             assert_eq!(check(&status).is_ok(), is_healthy, "{status}");
+        }
+    }
+
+    #[test]
+    fn the_check_of_voters_ignores_learners() {
+        for (role, applied, expected, problem) in [
+            ("follower", json!(5000), 2, ""),
+            ("learner", json!(null), 1, ""),
+            ("learner", json!(5000), 2, "expected 2 voters, but found 1"),
+            ("follower", json!(null), 1, "voter 2 at b:1 does not respond"),
+            ("candidate", json!(1), 1, "voter 2 at b:1 has not caught up"),
+        ] {
+            let status = json!({"members": [
+                {"id": 1, "role": "leader", "address": "a:1", "applied": 5000},
+                {"id": 2, "role": role, "address": "b:1", "applied": applied},
+            ]});
+            assert_eq!(voter_problems(&status, expected).concat(), problem, "{status}");
         }
     }
 

@@ -7,8 +7,11 @@ mod aws_callers;
 mod backend_flags;
 mod backends;
 mod backup;
+mod backup_series;
 mod canary;
 mod canary_view;
+#[cfg(test)]
+mod chart_schema;
 mod cluster;
 mod cluster_status;
 mod completions;

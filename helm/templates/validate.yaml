@@ -1,0 +1,39 @@
+{{- /* Rejects combinations of values for which the schema cannot give advice. */ -}}
+{{- $values := .Values }}
+{{- $reserved := .Files.Get "reserved-settings.json" | fromJson }}
+{{- range $flag, $_ := $values.settings }}
+{{- with get $reserved $flag }}
+{{- fail (printf "settings.%s is reserved by the chart: %s" $flag .) }}
+{{- end }}
+{{- if and $values.encryptionSecret (hasPrefix "encryption-key-" $flag) }}
+{{- fail (printf "settings.%s and encryptionSecret both provide the encryption key; remove one of them" $flag) }}
+{{- end }}
+{{- end }}
+
+{{- if and (not (dig "create" true $values.serviceAccount)) $values.serviceAccount.annotations }}
+{{- fail "serviceAccount.annotations requires serviceAccount.create; annotate the existing ServiceAccount instead" }}
+{{- end }}
+{{- if and $values.service.tlsNodePort (not $values.tlsSecret) }}
+{{- fail "service.tlsNodePort requires tlsSecret" }}
+{{- end }}
+{{- $isDeployment := eq ($values.learners.kind | default "") "Deployment" }}
+{{- if and $values.learners.timeoutSeconds (not $isDeployment) }}
+{{- fail "learners.timeoutSeconds requires learners.kind=Deployment" }}
+{{- end }}
+{{- if and $values.learners.enabled (gt (int $values.learners.min) (int $values.learners.max)) }}
+{{- fail "learners.min must not be greater than learners.max" }}
+{{- end }}
+
+{{- if include "turnpike.isOldImage" . }}
+{{- range $name, $isSet := dict "learners.kind=Deployment" $isDeployment "nextSecret" $values.nextSecret "backup.keep" $values.backup.keep "backup.secret" $values.backup.secret }}
+{{- if $isSet }}
+{{- fail (printf "%s requires Turnpike 0.3.0 or later, but image.tag is %s" $name $values.image.tag) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* If one of the last two voters failed to leave, the remaining one would have no majority. */}}
+{{- $running := include "turnpike.runningReplicas" (list . (include "turnpike.name" .)) | int }}
+{{- if and (gt $running 1) (eq (int $values.voters.replicas) 1) }}
+{{- fail (printf "the cluster has %d voters and can't shrink to one; set voters.replicas to 3 or 5" $running) }}
+{{- end }}
