@@ -1,5 +1,7 @@
 //! What the console needs of the node that serves it.
 
+use std::net::IpAddr;
+
 use actix_web::HttpResponse;
 use actix_web::web::Payload;
 use bytes::Bytes;
@@ -14,6 +16,11 @@ use turnpike_aws::protocol;
 pub trait Host {
     /// Where the browser is.
     fn site(&self) -> &Site;
+
+    /// The browser's IP address, if it is known.
+    fn source_ip(&self) -> Option<IpAddr> {
+        None
+    }
 
     /// The time, in seconds since 1970.
     fn now(&self) -> i64;

@@ -32,6 +32,8 @@ pub(crate) struct Page<'v> {
     pub(crate) parts: Vec<Markup>,
     /// Whether it is made again while it is open.
     pub(crate) is_live: bool,
+    /// Whether its scripts may open WebSockets to other origins.
+    pub(crate) opens_sockets: bool,
     /// The address that is shown in its place.
     pub(crate) redirect: Option<String>,
     /// What the person is told after an edit.
@@ -52,6 +54,7 @@ impl<'v> Page<'v> {
             buttons: Vec::new(),
             parts: Vec::new(),
             is_live: false,
+            opens_sockets: false,
             redirect: None,
             after_saving: "",
             forms: Vec::new(),

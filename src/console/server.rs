@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 
-use actix_web::http::header::{HeaderName, HeaderValue};
+use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use actix_web::web::Payload;
 use actix_web::{HttpRequest, HttpResponse};
@@ -29,14 +29,14 @@ const MAX_SIGN_IN: usize = 16 << 10;
 /// What the IDs of forms that import a document start with.
 const IMPORT: &str = "import";
 
+/// The Content-Security-Policy.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
+    connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+
 /// Header fields of all responses that have no other value for them.
 const HEADERS: [(&str, &str); 6] = [
     ("cache-control", "no-store"),
-    (
-        "content-security-policy",
-        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src \
-         'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
-    ),
+    ("content-security-policy", POLICY),
     ("cross-origin-opener-policy", "same-origin"),
     ("cross-origin-resource-policy", "same-origin"),
     ("referrer-policy", "same-origin"),
@@ -77,10 +77,8 @@ impl Console {
         payload: Payload,
     ) -> LocalBoxFuture<'a, HttpResponse> {
         Box::pin(async move {
-            let mut response = self.route(host, request, payload).await.unwrap_or_else(|failure| {
-                let status = StatusCode::from_u16(failure.status).unwrap_or_default();
-                HttpResponse::build(status).json(json!({"result": view::problem(&failure).0}))
-            });
+            let mut response =
+                self.route(host, request, payload).await.unwrap_or_else(|it| rejection(&it, None));
             for (name, value) in HEADERS {
                 if !response.headers().contains_key(name) {
                     response
@@ -172,6 +170,16 @@ impl Console {
     }
 }
 
+/// The response for a failure, with the name of the field that caused it.
+fn rejection(failure: &Failure, field: Option<&str>) -> HttpResponse {
+    let result = match field {
+        Some(_) => html! { p.field-error { (view::sentence(&failure.message.as_str().into())) } },
+        None => view::problem(failure),
+    };
+    let status = StatusCode::from_u16(failure.status).unwrap_or_default();
+    HttpResponse::build(status).json(json!({"result": result.0, "field": field}))
+}
+
 /// `SameSite` is not enough: the pages of APIs on another port of the host are the same site.
 fn is_from_console(host: &dyn Host, request: &HttpRequest) -> bool {
     match header(request, "sec-fetch-site") {
@@ -219,10 +227,16 @@ async fn page(visit: &Visit, show: Show, request: &HttpRequest) -> HttpResponse 
     };
     let status = shown.as_ref().map_or_else(|failure| failure.status, |_| 200);
     let page = shown.unwrap_or_else(|failure| pages::failed(visit, &failure));
-    match &page.redirect {
+    let mut response = match &page.redirect {
         Some(address) => layout::redirect(address, None),
         None => layout::document(request, status, &page.title, layout::body(&page)),
+    };
+    if page.opens_sockets
+        && let Ok(policy) = POLICY.replace("connect-src", "connect-src ws: wss:").parse()
+    {
+        response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
     }
+    response
 }
 
 /// Answers a form with a file, or with JSON: a `result` to show, or a `location` and its `notice`.
@@ -233,7 +247,11 @@ async fn submit(visit: &Visit, show: Show, body: &[u8]) -> Result<HttpResponse> 
     if sent["preview"] == true {
         return Ok(response.json(form.preview(visit, &sent).await));
     }
-    Ok(match form.submit(visit, &sent).await? {
+    let outcome = match form.submit(visit, &sent).await {
+        Ok(outcome) => outcome,
+        Err(failure) => return Ok(rejection(&failure, form.blame(&failure, &sent["values"]))),
+    };
+    Ok(match outcome {
         Outcome::Shown(result) => response.json(json!({"result": result.0})),
         Outcome::File(name, file) => {
             response.content_type("application/octet-stream");

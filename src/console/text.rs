@@ -6,6 +6,9 @@ use serde_json::Value;
 pub(crate) use turnpike_mapping::query::encoded;
 pub(crate) use turnpike_model::json::take;
 
+/// Maximum length of JSON that is indented, in bytes. Indentation can multiply the length.
+const MAX_INDENTED: usize = 100_000;
+
 /// Reads answers, in which anything may be missing. A path is a JSON pointer without its first
 /// slash; the empty one is the value itself.
 pub(crate) trait Json {
@@ -113,9 +116,32 @@ pub(crate) fn capitalized(text: &str) -> String {
     chars.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(chars).collect()
 }
 
-/// A text with indentation, if it is JSON.
+/// Indents a string if it is JSON. Only whitespace changes: numbers, escapes and repeated members
+/// stay as the sender wrote them.
 pub(crate) fn pretty(text: &str) -> String {
-    serde_json::from_str::<Value>(text).map_or_else(|_| text.to_owned(), |json| format!("{json:#}"))
+    if text.len() > MAX_INDENTED || serde_json::from_str::<Value>(text).is_err() {
+        return text.to_owned();
+    }
+    let (mut out, mut depth, mut previous) = (String::new(), 0, ' ');
+    let mut chars = text.chars();
+    while let Some(char) = chars.find(|char| !char.is_ascii_whitespace()) {
+        let (opens, closes) = (matches!(previous, '{' | '['), matches!(char, '}' | ']'));
+        depth = depth + usize::from(opens) - usize::from(closes);
+        if opens != closes || previous == ',' {
+            out += &format!("\n{}", "  ".repeat(depth));
+        } else if previous == ':' {
+            out.push(' ');
+        }
+        out.push(char);
+        let (mut in_string, mut is_escaped) = (char == '"', false);
+        while in_string && let Some(inner) = chars.next() {
+            out.push(inner);
+            in_string = inner != '"' || is_escaped;
+            is_escaped = inner == '\\' && !is_escaped;
+        }
+        previous = char;
+    }
+    out
 }
 
 /// A number in few characters.

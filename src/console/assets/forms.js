@@ -1,5 +1,7 @@
 // Sends forms as JSON, so that what was typed stays where a call fails. All markup is the node's.
 
+import { clearError, offer, setText, showError, textOf } from "./fields.js";
+
 /** Pause in typing after which the command is made again, in milliseconds. */
 const TYPING = 250;
 /** Maximum size of a file, in bytes. */
@@ -27,13 +29,13 @@ function inBase64(file) {
 function valueOf(field, isPreview) {
   const rows = field.querySelector(".rows");
   if (rows) {
-    const entry = ({ children: [name, value] }) => [name.value.trim(), value.value];
+    const entry = ({ children: [name, value] }) => [name.value.trim(), textOf(value)];
     return Object.fromEntries([...rows.children].map(entry).filter(([name]) => name));
   }
   const [{ type, checked, value, files }] = field.elements;
   if (type === "checkbox") return checked;
   if (isPreview && (files || type === "password")) return value && "hidden";
-  return files?.length ? inBase64(files[0]) : value;
+  return files?.length ? inBase64(files[0]) : textOf(field.elements[0]);
 }
 
 async function valuesOf(form, isPreview) {
@@ -55,10 +57,13 @@ function changed(form) {
   const timer = setTimeout(async () => {
     const [seen, values] = [JSON.parse(form.dataset.seen), await valuesOf(form, true)];
     const sent = post(form.action, { seen, values, preview: true });
-    const { command, trial } = await sent.then((it) => it.json()).catch(() => ({}));
+    const { command, trial, choices } = await sent.then((it) => it.json()).catch(() => ({}));
     if (previews.get(form) !== timer) return;
     if (command) form.querySelector(".command pre").textContent = command;
     if (trial) form.querySelector(".trial").innerHTML = trial;
+    for (const [name, all] of Object.entries(choices ?? {})) {
+      if (offer(form.querySelector(`[data-name="${name}"]`), all)) changed(form);
+    }
   }, TYPING);
   previews.set(form, timer);
 }
@@ -97,6 +102,8 @@ async function save(response, download, progress) {
 
 async function submit(form, accepted) {
   const [result, progress] = [form.querySelector(".result"), progressOf(form)];
+  let [hasFailed, field] = [true, null];
+  clearError(form);
   try {
     const response = await post(form.action, {
       values: await valuesOf(form, false),
@@ -112,12 +119,14 @@ async function submit(form, accepted) {
     }
     if (file) result.replaceChildren(await save(response, decodeURIComponent(file), progress));
     else result.innerHTML = answer.result;
+    [hasFailed, field] = [!response.ok, answer.field];
   } catch {
     const words = "The node did not respond. The change may or may not have been applied.";
     result.replaceChildren(note("bad", `${words} Your input is still here.`));
   }
   progress.end();
-  if (result.firstChild) result.focus();
+  if (hasFailed) showError(form, result, field);
+  else if (result.firstChild) result.focus();
 }
 
 document.addEventListener("submit", (event) => {
@@ -127,12 +136,13 @@ document.addEventListener("submit", (event) => {
 });
 
 document.addEventListener("input", async ({ target }) => {
+  if (target.closest(".field")?.querySelector("[aria-invalid]")) clearError(target.form);
   if (!target.closest("[data-name]")) return;
   const file = target.files?.[0];
   const tooLarge = "The file is larger than 10 MiB. Use the command line to upload it.";
   target.setCustomValidity(file?.size > MAX_FILE ? tooLarge : "");
   if (file && target.reportValidity() && "load" in target.dataset) {
-    target.previousElementSibling.value = await file.text();
+    setText(target.parentElement.querySelector("textarea"), await file.text());
   }
   changed(target.form);
 });
@@ -144,6 +154,7 @@ function point(area, line, column) {
   const at = lines.join("\n").length;
   area.focus();
   area.setSelectionRange(at, at + 1);
+  area.dispatchEvent(new CustomEvent("point", { detail: { line: +line, column: +column } }));
 }
 
 document.addEventListener("click", ({ target }) => {
@@ -161,7 +172,11 @@ document.addEventListener("click", ({ target }) => {
   changed(form);
 });
 
-document.querySelectorAll("form:has(.trial)").forEach(changed);
+// The browser cannot show its own message at a field in a closed section.
+const unfold = ({ target }) => target.closest("details")?.setAttribute("open", "");
+document.addEventListener("invalid", unfold, true);
+
+document.querySelectorAll("form:has(.trial, [data-lookup])").forEach(changed);
 
 if (sessionStorage.notice) {
   const notice = Object.assign(note("good"), { innerHTML: sessionStorage.notice });

@@ -19,12 +19,16 @@ const ALL: &[(&str, &str, &str)] = &[
     ("codemirror.js", SCRIPT, include_str!("vendor/codemirror.min.js")),
     ("console.css", "text/css; charset=utf-8", STYLE),
     ("console.js", SCRIPT, include_str!("console.js")),
+    ("editor.js", SCRIPT, include_str!("editor.js")),
+    ("fields.js", SCRIPT, include_str!("fields.js")),
     ("forms.js", SCRIPT, include_str!("forms.js")),
     ("icon.svg", "image/svg+xml", include_str!("icon.svg")),
+    ("languages.js", SCRIPT, include_str!("languages.js")),
     ("licenses.txt", "text/plain; charset=utf-8", include_str!("vendor/licenses.txt")),
     ("live.js", SCRIPT, include_str!("live.js")),
     ("modules.js", SCRIPT, include_str!("modules.js")),
     ("search.js", SCRIPT, include_str!("search.js")),
+    ("socket.js", SCRIPT, include_str!("socket.js")),
     ("uplot.js", SCRIPT, include_str!("vendor/uplot.min.js")),
 ];
 

@@ -47,7 +47,8 @@ dialog.addEventListener("click", ({ target }) => target === dialog && dialog.clo
 document.querySelector("#open-search").addEventListener("click", open);
 
 document.addEventListener("keydown", (event) => {
-  const isTyping = event.target.matches("input, textarea, select");
+  if (event.defaultPrevented) return;
+  const isTyping = event.target.matches("input, textarea, select, .editor");
   if (event.ctrlKey || event.metaKey ? event.key === "k" : event.key === "/" && !isTyping) {
     event.preventDefault();
     open();

@@ -1,14 +1,18 @@
 //! The fields of forms. In the browser a field's value is a text, a truth value or an object of
 //! texts; [`Field::typed`] makes the member of a call of it.
 
+use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
 use crate::failure::{Failure, Result};
 use crate::text::Json;
-use crate::visit::Options;
+use crate::visit::{Options, Visit};
 
 /// Maximum length of a field with JSON or a list, in bytes. Parsed, it takes many times its length.
 const MAX_OBJECT: usize = 256 << 10;
+
+/// Lists the choices of a field, given the values of its form.
+pub(crate) type Lookup = for<'v> fn(&'v Visit, &'v Value) -> LocalBoxFuture<'v, Vec<String>>;
 
 /// A field.
 #[derive(Clone, Default)]
@@ -24,6 +28,9 @@ pub(crate) struct Field {
     pub(super) patch_path: Option<String>,
     pub(super) removes: Option<&'static str>,
     pub(super) is_merged: bool,
+    pub(super) lookup: Option<Lookup>,
+    pub(super) section: Option<&'static str>,
+    language: Option<&'static str>,
     preset: Value,
     /// Whether it can be set only at the creation.
     pub(crate) is_fixed: bool,
@@ -101,6 +108,30 @@ impl Field {
         self
     }
 
+    /// Sets choices that depend on other fields. If there are none, the value is typed.
+    pub(crate) fn looked_up(self, lookup: Lookup) -> Self {
+        Self { lookup: Some(lookup), ..self }
+    }
+
+    /// Sets the language of the editor, by its name in `assets/languages.js`.
+    pub(crate) fn written_in(self, language: &'static str) -> Self {
+        Self { language: Some(language), ..self }
+    }
+
+    /// Puts the field in a collapsed section, with adjacent fields that have the same heading.
+    pub(crate) fn folded(self, heading: &'static str) -> Self {
+        Self { section: Some(heading), ..self }
+    }
+
+    /// The language of the editor, if the field has an editor.
+    pub(super) fn language(&self) -> Option<&'static str> {
+        self.language.or(match self.kind {
+            Kind::Code | Kind::Document | Kind::Object => Some("json"),
+            Kind::Templates => Some("vtl"),
+            _ => None,
+        })
+    }
+
     /// It is there only while another field has one of these values, written as `one|other`.
     pub(crate) fn when(self, field: &'static str, values: &'static str) -> Self {
         Self { condition: Some((field, values)), ..self }
@@ -137,11 +168,14 @@ impl Field {
         let value = Some(current.at(self.name)).filter(|it| !it.is_null()).unwrap_or(&self.preset);
         let text = |value: &Value| match value.as_bool() {
             Some(is_required) => if is_required { "required" } else { "optional" }.to_owned(),
+            // An editor preserves line endings. Other controls normalize them.
+            None if self.language().is_some() => value.text(""),
             None => value.text("").replace("\r\n", "\n").replace('\r', "\n"),
         };
         match self.kind {
             Kind::Flag => (value == true).into(),
             Kind::Choice if value.is_null() => self.options.first().map_or("", |it| &it.0).into(),
+            Kind::Object if value.is_object() => format!("{value:#}").into(),
             Kind::Lines => value.list("").iter().map(text).collect::<Vec<_>>().join("\n").into(),
             kind if kind.is_map() => {
                 value.entries("").into_iter().map(|(name, it)| (name, text(it))).collect()

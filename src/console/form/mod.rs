@@ -2,6 +2,7 @@
 //! do the same, the view of the present values, the check for another person's change, and the
 //! undo.
 
+mod blame;
 pub(crate) mod field;
 mod input;
 mod render;
@@ -41,6 +42,7 @@ pub(crate) struct Form {
     /// Whether it changes nothing.
     pub(crate) only_reads: bool,
     about: String,
+    notice: Option<&'static str>,
     call: Call,
     fields: Vec<Field>,
     /// What it edits, as its service shows it.
@@ -72,6 +74,7 @@ impl Form {
             confirmation: None,
             only_reads: false,
             about: String::new(),
+            notice: None,
             call: Call::new(operation, json!({})),
             fields: Vec::new(),
             current: None,
@@ -91,6 +94,11 @@ impl Form {
     /// With a sentence on what it does.
     pub(crate) fn about(self, about: &str) -> Self {
         Self { about: about.to_owned(), ..self }
+    }
+
+    /// Replaces the success banner, for work that continues in the background.
+    pub(crate) fn reporting(self, notice: &'static str) -> Self {
+        Self { notice: Some(notice), ..self }
     }
 
     /// With further fields.
@@ -155,6 +163,9 @@ impl Form {
 
     /// The banner shown after success: "Create stage" becomes "Stage created."
     pub(crate) fn success_message(&self) -> String {
+        if let Some(notice) = self.notice {
+            return notice.to_owned();
+        }
         let (verb, rest) = self.title.split_once(' ').unwrap_or((self.title.as_str(), ""));
         let mut participles = PARTICIPLES.split('|').filter_map(|pair| pair.split_once('='));
         let Some((_, participle)) = participles.find(|(known, _)| *known == verb) else {

@@ -24,9 +24,7 @@ impl Form {
                 data-seen=(values.to_string()) {
                 div.fields {
                     @if !self.about.is_empty() { p { (self.about) } }
-                    @for (number, field) in self.fields.iter().enumerate() {
-                        (field.render(&format!("{}-{number}", self.id), &values))
-                    }
+                    (self.sections(&values))
                     @if let Some(name) = &self.confirmation {
                         label.field {
                             span { "Type " code { (name) } " to confirm" }
@@ -49,6 +47,20 @@ impl Form {
                     }
                 }
                 div.result tabindex="-1" aria-live="polite" {}
+            }
+        }
+    }
+
+    fn sections(&self, values: &Value) -> Markup {
+        let numbered: Vec<_> = self.fields.iter().enumerate().collect();
+        html! {
+            @for section in numbered.chunk_by(|one, other| one.1.section == other.1.section) {
+                @let fields = html! { @for (number, field) in section {
+                    (field.render(&format!("{}-{number}", self.id), values))
+                } };
+                @if let Some(heading) = section[0].1.section {
+                    details.folded { summary { (heading) } div.fields { (fields) } }
+                } @else { (fields) }
             }
         }
     }
@@ -103,7 +115,7 @@ impl Field {
             !self.is_required && !matches!(self.kind, Kind::Flag | Kind::Choice | Kind::Document);
         html! {
             fieldset.field.flag[self.kind == Kind::Flag] data-name=(self.name) data-when=[other]
-                data-is=[wanted] hidden[is_off] disabled[is_off] {
+                data-is=[wanted] data-lookup[self.lookup.is_some()] hidden[is_off] disabled[is_off] {
                 @if self.kind.is_map() {
                     legend { (self.label) } (hint)
                     div.rows {
@@ -147,7 +159,9 @@ impl Field {
             } @else if is_long || text.contains('\n') {
                 // Browsers drop the first line break.
                 textarea.tall[self.kind == Kind::Document] id=(id) aria-describedby=(hint)
-                    spellcheck="false" required[self.is_required] { "\n" (text) }
+                    spellcheck="false" required[self.is_required]
+                    data-module=[self.language().map(|_| "editor")]
+                    data-language=[self.language()] data-exact=[exact(text)] { "\n" (text) }
                 @if self.kind == Kind::Document {
                     input type="file" data-load aria-label={ "Load from a file: " (self.label) };
                 }
@@ -173,7 +187,9 @@ impl Field {
                         option { "optional" } option selected[value == "required"] { "required" }
                     }
                 } @else if self.kind == Kind::Templates || value.contains('\n') {
-                    textarea aria-label="Text" spellcheck="false" { "\n" (value) }
+                    textarea aria-label="Text" spellcheck="false"
+                        data-module=[self.language().map(|_| "editor")]
+                        data-language=[self.language()] data-exact=[exact(value)] { "\n" (value) }
                 } @else {
                     input aria-label="Value" placeholder="Value" value=(value) spellcheck="false";
                 }
@@ -181,4 +197,9 @@ impl Field {
             }
         }
     }
+}
+
+/// The string as JSON, if it has characters that a `textarea` would replace.
+fn exact(text: &str) -> Option<String> {
+    text.contains(['\r', '\0']).then(|| Value::from(text).to_string())
 }

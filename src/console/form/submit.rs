@@ -31,6 +31,11 @@ impl Form {
     pub(crate) async fn preview(&self, visit: &Visit, sent: &Value) -> Value {
         let values = &self.merged(sent, &self.initial());
         let mut preview = json!({"command": self.commands(visit, values)});
+        for field in &self.fields {
+            if let Some(lookup) = field.lookup {
+                preview["choices"][field.name] = lookup(visit, values).await.into();
+            }
+        }
         if let Some((operation, show)) = self.trial {
             let tried: Result<Markup> = async {
                 let call = Call::new(operation, self.input(values)?);

@@ -92,5 +92,5 @@ pub(super) fn content_handling(name: &'static str) -> Field {
 
 /// The field `answer`, for what a mock integration answers.
 pub(super) fn answer() -> Field {
-    Code.of("answer", "Response body").preset(r#"{"message": "Hello"}"#)
+    Code.of("answer", "Response body").written_in("vtl").preset(r#"{"message": "Hello"}"#)
 }

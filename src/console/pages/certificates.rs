@@ -36,9 +36,9 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
 
 fn import(title: &str, operation: &str) -> Form {
     let fields = vec![
-        Document.of("Certificate", "Certificate").required(),
-        Document.of("PrivateKey", "Private key").required(),
-        Document.of("CertificateChain", "Certificate chain"),
+        Document.of("Certificate", "Certificate").written_in("text").required(),
+        Document.of("PrivateKey", "Private key").written_in("text").required(),
+        Document.of("CertificateChain", "Certificate chain").written_in("text"),
     ];
     Form::new("import", title, operation)
         .about("Use PEM format for all fields.")

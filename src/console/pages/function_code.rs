@@ -99,7 +99,7 @@ async fn editor(page: &mut Page<'_>, function: &Value) -> Result<()> {
     let title = text::clipped(&name, view::SHORT);
     let form = Form::new("code", "Edit code", UPDATE)
         .with(json!({"RevisionId": function["RevisionId"]}))
-        .fields(vec![Document.of("ZipFile", "Code").required()])
+        .fields(vec![Document.of("ZipFile", "Code").required().written_in(language(&name))])
         .editing(&json!({"ZipFile": code}))
         .plan(move |mut call| {
             let changed = packed(Some(package.clone()), &name, call.input.str("ZipFile"));
@@ -108,6 +108,17 @@ async fn editor(page: &mut Page<'_>, function: &Value) -> Result<()> {
         });
     page.inline(&title, form);
     Ok(())
+}
+
+/// The editor's language for a file name.
+fn language(name: &str) -> &'static str {
+    match name.rsplit('.').next() {
+        Some("py") => "python",
+        Some("js" | "cjs" | "mjs") => "javascript",
+        Some("json") => "json",
+        Some("yaml" | "yml") => "yaml",
+        _ => "text",
+    }
 }
 
 /// A package with this text in one file, in base64. Other files are copied as they are.

@@ -74,7 +74,7 @@ fn test() -> Form {
         let result = if answer["FunctionError"].is_null() { "OK" } else { "failed" };
         view::facts(&[
             ("Result", view::badge(result)),
-            ("Response", view::block(answer.str("Payload"))),
+            ("Response", view::block(&text::pretty(answer.str("Payload")))),
             ("Log", view::block(&String::from_utf8_lossy(&log))),
         ])
     })

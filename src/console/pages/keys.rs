@@ -78,8 +78,11 @@ async fn list(mut page: Page<'_>) -> Result<Page<'_>> {
         (view::more(visit, found.str("position")))
     });
     let import = "apigateway ImportApiKeys POST /apikeys?mode=import&format={format} @body";
-    let file =
-        Document.of("body", "CSV").required().preset("Name,Key,Description,Enabled,UsagePlanIds\n");
+    let file = Document
+        .of("body", "CSV")
+        .written_in("text")
+        .required()
+        .preset("Name,Key,Description,Enabled,UsagePlanIds\n");
     let import = Form::new("import", "Import API keys", import).with(json!({"format": "csv"}));
     page.action(import.fields(vec![file]).show(|_, answer| {
         html! {

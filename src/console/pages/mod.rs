@@ -93,6 +93,7 @@ routes! {
     "/{apis}/{api}/stages/{stageName}/monitor" => stage::monitor::show,
     "/{apis}/{api}/stages/{stageName}/export/{document?}" => stage::export::show,
     "/apis/{api}/stages/{stageName}/connections" => stage::connections::show,
+    "/apis/{api}/stages/{stageName}/client" => stage::client::show,
     "/restapis/{api}/resources/{resourceId?}" => rest::resources::show,
     "/restapis/{api}/resources/{resourceId}/{httpMethod}/{part?}" => rest::method::show,
     "/restapis/{api}/authorizers/{id?}" => rest::authorizers::show,

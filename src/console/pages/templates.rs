@@ -6,6 +6,9 @@ const EVALUATE: &str = "turnpike TestTemplate POST /_turnpike/templates/eval";
 /// Number of characters that are shown on each side of an error.
 const AROUND: usize = 24;
 
+/// The heading of the sample inputs that few templates read.
+const MORE: &str = "Sample parameters, variables and context";
+
 const SAMPLE: &str = r##"#set($pets = $input.path('$.pets'))
 {
   "count": $pets.size(),
@@ -26,14 +29,14 @@ pub(super) fn debugger(operation: &str) -> Form {
     Form::new("template", "Render", operation)
         .with(json!({"trace": true, "template": ""}))
         .fields(vec![
-            Document.of("template", "Template").preset(SAMPLE),
+            Document.of("template", "Template").written_in("vtl").preset(SAMPLE),
             Code.of("body", "Sample body")
                 .preset(r#"{"pets": [{"name": "Rex"}, {"name": "Tom"}]}"#),
-            Pairs.of("parameters/path", "Sample path parameters"),
-            Pairs.of("parameters/querystring", "Sample query"),
-            Pairs.of("parameters/header", "Sample headers"),
-            Pairs.of("stageVariables", "Sample stage variables"),
-            Object.of("context", "Sample $context").hint("A JSON object."),
+            Pairs.of("parameters/path", "Sample path parameters").folded(MORE),
+            Pairs.of("parameters/querystring", "Sample query").folded(MORE),
+            Pairs.of("parameters/header", "Sample headers").folded(MORE),
+            Pairs.of("stageVariables", "Sample stage variables").folded(MORE),
+            Object.of("context", "Sample $context").hint("A JSON object.").folded(MORE),
         ])
         .trial(EVALUATE, rendered)
 }

@@ -199,6 +199,10 @@ impl Host for Browser {
         &self.site
     }
 
+    fn source_ip(&self) -> Option<IpAddr> {
+        self.head.source_ip
+    }
+
     fn now(&self) -> i64 {
         self.shared.clock.seconds()
     }

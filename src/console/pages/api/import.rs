@@ -19,7 +19,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
 
 /// The form of an operation that imports.
 pub(crate) fn form(id: &str, title: &str, operation: &str) -> Form {
-    let document = Document.of("body", "OpenAPI document").required().hint("JSON or YAML.");
+    let document =
+        Document.of("body", "OpenAPI document").required().hint("JSON or YAML.").written_in("yaml");
     Form::new(id, title, operation).fields(vec![document]).review(changes)
 }
 

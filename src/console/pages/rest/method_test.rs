@@ -48,7 +48,7 @@ fn result(_: &Call, answer: &Value) -> Markup {
         h3 {
             "Response " (view::badge(&answer.text("status"))) " in " (answer.text("latency")) " ms"
         }
-        @if answer["body"] != "" { (view::block(answer.str("body"))) }
+        @if answer["body"] != "" { (view::block(&text::pretty(answer.str("body")))) }
         div { (view::pairs(&answer["headers"])) }
         h3 { "Why this response" }
         (why(answer.str("log")))

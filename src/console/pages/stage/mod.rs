@@ -1,6 +1,7 @@
 //! The pages of a stage, for all protocols.
 
 pub(super) mod canary;
+pub(super) mod client;
 pub(super) mod connections;
 pub(super) mod export;
 pub(super) mod history;
@@ -30,5 +31,8 @@ async fn open(visit: &Visit) -> Result<(Api<'_>, Value, Page<'_>)> {
         if is_socket { ("Connections", "/connections") } else { ("Export", "/export") },
     ];
     page.tabs(BASE, &tabs);
+    if is_socket {
+        page.tabs(BASE, &[("Test client", "/client")]);
+    }
     Ok((api, stage, page))
 }

@@ -70,7 +70,11 @@ fn access_log(api: &Api<'_>, stage: &Value) -> Form {
                 .required()
                 .preset(api.visit.host.site().arn("logs", &group))
                 .when("on", "true"),
-            Code.of("format", "Format").required().preset(FORMAT).when("on", "true"),
+            Code.of("format", "Format")
+                .written_in("vtl")
+                .required()
+                .preset(FORMAT)
+                .when("on", "true"),
         ])
         .editing(&current)
         .plan(move |mut call| {
