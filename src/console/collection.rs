@@ -35,8 +35,18 @@ impl Collection<'_> {
         page: &mut Page<'_>,
         fields: Vec<Field>,
     ) -> Result<Option<Value>> {
+        self.fill_adjusted(page, fields, |_| {}).await
+    }
+
+    /// Like [`fill`](Self::fill), but `adjust` first removes members that an update would reject.
+    pub(crate) async fn fill_adjusted(
+        &self,
+        page: &mut Page<'_>,
+        fields: Vec<Field>,
+        adjust: fn(&mut Value),
+    ) -> Result<Option<Value>> {
         if !page.visit.name("id").is_empty() {
-            return self.item(page, fields).await.map(Some);
+            return self.item(page, fields, adjust).await.map(Some);
         }
         let rows = page.visit.all(&self.operation("Get", "s GET", self.split().0)).await?;
         let link = format!("./{{{}}}", self.id);
@@ -54,11 +64,17 @@ impl Collection<'_> {
         form.fields(fields).then(&format!("./{{{}}}", self.id))
     }
 
-    async fn item(&self, page: &mut Page<'_>, mut fields: Vec<Field>) -> Result<Value> {
+    async fn item(
+        &self,
+        page: &mut Page<'_>,
+        mut fields: Vec<Field>,
+        adjust: fn(&mut Value),
+    ) -> Result<Value> {
         let (visit, id) = (page.visit, page.visit.name("id"));
         fields = fields.into_iter().map(|field| field.preset(Value::Null)).collect();
         let named = json!({self.split().1: id});
-        let item = visit.call(&self.operation("Get", " GET", self.path), named.clone()).await?;
+        let mut item = visit.call(&self.operation("Get", " GET", self.path), named.clone()).await?;
+        adjust(&mut item);
         let name = item.at(self.name.1).as_str().unwrap_or(id);
         page.crumbs.push((std::mem::replace(&mut page.title, name.to_owned()), visit.href("..")));
         let delete = self.operation("Delete", " DELETE", self.path);

@@ -26,9 +26,15 @@ impl Failure {
         Self::new(400, message)
     }
 
+    /// Whether the operation belongs to a feature that is switched off on this node.
+    pub(crate) fn is_disabled(&self) -> bool {
+        self.code.as_ref().is_some_and(|code| code.starts_with("UnknownOperation"))
+    }
+
     /// A heading for it.
     pub(crate) fn title(&self) -> &'static str {
         match self.status {
+            _ if self.is_disabled() => "Not enabled",
             401 => "Not signed in",
             403 => "Access denied",
             404 | 410 => "Not found",

@@ -107,9 +107,15 @@ fn menu(page: &Page<'_>) -> Markup {
     html! {
         nav id="menu" aria-label="Console" {
             @for (number, (title, links)) in groups.iter().enumerate() {
-                div.of-api[number == 1 && page.menu.is_some()] {
-                    @if !title.is_empty() { p { (short(title)) } }
-                    (list(links, current))
+                @let is_of_api = number == 1 && page.menu.is_some();
+                div.of-api[is_of_api] {
+                    @if title.is_empty() { (list(links, current)) } @else {
+                        // An API's pages take the room of the other groups.
+                        details open[is_of_api || page.menu.is_none()] {
+                            summary { (short(title)) }
+                            (list(links, current))
+                        }
+                    }
                 }
             }
             button data-sign-out { "Sign out" }

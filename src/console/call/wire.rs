@@ -27,6 +27,7 @@ impl Call {
             "iam" => ("iam", form("2010-05-08")),
             "sts" => ("sts", form("2011-06-15")),
             "elbv2" => ("elasticloadbalancing", form("2015-12-01")),
+            "cloudformation" => ("cloudformation", form("2010-05-15")),
             "acm" => ("acm", json("CertificateManager")),
             "cloudtrail" => ("cloudtrail", json("CloudTrail_20131101")),
             "cloudwatch" => ("monitoring", json("GraniteServiceVersion20100801")),

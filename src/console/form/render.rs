@@ -101,7 +101,7 @@ impl Field {
             (Kind::Flag, _) => view::short(if value == true { "Yes" } else { "No" }),
             _ if is_empty(value) => view::short(""),
             (kind, _) if kind.is_map() => view::pairs(value),
-            (Kind::Code | Kind::Document, _) => view::block(text),
+            (Kind::Code | Kind::Document | Kind::Object, _) => view::block(text),
             _ if text.len() > SHORT => view::block(text),
             _ => view::short(&text.replace('\n', ", ")),
         }
@@ -115,7 +115,8 @@ impl Field {
             !self.is_required && !matches!(self.kind, Kind::Flag | Kind::Choice | Kind::Document);
         html! {
             fieldset.field.flag[self.kind == Kind::Flag] data-name=(self.name) data-when=[other]
-                data-is=[wanted] data-lookup[self.lookup.is_some()] hidden[is_off] disabled[is_off] {
+                data-is=[wanted] data-lookup[self.lookup.is_some()] hidden[is_off]
+                disabled[is_off] {
                 @if self.kind.is_map() {
                     legend { (self.label) } (hint)
                     div.rows {

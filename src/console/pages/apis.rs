@@ -1,11 +1,15 @@
 //! The list of all APIs, and the making of new ones.
 
+use futures_util::future::{LocalBoxFuture, join_all};
+
 use super::api::{self, import};
 use super::prelude::*;
 
+/// Maximum number of stages that the list shows for one API.
+const MAX_STAGES: usize = 3;
 const CREATE_V2: &str = "apigatewayv2 CreateApi POST /v2/apis";
 
-/// APIs of all protocols.
+/// APIs of all protocols. Stages are read only for the visible rows.
 pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
     let mut page = Page::new(visit, "APIs");
     let columns = [
@@ -13,12 +17,87 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
         Badge("Protocol", "protocol"),
         Id("ID", "id"),
         Text("Description", "description"),
-        Time("Created", "createdDate"),
+        Shown("Stages", "stages", stage_links),
+        Figure("Requests/s", "rate"),
     ];
+    let mut all = api::all(visit).await?;
+    all.sort_by_cached_key(|api| api.str("name").to_lowercase());
+    let mut listing = view::Listing::new(visit, &columns, all);
+    let activity = visit.get("turnpike GetActivity GET /_turnpike/activity");
+    let stages = join_all(listing.rows.iter().map(|api| stages(visit, api)));
+    let (activity, stages) = tokio::join!(activity, stages);
+    for (api, stages) in listing.rows.iter_mut().zip(stages) {
+        if let Ok(activity) = &activity {
+            let own = activity.list("stages").iter().filter(|it| it["api"] == api["id"]);
+            api["rate"] = own.map(|it| it.number("requestsPerSecond")).sum::<f64>().into();
+        }
+        let links = stages.map(|all| all.iter().map(|it| stage_link(visit, api, it)).collect());
+        api["stages"] = links.unwrap_or_default();
+    }
     let advice = "No APIs yet. Choose “Create API” to build one or to import an OpenAPI document.";
-    page.list(&columns, api::all(visit).await?, advice);
+    page.plain(listing.render(&columns, advice));
     page.buttons.push(button(visit));
     Ok(page)
+}
+
+/// The names of the stages of an item of [`api::all`].
+async fn stages(visit: &Visit, api: &Value) -> Result<Vec<String>> {
+    let operation = match api.str("apis") {
+        "restapis" => "apigateway GetStages GET /restapis/{id}/stages",
+        _ => "apigatewayv2 GetStages GET /v2/apis/{id}/stages",
+    };
+    let all = visit.all_with(operation, json!({"id": api["id"]})).await?;
+    Ok(all.iter().map(|stage| stage.text("stageName")).collect())
+}
+
+/// The choices of a form's field `stage`, for the API in its field `apiId`.
+pub(super) fn stage_choices<'v>(
+    visit: &'v Visit,
+    values: &'v Value,
+) -> LocalBoxFuture<'v, Vec<String>> {
+    Box::pin(async move {
+        for apis in ["restapis", "apis"] {
+            if let Ok(all) = stages(visit, &json!({"apis": apis, "id": values["apiId"]})).await {
+                return all;
+            }
+        }
+        Vec::new()
+    })
+}
+
+fn stage_link(visit: &Visit, api: &Value, stage: &str) -> Value {
+    let url = visit.host.endpoint(api.str("id"));
+    let url = if api["protocol"] == "WebSocket" { url.replacen("http", "ws", 1) } else { url };
+    let url = if stage == "$default" { url } else { format!("{url}/{stage}") };
+    let href = visit.href_of("/{apis}/{id}/stages/", api) + &text::encoded(stage);
+    let url = (api["disableExecuteApiEndpoint"] != true).then_some(url);
+    json!({"name": stage, "href": href, "url": url})
+}
+
+fn stage_links(stages: &Value) -> Markup {
+    let Some(all) = stages.as_array() else { return short("") };
+    html! {
+        @if all.is_empty() { span.muted { "Not deployed" } } @else {
+            ul.entries {
+                @for it in all.iter().take(MAX_STAGES) {
+                    li { (view::named(it)) " " code { (it.str("url")) } }
+                }
+                @if all.len() > MAX_STAGES { li.muted { (all.len() - MAX_STAGES) " more" } }
+            }
+        }
+    }
+}
+
+/// Gives each row that has an `apiId` the member `api`, for [`view::named`]. If the user may not
+/// list APIs, the name is the ID.
+pub(super) async fn name_apis(visit: &Visit, rows: &mut [Value]) {
+    let apis = if rows.is_empty() { Vec::new() } else { api::all(visit).await.unwrap_or_default() };
+    for row in rows {
+        row["api"] = match apis.iter().find(|api| api["id"] == row["apiId"]) {
+            Some(api) => json!({"name": api["name"], "href": visit.href_of("/{apis}/{id}", api)}),
+            None => json!({"name": row["apiId"]}),
+        };
+    }
 }
 
 /// The button that leads to a new API.

@@ -80,11 +80,12 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.offer(remove.with(json!({"apiMappingId": visit.on()})).confirm(name));
     let columns = [
         Id("Path", "apiMappingKey"),
-        Id("API", "apiId"),
+        Shown("API", "api", view::named),
         Link("Stage", "stage", "/stages/{apiId}/{stage}"),
         Act("Remove", "apiMappingId", "unmap"),
     ];
-    let mappings = visit.all(&v2("GetApiMappings GET ~/apimappings")).await;
+    let mut mappings = visit.all(&v2("GetApiMappings GET ~/apimappings")).await;
+    super::apis::name_apis(visit, mappings.as_deref_mut().unwrap_or_default()).await;
     let advice = "No API mappings. Add one to route requests for this domain name to a stage.";
     let table = mappings.map(|all| view::table(visit, &columns, &all, advice));
     page.part("API mappings", vec![add], table);

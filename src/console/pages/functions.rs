@@ -21,6 +21,9 @@ const GRAPHS: [Graph; 3] = [
     ("Duration (ms)", &[("Median", "Duration", "p50"), ("p99", "Duration", "p99")]),
 ];
 
+const DISABLED: &str = "Functions are disabled on this node. To run Lambda functions in the \
+    cluster, start the nodes with “--functions on”. HTTP backends do not need this setting.";
+
 fn operation(line: &str) -> String {
     format!("lambda {}", line.replace('~', "/2015-03-31/functions/{FunctionName}"))
 }
@@ -34,10 +37,14 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
         Text("Description", "Description"),
         Time("Last modified", "LastModified"),
     ];
-    let advice = "No functions yet. Create one, edit its code here, and use it as an integration. \
-        Functions run on nodes started with “--functions on”.";
-    page.list(&columns, visit.all(backend::FUNCTIONS).await?, advice);
-    page.primary(function_code::creation(visit));
+    let advice = "No functions yet. Create one, edit its code here, and use it as an integration.";
+    match visit.all(backend::FUNCTIONS).await {
+        Err(failure) if failure.is_disabled() => page.plain(view::empty(DISABLED)),
+        all => {
+            page.list(&columns, all?, advice);
+            page.primary(function_code::creation(visit));
+        }
+    }
     Ok(page)
 }
 

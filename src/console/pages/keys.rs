@@ -90,6 +90,20 @@ async fn list(mut page: Page<'_>) -> Result<Page<'_>> {
             @for warning in answer.list("warnings") { p.note.warn { (view::sentence(warning)) } }
         }
     }));
-    page.primary(KEYS.creation(fields()));
+    page.primary(creation(visit).await);
     Ok(page)
+}
+
+/// The form that creates a key, and optionally adds it to a usage plan.
+async fn creation(visit: &Visit) -> Form {
+    let is_open = visit.query("do") == "create";
+    let plans = if is_open { visit.options(PLANS, "id", "name").await } else { Vec::new() };
+    let plan = Choice.of("usagePlanId", "Usage plan").among("=None").options(plans);
+    let plan = plan.hint("A key can call only the stages of its usage plans.");
+    KEYS.creation(fields()).fields(vec![plan]).plan(|mut call| {
+        let plan = take(&mut call.input, "usagePlanId");
+        let join = Call::new(JOIN, json!({"usagePlanId": plan, "keyType": "API_KEY"}));
+        let join = plan.is_string().then(|| join.after("keyId", "{id}"));
+        Ok([call].into_iter().chain(join).collect())
+    })
 }

@@ -12,7 +12,9 @@ mod domains;
 mod function_code;
 mod functions;
 mod keys;
+mod links;
 mod logs;
+mod manual;
 mod metrics;
 mod nodes;
 mod overview;
@@ -22,6 +24,7 @@ mod prelude;
 mod requests;
 mod rest;
 mod search;
+mod stacks;
 mod stage;
 mod tags;
 mod templates;
@@ -49,6 +52,7 @@ pub(crate) const MENU: &[(&str, &[(&str, &str)])] = &[
             ("API keys", "/keys"),
             ("Functions", "/functions"),
             ("Backends", "/backends"),
+            ("Stacks", "/stacks"),
             ("VPC links", "/vpc-links"),
             ("Client certificates", "/client-certificates"),
             ("Template debugger", "/templates"),
@@ -65,6 +69,7 @@ pub(crate) const MENU: &[(&str, &[(&str, &str)])] = &[
         ],
     ),
     ("Cluster", &[("Nodes", "/nodes"), ("Users, roles, policies", "/access")]),
+    ("", &[("User manual", "/manual")]),
 ];
 
 macro_rules! routes {
@@ -121,6 +126,10 @@ routes! {
     "/plans/{usagePlanId}/usage" => plans::usage,
     "/functions" => functions::list,
     "/functions/{FunctionName}/{part?}" => functions::show,
+    "/stacks" => stacks::list,
+    "/stacks/{StackName}/{part?}" => stacks::show,
+    "/stacks/{StackName}/change-sets/{ChangeSetName}" => stacks::change_sets::show,
+    "/manual/{page?}" => manual::show,
     "/templates" => templates::show,
     "/logs" => logs::list,
     "/logs/{logGroupName}" => logs::show,
@@ -174,6 +183,7 @@ fn no_page() -> Failure {
 /// What is shown in the place of a page that has failed.
 pub(crate) fn failed<'v>(visit: &'v Visit, failure: &Failure) -> Page<'v> {
     let advice = match failure.status {
+        _ if failure.is_disabled() => "Ask an administrator to enable this feature.",
         403 => "Ask an administrator for a policy that allows this action.",
         404 => "The resource may have been deleted. Try searching for its name or ID.",
         500.. => "Check the cluster's status on the “Nodes” page.",

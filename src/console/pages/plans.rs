@@ -1,7 +1,10 @@
 //! Usage plans, their stages, and what their keys have used.
 
+use turnpike_model::http::RestFeature;
+
 use super::prelude::*;
-use super::{api, keys, tags};
+use super::v2::features;
+use super::{api, apis, keys, tags};
 use crate::view::DAY;
 use crate::view::chart::Chart;
 
@@ -56,12 +59,18 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let remove = Form::new("remove", "Remove stage", UPDATE).with(patch("remove", visit.on()));
     page.offer(remove.confirm(visit.on()));
     let add = Form::new("add", "Add stage", UPDATE).fields(api::stage_fields(visit).await);
-    let add = add.plan(move |call| Ok(vec![Call::new(UPDATE, patch("add", &name(&call.input)))]));
+    let tagging = tagging(visit).await;
+    let add = add.plan(move |call| {
+        let tag =
+            tagging.iter().filter(|(id, _)| call.input["apiId"] == *id).map(|it| it.1.clone());
+        Ok(tag.chain([Call::new(UPDATE, patch("add", &name(&call.input)))]).collect())
+    });
     let mut stages = plan.list("apiStages").to_vec();
     stages.iter_mut().for_each(|stage| stage["name"] = name(stage).into());
+    apis::name_apis(visit, &mut stages).await;
     let columns = [
         Link("Stage", "stage", "/stages/{apiId}/{stage}"),
-        Id("API", "apiId"),
+        Shown("API", "api", view::named),
         Shown("Method throttling", "throttle", view::pairs),
         Act("Remove", "name", "remove"),
     ];
@@ -69,6 +78,13 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.table("Stages", vec![add], &columns, &stages, advice);
     tags::add(&mut page, "/usageplans/{id}", &plan);
     Ok(page)
+}
+
+/// For each HTTP API that does not accept API keys yet, its ID and the call that enables them.
+async fn tagging(visit: &Visit) -> Vec<(String, Call)> {
+    let apis = if visit.query("do") == "add" { api::all(visit).await } else { Ok(Vec::new()) };
+    let call = |api: &Value| features::enabling(visit, api.str("id"), api, RestFeature::ApiKeys);
+    apis.iter().flatten().filter_map(|api| Some((api.text("id"), call(api)?))).collect()
 }
 
 /// A page of a plan's keys, or the one that the parameter `key` names, with their usage, live.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::prelude::*;
-use super::{MENU, api, backend, certificates, domains, keys, requests};
+use super::{MENU, api, backend, certificates, domains, keys, requests, stacks};
 
 /// Maximum number of results of each kind.
 const MAX_OF_KIND: usize = 8;
@@ -11,7 +11,8 @@ const MAX_OF_KIND: usize = 8;
 const KEYS_WITHIN: Duration = Duration::from_millis(100);
 
 /// What is listed whole: its kind, its operation, the member with its name, and its address.
-const LISTS: [[&str; 4]; 8] = [
+const LISTS: [[&str; 4]; 9] = [
+    ["Stack", stacks::LIST, "StackName", "/stacks/{StackName}"],
     ["Function", backend::FUNCTIONS, "FunctionName", "/functions/{FunctionName}"],
     ["Usage plan", keys::PLANS, "name", "/plans/{id}"],
     ["Domain name", domains::LIST, "domainName", "/domains/{domainName}"],

@@ -21,5 +21,5 @@ pub(super) fn add(page: &mut Page<'_>, path: &str, shown: &Value) {
             gone.map(|(key, _)| Call::new(&untag, json!({"resourceArn": arn, "tagKeys": key})));
         Ok([call.clone()].into_iter().chain(gone).collect())
     });
-    page.card("Tags", vec![form], view::pairs(&shown["tags"]));
+    page.card("Tags", vec![form], view::pairs_or(&shown["tags"], "No tags."));
 }

@@ -12,7 +12,7 @@ use crate::failure::Failure;
 use crate::text::{Json, clipped};
 use crate::visit::Visit;
 
-pub(crate) use table::{Column, ROWS, list, more, table};
+pub(crate) use table::{Column, Listing, ROWS, list, more, table};
 
 /// Maximum length of a name or a cell, in characters.
 pub(crate) const SHORT: usize = 120;
@@ -58,6 +58,10 @@ pub(crate) fn badge(word: &str) -> Markup {
             "bad"
         }
         _ if is_among("paused drained inactive pending_validation changed implicitDeny") => "warn",
+        _ if word.ends_with("_FAILED") || word.contains("ROLLBACK_") => "bad",
+        _ if word.ends_with("_COMPLETE") || is_among("in_sync add") => "good",
+        _ if is_among("drifted modified modify") => "warn",
+        _ if is_among("remove") => "bad",
         _ if is_among("healthy") => "good",
         _ if is_among("degraded draining unknown") => "warn",
         _ if is_among("unhealthy ejected") => "bad",
@@ -122,9 +126,25 @@ pub(crate) fn tiles(all: &[(&str, String)]) -> Markup {
     html! { dl.tiles { @for (label, value) in all { div { dt { (label) } dd { (value) } } } } }
 }
 
-/// What stands where there is nothing yet.
+/// An empty state. The first sentence is its heading, and the others say what to do.
 pub(crate) fn empty(advice: &str) -> Markup {
-    html! { p.empty { (advice) } }
+    let (heading, rest) = advice.split_at(advice.find(". ").map_or(advice.len(), |at| at + 1));
+    html! { p.empty { b { (heading) } (rest) } }
+}
+
+/// The members of an object, or an empty state.
+pub(crate) fn pairs_or(object: &Value, advice: &str) -> Markup {
+    if object.entries("").is_empty() {
+        empty(advice)
+    } else {
+        html! { div { (pairs(object)) } }
+    }
+}
+
+/// An object's `name`, as a link if the object has an `href`.
+pub(crate) fn named(it: &Value) -> Markup {
+    let name = short(it.str("name"));
+    html! { @if let Some(href) = it["href"].as_str() { a href=(href) { (name) } } @else { (name) } }
 }
 
 /// A failure, where its result would be.

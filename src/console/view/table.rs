@@ -10,7 +10,7 @@ use crate::visit::Visit;
 /// Number of rows on a page.
 pub(crate) const ROWS: usize = 50;
 /// Number of rows from which a list has a filter.
-const FILTERED: usize = 8;
+const FILTERED: usize = 3;
 
 /// A column: its title, the path of its member in each row, and how that is shown.
 #[derive(Clone, Copy)]
@@ -45,6 +45,10 @@ impl<'a> Column<'a> {
             | Self::Act(title, member, _)
             | Self::Shown(title, member, _) => (title, member),
         }
+    }
+
+    fn searched(self, row: &Value) -> String {
+        row.text(self.title_and_member().1).to_lowercase()
     }
 
     fn class(self) -> Option<&'static str> {
@@ -104,31 +108,55 @@ pub(crate) fn table(visit: &Visit, columns: &[Column<'_>], rows: &[Value], advic
     }
 }
 
-/// The main table of a page: in the order of its first column, filtered by the parameter `q`, and
-/// beginning at the row `from`.
+/// The main table of a page, sorted by its first column. See [`Listing`].
 pub(crate) fn list(
     visit: &Visit,
     columns: &[Column<'_>],
     mut rows: Vec<Value>,
     advice: &str,
 ) -> Markup {
-    let (total, wanted) = (rows.len(), visit.query("q").trim().to_lowercase());
-    let text =
-        |row: &Value, column: &Column<'_>| row.text(column.title_and_member().1).to_lowercase();
-    rows.retain(|row| columns.iter().any(|column| text(row, column).contains(&wanted)));
-    rows.sort_by_cached_key(|row| text(row, &columns[0]));
-    let from = visit.query("from").parse().ok().filter(|from| *from < rows.len()).unwrap_or(0);
-    let to = rows.len().min(from + ROWS);
-    let at = |row: usize| visit.with(&[("from", &row.to_string())]);
-    let advice = if total == 0 { advice } else { "No results match this filter." };
-    html! {
-        @if total >= FILTERED || !wanted.is_empty() { (filters(visit, &[("q", "Filter", &[])])) }
-        (table(visit, columns, &rows[from..to], advice))
-        @if rows.len() > ROWS {
-            p.pages {
-                span.muted { (from + 1) " to " (to) " of " (rows.len()) }
-                @if from > 0 { a.button href=(at(from.saturating_sub(ROWS))) { "Previous" } }
-                @if to < rows.len() { a.button href=(at(to)) { "Next" } }
+    rows.sort_by_cached_key(|row| columns[0].searched(row));
+    Listing::new(visit, columns, rows).render(columns, advice)
+}
+
+/// The visible part of a list: filtered by the parameter `q`, and starting at the row `from`.
+pub(crate) struct Listing<'v> {
+    /// The visible rows.
+    pub(crate) rows: Vec<Value>,
+    visit: &'v Visit,
+    from: usize,
+    matching: usize,
+    total: usize,
+}
+
+impl<'v> Listing<'v> {
+    /// Selects the visible rows. The filter searches these columns.
+    pub(crate) fn new(visit: &'v Visit, columns: &[Column<'_>], mut rows: Vec<Value>) -> Self {
+        let (total, wanted) = (rows.len(), visit.query("q").trim().to_lowercase());
+        rows.retain(|row| columns.iter().any(|column| column.searched(row).contains(&wanted)));
+        let matching = rows.len();
+        let from = visit.query("from").parse().ok().filter(|from| *from < matching).unwrap_or(0);
+        let rows = rows.into_iter().skip(from).take(ROWS).collect();
+        Self { rows, visit, from, matching, total }
+    }
+
+    /// The filter, the table and the links to other pages.
+    pub(crate) fn render(&self, columns: &[Column<'_>], advice: &str) -> Markup {
+        let Self { visit, from, matching, total, .. } = *self;
+        let to = from + self.rows.len();
+        let at = |row: usize| visit.with(&[("from", &row.to_string())]);
+        let advice = if total == 0 { advice } else { "No results match this filter." };
+        html! {
+            @if total >= FILTERED || !visit.query("q").is_empty() {
+                (filters(visit, &[("q", "Filter", &[])]))
+            }
+            (table(visit, columns, &self.rows, advice))
+            @if matching > ROWS {
+                p.pages {
+                    span.muted { (from + 1) " to " (to) " of " (matching) }
+                    @if from > 0 { a.button href=(at(from.saturating_sub(ROWS))) { "Previous" } }
+                    @if to < matching { a.button href=(at(to)) { "Next" } }
+                }
             }
         }
     }

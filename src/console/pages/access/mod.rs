@@ -2,6 +2,7 @@
 
 pub(super) mod account;
 pub(super) mod groups;
+pub(super) mod names;
 mod permissions;
 pub(super) mod policies;
 pub(super) mod providers;

@@ -168,6 +168,6 @@ pub(super) async fn stage_fields(visit: &Visit) -> Vec<Field> {
     options.sort_by(|one, other| one.1.cmp(&other.1));
     vec![
         Choice.of("apiId", "API").required().options(options),
-        Line.of("stage", "Stage").required(),
+        Line.of("stage", "Stage").required().looked_up(super::apis::stage_choices),
     ]
 }

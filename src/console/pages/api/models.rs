@@ -1,7 +1,10 @@
 //! The models of an API.
 
+use turnpike_model::http::RestFeature;
+
 use super::Api;
 use crate::pages::prelude::*;
+use crate::pages::v2::features;
 
 const OF_REST: Collection<'_> = Collection {
     noun: "model",
@@ -32,6 +35,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
             .preset(format!("{sample:#}")),
     ];
     let models = if api.is_rest() { OF_REST } else { OF_V2 };
-    models.fill(&mut page, fields).await?;
+    if models.fill(&mut page, fields).await?.is_none() {
+        let tag = features::enabling(visit, visit.name("api"), &api.shown, RestFeature::Validation);
+        page.replan(move |call| Ok(tag.iter().cloned().chain([call]).collect()));
+    }
     Ok(page)
 }

@@ -10,7 +10,7 @@ pub(super) async fn of_client(page: &mut Page<'_>, api: &Api<'_>, method: &Value
     let authorizers = api.options("GetAuthorizers GET ~/authorizers", "id", "name").await;
     let validators =
         api.options("GetRequestValidators GET ~/requestvalidators", "id", "name").await;
-    let kinds = "NONE=None|AWS_IAM=IAM|CUSTOM=Lambda authorizer|COGNITO_USER_POOLS=User pool";
+    let kinds = "NONE=None|AWS_IAM=IAM|CUSTOM=Lambda authorizer|COGNITO_USER_POOLS=User pool|JWT";
     let fields = vec![
         Choice.of("authorizationType", "Authorization").among(kinds),
         Choice

@@ -29,6 +29,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
             }
         }
     }
+    crate::pages::access::names::resolve(visit, &mut rows, "by").await;
     let columns = [
         Id("Deployment", "deploymentId"),
         Badge("State", "state"),

@@ -36,7 +36,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.settings("Details", details);
     let member = if api.is_rest() { "variables" } else { "stageVariables" };
     let variables = edit("variables", vec![Pairs.of(member, "Stage variables").merged()]);
-    page.card("Stage variables", vec![variables], html! { div { (view::pairs(&stage[member])) } });
+    let advice = "No stage variables. Use them to give each stage its own backend or settings.";
+    page.card("Stage variables", vec![variables], view::pairs_or(&stage[member], advice));
     page.settings("Throttling, logs and metrics", methods::form(&api, &stage, None));
     if api.is_rest() {
         let fields = vec![

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{integrations, new_route};
+use turnpike_model::http::RestFeature;
+
+use super::{features, integrations, new_route};
 use crate::pages::api::{Api, Protocol};
 use crate::pages::backend::Functions;
 use crate::pages::prelude::*;
@@ -18,8 +20,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         let columns = [
             Link("Route", "routeKey", "./{routeId}"),
             Text("Authorization", "authorizationType"),
-            Id("Target", "target"),
+            Text("API key", "apiKeyRequired"),
+            Shown("Integration", "integration", view::named),
         ];
+        let all = with_integrations(&api, all).await;
         page.list(&columns, all, "No routes yet. Create one, then deploy the API.");
         return Ok(page);
     }
@@ -28,7 +32,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     (page.title, page.tree) = (route.text("routeKey"), Some(tree(visit, &all)));
     let edit =
         Form::new("edit", "Edit route", &api.operation("UpdateRoute PATCH ~/routes/{routeId}"));
-    let edit = edit.fields(fields(&api).await).editing(&route);
+    let tag = features::enabling(visit, visit.name("api"), &api.shown, RestFeature::ApiKeys);
+    let edit = edit.fields(fields(&api).await).editing(&route).plan(move |call| {
+        let tag = tag.clone().filter(|_| call.input["apiKeyRequired"] == true);
+        Ok(tag.into_iter().chain([call]).collect())
+    });
     let delete = api.operation("DeleteRoute DELETE ~/routes/{routeId}");
     let (facts, delete) = (edit.facts(), Form::delete("route", &page.title, &delete));
     page.card("Route request", vec![edit, delete], facts);
@@ -39,6 +47,24 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         response(&mut page, &api).await?;
     }
     Ok(page)
+}
+
+/// Gives each route the member `integration`, which names its backend.
+async fn with_integrations(api: &Api<'_>, mut routes: Vec<Value>) -> Vec<Value> {
+    let all = api.visit.all(&api.operation("GetIntegrations GET ~/integrations")).await;
+    let all = all.unwrap_or_default();
+    let by_id: BTreeMap<_, _> = all.iter().map(|it| (it.str("integrationId"), it)).collect();
+    for route in &mut routes {
+        let target = route.text("target");
+        route["integration"] = match by_id.get(target.trim_start_matches("integrations/")) {
+            Some(it) => json!({
+                "name": it["integrationUri"].as_str().unwrap_or(it.str("integrationType")),
+                "href": api.visit.href_of("/apis/{api}/integrations/{integrationId}", it),
+            }),
+            None => json!({"name": target}),
+        };
+    }
+    routes
 }
 
 fn tree(visit: &Visit, routes: &[Value]) -> Markup {
@@ -82,7 +108,10 @@ async fn fields(api: &Api<'_>) -> Vec<Field> {
             .options(authorizers)
             .when("authorizationType", "CUSTOM|JWT"),
         Lines.of("authorizationScopes", "Scopes").when("authorizationType", "JWT"),
-        Flag.of("apiKeyRequired", "API key required"),
+        Flag.of("apiKeyRequired", "API key required").hint(match api.protocol {
+            Protocol::Http => "Also adds api-keys to the API's rest-features tag, if necessary.",
+            _ => "",
+        }),
     ];
     if api.protocol == Protocol::WebSocket {
         fields.push(Line.of("modelSelectionExpression", "Model selection expression"));
