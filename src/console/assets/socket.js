@@ -63,7 +63,8 @@ function show(state) {
   part("connect").hidden = state !== "Disconnected";
   part("close").hidden = state === "Disconnected";
   part("submit").disabled = state !== "Connected";
-  if (hadFocus) part(state === "Disconnected" ? "connect" : "close").querySelector("button")?.focus();
+  const form = part(state === "Disconnected" ? "connect" : "close");
+  if (hadFocus) form.querySelector("button")?.focus();
 }
 
 /** @param {string} id */
@@ -149,7 +150,8 @@ async function connect(root) {
 }
 
 function send() {
-  const text = textOf(/** @type {HTMLTextAreaElement} */ (document.querySelector("#socket-message")));
+  const area = /** @type {HTMLTextAreaElement} */ (document.querySelector("#socket-message"));
+  const text = textOf(area);
   socket?.send(text);
   log("Sent", text);
 }
