@@ -100,6 +100,9 @@ def world(node: Node, backend: str, tmp_path_factory: pytest.TempPathFactory) ->
     )
     for case in BUILT:
         made.play(*case)
+    eventually(lambda: "CREATE_COMPLETE" in made.visitor.page("/stacks"), 60, "the stack")
+    change = {"ChangeSetName": "next", "Parameters": {"Backend": f"http://{backend}"}}
+    made.play("/stacks/sample/change-sets?do=change", change, "Api Modify")
     made.names["dead"] = f"127.0.0.1:{free_port()}"
     added = node.command("backends", "add", "orders", backend, made.names["dead"])
     assert added.returncode == 0, added.stderr
@@ -114,7 +117,7 @@ def world(node: Node, backend: str, tmp_path_factory: pytest.TempPathFactory) ->
 
 def faults(tab: Tab, name: str, without: str = ":not(*)") -> list[str]:
     """What is wrong with the page as it is now. axe sees it `without` some elements."""
-    tab.wait("!document.querySelector('.trial:empty')")
+    tab.wait("!document.querySelector('.trial:empty, [data-module=editor]:not([hidden])')")
     tab.picture(name)
     checks = {
         "wider than the screen": "document.documentElement.scrollWidth > innerWidth",
@@ -264,7 +267,8 @@ def pages(world: World) -> dict[str, str]:
     waiting.append(world.named("/stages/<rest.id>/prod%2FCanary"))
     ours, seen, fullest = [world.names[f"{it}.id"] for it in ("rest", "http", "chat")], set(), {}
     for path in waiting:
-        kind = re.sub(r"(?<=responses/).*|(?<=%3Aaws%3Apolicy).*|(?<=[?&])(?!do=).*", "", path)
+        alike = r"(?<=responses/).*|(?<=/manual/).*|(?<=%3Aaws%3Apolicy).*|(?<=[?&])(?!do=).*"
+        kind = re.sub(alike, "", path)
         api = re.match(r"/(?:rest)?apis/(\w{4,})", path)
         if kind in seen or (api and api[1] not in ours):
             continue
@@ -361,8 +365,11 @@ def test_a_template_is_debugged_while_it_is_typed(tab: Tab) -> None:
     tab.sees('"names": ["Rex", "Tom"]', ".trial")
     tab.fill("Template", "fine\n#set($a = )")
     tab.sees("#set($a = )\n          ^", ".caret")
+    tab.wait("document.querySelector('textarea').hidden")
     tab.press("Line 2")
-    assert tab.page.evaluate("document.activeElement.selectionStart") == 15
+    tab.page.call("Input.insertText", text="7)")
+    tab.wait("document.querySelector('textarea').value === 'fine\\n#set($a = 7)'")
+    tab.fill("Template", "fine\n#set($a = )")
     assert not faults(tab, "wrong template")
 
 

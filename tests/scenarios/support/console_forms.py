@@ -203,7 +203,7 @@ ACCOUNT = [
     ),
     ("<plan>?do=edit", {"quota/period": "", "throttle/rateLimit": "50"}, "Quota None"),
     ("<plan>?do=edit", {"quota/period": "MONTH", "quota/limit": "900"}, "900"),
-    ("<plan>?do=add", {"apiId": "<rest.id>", "stage": "prod"}, "prod <rest.id>"),
+    ("<plan>?do=add", {"apiId": "<rest.id>", "stage": "prod"}, "prod Pet store"),
     ("<key>?do=join", {}, "Gold 900"),
     ("<plan>/usage?do=quota&on=<key.id>", {"remaining": "777"}, "777"),
     (
@@ -221,7 +221,7 @@ ACCOUNT = [
     (
         "<domain>?do=map",
         {"apiId": "<rest.id>", "stage": "prod", "apiMappingKey": "v1"},
-        "v1 <rest.id>",
+        "v1 Pet store",
     ),
     ("/client-certificates?do=create", {}, "BEGIN CERTIFICATE"),
     ("/vpc-links?do=create", {"name": "inside", "subnetIds": "subnet-1"}, "subnet-1", "link"),
@@ -236,6 +236,7 @@ ACCOUNT = [
         "Statistic p99",
     ),
     ("/alarms/slow?do=edit", {"Threshold": "2500"}, "Threshold 2500"),
+    ("/stacks?do=create", {"StackName": "sample"}, "CREATE_IN_PROGRESS"),
     ("/nodes?do=drain&on=1", {}, "needs attention"),
     ("/nodes?do=resume&on=1", {}, "is healthy"),
     ("/nodes?do=token", {}, "TURNPIKE_JOIN_TOKEN="),
