@@ -1,6 +1,6 @@
 //! The list of all APIs, and the making of new ones.
 
-use futures_util::future::{LocalBoxFuture, join_all};
+use futures_util::future::join_all;
 
 use super::api::{self, import};
 use super::prelude::*;
@@ -24,7 +24,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
     all.sort_by_cached_key(|api| api.str("name").to_lowercase());
     let mut listing = view::Listing::new(visit, &columns, all);
     let activity = visit.get("turnpike GetActivity GET /_turnpike/activity");
-    let stages = join_all(listing.rows.iter().map(|api| stages(visit, api)));
+    let stages = join_all(listing.rows.iter().map(|api| api::stage_names::of(visit, api)));
     let (activity, stages) = tokio::join!(activity, stages);
     for (api, stages) in listing.rows.iter_mut().zip(stages) {
         if let Ok(activity) = &activity {
@@ -38,31 +38,6 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
     page.plain(listing.render(&columns, advice));
     page.buttons.push(button(visit));
     Ok(page)
-}
-
-/// The names of the stages of an item of [`api::all`].
-async fn stages(visit: &Visit, api: &Value) -> Result<Vec<String>> {
-    let operation = match api.str("apis") {
-        "restapis" => "apigateway GetStages GET /restapis/{id}/stages",
-        _ => "apigatewayv2 GetStages GET /v2/apis/{id}/stages",
-    };
-    let all = visit.all_with(operation, json!({"id": api["id"]})).await?;
-    Ok(all.iter().map(|stage| stage.text("stageName")).collect())
-}
-
-/// The choices of a form's field `stage`, for the API in its field `apiId`.
-pub(super) fn stage_choices<'v>(
-    visit: &'v Visit,
-    values: &'v Value,
-) -> LocalBoxFuture<'v, Vec<String>> {
-    Box::pin(async move {
-        for apis in ["restapis", "apis"] {
-            if let Ok(all) = stages(visit, &json!({"apis": apis, "id": values["apiId"]})).await {
-                return all;
-            }
-        }
-        Vec::new()
-    })
 }
 
 fn stage_link(visit: &Visit, api: &Value, stage: &str) -> Value {

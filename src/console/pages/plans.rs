@@ -3,7 +3,6 @@
 use turnpike_model::http::RestFeature;
 
 use super::prelude::*;
-use super::v2::features;
 use super::{api, apis, keys, tags};
 use crate::view::DAY;
 use crate::view::chart::Chart;
@@ -83,7 +82,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
 /// For each HTTP API that does not accept API keys yet, its ID and the call that enables them.
 async fn tagging(visit: &Visit) -> Vec<(String, Call)> {
     let apis = if visit.query("do") == "add" { api::all(visit).await } else { Ok(Vec::new()) };
-    let call = |api: &Value| features::enabling(visit, api.str("id"), api, RestFeature::ApiKeys);
+    let call =
+        |api: &Value| api::features::enabling(visit, api.str("id"), api, RestFeature::ApiKeys);
     apis.iter().flatten().filter_map(|api| Some((api.text("id"), call(api)?))).collect()
 }
 

@@ -1,9 +1,11 @@
 //! What the pages of an API share, whatever its protocol.
 
 pub(super) mod dashboard;
+pub(super) mod features;
 pub(super) mod import;
 pub(super) mod models;
 pub(super) mod settings;
+pub(super) mod stage_names;
 
 use super::prelude::*;
 
@@ -168,6 +170,6 @@ pub(super) async fn stage_fields(visit: &Visit) -> Vec<Field> {
     options.sort_by(|one, other| one.1.cmp(&other.1));
     vec![
         Choice.of("apiId", "API").required().options(options),
-        Line.of("stage", "Stage").required().looked_up(super::apis::stage_choices),
+        Line.of("stage", "Stage").required().looked_up(stage_names::choices),
     ]
 }

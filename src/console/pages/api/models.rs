@@ -2,9 +2,8 @@
 
 use turnpike_model::http::RestFeature;
 
-use super::Api;
+use super::{Api, features};
 use crate::pages::prelude::*;
-use crate::pages::v2::features;
 
 const OF_REST: Collection<'_> = Collection {
     noun: "model",

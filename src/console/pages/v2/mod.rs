@@ -2,7 +2,6 @@
 
 pub(super) mod authorizers;
 pub(super) mod cors;
-pub(super) mod features;
 pub(super) mod integrations;
 mod new_route;
 pub(super) mod routes;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use turnpike_model::http::RestFeature;
 
-use super::{features, integrations, new_route};
-use crate::pages::api::{Api, Protocol};
+use super::{integrations, new_route};
+use crate::pages::api::{Api, Protocol, features};
 use crate::pages::backend::Functions;
 use crate::pages::prelude::*;
 

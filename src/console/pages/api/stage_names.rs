@@ -1,0 +1,27 @@
+//! The names of an API's stages, for lists and choices.
+
+use futures_util::future::LocalBoxFuture;
+
+use crate::pages::prelude::*;
+
+/// The names of the stages of an item of [`all`](super::all).
+pub(crate) async fn of(visit: &Visit, api: &Value) -> Result<Vec<String>> {
+    let operation = match api.str("apis") {
+        "restapis" => "apigateway GetStages GET /restapis/{id}/stages",
+        _ => "apigatewayv2 GetStages GET /v2/apis/{id}/stages",
+    };
+    let all = visit.all_with(operation, json!({"id": api["id"]})).await?;
+    Ok(all.iter().map(|stage| stage.text("stageName")).collect())
+}
+
+/// The choices of a form's field `stage`, for the API in its field `apiId`.
+pub(super) fn choices<'v>(visit: &'v Visit, values: &'v Value) -> LocalBoxFuture<'v, Vec<String>> {
+    Box::pin(async move {
+        for apis in ["restapis", "apis"] {
+            if let Ok(all) = of(visit, &json!({"apis": apis, "id": values["apiId"]})).await {
+                return all;
+            }
+        }
+        Vec::new()
+    })
+}
