@@ -14,6 +14,7 @@ mod keyring;
 pub mod keys;
 mod outdated;
 mod quota_balances;
+mod revisions;
 mod sealed;
 #[cfg(feature = "test-util")]
 mod test_catalog;
@@ -35,6 +36,7 @@ pub use keyring::{OperatorKeyError, OperatorKeys, Protection};
 pub use keys::{Key, Prefix};
 pub use outdated::{OutdatedSecret, SecretWalk};
 pub use quota_balances::QuotaBalance;
+pub use revisions::Stamp;
 pub use sealed::{DataKeyId, Sealed};
 #[cfg(feature = "test-util")]
 pub use test_catalog::{Proposal, TestCatalog};

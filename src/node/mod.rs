@@ -183,6 +183,7 @@ impl Node {
             connections: config.connections,
             reach,
             rollouts: plane.rollouts,
+            undeployed: Default::default(),
             plans: plane.plans.clone(),
             registry: plane.connections.clone(),
             connection_limiter: ConnectionLimiter::new(&config.connections),

@@ -15,6 +15,7 @@ use turnpike_control::Control;
 use turnpike_iam::CallerCache;
 use turnpike_observe::clock::Clock;
 use turnpike_rollouts::Rollouts;
+use turnpike_services::undeployed::Undeployed;
 use turnpike_traffic::execute::{Callers, Execute, Limits, Monitor, Owner, Reach};
 use turnpike_traffic::stage::Directory;
 use turnpike_traffic::usage::{KeyCache, PlanRegistry};
@@ -35,6 +36,7 @@ pub(super) struct Shared {
     pub(super) monitor: Monitor,
     pub(super) reach: Reach,
     pub(super) rollouts: Rollouts,
+    pub(super) undeployed: Undeployed,
     pub(super) figures: Figures,
     /// Keys and usage plans.
     pub(super) plans: PlanRegistry,

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use turnpike_catalog::{Documents, keys};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 
-use crate::difference::{Difference, Parts, differences, parts_of_http, parts_of_rest};
+use crate::difference::{Difference, Parts, differences, parts_of_deployment};
 use crate::error::Error;
 use crate::rollout::{self, StageRollouts, State};
 use crate::rollouts::Rollouts;
@@ -92,15 +92,7 @@ impl Rollouts {
     }
 
     fn parts(&self, api: &ApiId, id: &DeploymentId) -> Result<Parts, Error> {
-        // Only bytes are copied under the catalog's lock. They are parsed afterwards.
-        let (rest, http) = self.catalog().read(|documents| {
-            (documents.pick(&keys::snapshot(api, id)), documents.pick(&keys::api_snapshot(api, id)))
-        });
-        match (rest, http) {
-            (Some(snapshot), _) => Ok(parts_of_rest(&snapshot.read()?)),
-            (None, Some(snapshot)) => Ok(parts_of_http(&snapshot.read()?)),
-            (None, None) => Err(Error::NoDeployment(id.clone())),
-        }
+        parts_of_deployment(self.catalog(), api, id)?.ok_or_else(|| Error::NoDeployment(id.clone()))
     }
 }
 

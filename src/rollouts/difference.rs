@@ -1,13 +1,17 @@
 //! What two deployments of an API differ in, for people.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use serde::Serialize;
 use serde_json::{Map, Value};
+use turnpike_catalog::{Catalog, keys};
+use turnpike_model::id::{ApiId, DeploymentId};
 use turnpike_model::{http, rest};
 
 /// Maximum number of differences that are listed.
-const MAX_DIFFERENCES: usize = 1000;
+pub const MAX_DIFFERENCES: usize = 1000;
+/// The endings of the members whose keys are chosen by users, and must be compared unchanged.
+const USER_MAPS: [&str; 3] = ["_parameters", "_templates", "_models"];
 
 /// One difference between two deployments.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -25,10 +29,27 @@ pub struct Difference {
 }
 
 /// The parts of a deployment, by what people call them.
-pub(crate) type Parts = BTreeMap<String, Value>;
+pub type Parts = BTreeMap<String, Value>;
+
+/// The parts of a stored deployment, if it exists.
+pub fn parts_of_deployment(
+    catalog: &Catalog,
+    api: &ApiId,
+    id: &DeploymentId,
+) -> Result<Option<Parts>, turnpike_catalog::Error> {
+    // Only bytes are copied under the catalog's lock. They are parsed afterwards.
+    let (rest, http) = catalog.read(|documents| {
+        (documents.pick(&keys::snapshot(api, id)), documents.pick(&keys::api_snapshot(api, id)))
+    });
+    Ok(match (rest, http) {
+        (Some(snapshot), _) => Some(parts_of_rest(&snapshot.read()?)),
+        (None, Some(snapshot)) => Some(parts_of_http(&snapshot.read()?)),
+        (None, None) => None,
+    })
+}
 
 /// The parts of a REST API's deployment.
-pub(crate) fn parts_of_rest(snapshot: &rest::Snapshot) -> Parts {
+pub fn parts_of_rest(snapshot: &rest::Snapshot) -> Parts {
     let mut parts = Parts::from([("API".to_owned(), part(&snapshot.api))]);
     for resource in &snapshot.resources {
         let methods = resource.methods.iter();
@@ -46,12 +67,12 @@ pub(crate) fn parts_of_rest(snapshot: &rest::Snapshot) -> Parts {
 }
 
 /// The parts of a deployment of an API of V2. A route has its integration with it.
-pub(crate) fn parts_of_http(snapshot: &http::Snapshot) -> Parts {
+pub fn parts_of_http(snapshot: &http::Snapshot) -> Parts {
     let mut parts = Parts::from([("API".to_owned(), part(&snapshot.api))]);
+    let integrations: HashMap<_, _> =
+        snapshot.integrations.iter().map(|found| (&found.integration.id, found)).collect();
     for route in &snapshot.routes {
-        let target = route.route.target.as_ref();
-        let mut members = snapshot.integrations.iter();
-        let integration = members.find(|found| Some(&found.integration.id) == target);
+        let integration = route.route.target.as_ref().and_then(|id| integrations.get(id));
         let mut value = part(&route.route);
         if let Value::Object(members) = &mut value {
             members.insert("responses".to_owned(), part(&route.responses));
@@ -85,7 +106,11 @@ fn plain(value: Value) -> Value {
             let kept = members.into_iter().filter(|(name, value)| {
                 !value.is_null() && !matches!(name.as_str(), "id" | "created" | "tags")
             });
-            Value::Object(kept.map(|(name, value)| (spelled(&name), plain(value))).collect())
+            let shown = kept.map(|(name, value)| {
+                let is_map = USER_MAPS.iter().any(|suffix| name.ends_with(suffix));
+                (spelled(&name), if is_map { value } else { plain(value) })
+            });
+            Value::Object(shown.collect())
         }
         Value::Array(values) => values.into_iter().map(plain).collect(),
         other => other,
@@ -107,13 +132,19 @@ fn spelled(name: &str) -> String {
 }
 
 /// What has changed from one deployment to another, in the order of their parts' names.
-pub(crate) fn differences(before: &Parts, after: &Parts) -> Vec<Difference> {
+pub fn differences(before: &Parts, after: &Parts) -> Vec<Difference> {
     let mut found = Vec::new();
     let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     for name in names {
         compare(name, "", before.get(name), after.get(name), &mut found);
     }
     found
+}
+
+/// The names of the parts that were added, removed or changed.
+pub fn changed_parts(before: &Parts, after: &Parts) -> BTreeSet<String> {
+    let names = before.keys().chain(after.keys());
+    names.filter(|name| before.get(*name) != after.get(*name)).cloned().collect()
 }
 
 fn compare(
@@ -185,5 +216,14 @@ mod tests {
             ]
         );
         assert_eq!(differences(&after, &after), []);
+        let names = ["GET /old", "GET /pets", "POST /pets"];
+        assert_eq!(Vec::from_iter(changed_parts(&before, &after)), names);
+    }
+
+    #[test]
+    fn keys_that_users_choose_are_compared_unchanged() {
+        let templates = json!({"id": "1", "created": "2", "user_name": "3", "kind": "4"});
+        let shown = plain(json!({"id": "x", "request_templates": templates}));
+        assert_eq!(shown, json!({"requestTemplates": templates}));
     }
 }

@@ -8,12 +8,13 @@
 
 mod conductor;
 mod deployments;
-mod difference;
+pub mod difference;
 mod document;
 mod error;
 mod exchange;
 mod leftovers;
 pub mod plan;
+mod recent;
 pub mod rollout;
 mod rollouts;
 mod stage;

@@ -25,4 +25,5 @@ pub mod s3;
 mod sdk;
 pub mod ssm;
 pub mod sts;
+pub mod undeployed;
 pub mod xray;

@@ -1,12 +1,17 @@
 //! Keys of rollouts.
 
-use super::{Key, part};
+use super::{Key, Prefix, part};
 use turnpike_model::id::{ApiId, StageName};
 
 /// The rollouts of a stage of either version. Their type is in the crate `turnpike-rollouts`, which
 /// builds on this one.
 pub fn rollouts<T>(api: &ApiId, stage: &StageName) -> Key<T> {
     Key::new(format!("rollouts/{}/{}", part(api), part(stage)))
+}
+
+/// The prefix of the rollouts of all stages.
+pub fn all_rollouts() -> Prefix<()> {
+    Prefix::new("rollouts/".to_owned())
 }
 
 /// Parses the key of a stage's rollouts; `None` for every other key.

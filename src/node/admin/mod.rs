@@ -7,6 +7,7 @@ mod members;
 mod rollouts;
 mod templates;
 
+mod deployments;
 mod guard;
 
 use std::rc::Rc;

@@ -84,7 +84,7 @@ fn body(call: &Call) -> Result<Map<String, Value>, Error> {
     serde_json::from_slice(&call.body).map_err(|error| Error::bad_request(error.to_string()))
 }
 
-fn refused(error: turnpike_rollouts::Error) -> Error {
+pub(super) fn refused(error: turnpike_rollouts::Error) -> Error {
     use turnpike_rollouts::Error as Refused;
     match error {
         Refused::NoStage | Refused::NoDeployment(_) => Error::not_found(error.to_string()),

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::guard::Context;
 use super::guard::Handler::{self, Buffered, Download, Feed, Live, Upload};
 use super::guard::Permission::{self, Audited, Delegated, Read, Service, Status};
-use super::{logs, members, rollouts, templates};
+use super::{deployments, logs, members, rollouts, templates};
 use crate::node::service::Order;
 use crate::node::shared::Shared;
 use crate::node::{
@@ -143,6 +143,8 @@ pub(super) const ROUTES: &[Route] = &[
         Box::pin(apigateway::usage_report(&it.shared.control, &it.call, it.name("plan")))
     })),
 
+    Signed(Get, "/_turnpike/rollouts", DEPLOYMENTS,
+        Buffered(|it| Box::pin(deployments::recent_rollouts(it)))),
     Signed(Get, "/_turnpike/rollouts/{api}/{stage}", DEPLOYMENTS,
         Live(|it| Box::pin(rollouts::status(it)))),
     Signed(Post, "/_turnpike/rollouts/{api}/{stage}", DEPLOY,
@@ -150,7 +152,7 @@ pub(super) const ROUTES: &[Route] = &[
     Signed(Post, "/_turnpike/rollouts/{api}/{stage}/{action}", DEPLOY,
         Buffered(|it| Box::pin(rollouts::change(it)))),
     Signed(Get, "/_turnpike/deployments/{api}", DEPLOYMENTS,
-        Buffered(|it| Box::pin(rollouts::differences(it)))),
+        Buffered(|it| Box::pin(deployments::compare(it)))),
     Signed(Get, "/_turnpike/deployments/{api}/{stage}", DEPLOYMENTS,
         Buffered(|it| Box::pin(rollouts::history(it)))),
     Signed(Post, "/_turnpike/deployments/{api}/{stage}/rollback", DEPLOY,

@@ -1,0 +1,220 @@
+//! The changes of an API that its stages do not serve yet.
+//!
+//! The console requests the summary with every page of an API. A summary is therefore cached until
+//! a document of the API changes, which [`Stamp`] detects without decoding anything.
+
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+use crate::{apigateway, apigatewayv2};
+use turnpike_catalog::{Documents, Stamp, keys};
+use turnpike_control::Control;
+use turnpike_control::access::Need;
+use turnpike_control::wire::{Answer, Error};
+use turnpike_iam::Caller;
+use turnpike_model::id::{ApiId, DeploymentId, StageName};
+use turnpike_model::rest::Strings;
+use turnpike_model::{arn, http, rest};
+use turnpike_rollouts::difference::{self, MAX_DIFFERENCES, Parts};
+
+/// Maximum number of stages in a summary.
+const MAX_STAGES: usize = 50;
+/// Maximum number of changed parts that a summary names for one stage.
+const MAX_NAMED: usize = 1000;
+/// Maximum number of cached summaries.
+const MAX_CACHED: usize = 64;
+/// Maximum total size of the cached summaries, in bytes.
+const MAX_CACHED_BYTES: usize = 8 << 20;
+
+/// The lists that a caller must be allowed to read, because a comparison reveals their contents.
+const REST_LISTS: &str = "resources models authorizers requestvalidators gatewayresponses stages";
+const V2_LISTS: &str = "routes routes/*/routeresponses integrations \
+                        integrations/*/integrationresponses models authorizers stages";
+
+/// Compares APIs with their stages. Clones share the cache.
+#[derive(Clone, Default)]
+pub struct Undeployed {
+    /// The oldest summary is first.
+    cache: Arc<Mutex<VecDeque<(ApiId, Stamp, Bytes)>>>,
+}
+
+/// The current configuration of an API.
+enum Current {
+    Rest(rest::Snapshot),
+    V2(http::Snapshot),
+}
+
+/// The deployments of a stage.
+struct Served {
+    name: StageName,
+    deployment: Option<DeploymentId>,
+    canary: Option<DeploymentId>,
+    auto_deploy: bool,
+}
+
+impl Undeployed {
+    /// Responds with `stages`: each stage that is not deployed automatically, with the number and
+    /// the names of the parts that neither its deployment nor its canary serves.
+    pub fn summary(
+        &self,
+        control: &Control,
+        caller: &Caller,
+        api: &ApiId,
+    ) -> Result<Answer, Error> {
+        let api_revision = authorize(control, caller, api)?;
+        // The stamp is taken first, so a concurrent change can only cause a cache miss.
+        let stamp = control.catalog.read(|it| stamp(it, api)).and(Stamp::of(api_revision));
+        let cache = || self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = cache().iter().find(|it| (&it.0, it.1) == (api, stamp)).map(|it| it.2.clone());
+        if let Some(body) = known {
+            return Ok(Answer { body, ..Answer::json(200, Value::Null) });
+        }
+        let response = Answer::json(200, json!({"stages": summarize(control, api)?}));
+        let mut cache = cache();
+        cache.retain(|(known, ..)| known != api);
+        cache.push_back((api.clone(), stamp, response.body.clone()));
+        while cache.len() > MAX_CACHED
+            || cache.iter().map(|(.., body)| body.len()).sum::<usize>() > MAX_CACHED_BYTES
+        {
+            cache.pop_front();
+        }
+        Ok(response)
+    }
+
+    /// Responds with the `differences` from a stage's deployment to the current API. If the stage
+    /// does not exist or has no deployment, every part is reported as added.
+    pub fn of_stage(
+        control: &Control,
+        caller: &Caller,
+        (api, name): (&ApiId, &StageName),
+    ) -> Result<Answer, Error> {
+        authorize(control, caller, api)?;
+        let (current, stages) =
+            control.catalog.read(|it| Ok::<_, Error>((current(it, api)?, stages(it, api)?)))?;
+        let stage = stages.iter().find(|stage| stage.name == *name);
+        let deployment = stage.and_then(|stage| stage.deployment.as_ref());
+        let found = difference::differences(&deployed(control, api, deployment)?, &current.parts());
+        let response = json!({
+            "deploymentId": deployment,
+            "canaryDeploymentId": stage.and_then(|stage| stage.canary.as_ref()),
+            "autoDeploy": stage.is_some_and(|stage| stage.auto_deploy),
+            "isTruncated": found.len() >= MAX_DIFFERENCES,
+            "differences": found,
+        });
+        Ok(Answer::json(200, response))
+    }
+}
+
+impl Current {
+    fn parts(&self) -> Parts {
+        match self {
+            Self::Rest(snapshot) => difference::parts_of_rest(snapshot),
+            Self::V2(snapshot) => difference::parts_of_http(snapshot),
+        }
+    }
+}
+
+/// Rejects a caller who may not read the whole API. Returns the revision of the API's document.
+fn authorize(control: &Control, caller: &Caller, api: &ApiId) -> Result<u64, Error> {
+    let (collection, lists, revision, name, tags) = control.catalog.read(|documents| {
+        if let Some(it) = documents.get(&keys::rest_api(api))? {
+            return Ok(("restapis", REST_LISTS, it.revision, it.value.name, it.value.tags));
+        }
+        let it = documents.get(&keys::api(api))?.ok_or_else(|| not_found(api))?;
+        Ok::<_, Error>(("apis", V2_LISTS, it.revision, it.value.name, it.value.tags))
+    })?;
+    let region = &control.settings.region;
+    let arn = format!("arn:{}:apigateway:{region}::/{collection}/{api}", arn::partition(region));
+    let need = |arn: &str| Need::new("apigateway:GET", arn).with_tags(&tags, &Strings::new(), &[]);
+    need(&arn).with_key("apigateway:resource/apiname", [name]).check(caller)?;
+    for list in lists.split_whitespace() {
+        need(&format!("{arn}/{list}")).check(caller)?;
+    }
+    Ok(revision)
+}
+
+fn not_found(api: &ApiId) -> Error {
+    Error::not_found(format!("Invalid API identifier specified {api}"))
+}
+
+/// The stamp of all documents below an API that a summary depends on. Deployments never change.
+fn stamp(documents: &Documents<'_>, api: &ApiId) -> Stamp {
+    let stamps = [
+        documents.stamp(&keys::resources(api)),
+        documents.stamp(&keys::models(api)),
+        documents.stamp(&keys::authorizers(api)),
+        documents.stamp(&keys::request_validators(api)),
+        documents.stamp(&keys::gateway_responses(api)),
+        documents.stamp(&keys::stages(api)),
+        documents.stamp(&keys::routes(api)),
+        documents.stamp(&keys::integrations(api)),
+        documents.stamp(&keys::api_models(api)),
+        documents.stamp(&keys::api_authorizers(api)),
+        documents.stamp(&keys::api_stages(api)),
+    ];
+    stamps.into_iter().fold(Stamp::default(), Stamp::and)
+}
+
+fn summarize(control: &Control, api: &ApiId) -> Result<Vec<Value>, Error> {
+    let mut stages = control.catalog.read(|documents| stages(documents, api))?;
+    stages.retain(|stage| !stage.auto_deploy);
+    stages.truncate(MAX_STAGES);
+    if stages.is_empty() {
+        return Ok(Vec::new());
+    }
+    let current = control.catalog.read(|documents| current(documents, api))?.parts();
+    // Stages often share a deployment.
+    let mut compared = HashMap::<Option<DeploymentId>, BTreeSet<String>>::new();
+    let mut changed = |id: &Option<DeploymentId>| {
+        if let Some(known) = compared.get(id) {
+            return Ok::<_, Error>(known.clone());
+        }
+        let found = difference::changed_parts(&deployed(control, api, id.as_ref())?, &current);
+        compared.insert(id.clone(), found.clone());
+        Ok(found)
+    };
+    let summary = |stage: &Served| {
+        let mut parts = changed(&stage.deployment)?;
+        if stage.canary.is_some() {
+            parts = &parts & &changed(&stage.canary)?;
+        }
+        let named: Vec<_> = parts.iter().take(MAX_NAMED).collect();
+        Ok(json!({"stageName": stage.name, "count": parts.len(), "changed": named}))
+    };
+    stages.iter().map(summary).collect()
+}
+
+fn current(documents: &Documents<'_>, api: &ApiId) -> Result<Current, Error> {
+    if let Some(found) = documents.get(&keys::rest_api(api))? {
+        let resources = apigateway::deployments::resources(documents, api)?;
+        let snapshot = apigateway::deployments::snapshot(documents, found.value, resources);
+        return snapshot.map(Current::Rest);
+    }
+    let found = documents.get(&keys::api(api))?.ok_or_else(|| not_found(api))?;
+    apigatewayv2::deployments::current(documents, found.value).map(Current::V2)
+}
+
+fn stages(documents: &Documents<'_>, api: &ApiId) -> Result<Vec<Served>, Error> {
+    let rest = documents.list(&keys::stages(api))?.into_iter().map(|stage| Served {
+        name: stage.value.name,
+        deployment: Some(stage.value.deployment),
+        canary: stage.value.canary.map(|canary| canary.deployment),
+        auto_deploy: false,
+    });
+    let v2 = documents.list(&keys::api_stages(api))?.into_iter().map(|stage| Served {
+        name: stage.value.name,
+        deployment: stage.value.deployment,
+        canary: stage.value.canary.map(|canary| canary.deployment),
+        auto_deploy: stage.value.auto_deploy,
+    });
+    Ok(rest.chain(v2).collect())
+}
+
+/// The parts of a deployment, or no parts if the deployment does not exist.
+fn deployed(control: &Control, api: &ApiId, id: Option<&DeploymentId>) -> Result<Parts, Error> {
+    let Some(id) = id else { return Ok(Parts::new()) };
+    Ok(difference::parts_of_deployment(&control.catalog, api, id)?.unwrap_or_default())
+}
