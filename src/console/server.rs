@@ -257,6 +257,9 @@ async fn submit(visit: &Visit, show: Show, body: &[u8]) -> Result<HttpResponse> 
             response.content_type("application/octet-stream");
             response.insert_header(("x-file-name", encoded(&name))).body(file.into_body())
         }
+        Outcome::Reported(location, notice) => {
+            response.json(json!({"location": location, "notice": notice}))
+        }
         Outcome::Done(location, before) => {
             let mut notice = html! { span { (form.success_message()) } };
             if let Some(before) = before

@@ -24,6 +24,7 @@ impl Rollouts {
             let last = latest.decisions.last();
             listed.push(json!({
                 "apiId": api,
+                "isRest": self.catalog().read(|it| it.exists(&keys::rest_api(&api))),
                 "stage": stage,
                 "number": latest.number,
                 "state": latest.state,

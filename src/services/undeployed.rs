@@ -84,19 +84,24 @@ impl Undeployed {
         Ok(response)
     }
 
-    /// Responds with the `differences` from a stage's deployment to the current API. If the stage
-    /// does not exist or has no deployment, every part is reported as added.
+    /// Responds with the `differences` from a stage's deployment to the deployment `to`, or else to
+    /// the current API. If the stage has no deployment, every part is reported as added.
     pub fn of_stage(
         control: &Control,
         caller: &Caller,
         (api, name): (&ApiId, &StageName),
+        to: Option<&DeploymentId>,
     ) -> Result<Answer, Error> {
         authorize(control, caller, api)?;
-        let (current, stages) =
-            control.catalog.read(|it| Ok::<_, Error>((current(it, api)?, stages(it, api)?)))?;
+        let after = match to {
+            Some(id) => difference::parts_of_deployment(&control.catalog, api, id)?
+                .ok_or_else(|| Error::not_found(format!("the API has no deployment {id}")))?,
+            None => control.catalog.read(|documents| current(documents, api))?.parts(),
+        };
+        let stages = control.catalog.read(|documents| stages(documents, api))?;
         let stage = stages.iter().find(|stage| stage.name == *name);
         let deployment = stage.and_then(|stage| stage.deployment.as_ref());
-        let found = difference::differences(&deployed(control, api, deployment)?, &current.parts());
+        let found = difference::differences(&deployed(control, api, deployment)?, &after);
         let response = json!({
             "deploymentId": deployment,
             "canaryDeploymentId": stage.and_then(|stage| stage.canary.as_ref()),

@@ -12,10 +12,12 @@ const STYLE: &str = concat!(
     include_str!("vendor/uplot.min.css"),
     include_str!("layout.css"),
     include_str!("parts.css"),
+    include_str!("charts.css"),
 );
 
 /// Name, type and content of each.
 const ALL: &[(&str, &str, &str)] = &[
+    ("charts.js", SCRIPT, include_str!("charts.js")),
     ("codemirror.js", SCRIPT, include_str!("vendor/codemirror.min.js")),
     ("console.css", "text/css; charset=utf-8", STYLE),
     ("console.js", SCRIPT, include_str!("console.js")),

@@ -7,6 +7,7 @@ pub(crate) mod field;
 mod input;
 mod render;
 mod submit;
+pub(crate) mod warnings;
 
 use maud::Markup;
 use serde_json::{Value, json};
@@ -49,6 +50,7 @@ pub(crate) struct Form {
     current: Option<Value>,
     plan: Option<Plan>,
     review: Option<Show>,
+    cautious: Option<warnings::Cautious>,
     trial: Option<(&'static str, Show)>,
     end: End,
 }
@@ -80,6 +82,7 @@ impl Form {
             current: None,
             plan: None,
             review: None,
+            cautious: None,
             trial: None,
             end: End::Back,
         }

@@ -22,6 +22,8 @@ pub(crate) enum Outcome {
     Shown(Markup),
     /// It is done: the next address, and the values that would undo it.
     Done(String, Option<Value>),
+    /// It is done: the next address, and a message that replaces the form's own.
+    Reported(String, &'static str),
     /// A file with its name.
     File(String, HttpResponse),
 }
@@ -56,6 +58,9 @@ impl Form {
         let values = self.merged(sent, &now);
         self.check(sent, &values)?;
         let calls = self.calls(visit, &values)?;
+        if let Some(outcome) = self.run_cautiously(visit, &calls, sent).await? {
+            return Ok(outcome);
+        }
         let last = calls.last().unwrap_or(&self.call);
         if let Some(question) = self.dry_run(visit, last, sent).await? {
             return Ok(Outcome::Shown(question));
@@ -156,7 +161,7 @@ fn merge(base: &Value, ours: &Value, theirs: &Value) -> Value {
 }
 
 /// Makes calls until one fails; returns the members of all inputs and answers, and the last answer.
-async fn run(visit: &Visit, calls: &[Call]) -> Result<(Value, Value)> {
+pub(super) async fn run(visit: &Visit, calls: &[Call]) -> Result<(Value, Value)> {
     let (mut known, mut last) = (json!({}), Value::Null);
     for (number, call) in calls.iter().enumerate() {
         let mut input = call.input.clone();

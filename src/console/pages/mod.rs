@@ -88,7 +88,7 @@ routes! {
     "/{apis}/{api}" => apis::open,
     "/{apis}/{api}/settings" => api::settings::show,
     "/{apis}/{api}/import" => api::import::show,
-    "/{apis}/{api}/dashboard" => api::dashboard::show,
+    "/{apis}/{api}/dashboard" => metrics::dashboard::show,
     "/{apis}/{api}/models/{id?}" => api::models::show,
     "/{apis}/{api}/stages" => stage::list::show,
     "/{apis}/{api}/stages/{stageName}" => stage::settings::show,

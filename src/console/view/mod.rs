@@ -1,6 +1,7 @@
 //! The parts that pages are made of.
 
 pub(crate) mod chart;
+pub(crate) mod range;
 mod table;
 
 use maud::{Markup, html};
@@ -190,34 +191,5 @@ pub(crate) fn filters(visit: &Visit, all: &[Filter<'_>]) -> Markup {
             }
             button { "Apply" }
         }
-    }
-}
-
-/// The choice of how far back a page looks.
-pub(crate) const RANGE: Filter<'static> = (
-    "hours",
-    "Time",
-    &[
-        ("1", "Last hour"),
-        ("6", "Last 6 hours"),
-        ("24", "Last 24 hours"),
-        ("168", "Last 7 days"),
-        ("720", "Last 30 days"),
-    ],
-);
-
-/// What [`RANGE`] says, in seconds.
-pub(crate) fn range(visit: &Visit) -> i64 {
-    visit.query("hours").parse().unwrap_or(1_i64).clamp(1, 720) * 3600
-}
-
-/// The choices of [`RANGE`] as links.
-pub(crate) fn ranges(visit: &Visit) -> Markup {
-    let (name, chosen) = (RANGE.0, (range(visit) / 3600).to_string());
-    html! {
-        div.buttons { @for (hours, label) in RANGE.2 {
-            a.button.small href=(visit.with(&[(name, hours)]))
-                aria-current=[(*hours == chosen).then_some("true")] { (label) }
-        } }
     }
 }

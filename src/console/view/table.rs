@@ -19,8 +19,6 @@ pub(crate) enum Column<'a> {
     Id(&'a str, &'a str),
     Badge(&'a str, &'a str),
     Figure(&'a str, &'a str),
-    /// A number, highlighted with the class that the function returns for its row and member.
-    Marked(&'a str, &'a str, &'a dyn Fn(&Value, &str) -> Option<&'static str>),
     Time(&'a str, &'a str),
     Expiry(&'a str, &'a str),
     /// With the template of an address.
@@ -38,7 +36,6 @@ impl<'a> Column<'a> {
             | Self::Id(title, member)
             | Self::Badge(title, member)
             | Self::Figure(title, member)
-            | Self::Marked(title, member, _)
             | Self::Time(title, member)
             | Self::Expiry(title, member)
             | Self::Link(title, member, _)
@@ -53,7 +50,7 @@ impl<'a> Column<'a> {
 
     fn class(self) -> Option<&'static str> {
         match self {
-            Self::Figure(..) | Self::Marked(..) => Some("figure"),
+            Self::Figure(..) => Some("figure"),
             Self::Act(..) => Some("act changes"),
             _ => None,
         }
@@ -68,13 +65,6 @@ impl<'a> Column<'a> {
             Self::Id(..) => html! { code { (short(&text)) } },
             Self::Badge(..) => badge(&text),
             Self::Figure(..) => short(&value.as_f64().map(figure).unwrap_or_default()),
-            Self::Marked(.., tone) => {
-                let number = Self::Figure(title, member).cell(visit, row);
-                match tone(row, member) {
-                    Some(tone) => html! { mark.badge.(tone) { (number) } },
-                    None => number,
-                }
-            }
             Self::Time(..) => time(value),
             Self::Expiry(..) => expiry(visit, value),
             Self::Link(.., to) => html! { a href=(visit.href_of(to, row)) { (short(&text)) } },

@@ -3,7 +3,7 @@
 use super::guard::Context;
 use super::rollouts;
 use turnpike_control::wire::{Answer, Error};
-use turnpike_model::id::{ApiId, StageName};
+use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_services::undeployed::Undeployed;
 
 /// Compares two deployments of an API, or the current API with one stage or with all stages.
@@ -13,8 +13,9 @@ pub(super) async fn compare(context: &Context) -> Result<Answer, Error> {
         return rollouts::differences(context).await;
     }
     let api = ApiId::new(context.name("api"));
+    let to = call.non_empty("deploymentId").map(DeploymentId::new);
     match call.non_empty("stageName").map(StageName::new) {
-        Some(stage) => Undeployed::of_stage(&shared.control, caller, (&api, &stage)),
+        Some(stage) => Undeployed::of_stage(&shared.control, caller, (&api, &stage), to.as_ref()),
         None => shared.undeployed.summary(&shared.control, caller, &api),
     }
 }

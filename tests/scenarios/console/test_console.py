@@ -110,7 +110,7 @@ def world(node: Node, backend: str, tmp_path_factory: pytest.TempPathFactory) ->
     for path in ["/pets/1"] * 12 + ["/pets"] * 3:
         answer = fetch(node.url(made.names["rest.id"], "prod", path), headers={"x-api-key": key})
     made.names["request"] = answer.headers["x-amzn-RequestId"]
-    for path, text in [("/metrics", "4XXError"), ("/functions/guard/logs", "gnp.exe")]:
+    for path, text in [("/metrics?all=true", "4XXError"), ("/functions/guard/logs", "gnp.exe")]:
         eventually(lambda path=path, text=text: text in made.visitor.page(path), what=path)
     return made
 
@@ -292,6 +292,7 @@ def test_no_page_has_a_fault(tab: Tab, world: World, pages: dict[str, str]) -> N
     more = [
         "/sign-in",
         "/metrics?namespace=AWS/Lambda&metric=Duration",
+        "<prod>?do=deploy",
         "/restapis/gone/stages",
         "/requests?id=<request>",
         "<pets>/GET/integration?do=edit",
@@ -344,7 +345,7 @@ def test_the_first_page_is_small(tab: Tab, world: World) -> None:
     )
     sizes = {name: size for name, size in reversed(loaded) if size}
     assert all(name.startswith(tab.origin) for name in sizes)
-    assert 20_000 < sum(sizes.values()) < 100_000
+    assert 20_000 < sum(sizes.values()) < 200_000
 
 
 def test_the_search_needs_no_mouse_and_the_theme_stays(tab: Tab, world: World) -> None:

@@ -1,13 +1,15 @@
 //! What the pages of an API share, whatever its protocol.
 
-pub(super) mod dashboard;
+mod deploy;
 pub(super) mod features;
 pub(super) mod import;
 pub(super) mod models;
 pub(super) mod settings;
 pub(super) mod stage_names;
+pub(super) mod undeployed;
 
 use super::prelude::*;
+use undeployed::Undeployed;
 
 /// The kinds of APIs.
 #[derive(Clone, Copy, PartialEq)]
@@ -43,6 +45,7 @@ pub(super) struct Api<'v> {
     pub(super) protocol: Protocol,
     /// As the control plane shows it.
     pub(super) shown: Value,
+    pub(super) undeployed: Undeployed,
 }
 
 impl<'v> Api<'v> {
@@ -57,7 +60,7 @@ impl<'v> Api<'v> {
             "WEBSOCKET" => WebSocket,
             _ => Rest,
         };
-        Ok(Self { visit, protocol, shown })
+        Ok(Self { visit, protocol, shown, undeployed: Undeployed::of(visit).await })
     }
 
     /// Whether it is of version 1 of the control plane.
@@ -73,6 +76,7 @@ impl<'v> Api<'v> {
         let mut page =
             Page::new(self.visit, title).below("APIs", "/apis").below(name, "/{apis}/{api}");
         page.menu = Some((name.to_owned(), links.collect()));
+        page.parts.extend(self.undeployed.banner(self.visit));
         page
     }
 
@@ -111,32 +115,6 @@ impl<'v> Api<'v> {
         let url = self.visit.host.endpoint(self.visit.name("api"));
         let url = if self.protocol == WebSocket { url.replacen("http", "ws", 1) } else { url };
         if stage == "$default" { url } else { format!("{url}/{stage}") }
-    }
-
-    /// The form that deploys it, to a stage that may be new.
-    pub(super) async fn deploy(&self) -> Form {
-        let stages = self.options("GetStages GET ~/stages", "stageName", "stageName").await;
-        let preset = match (self.visit.name("stageName"), &stages[..]) {
-            ("", []) => "prod",
-            ("", [(only, _)]) => only,
-            (named, _) => named,
-        };
-        let stage = Line.of("stageName", "Stage").required().preset(preset).options(stages.clone());
-        let create = (!self.is_rest()).then(|| self.operation("CreateStage POST ~/stages"));
-        Form::new("deploy", "Deploy API", &self.operation("CreateDeployment POST ~/deployments"))
-            .about("Deploys the current API to the stage. You can roll back later.")
-            .fields(vec![
-                stage.hint("Enter a new name to create a stage."),
-                Line.of("description", "Description"),
-            ])
-            .plan(move |call| {
-                let name = &call.input["stageName"];
-                let create =
-                    create.iter().filter(|_| stages.iter().all(|(known, _)| name != known));
-                let create = create.map(|it| Call::new(it, json!({"stageName": name})));
-                Ok(create.chain([call.clone()]).collect())
-            })
-            .then("/{apis}/{api}/stages/{stageName}")
     }
 }
 

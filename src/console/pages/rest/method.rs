@@ -16,7 +16,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.title = format!("{} {}", method.str("httpMethod"), resource.str("path"));
     let delete = Form::delete("method", &page.title, &of_method("DeleteMethod DELETE ~"));
     let delete = page.offer(delete.then("/restapis/{api}/resources/{resourceId}"));
-    page.buttons.insert(0, delete);
+    page.buttons.splice(..0, [api.undeployed.badge(&page.title), delete]);
     let tabs = [("Method execution", ""), ("Mapping templates", "/templates"), ("Test", "/test")];
     page.tabs(BASE, &tabs);
     if visit.name("part") != "templates" {

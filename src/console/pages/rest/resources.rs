@@ -72,7 +72,7 @@ pub(super) async fn with_tree<'v>(api: &Api<'v>) -> Result<(Page<'v>, Value)> {
     all.sort_by_cached_key(|it| it.text("path"));
     let mut children: HashMap<&str, Vec<&Value>> = HashMap::new();
     all.iter().for_each(|it| children.entry(it.str("parentId")).or_default().push(it));
-    page.tree = Some(html! { ul { (branches(visit, &children, "", 0)) } });
+    page.tree = Some(html! { ul { (branches(api, &children, "", 0)) } });
     page.after_saving = "Deploy the API for the change to take effect.";
     if all.iter().any(|it| !it.entries("resourceMethods").is_empty()) {
         page.primary(api.deploy().await);
@@ -81,11 +81,12 @@ pub(super) async fn with_tree<'v>(api: &Api<'v>) -> Result<(Page<'v>, Value)> {
 }
 
 fn branches(
-    visit: &Visit,
+    api: &Api<'_>,
     children: &HashMap<&str, Vec<&Value>>,
     parent: &str,
     depth: usize,
 ) -> Markup {
+    let visit = api.visit;
     let chosen = (visit.name("resourceId"), visit.name("httpMethod"));
     html! {
         @for resource in children.get(parent).into_iter().flatten() {
@@ -99,10 +100,11 @@ fn branches(
                     @for (verb, _) in resource.entries("resourceMethods") {
                         li { a href={ (href) "/" (verb) } aria-current=[current(verb)] {
                             (view::badge(verb))
+                            (api.undeployed.mark(&format!("{verb} {}", resource.str("path"))))
                         } }
                     }
                     @if depth < MAX_DEPTH {
-                        (branches(visit, children, resource.str("id"), depth + 1))
+                        (branches(api, children, resource.str("id"), depth + 1))
                     }
                 }
             }

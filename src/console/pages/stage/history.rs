@@ -1,10 +1,10 @@
 //! What a stage has served, what deployments differ in, and the way back.
 
 use crate::pages::api::Api;
+use crate::pages::api::undeployed::{self, COMPARE};
 use crate::pages::prelude::*;
 
 const HISTORY: &str = "turnpike GetDeployments GET /_turnpike/deployments/{api}/{stageName}";
-const DIFFERENCES: &str = "turnpike GetDeployments GET /_turnpike/deployments/{api}";
 const ROLL_BACK: &str = "turnpike RollBack POST /_turnpike/deployments/{api}/{stageName}/rollback \
                          | turnpike rollback {api} {stageName} --to {deploymentId}";
 
@@ -13,6 +13,13 @@ const ROLL_BACK: &str = "turnpike RollBack POST /_turnpike/deployments/{api}/{st
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let (api, _, mut page) = super::open(visit).await?;
     page.primary(api.deploy().await);
+    let name = visit.name("stageName");
+    // A link to two deployments is about those deployments.
+    if api.undeployed.count(name) > 0 && visit.query("after").is_empty() {
+        let found = visit.call(COMPARE, json!({"stageName": name})).await;
+        let found = found.map(|found| undeployed::differences(&found, ""));
+        page.part("Undeployed changes", Vec::new(), found);
+    }
     let history = visit.get(HISTORY).await?;
     let (active, mut rows) =
         (history.str("deployments/0/deploymentId"), history.list("deployments").to_vec());
@@ -51,7 +58,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
             .with(json!({"deploymentId": visit.on()}))
             .confirm(visit.name("stageName")),
     );
-    if let Some(previous) = rows.iter().find_map(|row| row["earlier"].as_str()) {
+    let chosen = Some(visit.query("before")).filter(|id| !id.is_empty());
+    if let Some(previous) = chosen.or(rows.iter().find_map(|row| row["earlier"].as_str())) {
         page.part("Differences", Vec::new(), differences(&api, previous, active).await);
     }
     Ok(page)
@@ -68,33 +76,6 @@ async fn differences(api: &Api<'_>, previous: &str, active: &str) -> Result<Mark
     };
     let (before, after) = (choices("Previous deployment"), choices("Active deployment"));
     let filters = view::filters(visit, &[("before", "From", &before), ("after", "To", &after)]);
-    let columns = [
-        Badge("Change", "change"),
-        Id("Item", "of"),
-        Id("Setting", "member"),
-        Shown("Before", "before", value),
-        Shown("After", "after", value),
-    ];
-    let found = visit.call(DIFFERENCES, asked).await?;
-    let mut rows = found.list("differences").to_vec();
-    for row in &mut rows {
-        let change = match (row["before"].is_null(), row["after"].is_null()) {
-            (true, _) => "added",
-            (_, true) => "removed",
-            _ => "changed",
-        };
-        row["change"] = change.into();
-    }
-    let table = view::table(visit, &columns, &rows, "The deployments are identical.");
-    Ok(html! { (filters) (table) })
-}
-
-fn value(value: &Value) -> Markup {
-    match value {
-        Value::Null => html! { span.muted { "–" } },
-        Value::Object(_) => {
-            html! { details { summary { "Details" } (view::block(&format!("{value:#}"))) } }
-        }
-        _ => view::block(&value.text("")),
-    }
+    let found = visit.call(COMPARE, asked).await?;
+    Ok(html! { (filters) (undeployed::differences(&found, "The deployments are identical.")) })
 }

@@ -1,6 +1,6 @@
 //! The stages of an API.
 
-use crate::pages::api::Api;
+use crate::pages::api::{Api, undeployed};
 use crate::pages::prelude::*;
 
 /// Lists them with their addresses.
@@ -8,11 +8,17 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let api = Api::of(visit).await?;
     let mut page = api.page("Stages");
     let mut all = visit.all(&api.operation("GetStages GET ~/stages")).await?;
-    all.iter_mut().for_each(|stage| stage["url"] = api.url(stage.str("stageName")).into());
+    for stage in &mut all {
+        stage["url"] = api.url(stage.str("stageName")).into();
+        if let count @ 1.. = api.undeployed.count(stage.str("stageName")) {
+            stage["undeployed"] = undeployed::items(count).into();
+        }
+    }
     let columns = [
         Link("Stage", "stageName", "./{stageName}"),
         Id("Invoke URL", "url"),
         Id("Deployment", "deploymentId"),
+        Shown("Undeployed changes", "undeployed", undeployed::pending),
         Time("Last modified", "lastUpdatedDate"),
     ];
     let advice = "No stages yet. Choose “Deploy API” to make this API available to callers.";

@@ -1,6 +1,7 @@
 //! The charts of a stage, and the ways to its logs and request stories.
 
-use crate::pages::api::{Protocol, dashboard};
+use crate::pages::api::Protocol;
+use crate::pages::metrics::dashboard;
 use crate::pages::prelude::*;
 use crate::pages::requests;
 

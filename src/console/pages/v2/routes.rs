@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use turnpike_model::http::RestFeature;
 
 use super::{integrations, new_route};
-use crate::pages::api::{Api, Protocol, features};
+use crate::pages::api::{Api, Protocol, features, undeployed};
 use crate::pages::backend::Functions;
 use crate::pages::prelude::*;
 
@@ -13,7 +13,8 @@ use crate::pages::prelude::*;
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let api = Api::of(visit).await?;
     let mut page = api.page("Routes");
-    let all = visit.all(&api.operation("GetRoutes GET ~/routes")).await?;
+    let mut all = visit.all(&api.operation("GetRoutes GET ~/routes")).await?;
+    all.iter_mut().for_each(|it| it["undeployed"] = api.undeployed.status(&item(it)).into());
     page.action(new_route::form(api.protocol, Functions::of(visit).await));
     page.primary(api.deploy().await);
     if visit.name("routeId").is_empty() {
@@ -22,6 +23,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
             Text("Authorization", "authorizationType"),
             Text("API key", "apiKeyRequired"),
             Shown("Integration", "integration", view::named),
+            Shown("Changes", "undeployed", undeployed::pending),
         ];
         let all = with_integrations(&api, all).await;
         page.list(&columns, all, "No routes yet. Create one, then deploy the API.");
@@ -29,7 +31,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     }
     let route = visit.get(&api.operation("GetRoute GET ~/routes/{routeId}")).await?;
     page = page.below("Routes", "..");
-    (page.title, page.tree) = (route.text("routeKey"), Some(tree(visit, &all)));
+    (page.title, page.tree) = (route.text("routeKey"), Some(tree(&api, &all)));
+    page.buttons.insert(0, api.undeployed.badge(&item(&route)));
     let edit =
         Form::new("edit", "Edit route", &api.operation("UpdateRoute PATCH ~/routes/{routeId}"));
     let tag = features::enabling(visit, visit.name("api"), &api.shown, RestFeature::ApiKeys);
@@ -67,7 +70,13 @@ async fn with_integrations(api: &Api<'_>, mut routes: Vec<Value>) -> Vec<Value> 
     routes
 }
 
-fn tree(visit: &Visit, routes: &[Value]) -> Markup {
+/// The name of a route in a comparison of deployments.
+fn item(route: &Value) -> String {
+    format!("route {}", route.str("routeKey"))
+}
+
+fn tree(api: &Api<'_>, routes: &[Value]) -> Markup {
+    let visit = api.visit;
     let mut paths: BTreeMap<&str, BTreeMap<&str, &Value>> = BTreeMap::new();
     for route in routes {
         let key = route.str("routeKey");
@@ -76,6 +85,7 @@ fn tree(visit: &Visit, routes: &[Value]) -> Markup {
     }
     let link = |route: &Value, label: Markup| {
         let current = (route["routeId"] == visit.name("routeId")).then_some("true");
+        let label = html! { (label) (api.undeployed.mark(&item(route))) };
         html! { a href=(visit.href_of("../{routeId}", route)) aria-current=[current] { (label) } }
     };
     html! {

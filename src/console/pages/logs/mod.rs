@@ -1,12 +1,11 @@
 //! Log groups, and their events with a search.
 
+mod events;
+
 use super::prelude::*;
+use crate::view::range::{self, Range};
 
 const DESCRIBE: &str = "logs DescribeLogGroups";
-/// Length from which an event is folded, in bytes.
-const FOLDED: usize = 300;
-/// Maximum length that is shown of an event, in characters.
-const MAX_SHOWN: usize = 20_000;
 
 /// A page of the groups.
 pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
@@ -44,25 +43,18 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
 
 /// The latest events of a group that match the parameter `q`.
 pub(super) async fn events(visit: &Visit, group: &str) -> Markup {
-    let mut asked = visit.given(&[("filterPattern", "q"), ("nextToken", "from")]);
-    let start = (visit.host.now() - view::range(visit)) * 1000;
-    let more =
-        json!({"logGroupName": group, "startTime": start, "startFromHead": false, "limit": 100});
-    text::extend(&mut asked, &more);
-    let columns = [Time("Time", "timestamp"), Shown("Message (newest first)", "message", message)];
     let advice = "No events found. If logging is enabled, new events appear automatically.";
-    let found = match visit.call("logs FilterLogEvents", asked).await {
-        // A group is created with its first event.
-        Err(failure) if failure.code.as_deref() == Some("ResourceNotFoundException") => {
-            Ok(Value::Null)
-        }
-        found => found,
-    };
     html! {
-        (view::filters(visit, &[("q", "Search terms or filter pattern", &[]), view::RANGE]))
-        @match &found {
+        div.chart-controls {
+            (view::filters(visit, &[("q", "Search terms or filter pattern", &[])]))
+            (range::picker(visit))
+        }
+        @match &search(visit, group).await {
             Ok(found) => {
-                (view::table(visit, &columns, found.list("events"), advice))
+                @match found.list("events") {
+                    [] => (view::empty(advice)),
+                    all => (events::table(all)),
+                }
                 (view::silent(&found["missingNodes"]))
                 (view::more(visit, found.str("nextToken")))
             }
@@ -71,23 +63,21 @@ pub(super) async fn events(visit: &Visit, group: &str) -> Markup {
     }
 }
 
-/// An event. The ID of a request at its start leads to that request's story.
-fn message(message: &Value) -> Markup {
-    let whole = message.str("").trim_end();
-    let (first, rest) = whole.split_once(' ').unwrap_or_default();
-    let id = first.trim_matches(['(', ')']);
-    let is_id = id.len() == 36 && id.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
-    html! {
-        @if whole.len() > FOLDED {
-            details {
-                summary.line { (text::clipped(whole, FOLDED)) }
-                (view::block(&text::clipped(whole, MAX_SHOWN)))
-            }
-        } @else if is_id {
-            div.line {
-                a href={ (crate::ROOT) "/requests?id=" (id) } title=(id) { (id[..8]) }
-                " " (text::clipped(rest, FOLDED))
-            }
-        } @else { div.line { (text::clipped(whole, FOLDED)) } }
+async fn search(visit: &Visit, group: &str) -> Result<Value> {
+    let Range { start, end, is_fixed } = Range::of(visit)?;
+    let mut asked = visit.given(&[("filterPattern", "q"), ("nextToken", "from")]);
+    let start = start * 1000;
+    let more =
+        json!({"logGroupName": group, "startTime": start, "startFromHead": false, "limit": 100});
+    text::extend(&mut asked, &more);
+    if is_fixed {
+        asked["endTime"] = (end * 1000 - 1).into();
+    }
+    match visit.call("logs FilterLogEvents", asked).await {
+        // A group is created with its first event.
+        Err(failure) if failure.code.as_deref() == Some("ResourceNotFoundException") => {
+            Ok(Value::Null)
+        }
+        found => found,
     }
 }

@@ -1,8 +1,12 @@
 //! The charts of an API.
 
-use super::{Api, Protocol};
-use crate::pages::metrics::{self, Graph};
+use super::{ERRORS, Graph, NAMESPACE, REQUESTS, charts_with, marks};
+use crate::pages::api::{Api, Protocol};
 use crate::pages::prelude::*;
+use crate::view::chart::Event;
+
+/// Maximum number of stages whose deployments are marked.
+const MAX_MARKED: usize = 10;
 
 /// Of all its stages together.
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
@@ -23,8 +27,8 @@ pub(in crate::pages) async fn charts(api: &Api<'_>) -> Result<Markup> {
         &[("Median", "IntegrationLatency", "p50"), ("p99", "IntegrationLatency", "p99")],
     );
     let graphs: &[Graph] = match api.protocol {
-        Protocol::Rest => &[metrics::REQUESTS, metrics::ERRORS, LATENCY, BACKEND, CACHE],
-        Protocol::Http => &[metrics::REQUESTS, metrics::ERRORS, LATENCY, BACKEND],
+        Protocol::Rest => &[REQUESTS, ERRORS, LATENCY, BACKEND, CACHE],
+        Protocol::Http => &[REQUESTS, ERRORS, LATENCY, BACKEND],
         Protocol::WebSocket => &[
             (
                 "Traffic",
@@ -48,5 +52,19 @@ pub(in crate::pages) async fn charts(api: &Api<'_>) -> Result<Markup> {
     if !api.visit.name("stageName").is_empty() {
         dimensions["Stage"] = api.visit.name("stageName").into();
     }
-    metrics::charts(api.visit, "AWS/ApiGateway", &[dimensions], graphs).await
+    charts_with(api.visit, NAMESPACE, &[dimensions], graphs, &events(api).await).await
+}
+
+async fn events(api: &Api<'_>) -> Vec<Event> {
+    let (visit, id, own) = (api.visit, api.visit.name("api"), api.visit.name("stageName"));
+    if !own.is_empty() {
+        let deployments = marks::deployments(visit, (id, own), own).await;
+        return [deployments, marks::rollouts(visit).await].concat();
+    }
+    let stages = api.options("GetStages GET ~/stages", "stageName", "stageName").await;
+    let mut events = Vec::new();
+    for (stage, _) in stages.iter().take(MAX_MARKED) {
+        events.extend(marks::deployments(visit, (id, stage), stage).await);
+    }
+    events
 }
