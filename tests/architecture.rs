@@ -57,7 +57,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "server client websocket",
             "reply event_loop client_stream",
-            "body headers presence uri",
+            "body headers presence uri usage",
             "self",
         ],
     ),

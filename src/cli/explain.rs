@@ -9,16 +9,18 @@ use super::endpoint::Admin;
 use super::output;
 use super::remote::{Remote, encoded};
 use turnpike_model::json::written;
+use turnpike_observe::clock::rfc3339;
 
-/// Show a request trace: what each phase decided and how long it took.
+/// Explain a request's response: why it failed, or what each phase decided.
 ///
-/// A request is traced if its method has data tracing enabled (the stage setting
-/// logging/dataTrace), or if it carries the header that --allow prints. Each node keeps its last
-/// 100 request traces per stage. You can look up a trace through any node.
+/// Each node records the reasons of each stage's recent failures, without any setting. A full trace
+/// with all phases exists if the method has data tracing enabled (the stage setting
+/// logging/dataTrace), or if the request carries the header that --allow prints. You can look up a
+/// request through any node.
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// Request ID, from the x-amzn-RequestId or apigw-requestid response header, or from the
-    /// requestId field of a WebSocket message.
+    /// Request ID, from the x-amzn-RequestId, x-amz-apigw-id or apigw-requestid response header,
+    /// or from the requestId field of a WebSocket message.
     #[arg(required_unless_present = "allow", conflicts_with = "allow")]
     request: Option<String>,
     /// Print a header that enables tracing for requests to this stage. API is an ID or a name.
@@ -71,26 +73,47 @@ async fn allow(remote: &Remote, place: &str, minutes: i64) -> anyhow::Result<()>
     Ok(())
 }
 
+/// The first line: the request, where it ran, and its status.
+fn headline(trace: &Value, node: &Value) -> String {
+    let field = |name: &str| written(&trace[name]);
+    let stage = match trace["api"] == "" {
+        true => String::new(),
+        false => format!(" on {}/{} ({})", field("api"), field("stage"), field("side")),
+    };
+    let (verb, path, status) = (field("verb"), field("path"), field("status"));
+    format!("{verb} {path}{stage}, node {node}: {status} in {} µs", trace["tookMicros"])
+}
+
 /// The trace, for people.
 fn text(told: &Value) -> String {
-    let trace = &told["story"];
-    let mut lines = vec![format!(
-        "{} {} on {}/{} ({}), node {}: {} in {} µs",
-        written(&trace["verb"]),
-        written(&trace["path"]),
-        written(&trace["api"]),
-        written(&trace["stage"]),
-        written(&trace["side"]),
-        told["node"],
-        trace["status"],
-        trace["tookMicros"],
-    )];
+    let (trace, failure) = (&told["story"], &told["failure"]);
+    let mut lines = vec![headline(trace, &told["node"])];
     if let Some(refusal) = trace["refusal"].as_object() {
         let (kind, reason) = (written(&refusal["responseType"]), written(&refusal["reason"]));
-        lines.push(format!("rejected, {kind}: {reason}"));
+        let is_client_error = trace["status"].as_u64().is_some_and(|status| status < 500);
+        let result = if is_client_error { "rejected" } else { "failed" };
+        lines.push(format!("{result}, {kind}: {reason}"));
+    } else if failure.is_object() {
+        lines.push(format!("failed: {}", written(&failure["reason"])));
+    }
+    if failure.is_object() {
+        lines.extend(failure["cause"].as_str().map(|cause| format!("cause: {cause}")));
+        let seconds = trace["arrived"].as_i64().unwrap_or_default() / 1000;
+        lines.push(format!("received: {}", rfc3339(seconds)));
+        if trace["api"] != "" {
+            let stage = format!("{}/{}", written(&trace["api"]), written(&trace["stage"]));
+            lines.push(String::new());
+            lines.push(format!(
+                "To see every phase, repeat the request with the header from: turnpike explain \
+                 --allow '{stage}'"
+            ));
+        }
+        return output::lines(lines);
     }
     lines.push(String::new());
-    for step in trace["phases"].as_array().into_iter().flatten() {
+    // The last step of a rejected request is not a phase, and only repeats the reason.
+    let steps = trace["phases"].as_array().into_iter().flatten();
+    for step in steps.filter(|step| step["phase"] != "refusal") {
         let took = format!("{} µs", step["tookMicros"]);
         let (phase, decision) = (written(&step["phase"]), written(&step["decision"]));
         lines.push(format!("{phase:<22} {took:>10}  {decision}"));

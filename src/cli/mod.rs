@@ -27,6 +27,7 @@ mod endpoint;
 mod env;
 mod explain;
 mod export;
+mod failures;
 mod feed;
 mod function_process;
 mod functions;
@@ -90,6 +91,7 @@ enum Sub {
     Docs(docs::Arguments),
     Logs(logs::Arguments),
     Explain(explain::Arguments),
+    Failures(failures::Arguments),
     Canary(canary::Arguments),
     Deployments(deployments::History),
     Rollback(deployments::Rollback),
@@ -166,6 +168,7 @@ fn carry_out(
         Sub::Convert(arguments) => block_on(convert::run(&arguments)),
         Sub::Docs(arguments) => block_on(docs::run(&arguments)),
         Sub::Logs(arguments) => logs::run(&arguments),
+        Sub::Failures(arguments) => block_on(failures::run(&arguments)),
         Sub::Explain(arguments) => block_on(explain::run(&arguments)),
         Sub::Canary(arguments) => canary::run(arguments),
         Sub::Deployments(arguments) => block_on(deployments::show(arguments)),

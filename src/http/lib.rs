@@ -16,6 +16,7 @@ mod body;
 mod headers;
 mod presence;
 mod uri;
+pub mod usage;
 
 pub use body::{Body, BodyError, ByteStream, MAX_UNCOUNTED};
 pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name};

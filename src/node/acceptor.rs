@@ -20,6 +20,7 @@ use super::shared::Shared;
 use super::tls::{self, Handshakes};
 use turnpike_http::client_stream::ClientStream;
 use turnpike_http::server::{self, Proxied, ReadTimeouts, Timeouts};
+use turnpike_http::usage::{self, OpenConnection};
 use turnpike_traffic::ingress::Listener;
 
 /// Timeout for the head of a request.
@@ -103,6 +104,9 @@ impl Acceptor {
 
     async fn worker(self, port: u16) -> Result<Worker, ()> {
         let Self { role, tls, proxies, shared, threads, reserve } = self;
+        if role.serves_apis() {
+            usage::count_this_thread();
+        }
         let read = if role.serves_apis() { CALLERS } else { OPERATORS };
         let listener = Rc::new(role.listener(&shared, threads, port, tls.is_some()).await?);
         let timeouts = Timeouts { read, idle: KEEP_ALIVE };
@@ -130,6 +134,7 @@ impl Worker {
         let admitted = self.reserve.admits(&socket).then_some(socket).ok_or_else(no_files);
         async move {
             let mut socket = admitted?;
+            let _open = OpenConnection::count();
             socket.set_nodelay(true)?;
             let proxied = self.proxied(&mut socket).await?;
             let stream = self.secure(socket).await?;

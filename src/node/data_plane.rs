@@ -18,7 +18,7 @@ use turnpike_observe::recorder::Recorder;
 use turnpike_rollouts::{Conductor, Rollouts};
 use turnpike_traffic::balancers::Balancers;
 use turnpike_traffic::execute::invoke::Invoker;
-use turnpike_traffic::execute::{BodyMemory, Owner, Reach};
+use turnpike_traffic::execute::{BodyMemory, Monitor, Owner, Reach};
 use turnpike_traffic::integration::lambda::{Lambda, Roles};
 use turnpike_traffic::stage::Directory;
 use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings};
@@ -29,7 +29,7 @@ use turnpike_traffic::websocket::{
 
 use super::figures::Figures;
 use super::telemetry::Telemetry;
-use super::{Backends, Config, Error, backends, functions, stages};
+use super::{Backends, Config, Error, backends, functions, request_traces, stages};
 
 /// Maximum number of threads that compile stages.
 const MAX_COMPILING: usize = 4;
@@ -108,6 +108,11 @@ impl DataPlane {
             orphans,
             telemetry,
         })
+    }
+
+    /// Where the records of requests go. Other nodes can query the traces and failures.
+    pub(super) fn monitor(&self, cluster: &Cluster, clock: &Clock) -> Monitor {
+        self.telemetry.monitor(request_traces::serve(cluster, clock, &self.directory), clock)
     }
 
     /// The node's metrics.

@@ -6,13 +6,16 @@ use std::time::Duration;
 
 use actix_web::{HttpRequest, HttpResponse};
 use futures_util::stream;
+use rustix::process::{Resource, getrlimit};
 use turnpike_catalog::{Catalog, keys};
 use turnpike_cluster::{Cluster, Metrics, Role};
 
 use super::backend_metrics;
 use turnpike_http::client::pool::Pools;
-use turnpike_model::id::{FunctionName, UsagePlanId};
+use turnpike_http::usage;
+use turnpike_model::id::{ApiId, FunctionName, UsagePlanId};
 use turnpike_observe::clock::Clock;
+use turnpike_observe::log_event::is_control;
 use turnpike_observe::recorder::{Format, Recorder, Subject};
 use turnpike_observe::{metrics, process};
 use turnpike_traffic::stage::Directory;
@@ -60,6 +63,9 @@ impl Figures {
             false => (Format::Prometheus, "text/plain; version=0.0.4; charset=utf-8"),
         };
         process::record();
+        record_node();
+        self.record_api_names();
+        self.directory.register_counters();
         backend_metrics::record(&self.pools);
         record(&self.cluster);
         let pieces = self.recorder.pieces(format, process::cpu_seconds());
@@ -67,6 +73,21 @@ impl Figures {
         self.remove_deleted();
         let pieces = pieces.map(|piece| Ok::<_, Infallible>(piece.into()));
         HttpResponse::Ok().content_type(kind).streaming(stream::iter(pieces))
+    }
+
+    /// Publishes the current name of each API.
+    fn record_api_names(&self) {
+        let (rest, others) = self.catalog.read(|documents| {
+            let rest = documents.piece(&keys::rest_apis(), None, usize::MAX);
+            (rest, documents.piece(&keys::apis(), None, usize::MAX))
+        });
+        let rest = rest.iter().filter_map(|api| api.read().ok()).map(|api| (api.id, api.name));
+        let others = others.iter().filter_map(|api| api.read().ok()).map(|api| (api.id, api.name));
+        // Alerts copy the name into messages for terminals and chats.
+        let labels = |(id, name): (ApiId, String)| {
+            vec![id.to_string(), name.replace(is_control, "\u{fffd}")]
+        };
+        self.recorder.set_info(metrics::API_INFO, rest.chain(others).map(labels));
     }
 
     /// Removes the series of what was deleted some time ago.
@@ -94,6 +115,17 @@ impl Figures {
         };
         self.recorder.remove_deleted(self.clock.since_epoch(), exists);
     }
+}
+
+/// Publishes the release, the file limit, and the connections and bytes of callers.
+fn record_node() {
+    metrics::gauge_with_label(metrics::BUILD_INFO, env!("CARGO_PKG_VERSION").to_owned()).set(1.0);
+    let limit = getrlimit(Resource::Nofile).current;
+    metrics::gauge_of(metrics::MAX_FILES).set(limit.map_or(f64::INFINITY, |files| files as f64));
+    let usage = usage::total();
+    metrics::gauge_of(metrics::HTTP_CONNECTIONS).set(usage.connections as f64);
+    metrics::counter_of(metrics::HTTP_RECEIVED).absolute(usage.received);
+    metrics::counter_of(metrics::HTTP_SENT).absolute(usage.sent);
 }
 
 /// Shows the figures of the cluster as metrics.

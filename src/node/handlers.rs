@@ -92,7 +92,8 @@ impl Role {
                     }
                     Self::Edge if console::is_meant(&request) => console::refer(&request, &shared),
                     Self::Admin | Self::Edge => threads.serve(&request, payload, is_secure).await,
-                    Self::Metrics => HttpResponse::NotFound().body("metrics are at /metrics\n"),
+                    Self::Metrics => HttpResponse::NotFound()
+                        .body("this is a Turnpike node; its metrics are at /metrics\n"),
                     Self::Gateway => HttpResponse::NotFound().finish(),
                 }
             }

@@ -19,6 +19,7 @@ mod departure;
 mod drains;
 mod encryption;
 mod errors;
+mod failures;
 pub(crate) mod feeds;
 mod figures;
 mod files;
@@ -31,6 +32,7 @@ mod outbound;
 mod proxies;
 mod relay;
 mod request_traces;
+mod runbooks;
 mod service;
 mod services;
 mod shared;
@@ -171,7 +173,7 @@ impl Node {
         let (control, stacks) = services::add(control, invoker, plane.balancers.clone(), admin);
         let shared = Shared {
             management: plane.management(&config, &owner),
-            monitor: plane.telemetry.monitor(request_traces::serve(&cluster, &clock), &clock),
+            monitor: plane.monitor(&cluster, &clock),
             figures: plane.figures(recorder, &cluster, &control.catalog, &clock),
             control,
             stacks,

@@ -1,22 +1,22 @@
 //! Traces of requests across the cluster: any node finds the trace of a request, whichever node it
 //! ran on.
 
-use std::time::Duration;
-
-use futures_util::StreamExt;
+use actix_web::http::StatusCode;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use turnpike_cluster::{Cluster, Message};
 
+use super::failures::{self, Gap, Query, RESPONSE_TIMEOUT, nodes_with};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_observe::clock::Clock;
-use turnpike_observe::request_traces::{RequestTrace, RequestTraces};
+use turnpike_observe::failures::Failure;
+use turnpike_observe::request_traces::{RefusalTrace, RequestTrace, RequestTraces};
 use turnpike_traffic::execute::explain::{Explain, HEADER};
+use turnpike_traffic::stage::Directory;
 
-/// Timeout for another node's answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum validity of a pass, in seconds: a day.
 const MAX_VALID: i64 = 86_400;
 
@@ -38,8 +38,8 @@ struct PassRequest {
     valid_seconds: i64,
 }
 
-/// The traces of this node, which other nodes can ask for.
-pub(super) fn serve(cluster: &Cluster, clock: &Clock) -> Explain {
+/// The traces and the recent failures of this node, which other nodes can ask for.
+pub(super) fn serve(cluster: &Cluster, clock: &Clock, directory: &Directory) -> Explain {
     let explain =
         Explain::new(RequestTraces::default(), cluster.derive_key("explain/1"), clock.clone());
     let own = explain.clone();
@@ -47,52 +47,95 @@ pub(super) fn serve(cluster: &Cluster, clock: &Clock) -> Explain {
         let trace = own.find(&id).and_then(|trace| serde_json::to_string(&trace).ok());
         async move { trace }
     });
+    failures::serve(cluster, &explain, directory.clone());
     explain
 }
 
-/// The trace of a request, from whichever node has it.
-pub(super) async fn find(cluster: &Cluster, explain: &Explain, id: &str) -> Result<Answer, Error> {
-    if let Some(trace) = explain.find(id) {
-        return Ok(answer(cluster.id(), &trace));
+/// The trace of a request from whichever node has it, or else the record of its failure if the
+/// caller `may_see` that.
+pub(super) async fn find(
+    cluster: &Cluster,
+    explain: &Explain,
+    id: &str,
+    may_see: impl Fn(&Failure) -> bool,
+) -> Result<Answer, Error> {
+    let ask = async |node| {
+        let (query, is_own) = (Query::Request(id.to_owned()), node == cluster.id());
+        let trace = if is_own { explain.find(id) } else { trace_of(cluster, node, id).await? };
+        if let Some(trace) = trace {
+            return Ok(Some(json!({"node": node, "story": trace})));
+        }
+        let found =
+            if is_own { query.run(explain.failures()) } else { query.send(cluster, node).await? };
+        let visible = found.into_iter().find(&may_see);
+        Ok(visible.map(|it| json!({"node": node, "story": as_trace(&it), "failure": it})))
+    };
+    if let Ok(Some(found)) = ask(cluster.id()).await {
+        return Ok(Answer::json(200, found));
     }
-    let others = cluster
-        .members()
-        .await
-        .into_iter()
-        .map(|member| member.id)
-        .filter(|node| *node != cluster.id());
-    let asked: FuturesUnordered<_> = others
-        .map(|node| async move {
-            (node, cluster.send(node, AskTrace(id.to_owned()), ANSWER_TIMEOUT).await)
-        })
-        .collect();
-    let mut silent = Vec::new();
-    let mut answers = asked;
-    while let Some((node, told)) = answers.next().await {
-        match told {
-            Ok(Some(text)) => {
-                let trace: RequestTrace =
-                    serde_json::from_str(&text).map_err(|_| Error::internal())?;
-                return Ok(answer(node, &trace));
-            }
+    let members = cluster.members().await;
+    let others = members.iter().map(|member| member.id).filter(|node| *node != cluster.id());
+    let mut replies: FuturesUnordered<_> =
+        others.map(|node| ask(node).map(move |reply| (node, reply))).collect();
+    let mut gaps = Vec::new();
+    while let Some((node, reply)) = replies.next().await {
+        match reply {
+            Ok(Some(found)) => return Ok(Answer::json(200, found)),
             Ok(None) => {}
-            Err(_) => silent.push(node.to_string()),
+            Err(gap) => gaps.push((node, gap)),
         }
     }
-    let silent = match silent.is_empty() {
-        true => String::new(),
-        false => format!(" (nodes that did not respond: {})", silent.join(", ")),
-    };
-    Err(Error::not_found(format!(
-        "No node has a trace of request {id}{silent}. A request is traced only if its method has \
-         data tracing enabled or it carries the header from `turnpike explain --allow`. Each node \
-         keeps its last 100 request traces per stage. A request with a wrong API ID or stage \
-         name is not traced, so also check the request's URL."
-    )))
+    Err(not_found(id, &gaps))
 }
 
-fn answer(node: u64, trace: &RequestTrace) -> Answer {
-    Answer::json(200, json!({"node": node, "story": trace}))
+async fn trace_of(cluster: &Cluster, node: u64, id: &str) -> Result<Option<RequestTrace>, Gap> {
+    let reply = cluster.send(node, AskTrace(id.to_owned()), RESPONSE_TIMEOUT).await;
+    let json = reply.map_err(|_| Gap::Unreachable)?;
+    json.map(|json| serde_json::from_str(&json).map_err(|_| Gap::Unsupported)).transpose()
+}
+
+fn not_found(id: &str, gaps: &[(u64, Gap)]) -> Error {
+    let note = |gap, what| {
+        let nodes: Vec<_> = nodes_with(gaps, gap).iter().map(u64::to_string).collect();
+        if nodes.is_empty() { String::new() } else { format!(" ({what}: {})", nodes.join(", ")) }
+    };
+    let silent = note(Gap::Unreachable, "nodes that did not respond");
+    let older = note(Gap::Unsupported, "nodes whose release does not record failures");
+    Error::not_found(format!(
+        "No node has a trace of request {id}{silent}{older}. Each node keeps the recent failures \
+         of each stage until it restarts; reading them requires turnpike:GetRequestTrace on \
+         /failures/API/STAGE. A successful request is traced only if its method has data tracing \
+         enabled or it carries the header from `turnpike explain --allow`."
+    ))
+}
+
+/// A failure as a trace without phases, so that clients can read both in the same way.
+fn as_trace(failure: &Failure) -> RequestTrace {
+    let failure = failure.clone();
+    let status = StatusCode::from_u16(failure.status).ok();
+    let refusal = failure.response_type.map(|kind| RefusalTrace {
+        response_type: kind.into(),
+        // The real message may quote the request.
+        message: status.and_then(|it| it.canonical_reason()).unwrap_or_default().to_owned(),
+        reason: failure.reason.into(),
+    });
+    RequestTrace {
+        request_id: failure.request_id,
+        extended_request_id: failure.extended_request_id,
+        api: failure.api,
+        stage: failure.stage,
+        side: failure.side.into(),
+        deployment: failure.deployment,
+        verb: failure.verb,
+        path: failure.path,
+        resource: failure.resource,
+        arrived: failure.arrived,
+        took_micros: failure.took_micros,
+        status: failure.status,
+        refusal,
+        phases: Vec::new(),
+        log: Vec::new(),
+    }
 }
 
 /// Issues a pass with which the requests of a stage's callers are traced.

@@ -4,6 +4,7 @@ pub mod access_log;
 pub mod clock;
 pub mod connection_metrics;
 pub mod execution_log;
+pub mod failures;
 pub mod latencies;
 pub mod log_event;
 pub mod map_order;

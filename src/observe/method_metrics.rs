@@ -89,7 +89,7 @@ pub fn cache_counters(method: &MethodLabels<'_>) -> (Counter, Counter) {
     (counter!(CACHE_HITS.name, labels.to_vec()), counter!(CACHE_MISSES.name, labels.to_vec()))
 }
 
-/// Counts a request that was refused before its method was known.
+/// Counts a request that matched no method, without its API and stage.
 pub fn record_unrouted(status: u16) {
     counter!(UNROUTED.name, "status" => CLASSES[class(status)]).increment(1);
 }

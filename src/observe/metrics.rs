@@ -99,8 +99,29 @@ metrics! {
         "Messages for this node's connections that another node received and forwarded.";
     WEBSOCKET_BROADCASTS: Counter "turnpike_websocket_broadcasts_total", STAGE_LABELS,
         "Broadcasts that this node sent to its own connections.";
-    UNROUTED: Counter "turnpike_unrouted_requests_total", &["status"],
-        "Requests rejected before they matched a method, by status class.";
+    UNROUTED: Counter "turnpike_unrouted_requests_total", &["api", "stage", "status"],
+        "Requests that ended before they matched a method, by API, stage and status class. A \
+         request that matched no stage has no API and no stage.";
+    GATEWAY_RESPONSES: Counter "turnpike_gateway_responses_total", &["api", "stage", "type"],
+        "Error responses that the gateway generated, by API, stage and gateway response type, \
+         such as `THROTTLED` or `INTEGRATION_TIMEOUT`.";
+    INTEGRATION_FAILURES: Counter "turnpike_integration_failures_total",
+        &["api", "stage", "reason"],
+        "Requests whose integration failed, by API, stage and reason: timeout, connect, dns, tls, \
+         reset, malformed_response, response_too_large, no_target, overloaded, denied, \
+         function_error, or backend_5xx for a backend's own 5xx response.";
+    HTTP_CONNECTIONS: Gauge "turnpike_http_connections", &[],
+        "Open connections on the listeners that serve APIs, excluding WebSocket connections.";
+    HTTP_RECEIVED: Counter "turnpike_http_received_bytes_total", &[],
+        "Bytes received on the listeners that serve APIs, including headers and WebSocket frames \
+         and excluding TLS overhead.";
+    HTTP_SENT: Counter "turnpike_http_sent_bytes_total", &[],
+        "Bytes sent on the listeners that serve APIs, including headers and WebSocket frames and \
+         excluding TLS overhead.";
+    API_INFO: Gauge "turnpike_api_info", &["api", "name"],
+        "Always 1. The labels map each API's ID to its current name.";
+    BUILD_INFO: Gauge "turnpike_build_info", &["version"],
+        "Always 1. The label is the release that this node runs.";
     PLAN_REQUESTS: Counter "turnpike_plan_requests_total", &["plan", "outcome"],
         "Requests with an API key, by usage plan and outcome: `allowed`, `throttled`, `refused` \
          or `undecided`. A refused request exceeded the quota. An undecided request was rejected \
@@ -194,6 +215,10 @@ metrics! {
         &[],
         "Earliest expiry of the certificates in --tls-certificates and on custom domain names, as \
          a Unix timestamp. Infinite if there are none.";
+    LISTENER_CERTIFICATE_OVERDUE: Gauge "turnpike_listener_certificate_overdue_timestamp_seconds",
+        &[],
+        "Earliest time at which the renewal of a listener's certificate is overdue, as a Unix \
+         timestamp: seven days before its expiry, or a quarter of its lifetime if that is shorter.";
     COMMITTED: Gauge "turnpike_raft_committed_index", &[],
         "Index of the last entry that this node knows to be committed.";
     APPLIED: Gauge "turnpike_raft_applied_index", &[],
@@ -207,6 +232,10 @@ metrics! {
         "Total user and system CPU time, in seconds.";
     OPEN_FILES: Gauge "process_open_fds", &[],
         "Open file descriptors.";
+    MAX_FILES: Gauge "process_max_fds", &[],
+        "Maximum number of open file descriptors.";
+    START_TIME: Gauge "process_start_time_seconds", &[],
+        "Start time of the process, as a Unix timestamp.";
     THREADS: Gauge "process_threads", &[],
         "Number of threads in the process.";
 }

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::metrics;
@@ -13,6 +14,16 @@ const PAGE_SIZE: u64 = 4096;
 
 /// Processor time of the process in ticks, as last read.
 static CPU_TICKS: AtomicU64 = AtomicU64::new(0);
+
+/// Start of the process in seconds since 1970. It is read once, because the kernel's boot time
+/// changes when the clock is set, which would look like a restart.
+static START_TIME: LazyLock<Option<f64>> = LazyLock::new(|| {
+    let system = fs::read_to_string("/proc/stat").ok()?;
+    let boot: f64 = system.lines().find_map(|line| line.strip_prefix("btime "))?.parse().ok()?;
+    let own = fs::read_to_string("/proc/self/stat").ok()?;
+    let ticks: f64 = own.rsplit_once(')')?.1.split_whitespace().nth(19)?.parse().ok()?;
+    Some(boot + ticks / TICKS_PER_SECOND)
+});
 
 /// Seconds of processor time that the process had used when its values were last recorded.
 pub fn cpu_seconds() -> f64 {
@@ -27,6 +38,9 @@ pub fn record() {
         CPU_TICKS.store(cpu_ticks, Ordering::Relaxed);
         metrics::gauge_of(metrics::THREADS).set(threads as f64);
         metrics::gauge_of(metrics::RESIDENT).set((pages * PAGE_SIZE) as f64);
+    }
+    if let Some(seconds) = *START_TIME {
+        metrics::gauge_of(metrics::START_TIME).set(seconds);
     }
     // Since Linux 6.2 the directory's size is their number. Listing takes 2 µs for each connection.
     let told = fs::metadata("/proc/self/fd").ok().map(|it| it.len()).filter(|count| *count > 0);

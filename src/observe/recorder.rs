@@ -198,6 +198,23 @@ impl Recorder {
         registry.retain_histograms(|key, value| stays(key, Arc::strong_count(value) - 1));
     }
 
+    /// Replaces all series of an info metric. Each item has the values of one series' labels.
+    pub fn set_info(&self, metric: Metric, series: impl IntoIterator<Item = Vec<String>>) {
+        let key = |values: Vec<String>| {
+            // The formatter takes a backslash for the start of an escape sequence.
+            let values = values.into_iter().map(|value| value.replace('\\', "\\\\"));
+            let labels = metric.labels.iter().zip(values).map(|(name, it)| Label::new(*name, it));
+            Key::from_parts(metric.name, labels.collect::<Vec<_>>())
+        };
+        let (registry, keys) = (&self.0.registry, series.into_iter().map(key).collect::<Vec<_>>());
+        for key in &keys {
+            registry.get_or_create_gauge(key, |value| value.store(1_f64.to_bits(), Relaxed));
+        }
+        let current: HashSet<_> = keys.iter().map(Key::get_hash).collect();
+        registry
+            .retain_gauges(|key, _| key.name() != metric.name || current.contains(&key.get_hash()));
+    }
+
     /// Makes a trace the exemplar of its bucket, in the series with these values of the labels.
     pub fn exemplify(&self, metric: Metric, values: &[&str], exemplar: Exemplar) {
         let labels = metric.labels.iter().zip(values);

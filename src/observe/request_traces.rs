@@ -93,11 +93,12 @@ impl RequestTraces {
         traces.push_back(Arc::new(trace));
     }
 
-    /// Finds the trace of a request: the latest, if callers gave several requests the same ID.
+    /// Finds a trace by either of its IDs: the latest, if callers gave several requests the same ID.
     pub fn find(&self, request_id: &str) -> Option<Arc<RequestTrace>> {
         let stages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut all = stages.values().flat_map(|traces| traces.iter().rev());
-        all.find(|trace| trace.request_id == request_id).map(Arc::clone)
+        all.find(|it| it.request_id == request_id || it.extended_request_id == request_id)
+            .map(Arc::clone)
     }
 }
 

@@ -42,6 +42,10 @@ pub(crate) trait Transport: AsyncWrite + Unpin + 'static {
         None
     }
 
+    /// Counts bytes that were written directly to the [plain](Self::plain) socket.
+    #[inline]
+    fn count_sent(_bytes: usize) {}
+
     /// Whether the peer has reset the connection.
     fn is_reset(&self) -> bool {
         false
@@ -242,8 +246,9 @@ impl<S: Transport> Queued for RefCell<Inner<S>> {
         // A socket nearly always has room, so the event loop is not asked first. What is left, or
         // has failed, takes the usual way.
         if let Some(socket) = inner.stream.plain().filter(|_| !inner.message.is_empty()) {
-            inner.sent +=
-                rustix::net::send(socket, &inner.message, SendFlags::empty()).unwrap_or(0);
+            let sent = rustix::net::send(socket, &inner.message, SendFlags::empty()).unwrap_or(0);
+            inner.sent += sent;
+            S::count_sent(sent);
         }
         match inner.poll_send(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(Ok(())) => return,

@@ -6,6 +6,7 @@ mod logs;
 mod members;
 mod rollouts;
 mod templates;
+mod traces;
 
 mod deployments;
 mod guard;

@@ -8,11 +8,11 @@ use serde_json::json;
 use super::guard::Context;
 use super::guard::Handler::{self, Buffered, Download, Feed, Live, Upload};
 use super::guard::Permission::{self, Audited, Delegated, Read, Service, Status};
-use super::{deployments, logs, members, rollouts, templates};
+use super::{deployments, logs, members, rollouts, templates, traces};
 use crate::node::service::Order;
 use crate::node::shared::Shared;
 use crate::node::{
-    activity, audit, backends, backups, clocks, functions, health, request_traces, stacks,
+    activity, audit, backends, backups, clocks, functions, health, request_traces, runbooks, stacks,
 };
 use Method::{Any, Delete, Get, Post, Put};
 use Route::{Public, Signed};
@@ -79,6 +79,7 @@ pub(super) const ROUTES: &[Route] = &[
         |_, _, it| Box::pin(ready(health::ready(it.service.is_ready(), &it.cluster)))),
     Public(Place::Metrics, "/metrics",
         |request, _, it| Box::pin(ready(it.figures.page(&request, it.monitor.tracer.is_some())))),
+    Public(Place::Metrics, "/runbooks", |_, _, _| Box::pin(ready(runbooks::page()))),
     // The path of a signal contains its own credential.
     Public(Place::Control, "/_signals/{rest:.*}", |request, payload, it| {
         Box::pin(async move { stacks::signal(&request, payload, &it.control, &it.stacks).await })
@@ -124,10 +125,10 @@ pub(super) const ROUTES: &[Route] = &[
     Signed(Get, "/_turnpike/logs", Delegated, Feed(logs::feed)),
     Signed(Get, "/_turnpike/digests/{bucket}", Read("GetDigests"),
         Buffered(|it| Box::pin(audit::expected(&it.shared, it.name("bucket"))))),
-    Signed(Get, "/_turnpike/requests/{id}", Read("GetRequestTrace"), Buffered(|it| {
-        let Shared { cluster, monitor, .. } = it.shared.get_ref();
-        Box::pin(request_traces::find(cluster, &monitor.explain, it.name("id")))
-    })),
+    Signed(Get, "/_turnpike/requests/{id}", Read(traces::ACTION),
+        Buffered(|it| Box::pin(traces::find(it)))),
+    Signed(Get, "/_turnpike/failures/{api}/{stage}", Read(traces::ACTION),
+        Buffered(|it| Box::pin(traces::list(it)))),
     Signed(Post, "/_turnpike/explain", Audited("TraceRequests"), Buffered(|it| {
         Box::pin(ready(request_traces::allow(&it.shared.monitor.explain, &it.call.body)))
     })),

@@ -26,8 +26,34 @@ pub(crate) struct Certificate {
     pub(crate) names: Vec<String>,
     /// When it expires, in seconds since 1970.
     pub(crate) expires: i64,
+    /// When its renewal is overdue, in seconds since 1970.
+    pub(super) overdue: i64,
     /// What clients are shown, and signatures are made with.
     pub(super) key: Arc<CertifiedKey>,
+}
+
+/// Maximum time before its expiry at which a certificate's renewal is overdue, in seconds.
+const MAX_NOTICE: i64 = 7 * 24 * 3600;
+
+/// When a certificate's renewal is overdue and when it expires, in seconds since 1970.
+#[derive(Clone, Copy)]
+pub(super) struct Deadlines {
+    pub(super) overdue: i64,
+    pub(super) expires: i64,
+}
+
+impl Deadlines {
+    /// Automatic renewal usually starts when a third of the lifetime remains, so it has failed if
+    /// only a quarter remains.
+    pub(super) fn of(facts: &Facts) -> Self {
+        let notice = ((facts.not_after - facts.not_before) / 4).clamp(0, MAX_NOTICE);
+        Self { overdue: facts.not_after - notice, expires: facts.not_after }
+    }
+
+    /// The earlier time of each kind.
+    pub(super) fn earliest(self, other: Self) -> Self {
+        Self { overdue: self.overdue.min(other.overdue), expires: self.expires.min(other.expires) }
+    }
 }
 
 /// Certificates can't be used.
@@ -151,7 +177,8 @@ impl Certificate {
         }
         match with_key(chain, &bytes(key)?) {
             Ok(key) => {
-                Ok(Self { names: facts.names, expires: facts.not_after, key: Arc::new(key) })
+                let Deadlines { overdue, expires } = Deadlines::of(&facts);
+                Ok(Self { names: facts.names, expires, overdue, key: Arc::new(key) })
             }
             Err(Unusable::Certificate(problem)) => Err(bad(problem)),
             Err(Unusable::OtherKey) => Err(Error::OtherKey(key.clone(), certificate.clone())),

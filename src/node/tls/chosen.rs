@@ -13,7 +13,7 @@ use rustls::pki_types::UnixTime;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
-use super::certificates::{Certificate, Directory, Error, is_default};
+use super::certificates::{Certificate, Deadlines, Directory, Error, is_default};
 
 /// Interval between looks at the files.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -90,9 +90,10 @@ impl Chosen {
         Some((Arc::clone(&found.key), found.names.iter().any(|name| name == host)))
     }
 
-    /// When the first certificate expires, in seconds since 1970.
-    pub(super) fn first_expiry(&self) -> Option<i64> {
-        self.current.read().files.values().map(|certificate| certificate.expires).min()
+    /// The earliest deadlines of the certificates.
+    pub(super) fn first_expiry(&self) -> Option<Deadlines> {
+        let deadlines = |it: &Certificate| Deadlines { overdue: it.overdue, expires: it.expires };
+        self.current.read().files.values().map(deadlines).reduce(Deadlines::earliest)
     }
 
     /// Reads the directory again if it has changed. Where something is wrong with a certificate,

@@ -14,6 +14,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
+use super::certificates::Deadlines;
 use super::chosen::Chosen;
 use super::clients::TrustedClients;
 use super::missing::report_missing;
@@ -91,8 +92,8 @@ impl Domains {
         }
     }
 
-    /// When the first of all certificates expires, in seconds since 1970.
-    pub(super) fn first_expiry(&self) -> Option<i64> {
+    /// The earliest deadlines of all certificates.
+    pub(super) fn first_expiry(&self) -> Option<Deadlines> {
         let all = self.catalog.read(|all| all.piece(&keys::domain_names(), None, usize::MAX));
         let expiry = |document: &EncodedDocument<DomainName>| {
             let domain = document.read().ok()?;
@@ -104,9 +105,9 @@ impl Domains {
                     Some(self.catalog.read(|all| all.pick(&key))?.read().ok()?.body)
                 }
             });
-            Some(Facts::read(read_chain(pem?.as_bytes()).ok()?.first()?)?.not_after)
+            Some(Deadlines::of(&Facts::read(read_chain(pem?.as_bytes()).ok()?.first()?)?))
         };
-        all.iter().filter_map(expiry).min()
+        all.iter().filter_map(expiry).reduce(Deadlines::earliest)
     }
 
     /// The domain name for a host: its own, or the wildcard that covers it.

@@ -4,14 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::certificates::Deadlines;
 use super::chosen::Chosen;
 use super::domains::Domains;
 use turnpike_observe::metrics;
 
 /// Interval between looks at the certificates from files.
 const INTERVAL: Duration = Duration::from_secs(5);
-/// Number of these intervals between looks at all certificates of domain names: an hour.
-const ROUNDS: usize = 720;
+/// Number of these intervals between looks at all certificates of domain names: five minutes.
+const ROUNDS: usize = 60;
 
 /// Reports without an end.
 pub(super) async fn report(files: Option<Arc<Chosen>>, domains: Arc<Domains>) {
@@ -27,8 +28,12 @@ pub(super) async fn report(files: Option<Arc<Chosen>>, domains: Arc<Domains>) {
     }
 }
 
-/// Reports the first of these times, in seconds since 1970.
-pub(super) fn set(times: impl Iterator<Item = i64>) {
-    let first = times.min().map_or(f64::INFINITY, |seconds| seconds as f64);
-    metrics::gauge_of(metrics::LISTENER_CERTIFICATE_EXPIRY).set(first);
+/// Reports the earliest of these deadlines.
+pub(super) fn set(deadlines: impl Iterator<Item = Deadlines>) {
+    let first = deadlines.reduce(Deadlines::earliest);
+    let set = |metric, time: Option<i64>| {
+        metrics::gauge_of(metric).set(time.map_or(f64::INFINITY, |seconds| seconds as f64));
+    };
+    set(metrics::LISTENER_CERTIFICATE_EXPIRY, first.map(|it| it.expires));
+    set(metrics::LISTENER_CERTIFICATE_OVERDUE, first.map(|it| it.overdue));
 }

@@ -1,5 +1,7 @@
 //! The refusals of requests whose integration can't be called, or does not respond.
 
+use std::io::{self, ErrorKind};
+
 use http::StatusCode;
 
 use crate::execute::state::Context;
@@ -9,28 +11,50 @@ use crate::stage::Rights;
 use turnpike_http::BodyError;
 use turnpike_http::client::{describe_tls_failure, http1};
 use turnpike_model::rest::GatewayResponseType;
+use turnpike_observe::failures::Cause;
 
 /// The refusal for a response whose body can't be read.
 pub(crate) fn broken(error: BodyError) -> Refusal {
     match error {
         BodyError::TooLong { limit } => Refusal::configuration(format_args!(
             "Integration response is larger than allowed maximum of {limit} bytes."
-        )),
+        ))
+        .caused_by(Cause::ResponseTooLarge),
         BodyError::Stalled => Refusal::timeout(),
         BodyError::Broken(source) => Refusal::network(format!(
             "Execution failed due to a network error communicating with endpoint: {source}"
-        )),
+        ))
+        .caused_by(Cause::Reset),
+    }
+}
+
+/// Classifies a network error. The kinds that are not listed occur only while connecting.
+fn network_cause(error: &io::Error) -> Cause {
+    match error.kind() {
+        ErrorKind::ConnectionReset
+        | ErrorKind::ConnectionAborted
+        | ErrorKind::BrokenPipe
+        | ErrorKind::NotConnected
+        | ErrorKind::UnexpectedEof
+        | ErrorKind::WriteZero => Cause::Reset,
+        ErrorKind::InvalidData => Cause::Tls,
+        _ => Cause::Connect,
     }
 }
 
 /// The refusal for a failed call of an endpoint (docs/aws-behaviour/integrations.md#failures).
 pub(crate) fn refuse(error: http1::Error) -> Refusal {
     match error {
-        http1::Error::UnknownHost(_) => Refusal::configuration("Invalid endpoint address"),
-        http1::Error::Certificate(source) => Refusal::configuration(describe_tls_failure(&source)),
+        http1::Error::UnknownHost(_) => {
+            Refusal::configuration("Invalid endpoint address").caused_by(Cause::Dns)
+        }
+        http1::Error::Certificate(source) => {
+            Refusal::configuration(describe_tls_failure(&source)).caused_by(Cause::Tls)
+        }
         http1::Error::Network(source) => Refusal::network(format!(
             "Execution failed due to a network error communicating with endpoint: {source}"
-        )),
+        ))
+        .caused_by(network_cause(&source)),
         http1::Error::Malformed(what) => Refusal::from(Details {
             response: Some(GatewayResponseType::IntegrationFailure),
             status: StatusCode::BAD_GATEWAY,
@@ -38,12 +62,14 @@ pub(crate) fn refuse(error: http1::Error) -> Refusal {
                 "the endpoint's response is not valid HTTP/1.1: {what}"
             ))
             .into_details()
-        }),
+        })
+        .caused_by(Cause::MalformedResponse),
         http1::Error::Timeout(_) => Refusal::timeout(),
         http1::Error::RequestBody(error) => Refusal::body(error),
-        http1::Error::Denied(_) => Refusal::configuration(error),
-        http1::Error::NoTarget(_) | http1::Error::Overloaded(..) => {
-            Refusal::busy(error.to_string())
+        http1::Error::Denied(_) => denied(error),
+        http1::Error::NoTarget(_) => Refusal::busy(error.to_string()).caused_by(Cause::NoTarget),
+        http1::Error::Overloaded(..) => {
+            Refusal::busy(error.to_string()).caused_by(Cause::Overloaded)
         }
         http1::Error::CallerLeft => Refusal::from(Details {
             response: None,
@@ -53,6 +79,12 @@ pub(crate) fn refuse(error: http1::Error) -> Refusal {
         }),
     }
 }
+
+/// The refusal for a call that the gateway has no credentials or no permission for.
+pub(crate) fn denied(reason: impl std::fmt::Display) -> Refusal {
+    Refusal::configuration(reason).caused_by(Cause::Denied)
+}
+
 /// The refusal for an invocation that could not be sent.
 pub(crate) fn refused(error: lambda::Error) -> Refusal {
     match error {
@@ -60,8 +92,8 @@ pub(crate) fn refused(error: lambda::Error) -> Refusal {
             reason: error.to_string().into(),
             ..Refusal::bad_request(StatusCode::PAYLOAD_TOO_LARGE, "Request Too Long").into_details()
         }),
-        lambda::Error::Aws(error) => Refusal::configuration(error),
-        lambda::Error::Denied(_) => Refusal::configuration(error),
+        lambda::Error::Aws(error) => denied(error),
+        lambda::Error::Denied(_) => denied(error),
         lambda::Error::Call(error) => refuse(error),
     }
 }
@@ -69,19 +101,15 @@ pub(crate) fn refused(error: lambda::Error) -> Refusal {
 /// The refusal for an integration whose credentials name no identity to sign as.
 pub(crate) fn nobody(rights: &Rights, context: &Context) -> Refusal {
     match rights {
-        Rights::Caller if context.caller.is_some() => Refusal::configuration(
+        Rights::Caller if context.caller.is_some() => denied(
             "the integration uses the caller's credentials, which are not valid at AWS; caller \
              credentials work only for functions that run on this cluster",
         ),
-        Rights::Caller => Refusal::configuration(
+        Rights::Caller => denied(
             "the integration uses the caller's credentials, but the caller is anonymous; set the \
              method's authorization type to AWS_IAM",
         ),
-        Rights::Nobody(arn) => {
-            Refusal::configuration(format_args!("Invalid credentials ARN: {arn}"))
-        }
-        Rights::Node | Rights::Role(_) => {
-            Refusal::configuration("the integration has no usable credentials")
-        }
+        Rights::Nobody(arn) => denied(format_args!("Invalid credentials ARN: {arn}")),
+        Rights::Node | Rights::Role(_) => denied("the integration has no usable credentials"),
     }
 }

@@ -10,7 +10,7 @@ use http::{HeaderValue, StatusCode};
 
 use super::state::Context;
 use super::transform::sources::Sources;
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use crate::stage::{CompiledGatewayResponse, TargetKind, accepted};
 use turnpike_http::{Body, FieldValue, Headers, Known, Reply};
 use turnpike_mapping::parameters::Source;
@@ -42,7 +42,7 @@ pub(super) fn reword(refusal: Refusal, context: &Context) -> Refusal {
         StatusCode::PAYLOAD_TOO_LARGE => "Request Entity Too Large",
         status => status.canonical_reason().unwrap_or_default(),
     };
-    Refusal::from(Details { status, message: message.into(), ..refusal.into_details() })
+    refusal.reworded(status, message)
 }
 
 /// The response to a refused request, customized if the API does so. A REST API always refuses a

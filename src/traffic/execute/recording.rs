@@ -12,7 +12,7 @@ use http::StatusCode;
 use super::failures::broken;
 use super::monitoring::access_log::Ending;
 use super::monitoring::monitor::Monitor;
-use super::monitoring::{samples, trial};
+use super::monitoring::{diagnosis, samples, trial};
 use super::state::Outcome;
 use crate::message::Refusal;
 use turnpike_http::{Body, BodyError, ByteStream, Reply};
@@ -22,6 +22,9 @@ use turnpike_http::{Body, BodyError, ByteStream, Reply};
 pub(super) fn record(monitor: &Monitor, outcome: &mut Outcome, ending: &Ending<'_>) {
     let latency = outcome.elapsed();
     outcome.record(ending.status, latency);
+    if outcome.context().method().is_none() {
+        diagnosis::count_unrouted(outcome.context(), ending);
+    }
     samples::request(outcome, ending, latency);
     // Callers who give up must not hide a canary that hangs.
     let has_left = ending.status.as_u16() == Refusal::CALLER_LEFT;

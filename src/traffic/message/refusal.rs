@@ -8,10 +8,19 @@ use http::StatusCode;
 
 use turnpike_http::BodyError;
 use turnpike_model::rest::GatewayResponseType;
+use turnpike_observe::failures::{Cause, ResponseType};
 
 /// Why a request ends early. It is a box, so that each phase's result is as small as its success.
 #[derive(Debug)]
-pub struct Refusal(Box<Details>);
+pub struct Refusal(Box<(Details, Origin)>);
+
+/// Where a refusal comes from, for metrics and the record of recent failures.
+#[derive(Debug, Default)]
+struct Origin {
+    cause: Option<Cause>,
+    backend: Option<String>,
+    stage: Option<[String; 2]>,
+}
 
 /// What a refusal says: the response for the caller, and the reason for logs.
 #[derive(Debug)]
@@ -34,7 +43,7 @@ pub struct Details {
 impl From<Details> for Refusal {
     #[cold]
     fn from(details: Details) -> Self {
-        Self(Box::new(details))
+        Self(Box::new((details, Origin::default())))
     }
 }
 
@@ -42,7 +51,7 @@ impl Deref for Refusal {
     type Target = Details;
 
     fn deref(&self) -> &Details {
-        &self.0
+        &self.0.0
     }
 }
 
@@ -52,7 +61,59 @@ impl Refusal {
 
     /// What it says, to make another one of.
     pub fn into_details(self) -> Details {
-        *self.0
+        self.0.0
+    }
+
+    /// Replaces the status and the message for the caller.
+    pub(crate) fn reworded(mut self, status: StatusCode, message: &'static str) -> Self {
+        (self.0.0.status, self.0.0.message) = (status, message.into());
+        self
+    }
+
+    /// Marks the refusal as a failure of the integration.
+    pub(crate) fn caused_by(mut self, cause: Cause) -> Self {
+        self.0.1.cause = Some(cause);
+        self
+    }
+
+    /// Why the integration failed, if it did.
+    pub fn cause(&self) -> Option<Cause> {
+        self.0.1.cause
+    }
+
+    /// Adds the host and port of the backend that was called.
+    #[cold]
+    pub(crate) fn at_backend(mut self, authority: &str) -> Self {
+        self.0.1.backend = Some(authority.to_owned());
+        self
+    }
+
+    /// The host and port of the backend that was called.
+    pub(crate) fn backend(&self) -> Option<&str> {
+        self.0.1.backend.as_deref()
+    }
+
+    /// Attributes a refusal to a stage that the request has not entered. Such a request is not in
+    /// the stage's logs.
+    #[cold]
+    pub(crate) fn at_stage(mut self, api: &str, stage: &str) -> Self {
+        self.0.1.stage = Some([api.to_owned(), stage.to_owned()]);
+        self
+    }
+
+    /// The API's ID and the stage's name from [`Self::at_stage`].
+    pub(crate) fn stage(&self) -> Option<[&str; 2]> {
+        self.0.1.stage.as_ref().map(|names| names.each_ref().map(String::as_str))
+    }
+
+    /// The type of the response, for metrics and traces.
+    pub(crate) fn response_type(&self) -> ResponseType {
+        match (self.response, self.status.as_u16()) {
+            (Some(kind), _) => ResponseType::Gateway(kind),
+            (None, 403) => ResponseType::Forbidden,
+            (None, Self::CALLER_LEFT) => ResponseType::ClientClosed,
+            (None, _) => ResponseType::Gateway(GatewayResponseType::Default4xx),
+        }
     }
 
     /// An error in the API's configuration: 500 `Internal server error`, with the reason in the
@@ -142,6 +203,7 @@ impl Refusal {
             reason: reason.into(),
             validation: None,
         })
+        .caused_by(Cause::Connect)
     }
 
     /// A request that can't be served at the moment: 503.
@@ -166,5 +228,6 @@ impl Refusal {
             reason: Cow::Borrowed("Execution failed due to a timeout error"),
             validation: None,
         })
+        .caused_by(Cause::Timeout)
     }
 }

@@ -6,6 +6,18 @@ use turnpike_model::rest::Verb;
 use turnpike_observe::recorder::Subject;
 
 impl Directory {
+    /// Registers the failure counters of all stages, so that a scrape shows them before their first
+    /// event. A node that is never scraped does not spend the memory.
+    pub fn register_counters(&self) {
+        for stage in self.stages() {
+            let canary = stage.canary.as_ref().map(|_| Side::Canary);
+            for side in [Side::Base].into_iter().chain(canary) {
+                let labels = [stage.api.as_str(), &side.counted(&stage.name)];
+                stage.metrics(side).failures.register(labels);
+            }
+        }
+    }
+
     /// Whether this node serves a method, a route or a stage.
     pub fn serves(&self, subject: Subject<'_>) -> bool {
         match subject {
@@ -31,7 +43,10 @@ impl Directory {
                         })
                 })
             }
-            Subject::Stage { api, stage } => self.find(api, Side::of_counted(stage).0).is_some(),
+            Subject::Stage { api, stage } => {
+                let (stage, side) = Side::of_counted(stage);
+                self.find(api, stage).is_some_and(|it| side == Side::Base || it.canary.is_some())
+            }
             Subject::Plan(_)
             | Subject::Function(_)
             | Subject::Node(_)

@@ -52,6 +52,16 @@ impl Directory {
         self.apis.0[shard_of(api)].load().get(api)?.get(stage)?.load_full()
     }
 
+    /// All stages that are served now.
+    pub(super) fn stages(&self) -> Vec<Arc<CompiledStage>> {
+        let mut stages = Vec::new();
+        for shard in &self.apis.0 {
+            let apis = shard.load();
+            stages.extend(apis.values().flat_map(Table::values).filter_map(|it| it.load_full()));
+        }
+        stages
+    }
+
     /// Whether there is an HTTP API with this ID.
     pub fn is_http_api(&self, api: &str) -> bool {
         self.http_apis.0[shard_of(api)].load().contains_key(api)

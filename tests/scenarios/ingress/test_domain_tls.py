@@ -190,6 +190,9 @@ def test_metrics_tell_when_the_first_certificate_expires(secured, served):
     node.start().wait_ready()
     expiry = lambda: float(node.figures()["turnpike_listener_certificate_expiry_timestamp_seconds"])
     eventually(lambda: 0 < expiry() - time.time() < 2 * 24 * 3600, what="a time")
+    # The renewal of so short a certificate is not overdue a week before its expiry.
+    overdue = float(node.figures()["turnpike_listener_certificate_overdue_timestamp_seconds"])
+    assert time.time() < overdue < expiry()
 
 
 def test_security_policies_choose_versions_and_suites(secured, served):

@@ -16,6 +16,8 @@ def shown(node):
     """The values of the labels that say what a series is about, with the requests counted."""
     subjects, requests = set(), {}
     for series, value in node.figures().items():
+        if series.startswith("turnpike_api_info"):
+            continue
         labels = dict(re.findall(r'([a-z_]+)="([^"]*)"', series))
         about = [labels.get(name) for name in ("api", "plan", "function")]
         subjects.update(subject for subject in about if subject)

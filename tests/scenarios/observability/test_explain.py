@@ -84,6 +84,10 @@ def test_a_requests_story_is_told_by_any_node(three, backend):
         and "(line 1, column" in told["refusal"]["reason"]
     )
     assert told["phases"][-1]["phase"] == "refusal"
+    text = explain(three[0], shown.headers["x-amz-apigw-id"]).stdout
+    summary, phases, _ = text.split("\n\n", 2)
+    assert "\nfailed, API_CONFIGURATION_ERROR: " in summary and phases.startswith("endpoint ")
+    assert "refusal" not in text and "Unable to transform" not in phases
     unrouted = fetch(three[2].url(api, "prod", "/none"), headers={name: value})
     assert (
         story(three[0], unrouted)["story"]["refusal"]["responseType"]
@@ -92,7 +96,7 @@ def test_a_requests_story_is_told_by_any_node(three, backend):
     forged = value[:-1] + ("0" if value[-1] != "0" else "1")
     for wrong in (forged, "", "1.00"):
         unknown = fetch(three[2].url(api, "prod", "/broken"), headers={name: wrong})
-        assert explain(three[0], unknown.headers["x-amzn-RequestId"]).returncode == 1
+        assert story(three[0], unknown)["story"]["phases"] == []
 
 
 TOKEN = "tok/en+of=the-caller-0123456789"

@@ -314,4 +314,8 @@ def test_every_metric_of_the_release_is_there(release):
             re.fullmatch(r"(\w+) (\w+)(\[.*\])?", line).groups() for line in lines
         )
     }
-    assert before and not before - today
+    assert before
+    for name, kind, labels in before:
+        # A metric may gain labels, which changes no sum.
+        (now,) = (it for it in today if it[:2] == (name, kind))
+        assert set(labels.split(", ")) <= set(now[2].split(", ")), name

@@ -1189,7 +1189,7 @@ def test_events_are_counted_logged_and_told(node, functions):
     assert 'Method request body before transformations: {"action": "x"}' in told["log"]
     assert f"Client [Connection Id: {me}] sent message to [{api}] WebSocket API." in told["log"]
     assert told["phases"][1]["decision"] == '"x" selects route $default'
-    assert explain(node, by_route["fails"][0]).returncode == 1
+    assert "cause: backend_5xx" in explain(node, by_route["fails"][0]).stdout
 
 
 def test_who_is_refused_is_told_by_which_id_to_ask(node):

@@ -24,5 +24,6 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let columns = [Link("Log", "log", "/logs/{group}"), Id("Group", "group")];
     let trace = requests::pass().with(json!({"apiId": id, "stage": name}));
     page.table("Logs", vec![trace], &columns, &rows, "Enable the access log under “Settings”.");
+    page.card("Recent failures", Vec::new(), requests::failures_link(visit, id, name));
     Ok(page.live())
 }

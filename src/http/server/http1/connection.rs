@@ -42,6 +42,11 @@ impl Transport for ClientStream {
         if let Self::Plain(socket) = self { Some(socket) } else { None }
     }
 
+    #[inline]
+    fn count_sent(bytes: usize) {
+        crate::usage::sent(bytes);
+    }
+
     fn is_reset(&self) -> bool {
         self.socket().peer_addr().is_err()
     }

@@ -32,7 +32,7 @@ pub(super) fn locate(
     connection: Option<&ConnectionId>,
     outcome: &mut Outcome,
 ) -> Result<Located, Refusal> {
-    check_form(limits, &request).inspect_err(|_| note_protocol(directory, &request, outcome))?;
+    check_form(limits, &request).map_err(|it| attribute(it, directory, &request, outcome))?;
     let mut base_paths = None;
     let address = domain_name::find(directory.names(), &request, &mut base_paths)?;
     let ((stage, path), form) = (find_stage(directory, &address, outcome)?, address.form);
@@ -51,7 +51,8 @@ pub(super) fn locate(
         Some(id) => stage.side_of_connection(id),
         None => stage.side_of(&request),
     };
-    check_entrance(&stage, side, form, outcome)?;
+    check_entrance(&stage, side, form, outcome)
+        .map_err(|refusal| refusal.at_stage(stage.api.as_str(), stage.name.as_str()))?;
     // At AWS the part that names the API is never a part of the caller's path.
     let shown = (form == Form::Other).then(|| Rc::clone(&path));
     outcome.context_mut().located(&stage, side, shown);
@@ -86,13 +87,26 @@ fn find_stage(
     Ok((stage, normalized(&path).unwrap_or(path).into()))
 }
 
-/// Has a request to an HTTP API refused in that API's words.
+/// Attributes a malformed request to its stage. An HTTP API rejects it in its own format.
 #[cold]
-fn note_protocol(directory: &Directory, request: &Request, outcome: &mut Outcome) {
-    if domain_name::find(directory.names(), request, &mut None)
-        .is_ok_and(|address| directory.is_http_api(&address.api))
-    {
+fn attribute(
+    refusal: Refusal,
+    directory: &Directory,
+    request: &Request,
+    outcome: &mut Outcome,
+) -> Refusal {
+    let mut base_paths = None;
+    let Ok(address) = domain_name::find(directory.names(), request, &mut base_paths) else {
+        return refusal;
+    };
+    if directory.is_http_api(&address.api) {
         outcome.context_mut().kind = ApiKind::Http;
+    }
+    // A second call of `find_stage` would keep it from being inlined in the path of all requests.
+    let find = |name| directory.find(&address.api, name);
+    match find(address.stage).or_else(|| find(DEFAULT)) {
+        Some(stage) => refusal.at_stage(stage.api.as_str(), stage.name.as_str()),
+        None => refusal,
     }
 }
 

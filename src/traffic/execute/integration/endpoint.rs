@@ -48,7 +48,7 @@ pub(super) async fn call(
     if let Some(attempts) = exchange.attempts.take() {
         explain(&attempts.into_inner(), call, outcome);
     }
-    let mut answer = result.map_err(refuse)?;
+    let mut answer = result.map_err(|error| refuse(error).at_backend(&call.origin.authority))?;
     if matches!(answer.body, Body::Stream { .. }) {
         outcome.integration_status = Some(answer.status);
         let result = Box::pin(buffer(&mut answer, &exchange, backends)).await;

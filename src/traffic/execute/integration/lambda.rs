@@ -10,6 +10,7 @@ use turnpike_http::Headers;
 use turnpike_http::client::http1;
 use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::execution_log::Line;
+use turnpike_observe::failures::Cause;
 
 /// Maximum length of a function's error message in the log, in bytes.
 const SHOWN: usize = 1024;
@@ -46,7 +47,13 @@ pub(crate) fn not_taken(answer: &http1::Answer, payload: &[u8], outcome: &mut Ou
         let request = request_id(&answer.headers);
         log.write(&Line::InvocationFailed { status: answer.status.as_u16(), request });
     }
-    failed(answer.status, payload)
+    let refusal = failed(answer.status, payload);
+    match answer.status {
+        StatusCode::TOO_MANY_REQUESTS => refusal.caused_by(Cause::Overloaded),
+        StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => refusal.caused_by(Cause::Denied),
+        status if status.is_server_error() => refusal.caused_by(Cause::Backend5xx),
+        _ => refusal,
+    }
 }
 
 /// The refusal for an invocation that Lambda rejected (docs/aws-behaviour/functions.md#failures).

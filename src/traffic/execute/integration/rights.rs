@@ -3,7 +3,7 @@
 
 use crate::authorizer::decide;
 use crate::execute::Backends;
-use crate::execute::failures::nobody;
+use crate::execute::failures::{denied, nobody};
 use crate::execute::state::Context;
 use crate::message::Refusal;
 use crate::stage::Rights;
@@ -29,7 +29,7 @@ pub(crate) fn of_function<'r>(
     match ruling.is_allowed() {
         // As for a role, the function's own permissions don't count.
         true => Ok(As::Role(user)),
-        false => Err(Refusal::configuration(format_args!(
+        false => Err(denied(format_args!(
             "Invalid permissions on Lambda function: {user} may not invoke {arn}{}",
             ruling.reason(INVOKE)
         ))),

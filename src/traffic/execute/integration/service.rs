@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::lambda;
 use super::rights::of_function;
 use crate::execute::Backends;
-use crate::execute::failures::{broken, nobody, refuse, refused};
+use crate::execute::failures::{broken, denied, nobody, refuse, refused};
 use crate::execute::monitoring::log_lines;
 use crate::execute::state::{Outcome, Routed, ServiceCall};
 use crate::integration::lambda::{Invocation, MAX_PAYLOAD};
@@ -81,7 +81,7 @@ async fn send(
     let started = Instant::now();
     let signing = backends.aws.sign(&mut call, &place.service, &place.region, identity);
     let signed = tokio::time::timeout(service.call.timeout, signing).await;
-    signed.map_err(|_| Refusal::timeout())?.map_err(Refusal::configuration)?;
+    signed.map_err(|_| Refusal::timeout())?.map_err(denied)?;
     outcome.decided("signature", |_| match identity_name(&service.rights) {
         Some(role) => format!("as {role}, for {} in {}", place.service, place.region),
         None => {

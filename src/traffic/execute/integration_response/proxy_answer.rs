@@ -15,6 +15,7 @@ use crate::message::{Details, Refusal};
 use turnpike_http::{Body, FieldValue, Headers, Known, Name};
 use turnpike_model::json::scalar;
 use turnpike_model::rest::GatewayResponseType;
+use turnpike_observe::failures::Cause;
 
 /// Separates the head of a streamed response from its body.
 pub(crate) const DELIMITER: [u8; 8] = [0; 8];
@@ -41,6 +42,7 @@ impl From<Malformed> for Refusal {
         let reason = malformed.to_string().into();
         let status = StatusCode::BAD_GATEWAY;
         Self::from(Details { response, status, reason, ..Self::configuration("").into_details() })
+            .caused_by(Cause::MalformedResponse)
     }
 }
 
@@ -141,7 +143,10 @@ impl ProxyAnswer {
             return Ok(Bytes::from(self.body));
         }
         let decoded = BASE64.decode(self.body.trim_ascii()).map(Bytes::from);
-        decoded.map_err(|_| Refusal::configuration("Unable to base64 decode the body."))
+        decoded.map_err(|_| {
+            Refusal::configuration("Unable to base64 decode the body.")
+                .caused_by(Cause::MalformedResponse)
+        })
     }
 
     /// The status.

@@ -14,6 +14,7 @@ use super::proxy_answer::{DELIMITER, ProxyAnswer};
 use crate::execute::state::{Author, Mapped};
 use crate::message::Refusal;
 use turnpike_http::{Body, BodyError, ByteStream};
+use turnpike_observe::failures::Cause;
 
 /// Maximum length of the head, in bytes: AWS's limit.
 const MAX_HEAD: usize = 16 * 1024;
@@ -44,7 +45,7 @@ pub(crate) async fn read(body: Body, deadline: Instant) -> Result<Mapped, Refusa
             Ok(Some(piece)) => start.extend_from_slice(&piece),
             Ok(None) => return Err(wrong("the response ends before the delimiter")),
             Err(BodyError::Stalled) => return Err(Refusal::timeout()),
-            Err(error) => return Err(wrong(&error.to_string())),
+            Err(error) => return Err(wrong(&error.to_string()).caused_by(Cause::FunctionError)),
         }
     };
     let mut rest = start.split_off(end).freeze();
@@ -71,6 +72,7 @@ async fn next(bytes: &mut ByteStream, deadline: Instant) -> Result<Option<Bytes>
 
 fn wrong(what: &str) -> Refusal {
     Refusal::configuration(format_args!("Malformed streamed Lambda proxy response: {what}"))
+        .caused_by(Cause::MalformedResponse)
 }
 
 #[cfg(test)]

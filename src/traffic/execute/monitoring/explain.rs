@@ -16,6 +16,7 @@ use turnpike_identity::expiring_token;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::execution_log::ExecutionLog;
+use turnpike_observe::failures::{FailureLog, RecentFailures};
 use turnpike_observe::request_traces::{RefusalTrace, RequestTrace, RequestTraces};
 
 /// The header with the token by which a caller asks for a request trace.
@@ -27,6 +28,8 @@ pub(crate) const SHOWN: u64 = 16 * 1024;
 #[derive(Clone)]
 pub struct Explain {
     traces: RequestTraces,
+    failures: RecentFailures,
+    failure_log: FailureLog,
     key: [u8; 32],
     clock: Clock,
 }
@@ -39,7 +42,18 @@ fn purpose(api: &ApiId, stage: &StageName) -> String {
 impl Explain {
     /// Stores traces in `traces`; tokens are made with `key`.
     pub fn new(traces: RequestTraces, key: [u8; 32], clock: Clock) -> Self {
-        Self { traces, key, clock }
+        let (failures, failure_log) = Default::default();
+        Self { traces, failures, failure_log, key, clock }
+    }
+
+    /// The recent failures on this node, which are recorded whether or not they are traced.
+    pub fn failures(&self) -> &RecentFailures {
+        &self.failures
+    }
+
+    /// The log of failing integrations. Its owner must flush it periodically.
+    pub fn failure_log(&self) -> &FailureLog {
+        &self.failure_log
     }
 
     /// A token for the traces of a stage, valid for this number of seconds.
@@ -126,10 +140,7 @@ impl Explain {
             took_micros: u64::try_from(took.as_micros()).unwrap_or(u64::MAX),
             status: status.as_u16(),
             refusal: refusal.map(|refusal| RefusalTrace {
-                response_type: refusal
-                    .response
-                    .map_or("FORBIDDEN", |kind| kind.as_str())
-                    .to_owned(),
+                response_type: refusal.response_type().as_str().to_owned(),
                 message: refusal.logged_message().to_owned(),
                 reason: context.concealed(refusal.reason.to_string()),
             }),

@@ -2,9 +2,11 @@
 //! traces, and spans.
 
 pub(super) mod access_log;
+pub(super) mod diagnosis;
 pub mod explain;
 pub(super) mod log_lines;
 pub(super) mod monitor;
+mod redaction;
 pub(super) mod sampler;
 pub(super) mod samples;
 pub(super) mod tracer;

@@ -4,6 +4,7 @@
 use http::StatusCode;
 
 use super::access_log::{self, Ending};
+use super::diagnosis;
 use super::explain::Explain;
 use super::tracer::Tracer;
 use crate::execute::state::{Outcome, secrets};
@@ -47,6 +48,10 @@ impl Monitor {
         ending: &Ending<'_>,
         status: StatusCode,
     ) {
+        if diagnosis::has_failed(outcome, ending) {
+            let sinks = (self.explain.failures(), self.explain.failure_log());
+            diagnosis::record(sinks, outcome, ending);
+        }
         let Some(stage) = outcome.context().stage() else { return };
         if let Some(log) = &stage.access_log {
             let is_canary = outcome.context().side() == Some(Side::Canary);

@@ -15,6 +15,7 @@ use super::secrets;
 use super::trace::Trace;
 use crate::authorizer::{Authorized, Denied};
 use crate::execute::headers::spelled_trace_id;
+use crate::integration::lambda::FUNCTION_ERROR;
 use crate::message::{Peer, Refusal, Request};
 use crate::stage::{CompiledAuthorizer, CompiledRoute};
 use turnpike_http::client::http1;
@@ -49,6 +50,8 @@ pub(crate) struct Outcome {
     pub(crate) integration_status: Option<StatusCode>,
     /// Status that the integration's function returned.
     pub(crate) function_status: Option<StatusCode>,
+    /// Whether Lambda reported a function error.
+    pub(crate) has_function_failed: bool,
     /// The request ID that the integration assigned; kept only for access logs.
     pub(crate) integration_request: Option<Box<str>>,
     /// Whether the cache had the response, if it was asked.
@@ -88,6 +91,7 @@ impl Outcome {
             integration_latency: None,
             integration_status: None,
             function_status: None,
+            has_function_failed: false,
             integration_request: None,
             was_cached: None,
             route: None,
@@ -191,6 +195,11 @@ impl Outcome {
         self.latency = Some(self.started.elapsed());
     }
 
+    /// Returns `true` if a streamed response has started.
+    pub(crate) fn has_responded(&self) -> bool {
+        self.latency.is_some()
+    }
+
     /// The request's context.
     pub(crate) fn context(&self) -> &Rc<Context> {
         &self.context
@@ -242,6 +251,7 @@ impl Outcome {
     /// Notes Lambda's response to an invocation. Its X-Ray trace ID is the caller's, completed
     /// (docs/aws-behaviour/responses.md#headers).
     pub(crate) fn invoked(&mut self, answer: &http1::Answer) {
+        self.has_function_failed = answer.headers.last_text(FUNCTION_ERROR).is_some();
         if let Some(trace) = answer.headers.last_text(Known::TraceId) {
             self.trace_id = Some(spelled_trace_id(trace));
         }
@@ -302,23 +312,20 @@ impl Outcome {
         }
     }
 
-    /// Records the request's metrics, once it is answered.
+    /// Records the metrics of the request's method, once it is answered.
     pub(crate) fn record(&self, status: StatusCode, latency: Duration) {
         let status = status.as_u16();
         let place = self.context.stage().zip(self.context.side());
-        match place.zip(self.context.method()) {
-            Some(((stage, side), method)) => {
-                let place = method_metrics::MethodLabels {
-                    api: stage.api.as_str(),
-                    stage: &side.counted(&stage.name),
-                    method: method.verb.as_str(),
-                    resource: &method.resource_path,
-                };
-                if let Some(metrics) = stage.metrics(side).method(method) {
-                    metrics.record(&place, status, latency, self.integration_latency);
-                }
+        if let Some(((stage, side), method)) = place.zip(self.context.method()) {
+            let place = method_metrics::MethodLabels {
+                api: stage.api.as_str(),
+                stage: &side.counted(&stage.name),
+                method: method.verb.as_str(),
+                resource: &method.resource_path,
+            };
+            if let Some(metrics) = stage.metrics(side).method(method) {
+                metrics.record(&place, status, latency, self.integration_latency);
             }
-            None => method_metrics::record_unrouted(status),
         }
         if tracing::enabled!(tracing::Level::DEBUG) {
             self.log_to_tracing(status, latency);

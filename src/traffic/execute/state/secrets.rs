@@ -1,6 +1,8 @@
 //! Finds the secrets of a request by their origin: the API key, credentials in headers and in the
 //! query, and the values by which the method's authorizer identifies callers.
 
+use std::cell::RefCell;
+
 use super::context::Context;
 use crate::message::Head;
 use turnpike_http::{Headers, RequestUri};
@@ -8,20 +10,27 @@ use turnpike_mapping::parameters::Source;
 use turnpike_mapping::query;
 use turnpike_observe::execution_log::{Secrets, is_secret, mask};
 
-/// Adds the request's secrets, in each spelling that mappings and events give them.
+/// Adds the request's secrets to those that a log masks.
 pub(crate) fn collect(context: &Context, secrets: &Secrets) {
+    all(context).iter().for_each(|secret| secrets.add(secret));
+}
+
+/// The request's secrets, in each spelling that mappings and events give them.
+pub(crate) fn all(context: &Context) -> Vec<String> {
+    let secrets = RefCell::new(Vec::new());
     let add = |value: &str| {
         // A token is a secret without its scheme, too.
         for value in [value].into_iter().chain(value.split_once(' ').map(|(_, token)| token)) {
             let json = serde_json::Value::from(value).to_string();
             for spelling in [value, &query::encoded(value), &json[1..json.len() - 1]] {
-                secrets.add(spelling);
+                secrets.borrow_mut().push(spelling.to_owned());
             }
         }
     };
     let of_authorizer = context.authorized().and_then(|it| it.permission.usage_key.as_deref());
     context.key.as_ref().map(|key| key.value()).into_iter().chain(of_authorizer).for_each(add);
     masked_head(context, add);
+    secrets.into_inner()
 }
 
 /// The same context with masked secrets.

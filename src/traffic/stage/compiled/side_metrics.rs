@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use super::deployed::Deployed;
 use super::method::CompiledMethod;
+use turnpike_observe::failures::FailureCounters;
 use turnpike_observe::method_metrics::MethodMetrics;
 use turnpike_observe::route_metrics::RouteMetrics;
 use turnpike_observe::samples::Source;
@@ -12,6 +13,8 @@ use turnpike_observe::samples::Source;
 /// The metrics of each method or route of one side. They are made anew whenever the stage changes,
 /// which costs little: a series is looked up with its first request.
 pub struct SideMetrics {
+    /// The counters of the side's failures.
+    pub failures: FailureCounters,
     methods: Box<[MethodMetrics]>,
     routes: Box<[RouteMetrics]>,
     /// Counts events that match no route.
@@ -27,6 +30,7 @@ impl SideMetrics {
             Some(_) => (0, deployed.size),
         };
         Self {
+            failures: FailureCounters::default(),
             methods: (0..methods).map(|_| MethodMetrics::default()).collect(),
             routes: (0..routes).map(|_| RouteMetrics::default()).collect(),
             unmatched: RouteMetrics::default(),

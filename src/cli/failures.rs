@@ -1,0 +1,76 @@
+//! `turnpike failures`: the recent failed requests of a stage.
+
+use clap::Args;
+use serde_json::Value;
+
+use super::apis::find_typed;
+use super::endpoint::Admin;
+use super::output::{self, Output};
+use super::remote::encoded;
+use turnpike_model::json::written;
+use turnpike_observe::clock::rfc3339;
+
+/// List a stage's recent failed requests and their reasons.
+///
+/// The list contains the requests that the gateway rejected and those whose integration failed,
+/// from all nodes and newest first. No setting is required. Each node keeps up to 100 client errors
+/// and 100 server errors per stage in memory.
+#[derive(Args)]
+pub(super) struct Arguments {
+    /// API ID or name.
+    api: String,
+    /// Stage name.
+    stage: String,
+    /// List only this status: 4xx, 5xx, or a status code such as 429.
+    #[arg(long)]
+    status: Option<String>,
+    /// Maximum number of failures to list.
+    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..=1000))]
+    limit: u16,
+    #[command(flatten)]
+    admin: Admin,
+    /// Output format.
+    #[arg(long, value_enum, default_value_t = Output::Table)]
+    output: Output,
+}
+
+pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let remote = arguments.admin.remote()?;
+    let (_, api) = find_typed(&remote, &arguments.api).await?;
+    let (stage, limit) = (encoded(&arguments.stage), arguments.limit);
+    let mut path = format!("/_turnpike/failures/{}/{stage}?limit={limit}", encoded(&api));
+    if let Some(status) = &arguments.status {
+        path += &format!("&status={}", encoded(status));
+    }
+    let list = remote.call("GET", &path, None).await?;
+    for (field, why) in [
+        ("unreachableNodes", "did not respond"),
+        ("unsupportedNodes", "runs a release that does not record failures"),
+    ] {
+        for node in list[field].as_array().into_iter().flatten() {
+            output::mention(format!("warning: the list is incomplete: node {node} {why}"));
+        }
+    }
+    let rows: Vec<_> = list["failures"].as_array().into_iter().flatten().map(row).collect();
+    let head = ["TIME", "REQUEST ID", "NODE", "STATUS", "REQUEST", "TYPE", "REASON"];
+    let text = match rows.is_empty() {
+        true => "No recent failures.".to_owned(),
+        false => output::table(&head, &rows),
+    };
+    arguments.output.print(&list, text)
+}
+
+fn row(failure: &Value) -> Vec<String> {
+    let text = |name: &str| written(&failure[name]);
+    let side = if failure["side"] == "canary" { " (canary)" } else { "" };
+    let kind = failure["cause"].as_str().or(failure["responseType"].as_str());
+    vec![
+        rfc3339(failure["arrived"].as_i64().unwrap_or_default() / 1000),
+        text("requestId"),
+        text("node"),
+        text("status"),
+        format!("{} {}{side}", text("verb"), text("path")),
+        kind.unwrap_or("-").to_owned(),
+        text("reason"),
+    ]
+}
