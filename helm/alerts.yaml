@@ -1,5 +1,20 @@
 # Prometheus rules. docs/alerts.md has a runbook for each alert.
+# Summaries look up an API's name. As a label, the name would restart the alert after a rename.
 groups:
+  - name: turnpike-runbooks
+    rules:
+      # The base of every runbook_url: a node's metrics listener, preferably that of a running node.
+      # To link to your own copy of docs/alerts.md, replace the URL.
+      - record: turnpike:runbooks
+        expr: |
+          label_replace(
+            topk(1,
+              2 * group by (instance) (turnpike_build_info)
+              or group by (instance) (last_over_time(turnpike_build_info[2h]))
+            ),
+            "url", "http://$1/runbooks", "instance", "(.+)"
+          )
+
   - name: turnpike-cluster
     rules:
       - alert: TurnpikeNoLeader
@@ -12,6 +27,7 @@ groups:
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.job }} has no leader and is rejecting changes"
           runbook: docs/alerts.md#turnpikenoleader
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikenoleader'
       - alert: TurnpikeCommitsStalled
         expr: max by (namespace, job) (turnpike_cluster_stalled_seconds) > 30
         for: 1m
@@ -19,6 +35,7 @@ groups:
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.job }}: no commit for {{ $value | printf \"%.0f\" }} seconds while changes are pending"
           runbook: docs/alerts.md#turnpikecommitsstalled
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikecommitsstalled'
       - alert: TurnpikeQuorumAtRisk
         expr: |
           max by (namespace, job) (turnpike_cluster_live_members{kind="voter"})
@@ -29,6 +46,7 @@ groups:
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.job }} will lose its quorum if one more voter fails"
           runbook: docs/alerts.md#turnpikequorumatrisk
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikequorumatrisk'
       - alert: TurnpikeVoterLost
         expr: |
           max by (namespace, job) (turnpike_cluster_members{kind="voter"})
@@ -38,6 +56,7 @@ groups:
         annotations:
           summary: "{{ $value }} voter(s) in {{ $labels.namespace }}/{{ $labels.job }} have been down for an hour and still count toward the quorum"
           runbook: docs/alerts.md#turnpikevoterlost
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikevoterlost'
       - alert: TurnpikeBackendDown
         # The average keeps the alert on while a target fails most of the time.
         expr: |
@@ -47,6 +66,7 @@ groups:
         annotations:
           summary: "Target {{ $labels.target }} in pool {{ $labels.pool }} is failing requests or health checks"
           runbook: docs/alerts.md#turnpikebackenddown
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikebackenddown'
       - alert: TurnpikeCertificateExpires
         expr: |
           min by (namespace, job) (turnpike_client_certificate_expiry_timestamp_seconds) - time() < 14 * 24 * 3600
@@ -55,14 +75,18 @@ groups:
         annotations:
           summary: "A client certificate in {{ $labels.namespace }}/{{ $labels.job }} expires in {{ $value | humanizeDuration }}"
           runbook: docs/alerts.md#turnpikecertificateexpires
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikecertificateexpires'
       - alert: TurnpikeListenerCertificateExpires
+        # A short-lived certificate is always close to its expiry, so its renewal must be overdue.
         expr: |
           turnpike_listener_certificate_expiry_timestamp_seconds - time() < 7 * 24 * 3600
+          unless turnpike_listener_certificate_overdue_timestamp_seconds > time()
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A TLS certificate served by {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           runbook: docs/alerts.md#turnpikelistenercertificateexpires
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikelistenercertificateexpires'
       - alert: TurnpikeApplyLag
         expr: |
           max by (namespace, job) (turnpike_raft_committed_index)
@@ -72,15 +96,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} changes behind the cluster and may be serving outdated APIs"
           runbook: docs/alerts.md#turnpikeapplylag
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeapplylag'
       - alert: TurnpikeDiskFillsUp
         expr: |
           predict_linear(turnpike_store_free_bytes[6h], 2 * 24 * 3600) < 0
           and turnpike_store_free_bytes < turnpike_store_free_bytes offset 6h
+          and turnpike_store_free_bytes < turnpike_store_free_bytes offset 1h
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "The disk on {{ $labels.instance }} is predicted to fill up within two days"
           runbook: docs/alerts.md#turnpikediskfillsup
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikediskfillsup'
       - alert: TurnpikeDiskFull
         expr: |
           turnpike_store_free_bytes < 128 * 1024 * 1024
@@ -89,6 +116,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has only {{ $value | humanize1024 }}B of free disk space and may reject changes"
           runbook: docs/alerts.md#turnpikediskfull
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikediskfull'
       - alert: TurnpikeQuotaLeasesStarve
         expr: |
           sum by (namespace, job, plan) (rate(turnpike_plan_requests_total{outcome="undecided"}[5m])) > 0
@@ -98,6 +126,42 @@ groups:
         annotations:
           summary: "Nodes in {{ $labels.namespace }}/{{ $labels.job }} cannot acquire quota leases and are rejecting requests that have a quota"
           runbook: docs/alerts.md#turnpikequotaleasesstarve
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikequotaleasesstarve'
+      - alert: TurnpikeNodeRestarts
+        # Other programs export the process metrics too.
+        expr: |
+          changes(process_start_time_seconds[1h]) >= 3
+          and time() - process_start_time_seconds < 15 * 60
+          and on (namespace, job, instance) turnpike_build_info
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has restarted {{ $value }} times within an hour"
+          runbook: docs/alerts.md#turnpikenoderestarts
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikenoderestarts'
+      - alert: TurnpikeMixedReleases
+        # Releases before 0.3.0 do not export their version, and count as one release.
+        expr: |
+          count by (namespace, job) (
+            group by (namespace, job, version) (
+              turnpike_build_info or on (namespace, job, instance) turnpike_raft_term
+            )
+          ) > 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The nodes of {{ $labels.namespace }}/{{ $labels.job }} have run {{ $value }} different releases for an hour"
+          runbook: docs/alerts.md#turnpikemixedreleases
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikemixedreleases'
+      - alert: TurnpikeFileLimitNear
+        expr: |
+          process_open_fds / process_max_fds > 0.7
+          and on (namespace, job, instance) turnpike_build_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file limit and may reject connections"
+          runbook: docs/alerts.md#turnpikefilelimitnear
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikefilelimitnear'
 
   - name: turnpike-rollouts
     rules:
@@ -132,16 +196,24 @@ groups:
           max_over_time(turnpike:rollout_decisions:increase5m{action="rolled-back"}[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "The new deployment of {{ $labels.api }}/{{ $labels.stage }} was rolled back"
+          summary: >-
+            The new deployment of API
+            {{ range printf `topk(1, turnpike_api_info{namespace=%q,job=%q,api=%q})` $labels.namespace $labels.job $labels.api | query }}{{ .Labels.name }} {{ end }}({{ $labels.api }}/{{ $labels.stage }})
+            was rolled back
           runbook: docs/alerts.md#turnpikecanaryrolledback
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikecanaryrolledback'
       - alert: TurnpikeRolloutWaits
         expr: |
           turnpike:rollout_waits == 1
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The rollout on {{ $labels.api }}/{{ $labels.stage }} has not advanced for an hour"
+          summary: >-
+            The rollout on API
+            {{ range printf `topk(1, turnpike_api_info{namespace=%q,job=%q,api=%q})` $labels.namespace $labels.job $labels.api | query }}{{ .Labels.name }} {{ end }}({{ $labels.api }}/{{ $labels.stage }})
+            has not advanced for an hour
           runbook: docs/alerts.md#turnpikerolloutwaits
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikerolloutwaits'
 
   # The objective: over 30 days, 99.9% of each stage's requests complete without a 5xx status.
   - name: turnpike-errors
@@ -168,13 +240,77 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.api }}/{{ $labels.stage }} is returning 5xx for {{ $value | humanizePercentage }} of requests"
+          summary: >-
+            API
+            {{ range printf `topk(1, turnpike_api_info{namespace=%q,job=%q,api=%q})` $labels.namespace $labels.job $labels.api | query }}{{ .Labels.name }} {{ end }}({{ $labels.api }}/{{ $labels.stage }})
+            is returning 5xx for {{ $value | humanizePercentage }} of requests
           runbook: docs/alerts.md#turnpikeerrorbudgetburns
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeerrorbudgetburns'
       - alert: TurnpikeErrorBudgetBurns
+        # The last two conditions end the alert when the traffic stops, as it does for a canary
+        # after its rollback, or when the errors stop.
         expr: |
           turnpike:errors:ratio_rate6h > 6 * 0.001 and turnpike:errors:ratio_rate30m > 6 * 0.001
+          and turnpike:errors:ratio_rate5m >= 0
+          and sum by (namespace, job, api, stage) (rate(turnpike_requests_total{status="5xx"}[10m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.api }}/{{ $labels.stage }} is returning 5xx for {{ $value | humanizePercentage }} of requests"
+          summary: >-
+            API
+            {{ range printf `topk(1, turnpike_api_info{namespace=%q,job=%q,api=%q})` $labels.namespace $labels.job $labels.api | query }}{{ .Labels.name }} {{ end }}({{ $labels.api }}/{{ $labels.stage }})
+            is returning 5xx for {{ $value | humanizePercentage }} of requests
           runbook: docs/alerts.md#turnpikeerrorbudgetburns
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeerrorbudgetburns'
+
+  - name: turnpike-failures
+    rules:
+      - record: turnpike:requests:rate5m
+        expr: |
+          sum by (namespace, job, api, stage) (
+            rate(turnpike_requests_total[5m])
+            or rate(turnpike_unrouted_requests_total{api!=""}[5m])
+            or rate(turnpike_websocket_events_total{metric=~"ConnectCount|MessageCount"}[5m])
+          ) > 0
+      # A backend's own 5xx responses count toward the error budget instead.
+      - record: turnpike:integration_failures:ratio_rate5m
+        expr: |
+          (
+            sum by (namespace, job, api, stage, reason)
+              (rate(turnpike_integration_failures_total{reason!="backend_5xx"}[5m])) > 0
+          ) / ignoring (reason) group_left () turnpike:requests:rate5m
+      - record: turnpike:client_errors:ratio_rate5m
+        expr: |
+          sum by (namespace, job, api, stage) (
+            rate(turnpike_requests_total{status="4xx"}[5m])
+            or rate(turnpike_unrouted_requests_total{api!="",status="4xx"}[5m])
+            or rate(turnpike_websocket_events_total{metric="ClientError"}[5m])
+          ) / turnpike:requests:rate5m
+      - alert: TurnpikeIntegrationFails
+        # One burst stays in the window for five minutes, which is too short to fire the alert.
+        expr: |
+          turnpike:integration_failures:ratio_rate5m
+          and ignoring (reason) sum without (reason) (turnpike:integration_failures:ratio_rate5m) > 0.05
+        for: 6m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Integrations of API
+            {{ range printf `topk(1, turnpike_api_info{namespace=%q,job=%q,api=%q})` $labels.namespace $labels.job $labels.api | query }}{{ .Labels.name }} {{ end }}({{ $labels.api }}/{{ $labels.stage }})
+            are failing for {{ $value | humanizePercentage }} of requests: {{ $labels.reason }}
+          runbook: docs/alerts.md#turnpikeintegrationfails
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeintegrationfails'
+      - alert: TurnpikeClientErrorsSurge
+        expr: |
+          turnpike:client_errors:ratio_rate5m > 0.25
+          and turnpike:client_errors:ratio_rate5m > 2 * avg_over_time(turnpike:client_errors:ratio_rate5m[1d])
+          and turnpike:requests:rate5m > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            API
+            {{ range printf `topk(1, turnpike_api_info{namespace=%q,job=%q,api=%q})` $labels.namespace $labels.job $labels.api | query }}{{ .Labels.name }} {{ end }}({{ $labels.api }}/{{ $labels.stage }})
+            is returning 4xx for {{ $value | humanizePercentage }} of requests, more than twice its daily average
+          runbook: docs/alerts.md#turnpikeclienterrorssurge
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeclienterrorssurge'

@@ -1,5 +1,7 @@
 """Alerts that fire when they should, and dashboards that show what nodes report."""
 
+import functools
+import itertools
 import json
 import math
 import re
@@ -60,6 +62,45 @@ def decisions(**minutes):
     }
 
 
+def steps(*parts):
+    """A counter that grows by each amount per minute, for each number of minutes in turn."""
+    total, values = 0, []
+    for growth, minutes in parts:
+        values.append(f"{total}+{growth}x{minutes - 1}")
+        total += growth * minutes
+    return " ".join([*values, f"{total}+{parts[-1][0]}"])
+
+
+def stage(metric, name="prod", /, **label):
+    ((key, value),) = label.items()
+    return f'turnpike_{metric}_total{{api="a",stage="{name}",{key}="{value}"}}'
+
+
+def releases(*versions):
+    """Nodes with these releases; None is a release that does not export its version."""
+    info = 'turnpike_build_info{instance="%d",version="%s"}'
+    known = {info % (at, version): 1 for at, version in enumerate(versions) if version}
+    return known | each("turnpike_raft_term", *[1] * len(versions))
+
+
+def restarts(*minutes):
+    """A process that started at minute 0, and again at each of these minutes."""
+    starts = [0, *minutes]
+    runs = [f"{start * 60}+0x{end - start - 1}" for start, end in itertools.pairwise(starts)]
+    return each("process_start_time_seconds", " ".join([*runs, f"{starts[-1] * 60}+0"]))
+
+
+def files(count):
+    return each("process_open_fds", count) | each("process_max_fds", 1000)
+
+
+NODE = releases("1")
+SERVED = {stage("requests", status="2xx"): "0+100"}
+TIMEOUTS = stage("integration_failures", reason="timeout")
+# Unrouted requests have neither of the labels `method` and `resource`.
+ROUTED = {'turnpike_requests_total{api="a",stage="prod",method="GET",status="2xx"}': "0+100"}
+UNROUTED = stage("unrouted_requests", status="4xx")
+OVERDUE = "turnpike_listener_certificate_overdue_timestamp_seconds"
 HEALTHY = cluster(3, 3, 3, 3)
 DAY = 24 * 3600
 EXPIRY = "turnpike_client_certificate_expiry_timestamp_seconds"
@@ -141,6 +182,62 @@ CASES = [
     ("TurnpikeErrorBudgetBurns critical", True, answers(20, of=1000)),
     ("TurnpikeErrorBudgetBurns warning", False, answers(1, of=1000)),
     ("TurnpikeErrorBudgetBurns warning", True, answers(8, of=1000)),
+    # A canary was rolled back seven minutes ago.
+    (
+        "TurnpikeErrorBudgetBurns warning",
+        False,
+        {
+            stage("requests", "prod/Canary", status=status): steps((0, 420), (9, 53), (0, 7))
+            for status in ("2xx", "5xx")
+        },
+    ),
+    # A backend recovered twelve minutes ago.
+    (
+        "TurnpikeErrorBudgetBurns warning",
+        False,
+        SERVED | {stage("requests", status="5xx"): steps((50, 468), (0, 12))},
+    ),
+    ("TurnpikeIntegrationFails warning", True, SERVED | {TIMEOUTS: "0+10"}),
+    ("TurnpikeIntegrationFails warning", False, SERVED | {TIMEOUTS: "0+1"}),
+    ("TurnpikeIntegrationFails warning", False, SERVED | {TIMEOUTS: steps((50, 473), (0, 7))}),
+    (
+        "TurnpikeIntegrationFails warning",
+        False,
+        SERVED | {stage("integration_failures", reason="backend_5xx"): "0+50"},
+    ),
+    (
+        "TurnpikeIntegrationFails warning",
+        True,
+        {stage("websocket_events", metric="MessageCount"): "0+100", TIMEOUTS: "0+10"},
+    ),
+    ("TurnpikeClientErrorsSurge warning", True, ROUTED | {UNROUTED: steps((0, 450), (90, 30))}),
+    ("TurnpikeClientErrorsSurge warning", False, ROUTED | {UNROUTED: "0+90"}),
+    (
+        "TurnpikeClientErrorsSurge warning",
+        False,
+        ROUTED | {UNROUTED: steps((0, 440), (90, 33), (0, 7))},
+    ),
+    ("TurnpikeNodeRestarts warning", True, NODE | restarts(450, 460, 475)),
+    ("TurnpikeNodeRestarts warning", False, NODE | restarts(475)),
+    ("TurnpikeNodeRestarts warning", False, NODE | restarts(440, 450, 460)),
+    # The process is not a node.
+    ("TurnpikeNodeRestarts warning", False, restarts(450, 460, 475)),
+    ("TurnpikeMixedReleases warning", False, releases("1", "1")),
+    ("TurnpikeMixedReleases warning", True, releases("1", "2")),
+    ("TurnpikeMixedReleases warning", True, releases("1", None)),
+    ("TurnpikeFileLimitNear warning", False, NODE | files(500)),
+    ("TurnpikeFileLimitNear warning", True, NODE | files(740)),
+    ("TurnpikeFileLimitNear warning", False, files(740)),
+    # A six-day certificate with three days left, and with one.
+    *[
+        (
+            "TurnpikeListenerCertificateExpires warning",
+            days == 1,
+            each(LISTENER_EXPIRY, MINUTES * 60 + days * DAY)
+            | each(OVERDUE, MINUTES * 60 + (days - 1.5) * DAY),
+        )
+        for days in (3, 1)
+    ],
 ]
 
 
@@ -167,16 +264,53 @@ def promtool_test(alert, fires, series):
     }
 
 
+@functools.cache
+def rules_for(name):
+    """The rule file with only one alert and the rules that it needs, which saves CPU time."""
+    groups = yaml.safe_load(RULES.read_text())["groups"]
+    needed = name
+    for group in reversed(groups):
+        kept = []
+        for rule in reversed(group["rules"]):
+            if rule.get("alert") == name or ("record" in rule and rule["record"] in needed):
+                kept.insert(0, rule)
+                needed += json.dumps(rule)
+        group["rules"] = kept
+    return json.dumps({"groups": groups})
+
+
+def promtool(alert, test, directory):
+    case = {"rule_files": ["rules.yaml"], "evaluation_interval": "5m", "tests": [test]}
+    (directory / "rules.yaml").write_text(rules_for(alert.split()[0]))
+    (directory / "case.yaml").write_text(yaml.safe_dump(case))
+    command = ["promtool", "test", "rules", str(directory / "case.yaml")]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
 @needs_prometheus
 @pytest.mark.parametrize(("alert", "fires", "series"), CASES)
 def test_alerts_fire_when_they_should(alert, fires, series, tmp_path):
-    (tmp_path / "rules.yaml").write_text(RULES.read_text())
-    case = {"rule_files": ["rules.yaml"], "evaluation_interval": "5m"}
-    case["tests"] = [promtool_test(alert, fires, series)]
-    (tmp_path / "case.yaml").write_text(yaml.safe_dump(case))
-    command = ["promtool", "test", "rules", str(tmp_path / "case.yaml")]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    done = promtool(alert, promtool_test(alert, fires, series), tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+@needs_prometheus
+@pytest.mark.parametrize(
+    ("names", "shown"), [([], ""), (["shop", "shop"], "shop "), (["old", "new"], "(old|new) ")]
+)
+def test_alerts_show_one_name_and_an_absolute_link(names, shown, tmp_path):
+    info = 'turnpike_api_info{instance="%d",api="a",name="%s"}'
+    series = {info % pair: 1 for pair in enumerate(names)} | decisions(rolled_back=470)
+    series['turnpike_build_info{instance="node:9090"}'] = 1
+    test = promtool_test("TurnpikeCanaryRolledBack warning", True, series)
+    # promtool cannot match patterns, but prints the alerts that it did not expect.
+    test["alert_rule_test"] = [
+        {"eval_time": f"{MINUTES}m", "alertname": "TurnpikeCanaryRolledBack"}
+    ]
+    printed = promtool("TurnpikeCanaryRolledBack", test, tmp_path).stderr
+    (summary,) = re.findall(r'summary="(.*?)"', printed)
+    assert re.fullmatch(rf"The new deployment of API {shown}\(a/prod\) was rolled back", summary)
+    assert 'runbook_url="http://node:9090/runbooks#turnpikecanaryrolledback"' in printed
 
 
 def test_each_alert_has_cases_and_a_runbook():
@@ -187,6 +321,12 @@ def test_each_alert_has_cases_and_a_runbook():
     assert {alert["alert"] for alert in alerts()} <= set(headings)
     for alert in alerts():
         assert alert["annotations"]["runbook"] == f"docs/alerts.md#{alert['alert'].lower()}"
+        assert alert["annotations"]["runbook_url"].endswith(f"}}}}#{alert['alert'].lower()}")
+
+
+def test_nodes_serve_every_runbook(one):
+    page = fetch(f"http://{one.address('metrics')}/runbooks").text
+    assert set(re.findall(r"<h2 id=(\w+)>", page)) == {it["alert"].lower() for it in alerts()}
 
 
 @needs_helm
@@ -205,7 +345,14 @@ def queries():
         yield from (rule["expr"] for rule in group["rules"])
     for dashboard in DASHBOARDS:
         yield from panels(dashboard).values()
-        yield from re.findall(r'"query": "label_values\((.*), \w+\)"', dashboard.read_text())
+        yield from variables(dashboard)
+
+
+def variables(dashboard):
+    """The queries of a dashboard's variables."""
+    for variable in json.loads(dashboard.read_text())["templating"]["list"][1:]:
+        found = re.fullmatch(r"label_values\((.*), \w+\)|query_result\((.*)\)", variable["query"])
+        yield found[1] or found[2]
 
 
 def test_metrics_that_are_asked_for_exist():
@@ -226,6 +373,8 @@ def test_metrics_that_are_asked_for_exist():
 
 # What these nodes have nothing of: they run no functions, and all have a vote.
 ABSENT = re.compile(r'turnpike_function_|role="learner"')
+# The selectors of rules that match nothing here: no rollout has been rolled back.
+UNSEEN = {'turnpike:rollout_decisions:increase5m{action="rolled-back"}'}
 
 
 class Use:
@@ -298,3 +447,12 @@ def test_dashboards_and_rules_find_what_nodes_report(three, backend, tmp_path):
                 eventually(lambda: use.once() or answered(), what=name)
         found = [rule for group in prometheus.get("rules")["groups"] for rule in group["rules"]]
         assert found and {rule["health"] for rule in found} == {"ok"}, found
+        for dashboard in DASHBOARDS:
+            for query in variables(dashboard):
+                assert prometheus.ask(chosen(query, api=use.api)), query
+        # A healthy cluster fires no alert, so a misspelled label would go unnoticed in the result.
+        selector = r"\b(?:turnpike|process)[_:][\w:]+(?:\{[^}]*\})?"
+        for name in {it for rule in found for it in re.findall(selector, rule["query"])} - UNSEEN:
+            eventually(lambda name=name: prometheus.ask(name) or use.once(), what=name)
+        (name,) = prometheus.ask(f'topk(1, turnpike_api_info{{api="{use.api}"}})')
+        assert name["metric"]["name"] == "served"
