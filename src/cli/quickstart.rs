@@ -98,7 +98,9 @@ fn warn_of_ignored_variables() {
         read.extend([root.variable(), format!("{}_FILE", root.variable())]);
     }
     let unflagged = Unflagged::ALL.map(|setting| setting.variable());
-    for name in variables(settings::flags()).into_iter().chain(unflagged) {
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    let otel = names.filter(|name| name.starts_with("OTEL_"));
+    for name in variables(settings::flags()).into_iter().chain(unflagged).chain(otel) {
         if !read.contains(&name) && std::env::var_os(&name).is_some_and(|it| !it.is_empty()) {
             let tls = if name.starts_with("TURNPIKE_TLS_") { "; for HTTPS, use --tls" } else { "" };
             output::mention(format!(

@@ -10,7 +10,7 @@ use super::headings::TELEMETRY;
 use super::secrets::contents;
 use crate::node::TelemetryConfig;
 use turnpike_control::text_file;
-use turnpike_exporters::{Collector, LogDestination, TraceDestination};
+use turnpike_exporters::{LogDestination, OtelEnvironment, TraceDestination, collectors};
 use turnpike_http::client::Origin;
 
 /// The retention and export of logs, traces, metrics and the audit trail.
@@ -32,6 +32,7 @@ pub(super) struct TelemetryFlags {
     ///
     /// The destination is `stdout`, `file:PATH`, `cloudwatch` (Amazon CloudWatch Logs), `firehose`
     /// (Amazon Data Firehose), or the URL of an OpenTelemetry collector. This flag can be repeated.
+    /// It takes precedence over OTEL_EXPORTER_OTLP_ENDPOINT and OTEL_LOGS_EXPORTER.
     #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_LOGS_TO", value_name = "DESTINATION",
         value_delimiter = ',', value_parser = for_logs)]
     logs_to: Vec<LogDestination>,
@@ -39,13 +40,15 @@ pub(super) struct TelemetryFlags {
     ///
     /// The destination is an OpenTelemetry collector (`http://HOST:4318` or `grpc://HOST:4317`; use
     /// `https` or `grpcs` for TLS), the X-Ray daemon (`udp://HOST:2000`), or `xray` (AWS X-Ray).
-    /// This flag can be repeated. Without this flag, distributed tracing is disabled.
+    /// This flag can be repeated. It takes precedence over OTEL_EXPORTER_OTLP_ENDPOINT and
+    /// OTEL_TRACES_EXPORTER. Without a destination, distributed tracing is disabled.
     #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_TRACES_TO", value_name = "DESTINATION",
         value_delimiter = ',', value_parser = for_traces)]
     traces_to: Vec<TraceDestination>,
-    /// File of headers to send to all OpenTelemetry collectors.
+    /// File of headers to send to OpenTelemetry collectors.
     ///
-    /// Write one `Name: value` pair per line.
+    /// Write one `Name: value` pair per line. If --logs-to or --traces-to names a collector, the
+    /// headers are not sent to a different collector that only OTEL_* variables name.
     #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_OTLP_HEADERS_FILE", value_name = "FILE")]
     otlp_headers_file: Option<PathBuf>,
     /// Disk space for the node's CloudWatch metrics.
@@ -78,29 +81,32 @@ impl TelemetryFlags {
     /// The settings; an error if the file with headers can't be used.
     pub(super) fn config(self) -> anyhow::Result<TelemetryConfig> {
         let Self { logs_mib, logs_days, mut logs_to, mut traces_to, otlp_headers_file, .. } = self;
-        let add_headers = |collector: &mut Collector| {
-            let Some(file) = &otlp_headers_file else { return Ok(()) };
-            contents(file)
+        let flagged: Vec<_> =
+            collectors(&mut logs_to, &mut traces_to).map(|it| it.clone()).collect();
+        let mut otel = OtelEnvironment::apply(std::env::vars_os(), &mut logs_to, &mut traces_to);
+        let mut has_replaced = false;
+        for collector in collectors(&mut logs_to, &mut traces_to) {
+            // Credentials for one collector must not be sent to another.
+            let is_meant =
+                flagged.is_empty() || flagged.iter().any(|it| it.has_address_of(collector));
+            let Some(file) = otlp_headers_file.as_ref().filter(|_| is_meant) else { continue };
+            has_replaced |= contents(file)
                 .and_then(|bytes| {
                     collector.add_headers(&text_file::decode(&bytes)?).map_err(anyhow::Error::msg)
                 })
-                .with_context(|| format!("can't use the headers in {}", file.display()))
-        };
-        for destination in &mut logs_to {
-            if let LogDestination::Otlp(collector) = destination {
-                add_headers(collector)?;
-            }
+                .with_context(|| format!("can't use the headers in {}", file.display()))?;
         }
-        for destination in &mut traces_to {
-            if let TraceDestination::Otlp(collector) = destination {
-                add_headers(collector)?;
-            }
+        if has_replaced {
+            let warning =
+                "ignoring the headers in OTEL_* variables that --otlp-headers-file also sets";
+            otel.warnings.push(warning.to_owned());
         }
         Ok(TelemetryConfig {
             log_bytes: u64::from(logs_mib) << 20,
             log_days: logs_days,
             logs_to,
             traces_to,
+            otel,
             metrics_size: self.cloudwatch_mib << 20,
             audit_events: self.audit_events,
             audit_directory: self.audit_directory,

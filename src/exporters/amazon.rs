@@ -7,7 +7,8 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
 
-use crate::delivery::{Exporter, Failure, TIMEOUT};
+use crate::backlog::Lane;
+use crate::delivery::{Exporter, Failure, Receipt, TIMEOUT};
 use crate::xray;
 use turnpike_aws::client::{As, Aws, Input, Place, is_name_byte, retry_after};
 use turnpike_aws::protocol::ServiceError;
@@ -26,6 +27,17 @@ const MAX_SEGMENTS: usize = 50;
 /// What AWS wants the names of delivery streams for access logs to begin with. So whoever may
 /// change a stage can't write to other streams by the node's rights.
 const STREAM_PREFIX: &str = "amazon-apigateway-";
+/// Parts of the error codes with which AWS's services report throttling and temporary faults.
+const TEMPORARY: [&str; 8] = [
+    "Throttl",
+    "LimitExceeded",
+    "ThroughputExceeded",
+    "TooManyRequests",
+    "RequestTimeout",
+    "OperationAborted",
+    "ServiceUnavailable",
+    "Internal",
+];
 
 /// A client of one service.
 pub(crate) struct Service {
@@ -56,8 +68,7 @@ impl Service {
         let (status, kind) = (answer.status.as_u16(), answer.headers.last_text(Known::ErrorType));
         let kind = ServiceError::parse(status, kind, &body).code;
         let why = format!("status {status} {kind}");
-        let is_busy = answer.status == StatusCode::TOO_MANY_REQUESTS
-            || ["Throttl", "OperationAborted"].iter().any(|word| kind.contains(word));
+        let is_busy = answer.status == StatusCode::TOO_MANY_REQUESTS || is_temporary(&kind);
         if answer.status.is_server_error() || is_busy {
             return Err(Failure::Transient(
                 why,
@@ -66,6 +77,16 @@ impl Service {
         }
         Err(Failure::Permanent(why))
     }
+}
+
+fn is_temporary(code: &str) -> bool {
+    TEMPORARY.iter().any(|part| code.contains(part))
+}
+
+/// Each stream has its own lane.
+fn lanes(events: Vec<LogEvent>) -> Vec<(Lane, Vec<LogEvent>)> {
+    let lane = |events: Vec<LogEvent>| (Some(Arc::clone(&events[0].destination)), events);
+    by_destination(events).into_iter().map(lane).collect()
 }
 
 fn is_refused(result: &Result<Value, Failure>, kind: &str) -> bool {
@@ -79,15 +100,18 @@ pub(crate) struct CloudWatch {
 }
 
 impl Exporter<LogEvent> for CloudWatch {
-    /// A call takes events of one stream, in order, that span less than a day.
-    fn split(&self, mut batch: Vec<LogEvent>) -> Vec<Vec<LogEvent>> {
-        batch.retain(|event| event.destination.firehose.is_none() && !event.message.is_empty());
-        batch.sort_by_key(|event| event.timestamp);
-        let days = batch.chunk_by(|a, b| a.timestamp / DAY == b.timestamp / DAY);
-        days.flat_map(|day| by_destination(day.to_vec())).collect()
+    fn lanes(&self, mut events: Vec<LogEvent>) -> Vec<(Lane, Vec<LogEvent>)> {
+        events.retain(|event| event.destination.firehose.is_none() && !event.message.is_empty());
+        lanes(events)
     }
 
-    async fn send(&self, events: &[LogEvent]) -> Result<usize, Failure> {
+    /// A call takes events in order, which span less than a day.
+    fn split(&self, mut batch: Vec<LogEvent>) -> Vec<Vec<LogEvent>> {
+        batch.sort_by_key(|event| event.timestamp);
+        batch.chunk_by(|a, b| a.timestamp / DAY == b.timestamp / DAY).map(<[_]>::to_vec).collect()
+    }
+
+    async fn send(&self, events: &[LogEvent]) -> Result<Receipt, Failure> {
         let call = |operation, input| self.service.call(&self.service.place, operation, input);
         let to = &events[0].destination;
         let stream = json!({"logGroupName": to.group, "logStreamName": to.stream_on(self.node)});
@@ -115,26 +139,28 @@ impl Exporter<LogEvent> for CloudWatch {
     }
 }
 
-fn rejected(info: &Value, sent: usize) -> usize {
+fn rejected(info: &Value, sent: usize) -> Receipt {
     let index = |name: &str| info[name].as_u64().map(|index| sent.min(index as usize));
     let old = index("tooOldLogEventEndIndex").max(index("expiredLogEventEndIndex"));
-    old.unwrap_or(0) + sent - index("tooNewLogEventStartIndex").unwrap_or(sent)
+    let rejected = old.unwrap_or(0) + sent - index("tooNewLogEventStartIndex").unwrap_or(sent);
+    let message = if rejected > 0 { "the events are too old or too new" } else { "" };
+    Receipt { rejected, throttled: Vec::new(), message: message.to_owned() }
 }
 
 /// Firehose, for the access logs of stages that name a delivery stream.
 pub(crate) struct Firehose(pub(crate) Service);
 
 impl Exporter<LogEvent> for Firehose {
-    fn split(&self, mut batch: Vec<LogEvent>) -> Vec<Vec<LogEvent>> {
-        batch.retain(|event| event.destination.firehose.is_some());
-        by_destination(batch)
-            .iter()
-            .flat_map(|list| list.chunks(MAX_RECORDS))
-            .map(<[_]>::to_vec)
-            .collect()
+    fn lanes(&self, mut events: Vec<LogEvent>) -> Vec<(Lane, Vec<LogEvent>)> {
+        events.retain(|event| event.destination.firehose.is_some());
+        lanes(events)
     }
 
-    async fn send(&self, events: &[LogEvent]) -> Result<usize, Failure> {
+    fn split(&self, batch: Vec<LogEvent>) -> Vec<Vec<LogEvent>> {
+        batch.chunks(MAX_RECORDS).map(<[_]>::to_vec).collect()
+    }
+
+    async fn send(&self, events: &[LogEvent]) -> Result<Receipt, Failure> {
         let (region, name) = events[0].destination.firehose.clone().unwrap_or_default();
         // The region becomes a part of the host that is called.
         let is_region =
@@ -148,9 +174,22 @@ impl Exporter<LogEvent> for Firehose {
             events.iter().map(|it| json!({"Data": BASE64.encode(format!("{}\n", it.message))}));
         let input = json!({"DeliveryStreamName": name, "Records": records.collect::<Value>()});
         let place = Place { region, service: self.0.place.service.clone() };
-        let answer = self.0.call(&place, "PutRecordBatch", input).await?;
-        Ok(answer["FailedPutCount"].as_u64().unwrap_or(0) as usize)
+        Ok(failed_records(&self.0.call(&place, "PutRecordBatch", input).await?))
     }
+}
+
+/// Firehose returns one result for each record, in order. Every error of a record is temporary.
+fn failed_records(response: &Value) -> Receipt {
+    let mut receipt = Receipt::default();
+    for (at, result) in response["RequestResponses"].as_array().into_iter().flatten().enumerate() {
+        if let Some(code) = result["ErrorCode"].as_str().filter(|code| !code.is_empty()) {
+            receipt.throttled.push(at);
+            code.clone_into(&mut receipt.message);
+        }
+    }
+    // A failed record without a result cannot be identified.
+    let failed = response["FailedPutCount"].as_u64().unwrap_or(0) as usize;
+    Receipt { rejected: failed.saturating_sub(receipt.throttled.len()), ..receipt }
 }
 
 /// X-Ray's `PutTraceSegments`.
@@ -161,14 +200,32 @@ impl Exporter<Arc<Sampled>> for XRay {
         batch.chunks(MAX_SEGMENTS).map(<[_]>::to_vec).collect()
     }
 
-    async fn send(&self, requests: &[Arc<Sampled>]) -> Result<usize, Failure> {
+    async fn send(&self, requests: &[Arc<Sampled>]) -> Result<Receipt, Failure> {
         let documents: Vec<_> = requests.iter().map(|it| xray::segment(it).to_string()).collect();
         let body = Body::Whole(json!({"TraceSegmentDocuments": documents}).to_string().into());
         let path = Input::Get("TraceSegments".to_owned(), Vec::new());
         let mut call =
             Call { method: Method::POST, body, ..self.0.aws.call(&self.0.place, &path, TIMEOUT)? };
         call.headers.append_text(Known::ContentType, "application/json");
-        let answer = self.0.send(&self.0.place, call).await?;
-        Ok(answer["UnprocessedTraceSegments"].as_array().map_or(0, Vec::len))
+        Ok(unprocessed_segments(&self.0.send(&self.0.place, call).await?, requests))
     }
+}
+
+/// X-Ray lists both throttled and invalid segments as unprocessed, by ID if it could read one.
+fn unprocessed_segments(response: &Value, requests: &[Arc<Sampled>]) -> Receipt {
+    let mut receipt = Receipt::default();
+    for segment in response["UnprocessedTraceSegments"].as_array().into_iter().flatten() {
+        let code = segment["ErrorCode"].as_str().unwrap_or_default();
+        let position = requests.iter().position(|it| segment["Id"] == xray::id(it.id));
+        match position.filter(|_| is_temporary(code)) {
+            Some(at) => receipt.throttled.push(at),
+            None => receipt.rejected += 1,
+        }
+        // The log should explain a loss, rather than a retry.
+        if receipt.rejected == 0 || !is_temporary(code) {
+            code.clone_into(&mut receipt.message);
+        }
+    }
+    receipt.throttled.sort_unstable();
+    receipt
 }

@@ -3,13 +3,13 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use crate::delivery::{Exporter, Failure};
+use crate::delivery::{Exporter, Failure, Receipt};
 use turnpike_observe::metrics::{INTEGRATION_LATENCY, LATENCY, WEBSOCKET_INTEGRATION_LATENCY};
 use turnpike_observe::recorder::{Exemplar, Recorder};
 use turnpike_observe::spans::Sampled;
 
 impl Exporter<Arc<Sampled>> for Recorder {
-    async fn send(&self, requests: &[Arc<Sampled>]) -> Result<usize, Failure> {
+    async fn send(&self, requests: &[Arc<Sampled>]) -> Result<Receipt, Failure> {
         let mut seen = HashSet::new();
         for sampled in requests.iter().rev() {
             let (place, took) = (&sampled.place, sampled.time.end - sampled.time.start);
@@ -30,6 +30,6 @@ impl Exporter<Arc<Sampled>> for Recorder {
                 self.exemplify(metric, labels, of(took));
             }
         }
-        Ok(0)
+        Ok(Receipt::default())
     }
 }

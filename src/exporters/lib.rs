@@ -4,14 +4,16 @@
 //! thread, which a node without destinations does not start.
 
 mod amazon;
+mod backlog;
 mod delivery;
+mod destinations;
+mod environment;
 mod exemplars;
 mod lines;
 mod otlp;
 mod printer;
 mod xray;
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,37 +32,13 @@ use turnpike_observe::queue::{Item, Queue};
 use turnpike_observe::recorder::Recorder;
 use turnpike_observe::spans::Sampled;
 
+pub use destinations::{LogDestination, TraceDestination, collectors};
+pub use environment::{OtelEnvironment, Sampling};
 pub use otlp::Collector;
 pub use printer::Printer;
 
 /// Timeout for sending what is queued when the node stops.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// Where log events are sent.
-#[derive(Clone, Debug)]
-pub enum LogDestination {
-    /// Standard output.
-    Stdout,
-    /// A file.
-    File(PathBuf),
-    /// An OpenTelemetry collector.
-    Otlp(Collector),
-    /// Amazon's CloudWatch Logs.
-    CloudWatch,
-    /// The Firehose streams that stages name.
-    Firehose,
-}
-
-/// Where traces are sent.
-#[derive(Clone, Debug)]
-pub enum TraceDestination {
-    /// An OpenTelemetry collector.
-    Otlp(Collector),
-    /// The X-Ray daemon at `HOST:PORT`.
-    Daemon(String),
-    /// Amazon's X-Ray.
-    XRay,
-}
 
 /// The node that sends.
 #[derive(Clone)]

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use serde_json::json;
 use tokio::sync::{Mutex, oneshot};
 
-use crate::delivery::{Exporter, Failure};
+use crate::delivery::{Exporter, Failure, Receipt};
 use turnpike_observe::log_event::{LogEvent, plain_json};
 
 /// Size at which a file is renamed to `FILE.1`, in bytes.
@@ -40,7 +40,7 @@ impl Lines {
 }
 
 impl Exporter<LogEvent> for Lines {
-    async fn send(&self, events: &[LogEvent]) -> Result<usize, Failure> {
+    async fn send(&self, events: &[LogEvent]) -> Result<Receipt, Failure> {
         let text: String = events.iter().map(|event| self.line(event)).collect();
         let (file, (done, result)) =
             (Arc::clone(&self.file).lock_owned().await, oneshot::channel());
@@ -51,7 +51,8 @@ impl Exporter<LogEvent> for Lines {
                 None => io::stdout().write_all(text.as_bytes()),
             })
         })?;
-        result.await?.map(|()| 0).map_err(|error| Failure::Permanent(error.to_string()))
+        result.await?.map_err(|error| Failure::Permanent(error.to_string()))?;
+        Ok(Receipt::default())
     }
 }
 

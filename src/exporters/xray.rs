@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::net::{UdpSocket, lookup_host};
 
-use crate::delivery::{Exporter, Failure};
+use crate::delivery::{Exporter, Failure, Receipt};
 use turnpike_observe::spans::{Call, ORIGIN, Phase, Sampled};
 use turnpike_observe::trace_context::xray_id;
 
@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_millis(1);
 pub(crate) struct Daemon(pub(crate) String);
 
 impl Exporter<Arc<Sampled>> for Daemon {
-    async fn send(&self, requests: &[Arc<Sampled>]) -> Result<usize, Failure> {
+    async fn send(&self, requests: &[Arc<Sampled>]) -> Result<Receipt, Failure> {
         // The daemon listens on IPv4 unless it is told otherwise.
         let address = lookup_host(&self.0).await?.min_by_key(SocketAddr::is_ipv6);
         let address = address.ok_or_else(|| {
@@ -37,15 +37,18 @@ impl Exporter<Arc<Sampled>> for Daemon {
         };
         let socket = UdpSocket::bind((any, 0)).await?;
         socket.connect(address).await?;
-        let mut lost = 0;
+        let mut receipt = Receipt::default();
         for burst in requests.chunks(BURST) {
             for request in burst {
                 let datagram = format!("{HEADER}\n{}", segment(request));
-                lost += usize::from(socket.send(datagram.as_bytes()).await.is_err());
+                if let Err(error) = socket.send(datagram.as_bytes()).await {
+                    receipt.rejected += 1;
+                    receipt.message = error.to_string();
+                }
             }
             tokio::time::sleep(PAUSE).await;
         }
-        Ok(lost)
+        Ok(receipt)
     }
 }
 
@@ -139,7 +142,8 @@ fn flag(segment: &mut Value, status: u16) {
     }
 }
 
-fn id(span: u64) -> String {
+/// A span ID in X-Ray's format.
+pub(crate) fn id(span: u64) -> String {
     format!("{span:016x}")
 }
 

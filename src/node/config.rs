@@ -9,7 +9,7 @@ use super::encryption::KeySource;
 use turnpike_aws::client::issuers::StandIn;
 use turnpike_cluster::{JoinToken, Secret, Start, Timing, Tuning};
 use turnpike_control::{AwsCallers, PublicUrl};
-use turnpike_exporters::{LogDestination, TraceDestination};
+use turnpike_exporters::{LogDestination, OtelEnvironment, TraceDestination};
 use turnpike_http::client::Destinations;
 use turnpike_http::server::TrustedProxies;
 use turnpike_identity::sigv4::Credentials;
@@ -136,6 +136,8 @@ pub struct TelemetryConfig {
     pub logs_to: Vec<LogDestination>,
     /// Where traces are sent.
     pub traces_to: Vec<TraceDestination>,
+    /// The sampler and the startup messages from the `OTEL_*` variables.
+    pub otel: OtelEnvironment,
     /// Bytes of the disk for metrics; 0 collects none.
     pub metrics_size: u64,
     /// Number of changes that the audit trail keeps; 0 records nothing.
@@ -161,6 +163,7 @@ impl Default for TelemetryConfig {
             log_days: Self::LOG_DAYS,
             logs_to: Vec::new(),
             traces_to: Vec::new(),
+            otel: OtelEnvironment::default(),
             metrics_size: 1 << 30,
             audit_events: 100_000,
             audit_directory: None,

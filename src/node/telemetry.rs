@@ -67,7 +67,12 @@ impl Telemetry {
         };
         let metrics = Metrics::start(cluster.clone(), clock.clone(), settings);
         let audit = Audit::new(catalog.clone(), config.telemetry.audit_events);
-        let sampler = Sampler::new(catalog.clone());
+        wanted.otel.notices.iter().for_each(|notice| tracing::info!("{notice}"));
+        wanted.otel.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+        let mut sampler = Sampler::new(catalog.clone());
+        if let Some(sampling) = wanted.otel.sampling {
+            sampler = sampler.with_ratio(sampling.ratio, sampling.is_parent_based);
+        }
         let tracer = (!wanted.traces_to.is_empty()).then(|| {
             let exemplars = exporters.exemplars(recorder.clone());
             let queues = wanted.traces_to.iter().map(|to| exporters.traces(to.clone()));

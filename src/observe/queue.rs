@@ -102,6 +102,11 @@ impl<T: Item> Queue<T> {
         self.0.delivered.increment((taken - lost) as u64);
         self.0.failed.increment(lost as u64);
     }
+
+    /// Counts items that were taken, and then dropped because too many were waiting.
+    pub fn count_overflow(&self, dropped: usize) {
+        self.0.overflowed.increment(dropped as u64);
+    }
 }
 
 impl<T> Clone for Queue<T> {

@@ -22,8 +22,10 @@ pub struct Retries {
 impl Retries {
     /// For a call that a request may be waiting for, such as a fetch of credentials.
     pub const INTERACTIVE: Self = Self::new(2, 200, 3);
-    /// For a call in the background, such as a delivery of logs or a step of a stack.
+    /// For a call in the background, such as a step of a stack.
     pub const BACKGROUND: Self = Self::new(4, 200, 30);
+    /// For a delivery of logs or traces, which no caller waits for.
+    pub const EXPORT: Self = Self::new(4, 200, 300);
 
     const fn new(left: u32, backoff_millis: u64, max_retry_after_seconds: u64) -> Self {
         let backoff = Duration::from_millis(backoff_millis);
@@ -75,6 +77,7 @@ mod tests {
             (Retries::BACKGROUND, Some(2), 0.0, &[2000, 2000, 2400, 7500]),
             (Retries::BACKGROUND, Some(2), 1.0, &[2100, 2400, 4000, 12_500]),
             (Retries::BACKGROUND, Some(u64::MAX), 0.0, &[30_000; 4]),
+            (Retries::EXPORT, Some(3600), 0.0, &[300_000; 4]),
             (Retries::INTERACTIVE, None, 0.5, &[200, 800]),
             (Retries::INTERACTIVE, Some(3600), 1.0, &[3100, 3400]),
         ] {

@@ -107,6 +107,9 @@ fn find(arguments: serve::Arguments, file: Option<&SettingsFile>) -> anyhow::Res
         }
     };
     findings.insert(0, settings(&config));
+    let advice = "fix or unset the variables";
+    let ignored = config.telemetry.otel.warnings.iter();
+    findings.extend(ignored.map(|warning| Finding::warning("OpenTelemetry", warning, advice)));
     let is_running = disk::is_in_use(&config.data);
     findings.extend(disk::check(&config));
     let certificates = config.tls.as_ref().and_then(|tls| tls.certificates.as_deref());

@@ -14,18 +14,18 @@ use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;
 
 use super::collector::{Collector, MAX_ANSWER};
+use super::{gzip, responses};
 use crate::delivery::Failure;
+use turnpike_aws::client::retry_after;
 use turnpike_http::client::{Origin, Tunnel};
 
 /// Length of what stands before a message: whether it is compressed, and its length.
 const PREFIX: usize = 5;
-/// The statuses after which OTLP tries again.
-const TRANSIENT: [u8; 7] = [1, 4, 8, 10, 11, 14, 15];
 
 /// A connection, which ends when its task is dropped.
 type Connection = (SendRequest<Bytes>, JoinSet<Result<(), h2::Error>>);
 
-/// A client that keeps its connection for as long as calls succeed.
+/// A client that keeps its connection for as long as the collector responds.
 pub(super) struct Channel {
     tls: TlsConnector,
     idle: Cell<Option<Connection>>,
@@ -39,13 +39,14 @@ impl Channel {
         Self { tls: Arc::new(tls).into(), idle: Cell::new(None) }
     }
 
-    /// Calls the method at a path, and returns its response.
+    /// Calls the method at a path, and returns its response. `message` is already compressed if
+    /// the collector uses gzip.
     pub(super) async fn call(
         &self,
         collector: &Collector,
         path: &str,
         message: &[u8],
-    ) -> Result<Bytes, Failure> {
+    ) -> Result<Vec<u8>, Failure> {
         let (sender, task) = match self.idle.take() {
             Some(connection) => connection,
             None => self.connect(&collector.origin).await?,
@@ -54,22 +55,31 @@ impl Channel {
         let mut request = Request::post(format!("{scheme}://{}{path}", collector.origin.authority))
             .header("content-type", "application/grpc")
             .header("te", "trailers");
-        for (name, value) in &collector.headers {
+        if collector.uses_gzip {
+            request = request.header("grpc-encoding", "gzip");
+        }
+        for (name, value) in collector.request_headers() {
             request = request.header(name.as_str(), value.as_bytes());
         }
         let mut sender = sender.ready().await?;
         let (response, mut stream) = sender.send_request(request.body(())?, false)?;
         let length = u32::try_from(message.len())?.to_be_bytes();
-        stream.send_data([&[0][..], &length, message].concat().into(), true)?;
+        stream.send_data(
+            [&[u8::from(collector.uses_gzip)][..], &length, message].concat().into(),
+            true,
+        )?;
         let (head, mut body) = response.await?.into_parts();
         let mut answer = Vec::new();
         while let Some(piece) = body.data().await.transpose()? {
             body.flow_control().release_capacity(piece.len())?;
             answer.extend(piece.iter().take(MAX_ANSWER - answer.len()));
         }
-        check(&body.trailers().await?.unwrap_or(head.headers))?;
+        let trailers = body.trailers().await?.unwrap_or(head.headers);
         self.idle.set(Some((sender, task)));
-        Ok(Bytes::copy_from_slice(answer.get(PREFIX..).unwrap_or_default()))
+        check(head.status.as_u16(), &trailers)?;
+        let message = answer.get(PREFIX..).unwrap_or_default();
+        // Servers respond with the compression of the request.
+        Ok(if answer.first() == Some(&1) { gzip::decompress(message) } else { message.to_vec() })
     }
 
     async fn connect(&self, origin: &Origin) -> Result<Connection, Failure> {
@@ -98,13 +108,15 @@ async fn handshake(socket: Box<dyn Socket>) -> Result<Connection, Failure> {
     Ok((sender, JoinSet::from_iter([connection])))
 }
 
-fn check(trailers: &HeaderMap) -> Result<(), Failure> {
-    match trailers.get("grpc-status").and_then(|status| status.to_str().ok()?.parse().ok()) {
+fn check(http_status: u16, trailers: &HeaderMap) -> Result<(), Failure> {
+    let trailer = |name: &str| trailers.get(name)?.to_str().ok();
+    match trailer("grpc-status").and_then(|status| status.parse().ok()) {
         Some(0) => Ok(()),
-        Some(status) if TRANSIENT.contains(&status) => {
-            Err(Failure::Transient(format!("gRPC status {status}"), None))
+        Some(status) => Err(responses::grpc_failure(status, trailer)),
+        None if http_status == 200 => {
+            Err(Failure::Transient("the response is not gRPC".to_owned(), None))
         }
-        Some(status) => Err(Failure::Permanent(format!("gRPC status {status}"))),
-        None => Err(Failure::Transient("the response is not gRPC".to_owned(), None)),
+        // The response comes from a proxy.
+        None => Err(responses::http_failure(http_status, retry_after(trailer), &[])),
     }
 }

@@ -46,11 +46,14 @@ enum Kind {
     Client = 3,
 }
 
+/// Attributes that the operator adds to the resource. They replace those with the same keys.
+type Attributes = [(String, String)];
+
 /// An `ExportTraceServiceRequest`, in which each stage is a service.
-pub(super) fn traces(node: u64, requests: &[Arc<Sampled>]) -> Vec<u8> {
+pub(super) fn traces(node: u64, extra: &Attributes, requests: &[Arc<Sampled>]) -> Vec<u8> {
     let mut out = Writer(Vec::with_capacity(requests.len() * USUAL_TRACE));
     for alike in requests.chunk_by(|a, b| a.place.service == b.place.service) {
-        resource(&mut out, &alike[0].place.service, node, |out| {
+        resource(&mut out, Some(&alike[0].place.service), node, extra, |out| {
             for sampled in alike {
                 out.message(ITEM, |out| request_span(out, sampled));
                 for phase in &sampled.phases {
@@ -63,9 +66,9 @@ pub(super) fn traces(node: u64, requests: &[Arc<Sampled>]) -> Vec<u8> {
 }
 
 /// An `ExportLogsServiceRequest`.
-pub(super) fn logs(node: u64, events: &[LogEvent]) -> Vec<u8> {
+pub(super) fn logs(node: u64, extra: &Attributes, events: &[LogEvent]) -> Vec<u8> {
     let mut out = Writer::default();
-    resource(&mut out, "turnpike", node, |out| {
+    resource(&mut out, None, node, extra, |out| {
         for LogEvent { destination, timestamp, message } in events {
             out.message(ITEM, |out| {
                 out.fixed(record::TIME, timestamp.unsigned_abs().saturating_mul(1_000_000));
@@ -84,11 +87,27 @@ pub(super) fn logs(node: u64, events: &[LogEvent]) -> Vec<u8> {
 }
 
 /// `ResourceSpans` and `ResourceLogs` are alike: a resource, and a scope with its name and items.
-fn resource(out: &mut Writer, service: &str, node: u64, items: impl FnOnce(&mut Writer)) {
+fn resource(
+    out: &mut Writer,
+    stage: Option<&str>,
+    node: u64,
+    extra: &Attributes,
+    items: impl FnOnce(&mut Writer),
+) {
+    let node = node.to_string();
+    let own = [
+        ("service.name", stage.or(Some("turnpike"))),
+        ("service.instance.id", Some(node.as_str())),
+        ("turnpike.stage", stage),
+    ];
     out.message(1, |out| {
         out.message(1, |out| {
-            attribute(out, 1, "service.name", service);
-            attribute(out, 1, "service.instance.id", &node.to_string());
+            for (key, value) in own {
+                if let Some(value) = value.filter(|_| extra.iter().all(|(it, _)| it != key)) {
+                    attribute(out, 1, key, value);
+                }
+            }
+            extra.iter().for_each(|(key, value)| attribute(out, 1, key, value));
         });
         out.message(2, |out| {
             out.message(1, |out| out.bytes(1, "turnpike"));

@@ -4,6 +4,7 @@
 const VARINT: u8 = 0;
 const FIXED64: u8 = 1;
 const DELIMITED: u8 = 2;
+const FIXED32: u8 = 5;
 
 /// Writes fields, whose numbers are below 16.
 #[derive(Default)]
@@ -63,11 +64,45 @@ impl Writer {
     }
 }
 
-/// The integer in the first field of a message's first field, where OTLP's responses have the
-/// number of rejected items.
-pub(super) fn first_integer(message: &[u8]) -> Option<u64> {
-    let (_, inner) = varint(message.strip_prefix(&[(1 << 3) | DELIMITED])?)?;
-    Some(varint(inner.strip_prefix(&[(1 << 3) | VARINT])?)?.0)
+/// Reads the fields of a message. Reading stops at the first malformed field.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Reader<'m>(pub(super) &'m [u8]);
+
+impl<'m> Reader<'m> {
+    /// An integer field, or 0 if it is absent.
+    pub(super) fn integer(self, field: u8) -> u64 {
+        self.values(field, VARINT).last().and_then(varint).map_or(0, |(value, _)| value)
+    }
+
+    /// A string field, or the empty string if it is absent.
+    pub(super) fn string(self, field: u8) -> String {
+        String::from_utf8_lossy(self.values(field, DELIMITED).last().unwrap_or_default()).into()
+    }
+
+    /// Each occurrence of a message field.
+    pub(super) fn messages(self, field: u8) -> impl Iterator<Item = Self> {
+        self.values(field, DELIMITED).map(Self)
+    }
+
+    fn values(mut self, field: u8, kind: u8) -> impl Iterator<Item = &'m [u8]> {
+        let wanted = u64::from((field << 3) | kind);
+        let fields = std::iter::from_fn(move || self.next_field());
+        fields.filter(move |(tag, _)| *tag == wanted).map(|(_, value)| value)
+    }
+
+    fn next_field(&mut self) -> Option<(u64, &'m [u8])> {
+        let (tag, rest) = varint(self.0)?;
+        let (length, rest) = match (tag & 7) as u8 {
+            VARINT => ((rest.len() - varint(rest)?.1.len()) as u64, rest),
+            FIXED64 => (8, rest),
+            DELIMITED => varint(rest)?,
+            FIXED32 => (4, rest),
+            _ => return None,
+        };
+        let (value, rest) = rest.split_at_checked(usize::try_from(length).ok()?)?;
+        self.0 = rest;
+        Some((tag, value))
+    }
 }
 
 fn varint(bytes: &[u8]) -> Option<(u64, &[u8])> {

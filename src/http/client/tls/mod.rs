@@ -10,6 +10,7 @@ mod certificate;
 mod chain;
 
 use std::collections::HashMap;
+use std::fmt::Display;
 use std::sync::{Arc, LazyLock};
 
 use rustls::client::WantsClientCert;
@@ -128,6 +129,28 @@ pub struct EndpointTls {
 }
 
 impl EndpointTls {
+    /// Builds settings from PEM: the authorities to trust instead of the machine's, and a client
+    /// certificate with its private key.
+    pub fn config_from_pem(
+        authorities: Option<&[u8]>,
+        identity: Option<(&[u8], &[u8])>,
+    ) -> Result<Arc<ClientConfig>, String> {
+        let invalid = |what: &str, error: &dyn Display| format!("invalid {what}: {error}");
+        let mut roots = RootCertStore::empty();
+        let found = authorities.map(pem::certificates).transpose();
+        for certificate in found.map_err(|it| invalid("CA file", &it))?.unwrap_or_default() {
+            roots.add(certificate).map_err(|it| invalid("CA certificate", &it))?;
+        }
+        let roots = if authorities.is_some() { Arc::new(roots) } else { machine_roots() };
+        let Some((certificate, key)) = identity else { return Ok(Arc::new(config(roots))) };
+        let chain =
+            pem::certificates(certificate).map_err(|it| invalid("client certificate", &it))?;
+        let key = pem::private_key(key).map_err(|it| invalid("client key", &it))?;
+        let config = builder(Trust::Authorities(roots))
+            .and_then(|builder| builder.with_client_auth_cert(chain, key));
+        config.map(Arc::new).map_err(|it| invalid("client certificate or key", &it))
+    }
+
     /// The settings that accept any certificate for any name, as AWS's load balancers do with HTTPS
     /// targets. All callers share one instance, so that they can share connections.
     pub fn unverified() -> Arc<Self> {

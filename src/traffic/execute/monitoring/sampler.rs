@@ -19,6 +19,10 @@ use turnpike_observe::spans::ORIGIN;
 pub struct Sampler {
     catalog: Catalog,
     rules: Arc<ArcSwap<Vec<Rule>>>,
+    /// The fraction of traces to sample, if it replaces the rules.
+    ratio: Option<f64>,
+    /// Whether a caller's sampling decision takes precedence.
+    pub(super) is_parent_based: bool,
 }
 
 /// Gives what a pattern is compared with.
@@ -43,13 +47,23 @@ struct Reservoir {
 impl Sampler {
     /// Reads the rules.
     pub fn new(catalog: Catalog) -> Self {
-        let sampler = Self { catalog, rules: Arc::default() };
+        let sampler = Self { catalog, rules: Arc::default(), ratio: None, is_parent_based: true };
         sampler.reload();
         sampler
     }
 
+    /// Samples a fraction of the traces instead of applying the rules.
+    pub fn with_ratio(self, ratio: f64, is_parent_based: bool) -> Self {
+        Self { ratio: Some(ratio), is_parent_based, ..self }
+    }
+
     /// The name of the first rule that matches a request, if that rule samples it. `lot` is random.
-    pub(super) fn choose(&self, context: &Context, lot: u32) -> Option<Arc<str>> {
+    pub(super) fn choose(&self, context: &Context, trace: u128, lot: u32) -> Option<Arc<str>> {
+        if let Some(ratio) = self.ratio {
+            // The ID's 56 random bits decide, so that all nodes agree on a trace.
+            let threshold = ((1.0 - ratio) * (1_u64 << 56) as f64) as u128;
+            return (trace % (1 << 56) >= threshold).then(|| "OTEL_TRACES_SAMPLER".into());
+        }
         let rules = self.rules.load();
         let rule = rules.iter().find(|rule| rule.matches(context))?;
         let is_sampled = rule.reservoir.take(context.head().arrived.as_secs())

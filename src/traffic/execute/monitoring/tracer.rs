@@ -50,15 +50,16 @@ impl Tracer {
             return;
         }
         let span = ids::span();
+        let id = caller.trace.unwrap_or_else(|| ids::trace_number(context.head().arrived));
+        let decision = caller.sampled.filter(|_| self.sampler.is_parent_based);
         let rule =
-            caller.sampled.is_none().then(|| self.sampler.choose(context, span as u32)).flatten();
-        let recording = caller.sampled.unwrap_or(rule.is_some()).then(|| {
+            decision.is_none().then(|| self.sampler.choose(context, id, span as u32)).flatten();
+        let recording = decision.unwrap_or(rule.is_some()).then(|| {
             let phases = Vec::with_capacity(PHASES);
             let mut recording = Recording { span, parent: caller.parent, rule, phases, call: None };
             recording.end("endpoint", Instant::now());
             Box::new(RefCell::new(recording))
         });
-        let id = caller.trace.unwrap_or_else(|| ids::trace_number(context.head().arrived));
         outcome.join(Trace::new(id, span, has_state, recording));
     }
 
