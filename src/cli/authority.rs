@@ -1,10 +1,16 @@
 //! The flags of `turnpike serve` that say where requested certificates come from.
 
+use std::path::PathBuf;
+
+use anyhow::Context;
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 
 use super::headings::TLS;
-use crate::node::Authority;
+use super::secrets::contents;
+use crate::node::{Authority, ExternalAccount};
 use turnpike_aws::client::issuers::check_url;
+use turnpike_control::text_file;
 
 /// The certificate authority that issues requested certificates.
 #[derive(Args)]
@@ -24,12 +30,44 @@ pub(super) struct AcmeAuthority {
     #[arg(long, help_heading = TLS, env = "TURNPIKE_ACME_CONTACT", value_name = "URL",
         value_parser = contact, requires = "acme_directory")]
     acme_contact: Option<String>,
+    /// Key ID for external account binding (EAB).
+    ///
+    /// ZeroSSL, Google Trust Services and many private authorities require this binding. If the key
+    /// ID changes, the cluster creates a new ACME account. Use the same value on all nodes.
+    #[arg(long, help_heading = TLS, env = "TURNPIKE_ACME_EAB_KEY_ID", value_name = "ID",
+        value_parser = NonEmptyStringValueParser::new(), allow_hyphen_values = true,
+        requires = "acme_directory", requires = "acme_eab_key_file")]
+    acme_eab_key_id: Option<String>,
+    /// File that contains the HMAC key for external account binding.
+    ///
+    /// The key is in base64url or base64, as the certificate authority provides it.
+    #[arg(long, help_heading = TLS, env = "TURNPIKE_ACME_EAB_KEY_FILE", value_name = "FILE",
+        requires = "acme_eab_key_id")]
+    acme_eab_key_file: Option<PathBuf>,
+    /// Certificate profile to order, such as `shortlived`.
+    ///
+    /// The certificate authority defines its profiles, and lists them in its directory. A change
+    /// applies to each certificate at its next renewal. Use the same value on all nodes.
+    #[arg(long, help_heading = TLS, env = "TURNPIKE_ACME_PROFILE", value_name = "NAME",
+        value_parser = NonEmptyStringValueParser::new(), requires = "acme_directory")]
+    acme_profile: Option<String>,
 }
 
 impl AcmeAuthority {
-    /// The authority, if there is one.
-    pub(super) fn authority(self) -> Option<Authority> {
-        Some(Authority { directory: self.acme_directory?, contact: self.acme_contact })
+    /// The authority, if there is one. Fails if the file with the HMAC key is unusable.
+    pub(super) fn authority(self) -> anyhow::Result<Option<Authority>> {
+        let Some(directory) = self.acme_directory else { return Ok(None) };
+        let read = |(key_id, file): (String, PathBuf)| {
+            let account = contents(&file).and_then(|bytes| {
+                ExternalAccount::new(key_id, &text_file::decode(&bytes)?)
+                    .map_err(anyhow::Error::msg)
+            });
+            account.with_context(|| format!("can't use --acme-eab-key-file {}", file.display()))
+        };
+        let external_account =
+            self.acme_eab_key_id.zip(self.acme_eab_key_file).map(read).transpose()?;
+        let (contact, profile) = (self.acme_contact, self.acme_profile);
+        Ok(Some(Authority { directory, contact, profile, external_account }))
     }
 }
 

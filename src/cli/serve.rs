@@ -197,7 +197,7 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
         telemetry: arguments.telemetry.config()?,
         integrations_reach_private_apis: arguments.outbound.integrations_reach_private_apis,
         destinations: arguments.outbound.destinations(),
-        authority: arguments.acme.authority(),
+        authority: arguments.acme.authority()?,
     };
     config.check()?;
     Ok(config)

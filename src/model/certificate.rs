@@ -53,6 +53,21 @@ pub struct CertificateRequest {
     pub problem: Option<String>,
     /// How the request has ended, if there will be no further attempt.
     pub end: Option<RequestEnd>,
+    /// The state of renewal information. If an older node drops it, the authority is asked again.
+    #[serde(default)]
+    pub renewal: Renewal,
+}
+
+/// The state of a certificate's renewal information (RFC 9773).
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Renewal {
+    /// Time of the next check, in seconds since 1970.
+    pub next_check: i64,
+    /// Start and end of the window that the authority last suggested, in seconds since 1970.
+    pub window: Option<[i64; 2]>,
+    /// Number of consecutive predecessors that were replaced long before their planned renewal.
+    pub early: u32,
 }
 
 /// How a request for a certificate has ended without one.

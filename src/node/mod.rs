@@ -69,7 +69,7 @@ use shared::Shared;
 use shutdown::Signals;
 use telemetry::Telemetry;
 
-pub use acme::Authority;
+pub use acme::{Authority, ExternalAccount};
 pub use config::{Config, Error as ConfigError, Proxies, TelemetryConfig, Tls};
 pub use credentials::Root;
 pub use encryption::{KeyCommand, KeySource};

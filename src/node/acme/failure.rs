@@ -18,6 +18,8 @@ pub(super) struct Failure {
     pub(super) is_final: bool,
     /// Whether the authority doesn't know the cluster's account.
     pub(super) is_stranger: bool,
+    /// Seconds for which the authority wants no further attempt.
+    pub(super) delay: Option<i64>,
 }
 
 impl Failure {
@@ -26,7 +28,7 @@ impl Failure {
     }
 
     pub(super) fn told(problem: impl Into<String>) -> Self {
-        Self { problem: problem.into(), is_final: false, is_stranger: false }
+        Self { problem: problem.into(), is_final: false, is_stranger: false, delay: None }
     }
 
     /// What the authority says of a host name, or of the whole order.
@@ -37,11 +39,15 @@ impl Failure {
             kind.strip_prefix(PROBLEMS).is_some_and(|kind| known.contains(&kind))
         };
         let is_stranger = kinds.clone().any(|kind| is(kind, &["accountDoesNotExist"]));
-        let problem = match name {
+        let needs_binding = kinds.clone().any(|kind| is(kind, &["externalAccountRequired"]));
+        let mut problem = match name {
             Some(name) => format!("{name}: {problem}"),
             None => problem.to_string(),
         };
-        Self { problem, is_final: kinds.any(|kind| is(kind, &FINAL)), is_stranger }
+        if needs_binding {
+            problem.push_str("; set --acme-eab-key-id and --acme-eab-key-file");
+        }
+        Self { problem, is_final: kinds.any(|kind| is(kind, &FINAL)), is_stranger, delay: None }
     }
 }
 

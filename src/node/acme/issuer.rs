@@ -4,6 +4,7 @@
 //! leads next goes on by itself when this one dies, and nothing that goes wrong here makes the
 //! cluster ask an authority again and again.
 
+use std::cell::Cell;
 use std::collections::HashSet;
 use std::time::Duration;
 
@@ -11,12 +12,14 @@ use futures_util::future::join_all;
 use turnpike_cluster::{Cluster, Role};
 
 use super::account::Registrar;
+use super::client::Http;
 use super::failure::Failure;
 use super::order::{self, Issued};
-use super::schedule;
+use super::renewal_info::{Checks, Current};
+use super::schedule::{self, Validity};
 use turnpike_catalog::{Catalog, Edit, Error, Stored, keys};
-use turnpike_model::certificate::{CertificateRequest, ImportedCertificate};
-use turnpike_observe::clock::Clock;
+use turnpike_model::certificate::{CertificateRequest, ImportedCertificate, Renewal};
+use turnpike_observe::clock::{Clock, rfc3339};
 
 /// Interval between looks at what is due.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -26,6 +29,10 @@ const MAX_AT_WORK: usize = 8;
 const TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// Maximum number of attempts to store a certificate whose document changes meanwhile.
 const MAX_STORING: usize = 10;
+/// Seconds without checks of renewal information after a round of them has failed.
+const CHECKS_PAUSE: i64 = 60;
+
+type Requests = Vec<Stored<CertificateRequest>>;
 
 /// Gets the cluster's certificates from an authority.
 pub(super) struct Issuer {
@@ -33,6 +40,8 @@ pub(super) struct Issuer {
     pub(super) cluster: Cluster,
     pub(super) catalog: Catalog,
     pub(super) clock: Clock,
+    /// The time before which this node checks no renewal information, in seconds since 1970.
+    pub(super) checks_resume: Cell<i64>,
 }
 
 impl Issuer {
@@ -49,9 +58,10 @@ impl Issuer {
         }
     }
 
-    /// Orders what is due, and removes the challenges that this has left.
+    /// Orders what is due, removes the challenges that this has left, and checks renewal
+    /// information.
     async fn round(&self) -> Result<(), Error> {
-        let due = self.due()?;
+        let (due, to_check) = self.due()?;
         join_all(due.into_iter().map(|request| self.attempt(request))).await;
         let left = self.catalog.read(|all| all.list(&keys::acme_challenges()))?;
         if !left.is_empty() {
@@ -60,22 +70,47 @@ impl Issuer {
             });
             self.catalog.commit(edit).await?;
         }
+        if !to_check.is_empty() && self.clock.seconds() >= self.checks_resume.get() {
+            let pause = Box::pin(self.check(&to_check)).await;
+            self.checks_resume.set(self.clock.seconds() + pause);
+        }
         Ok(())
     }
 
+    /// Checks renewal information, and returns the seconds to wait before further checks.
+    async fn check(&self, requests: &[Stored<CertificateRequest>]) -> i64 {
+        let (directory, catalog) = (&self.registrar.authority.directory, &self.catalog);
+        let Ok(http) = Http::new(directory) else { return CHECKS_PAUSE };
+        let checked =
+            Checks { http: &http, catalog, clock: &self.clock }.run(directory, requests).await;
+        if let Err(Failure { problem, .. }) = &checked {
+            tracing::warn!(problem, "postponed the checks of renewal information");
+        }
+        let delay = http.requested_delay().map(schedule::check_interval);
+        delay.unwrap_or(if checked.is_ok() { 0 } else { CHECKS_PAUSE })
+    }
+
     /// Requests whose time has come. No two are for the same host name, for which there is one
-    /// challenge at a time.
-    fn due(&self) -> Result<Vec<Stored<CertificateRequest>>, Error> {
+    /// challenge at a time. The second list has those whose renewal information is due for a check.
+    fn due(&self) -> Result<(Requests, Requests), Error> {
         let now = self.clock.seconds();
         let all =
             self.catalog.read(|all| all.piece(&keys::certificate_requests(), None, usize::MAX));
-        let mut due = Vec::new();
+        let (mut due, mut to_check) = (Vec::new(), Vec::new());
         for request in all {
             let (revision, value) = (request.revision(), request.read()?);
             if value.due <= now && value.end.is_none() {
                 due.push(Stored { revision, value });
+            } else if value.attempts == 0
+                && value.due > value.created
+                && value.renewal.next_check <= now
+            {
+                // The certificate was issued, and its renewal has not started.
+                to_check.push(Stored { revision, value });
             }
         }
+        to_check.sort_by_key(|request| request.value.renewal.next_check);
+        to_check.truncate(MAX_AT_WORK);
         due.sort_by_key(|request| request.value.due);
         let mut hosts = HashSet::new();
         due.retain(|request| {
@@ -87,7 +122,7 @@ impl Issuer {
             is_alone
         });
         due.truncate(MAX_AT_WORK);
-        Ok(due)
+        Ok((due, to_check))
     }
 
     async fn attempt(&self, found: Stored<CertificateRequest>) {
@@ -116,8 +151,16 @@ impl Issuer {
     }
 
     async fn obtain(&self, request: &CertificateRequest) -> Result<Issued, Failure> {
-        let account = self.registrar.account().await?;
-        order::obtain(&account, &self.catalog, request).await
+        let authority = &self.registrar.authority;
+        let http = Http::new(&authority.directory).map_err(Failure::of)?;
+        let ordering = async {
+            let account = self.registrar.account(&http).await?;
+            let replaces = Current::read(&self.catalog, request).and_then(|current| current.id);
+            let profile = authority.profile.as_deref();
+            let order = order::create(&account, &http, &request.names, profile, replaces).await?;
+            order::complete(order, &self.catalog, request).await
+        };
+        ordering.await.map_err(|failure| Failure { delay: http.requested_delay(), ..failure })
     }
 
     /// Has all nodes use a certificate, unless it was deleted meanwhile.
@@ -125,9 +168,20 @@ impl Issuer {
         let now = self.clock.seconds();
         let Issued { body, chain, key, facts } = issued;
         let (place, at) = (keys::certificate(&request.id), keys::certificate_request(&request.id));
-        let due = schedule::renewal([facts.not_before, facts.not_after], now);
-        let fulfilled =
-            CertificateRequest { due, attempts: 0, problem: None, end: None, ..request.clone() };
+        let due =
+            Validity { from: facts.not_before, until: facts.not_after, issued: now }.renewal();
+        let is_early =
+            Current::read(&self.catalog, request).is_some_and(|it| it.validity.is_early(now));
+        let early = if is_early { request.renewal.early.saturating_add(1) } else { 0 };
+        let renewal = Renewal { early, ..Renewal::default() };
+        let fulfilled = CertificateRequest {
+            due,
+            attempts: 0,
+            problem: None,
+            end: None,
+            renewal,
+            ..request.clone()
+        };
         let sealed = self.catalog.seal(key.as_bytes());
         for attempt in 1.. {
             let found = self.catalog.read(|documents| documents.get(&place))?;
@@ -159,7 +213,7 @@ impl Issuer {
 
     /// Writes down why an attempt has failed, unless another one has begun meanwhile.
     async fn note(&self, request: &CertificateRequest, failure: Failure) -> Result<(), Error> {
-        let Failure { problem, is_final, is_stranger } = failure;
+        let Failure { mut problem, is_final, is_stranger, delay } = failure;
         if is_stranger {
             self.registrar.forget().await?;
         }
@@ -172,9 +226,15 @@ impl Issuer {
         // What was issued once is renewed for as long as it exists.
         let end = if is_issued { None } else { schedule::end(request.created, is_final, now) };
         let names = request.names.join(", ");
-        let next = end.is_none().then_some(request.due);
+        let due = delay.map_or(request.due, |delay| request.due.max(now + delay + 1));
+        let next = end.is_none().then_some(due);
+        if let Some(next) = next.filter(|_| delay.is_some()) {
+            let next = rfc3339(next);
+            problem +=
+                &format!("; the authority asked for a delay, so the next attempt is at {next}");
+        }
         tracing::warn!(names, problem, next, "a certificate was not issued");
-        let noted = CertificateRequest { problem: Some(problem), end, ..request.clone() };
+        let noted = CertificateRequest { problem: Some(problem), end, due, ..request.clone() };
         self.catalog.commit(Edit::new().update(&key, &found, &noted)).await.map(drop)
     }
 }

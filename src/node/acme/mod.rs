@@ -10,8 +10,11 @@ mod client;
 mod failure;
 mod issuer;
 mod order;
+mod renewal_info;
 mod schedule;
 mod validation;
+
+use std::cell::Cell;
 
 use turnpike_catalog::Catalog;
 use turnpike_cluster::Cluster;
@@ -20,13 +23,13 @@ use turnpike_observe::clock::Clock;
 use account::Registrar;
 use issuer::Issuer;
 
-pub use authority::Authority;
+pub use authority::{Authority, ExternalAccount};
 pub(super) use validation::{PROTOCOL, answer, is_validation, settings};
 
 /// Has this node get the cluster's certificates while it leads.
 pub(super) fn start(authority: Authority, cluster: &Cluster, catalog: &Catalog, clock: &Clock) {
-    let registrar = Registrar { authority, catalog: catalog.clone() };
+    let registrar = Registrar::new(authority, catalog.clone());
     let (cluster, catalog, clock) = (cluster.clone(), catalog.clone(), clock.clone());
-    let issuer = Issuer { registrar, cluster, catalog, clock };
+    let issuer = Issuer { registrar, cluster, catalog, clock, checks_resume: Cell::new(0) };
     actix_web::rt::spawn(issuer.run());
 }

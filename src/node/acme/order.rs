@@ -3,14 +3,15 @@
 use std::time::Duration;
 
 use instant_acme::{
-    Account, AuthorizationStatus, Challenge, ChallengeType, Identifier, NewOrder, Order,
-    OrderStatus, RetryPolicy,
+    Account, AuthorizationStatus, CertificateIdentifier, Challenge, ChallengeType, Identifier,
+    NewOrder, Order, OrderStatus, RetryPolicy,
 };
 use rcgen::{
     CertificateParams, DistinguishedName, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384,
     PKCS_RSA_SHA256, RsaKeySize,
 };
 
+use super::client::Http;
 use super::failure::Failure;
 use turnpike_catalog::{Catalog, Edit, keys};
 use turnpike_identity::certificate::{Facts, read_chain, with_key};
@@ -34,14 +35,53 @@ pub(super) struct Issued {
     pub(super) facts: Facts,
 }
 
-/// Orders a certificate, and returns when it is there.
-pub(super) async fn obtain(
+/// Creates an order. `replaces` identifies the certificate that is being renewed, which exempts the
+/// order from rate limits at some authorities.
+pub(super) async fn create(
     account: &Account,
+    http: &Http,
+    names: &[String],
+    profile: Option<&str>,
+    replaces: Option<CertificateIdentifier<'static>>,
+) -> Result<Order, Failure> {
+    if let Some(profile) = profile {
+        check_profile(account, profile)?;
+    }
+    let names: Vec<_> = names.iter().cloned().map(Identifier::Dns).collect();
+    let new = || profile.into_iter().fold(NewOrder::new(&names), NewOrder::profile);
+    if let Some(replaces) = replaces {
+        match account.new_order(&new().replaces(replaces)).await {
+            // The authority may lack ARI, not know the certificate, or hold an abandoned order
+            // that replaces it. None of these may prevent the renewal.
+            Err(error) if http.requested_delay().is_none() => {
+                tracing::debug!(%error, "ordering again without naming the replaced certificate");
+            }
+            result => return Ok(result?),
+        }
+    }
+    Ok(account.new_order(&new()).await?)
+}
+
+/// An authority without profiles would silently ignore the field.
+fn check_profile(account: &Account, profile: &str) -> Result<(), Failure> {
+    let mut offered: Vec<_> = account.profiles().map(|it| it.name).collect();
+    if offered.contains(&profile) {
+        return Ok(());
+    }
+    offered.sort_unstable();
+    let advice = match offered.as_slice() {
+        [] => "it offers no profiles, so remove --acme-profile".to_owned(),
+        names => format!("set --acme-profile to one of: {}", names.join(", ")),
+    };
+    Err(Failure::told(format!("the certificate authority has no profile {profile}; {advice}")))
+}
+
+/// Completes an order, and returns when the certificate is there.
+pub(super) async fn complete(
+    mut order: Order,
     catalog: &Catalog,
     request: &CertificateRequest,
 ) -> Result<Issued, Failure> {
-    let names: Vec<_> = request.names.iter().cloned().map(Identifier::Dns).collect();
-    let mut order = account.new_order(&NewOrder::new(&names)).await?;
     publish(catalog, &mut order, request.attempts).await?;
     validate(&mut order, request.attempts).await?;
     let (names, kind) = (request.names.clone(), request.key);
@@ -120,7 +160,7 @@ async fn validate(order: &mut Order, attempt: u32) -> Result<(), Failure> {
         Ok(_) => Err(refusal(order).await?.unwrap_or_else(|| {
             Failure::told("the certificate authority rejected the order without giving a reason")
         })),
-        Err(error) => Err(refusal(order).await?.unwrap_or_else(|| error.into())),
+        Err(error) => Err(refusal(order).await.ok().flatten().unwrap_or_else(|| error.into())),
     }
 }
 

@@ -11,6 +11,16 @@ const SECOND_PAUSE: i64 = 5 * 60;
 const MAX_PAUSE: i64 = 6 * 60 * 60;
 /// Seconds after which a request without a certificate is given up, as at AWS.
 const MAX_WAIT: i64 = 72 * 60 * 60;
+/// The lifetime below which a certificate is renewed after half of it, in seconds.
+const SHORT_LIFETIME: i64 = 10 * 24 * 60 * 60;
+/// Seconds between checks of renewal information, unless the authority specifies an interval.
+pub(super) const CHECK_INTERVAL: i64 = 6 * 60 * 60;
+/// Seconds until the next check after a failed one.
+pub(super) const CHECK_RETRY: i64 = 60 * 60;
+/// Minimum number of seconds between checks of one certificate.
+const MIN_CHECK_INTERVAL: i64 = 10;
+/// Maximum number of seconds between checks of one certificate.
+const MAX_CHECK_INTERVAL: i64 = 24 * 60 * 60;
 
 /// Seconds between the begin of an attempt and the next one, if it has no success. `attempts` is
 /// its number.
@@ -22,10 +32,46 @@ pub(super) fn pause(attempts: u32) -> i64 {
     }
 }
 
-/// When a certificate is renewed: after two thirds of its lifetime. One that came late is in use
-/// for a third of what was left, so that no authority is asked without end.
-pub(super) fn renewal([from, until]: [i64; 2], now: i64) -> i64 {
-    (from + (until - from) / 3 * 2).max(now + (until - now) / 3)
+/// Limits the interval between checks that an authority asks for (RFC 9773, 4.3.2).
+pub(super) fn check_interval(seconds: i64) -> i64 {
+    seconds.clamp(MIN_CHECK_INTERVAL, MAX_CHECK_INTERVAL)
+}
+
+/// The times of a certificate, in seconds since 1970.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Validity {
+    pub(super) from: i64,
+    pub(super) until: i64,
+    /// When the cluster received it.
+    pub(super) issued: i64,
+}
+
+impl Validity {
+    /// When the certificate is renewed without renewal information: after two thirds of its
+    /// lifetime, or half of a short one. One that came late is in use for a third of what was left,
+    /// so that no authority is asked without end.
+    pub(super) fn renewal(self) -> i64 {
+        let Self { from, until, issued } = self;
+        let lifetime = until - from;
+        let used = if lifetime < SHORT_LIFETIME { lifetime / 2 } else { lifetime / 3 * 2 };
+        (from + used).max(issued + (until - issued) / 3)
+    }
+
+    /// When the certificate is renewed in an authority's window. `lot` is random, from 0 to 1.
+    /// `early` counts the consecutive predecessors that [were replaced early](Self::is_early).
+    pub(super) fn renewal_in(self, [start, end]: [i64; 2], early: u32, lot: f64) -> i64 {
+        let chosen = start + ((end - start) as f64 * lot) as i64;
+        // An authority that wants every new certificate replaced must not cause a flood of orders.
+        let earliest = self.issued + if early == 0 { 0 } else { pause(early) };
+        // Failed attempts need time before the certificate expires.
+        let latest = self.until - (self.until - self.from) / 10;
+        chosen.min(latest.max(self.renewal())).max(earliest.min(self.renewal()))
+    }
+
+    /// Returns `true` if a replacement at `now` comes in the first half of the planned use.
+    pub(super) fn is_early(self, now: i64) -> bool {
+        now - self.issued < (self.renewal() - self.issued) / 2
+    }
 }
 
 /// Whether a request that was never fulfilled ends with a failure.
@@ -44,17 +90,38 @@ mod tests {
     const DAY: i64 = 24 * 60 * 60;
 
     #[test]
-    fn a_certificate_is_renewed_after_two_thirds_of_its_lifetime() {
-        for (lifetime, now, expected) in [
+    fn a_certificate_is_renewed_after_two_thirds_of_its_lifetime_or_half_of_a_short_one() {
+        for ([from, until], now, expected) in [
             ([0, 90 * DAY], 0, 60 * DAY),
             ([-3600, 90 * DAY - 3600], 0, 60 * DAY - 3600),
-            ([0, 6 * DAY], 0, 4 * DAY),
+            ([0, 6 * DAY], 0, 3 * DAY),
+            ([0, 10 * DAY - 2], 0, 5 * DAY - 1),
+            ([0, 10 * DAY], 0, 20 * DAY / 3),
             // It has come late.
             ([0, 90 * DAY], 60 * DAY, 70 * DAY),
             ([0, 90], 87, 88),
         ] {
-            assert_eq!(renewal(lifetime, now), expected, "{lifetime:?} {now}");
+            let validity = Validity { from, until, issued: now };
+            assert_eq!(validity.renewal(), expected, "{validity:?}");
         }
+    }
+
+    #[test]
+    fn a_renewal_falls_in_the_window_unless_that_risks_expiry_or_a_flood_of_orders() {
+        let validity = Validity { from: 0, until: 90 * DAY, issued: 0 };
+        for (window, early, lot, expected) in [
+            ([58 * DAY, 62 * DAY], 0, 0.0, 58 * DAY),
+            ([58 * DAY, 62 * DAY], 9, 0.75, 61 * DAY),
+            ([70 * DAY, 72 * DAY], 0, 0.5, 71 * DAY),
+            ([95 * DAY, 99 * DAY], 0, 0.5, 81 * DAY),
+            ([-7200, -3600], 0, 0.5, 0),
+            ([-7200, -3600], 1, 0.5, 10),
+            ([-7200, -3600], 2, 0.5, 300),
+            ([-7200, -3600], 50, 0.5, MAX_PAUSE),
+        ] {
+            assert_eq!(validity.renewal_in(window, early, lot), expected, "{window:?} {early}");
+        }
+        assert_eq!([MAX_PAUSE, 58 * DAY].map(|now| validity.is_early(now)), [true, false]);
     }
 
     #[test]

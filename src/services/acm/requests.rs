@@ -6,7 +6,7 @@ use uuid::Uuid;
 use super::{Target, errors, json, tags};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Violations};
-use turnpike_model::certificate::{CertificateRequest, ImportedCertificate, KeyAlgorithm};
+use turnpike_model::certificate::{CertificateRequest, ImportedCertificate, KeyAlgorithm, Renewal};
 
 /// Maximum number of certificates that the cluster gets from an authority.
 const MAX_REQUESTS: usize = 2500;
@@ -105,6 +105,7 @@ impl Target<'_> {
             attempts: 0,
             problem: None,
             end: None,
+            renewal: Renewal::default(),
         })
     }
 

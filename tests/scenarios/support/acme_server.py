@@ -1,5 +1,8 @@
 """A certificate authority that speaks ACME (RFC 8555), on loopback. It validates host names at the
-ports of the nodes that a scenario gives it, and nowhere else."""
+ports of the nodes that a scenario gives it, and nowhere else.
+
+It covers what Debian's Pebble (see pebble.py) cannot: validation at several nodes, faults on
+demand, rate limits, profiles and renewal information (RFC 9773)."""
 
 import base64
 import contextlib
@@ -27,9 +30,9 @@ DAYS = datetime.timedelta(days=90)
 class Problem(Exception):
     """A request is refused, or a host name can't be validated."""
 
-    def __init__(self, kind, detail, status=400):
+    def __init__(self, kind, detail, status=400, fields=None):
         super().__init__(detail)
-        self.status = status
+        self.status, self.fields = status, fields or {}
         self.document = {"type": PROBLEM + kind, "detail": detail, "status": status}
 
 
@@ -59,10 +62,18 @@ class AcmeServer:
         self.before_validation = lambda name: None
         self.validated = []  # (host name, kind of challenge, port)
         self.contacts = []
+        self.directory = {}  # further members of the directory
+        self.before_order = lambda payload: None  # may raise a Problem
+        self.requested = []  # the payloads of all new orders, including rejected ones
+        self.identifiers = {}  # by host name: the ARI identifiers of its certificates
+        self.renewal_info = lambda identifier: None  # gives header fields and body
         self.nonces, self.accounts, self.orders = set(), {}, {}
         self.authorizations, self.certificates = {}, {}
         self.numbers = itertools.count(1)
         self.key = ec.generate_private_key(ec.SECP256R1())
+        self.key_identifier = x509.AuthorityKeyIdentifier.from_issuer_public_key(
+            self.key.public_key()
+        )
         self.name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "acme")])
         self.root = self.sign(self.name, self.key.public_key(), (DAYS, DAYS), is_authority=True)
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), self.handler())
@@ -87,7 +98,7 @@ class AcmeServer:
                 try:
                     status, fields, result = authority.answer(self.command, self.path, body)
                 except Problem as problem:
-                    status, result = problem.status, problem.document
+                    status, fields, result = problem.status, problem.fields, problem.document
                     kind = "application/problem+json"
                 data = result.encode() if isinstance(result, str) else json.dumps(result).encode()
                 nonce = secrets.token_urlsafe(16)
@@ -113,7 +124,10 @@ class AcmeServer:
         """Gives status, header fields and body."""
         names = {"newNonce": "nonce", "newAccount": "account", "newOrder": "order"}
         if path == "/directory":
-            return 200, {}, {name: f"{self.url}/{place}" for name, place in names.items()}
+            urls = {name: f"{self.url}/{place}" for name, place in names.items()}
+            return 200, {}, urls | self.directory
+        if path.startswith("/renewal/") and (found := self.renewal_info(path.split("/")[2])):
+            return 200, *found
         if path == "/nonce":
             return 200, {}, {}
         if method != "POST":
@@ -159,6 +173,8 @@ class AcmeServer:
 
     def order(self, account, payload, number=None):
         if number is None:
+            self.requested.append(payload)
+            self.before_order(payload)
             number = str(next(self.numbers))
             names = [identifier["value"] for identifier in payload["identifiers"]]
             for name in names:
@@ -172,6 +188,7 @@ class AcmeServer:
                 "identifiers": payload["identifiers"],
                 "authorizations": [f"{self.url}/authorization/{one}" for one in made.values()],
                 "finalize": f"{self.url}/finalize/{number}",
+                **{key: payload[key] for key in ("replaces", "profile") if key in payload},
             }
         order = self.orders[number]
         if order["status"] == "pending":
@@ -259,6 +276,9 @@ class AcmeServer:
             raise Problem("badCSR", "the signing request is for other names")
         lifetime = self.lifetimes.pop(min(wanted), (datetime.timedelta(0), DAYS))
         leaf = self.sign(x509.Name([]), request.public_key(), lifetime, names)
+        serial = leaf.serial_number.to_bytes(leaf.serial_number.bit_length() // 8 + 1)
+        identifier = f"{encoded(self.key_identifier.key_identifier)}.{encoded(serial)}"
+        self.identifiers.setdefault(min(wanted), []).append(identifier)
         self.certificates[number] = leaf.public_bytes(serialization.Encoding.PEM).decode()
         order |= {"status": "valid", "certificate": f"{self.url}/certificate/{number}"}
         return 200, {"Location": f"{self.url}/order/{number}"}, order
@@ -276,4 +296,5 @@ class AcmeServer:
         )
         if names:
             builder = builder.add_extension(names, critical=True)
+            builder = builder.add_extension(self.key_identifier, critical=False)
         return builder.sign(self.key, hashes.SHA256())
