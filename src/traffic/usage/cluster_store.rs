@@ -47,6 +47,10 @@ impl LeaseStore for ClusterStore {
         self.limiter.nodes()
     }
 
+    fn is_member(&self, node: u64) -> bool {
+        self.cluster.address_of(node).is_some()
+    }
+
     fn unique_number(&self) -> u64 {
         self.numbers.fetch_add(1, Ordering::Relaxed)
     }

@@ -13,6 +13,11 @@ pub(super) trait LeaseStore {
     /// Number of members of the cluster.
     fn nodes(&self) -> u64;
 
+    /// Whether a node is a member of the cluster.
+    fn is_member(&self, _node: u64) -> bool {
+        true
+    }
+
     /// A number that this node has used for nothing else.
     fn unique_number(&self) -> u64;
 

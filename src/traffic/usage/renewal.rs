@@ -211,6 +211,7 @@ impl<S: LeaseStore> Ledger<'_, S> {
         let mut usage = current.as_ref().map(|found| found.value.clone()).unwrap_or_default();
         usage.days.entry(today.day()).or_default().used += tokens;
         usage.crossed = crossed.or(usage.crossed);
+        usage.forget_former_nodes(|node| self.store.is_member(node));
         usage.leased.insert(self.store.node(), number);
         let before = usage.held.insert(self.store.node(), sizing.held + tokens).unwrap_or_default();
         let lost = if local.has_leased.load(Ordering::Acquire) { 0 } else { before };

@@ -133,6 +133,7 @@ impl<S: LeaseStore> Ledger<'_, S> {
                 let key = keys::usage(self.plan, &quota.key, *month);
                 let found: Option<Stored<Usage>> = documents.get(&key)?;
                 let mut usage = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
+                usage.forget_former_nodes(|node| self.store.is_member(node));
                 if usage.posted.insert(node, number) == Some(number) {
                     // Recorded by an earlier attempt, whose commit was not answered.
                     continue;
