@@ -67,7 +67,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             // Start-up, and the public handle with its extensions.
             "start",
             "backup rpc_handlers",
-            "admission blobs lone_node",
+            "admission blobs ephemeral lone_node rotation",
             "cluster",
             // Operations and tasks of a running node.
             "leaving",
@@ -80,7 +80,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "node",
             // Its parts.
             "config replica",
-            "store token view",
+            "secrets store token view",
             "network repair state",
             "blob_store identity raft",
             "disk frames",

@@ -89,7 +89,8 @@ pub(crate) async fn redeem(
         Err(_) => return Err(Refused::NotLeader),
     }
     tracing::info!("a node redeemed a join token and received the cluster secret");
-    Ok(Handed(cluster.inner.secret.bytes().to_vec()))
+    let current = cluster.read(|view| cluster.inner.secrets.current(view.state));
+    Ok(Handed(current.secret.bytes().to_vec()))
 }
 
 fn is_expired(expires: u64, clock: &Clock) -> bool {

@@ -75,15 +75,21 @@ impl Cluster {
     }
 
     /// Derives a 32-byte key for the application's own use. Every node of the cluster derives the
-    /// same key for a label; nobody without the cluster's secret can.
+    /// same key for a label; nobody without the cluster's secret can. A rotation of the secret changes
+    /// the key. Within [`Cluster::read`], use [`Cluster::derive_key_at`] instead.
     pub fn derive_key(&self, label: &str) -> [u8; 32] {
-        crate::network::derive(&self.inner.secret, &format!("application/{label}"))
+        let secrets = &self.inner.secrets;
+        match secrets.next {
+            Some(_) => self.read(|view| secrets.current(view.state)).key(label),
+            None => secrets.first.key(label),
+        }
     }
 
     /// Creates a token with which one node that lacks the cluster's secret can join, once, within
     /// `valid`; at most [`MAX_VALIDITY`](crate::MAX_VALIDITY).
     pub fn join_token(&self, valid: Duration) -> Result<JoinToken, JoinTokenError> {
-        JoinToken::make(&self.inner.secret, &Clock::system(), valid)
+        let current = self.read(|view| self.inner.secrets.current(view.state));
+        JoinToken::make(&current.secret, &Clock::system(), valid)
     }
 
     /// Exempts changes from [`Config::reserve`](crate::Config::reserve): while less than that is

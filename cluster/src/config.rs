@@ -70,6 +70,11 @@ impl Start {
 pub struct Tuning {
     /// The round-trip time plus sync time that timeouts allow for, instead of the measured times.
     pub delay: Option<Duration>,
+    /// The secret that is to replace the cluster's secret. The node accepts members with either.
+    pub next_secret: Option<Secret>,
+    /// Makes a learner ephemeral: it is never promoted, and the leader removes it after it has not
+    /// responded for this long. If it starts again after a removal, it joins as a new member.
+    pub ephemeral: Option<Duration>,
 }
 
 /// Timeouts and intervals on a local network. Each timeout is extended by four times the measured

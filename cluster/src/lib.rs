@@ -22,6 +22,7 @@ mod compaction;
 mod config;
 mod documents;
 mod election;
+mod ephemeral;
 mod feed;
 mod groups;
 mod health;
@@ -41,8 +42,10 @@ mod repair;
 mod replacement;
 #[cfg(feature = "test-util")]
 mod replica;
+mod rotation;
 mod rpc_handlers;
 mod secret;
+mod secrets;
 mod settled;
 mod space;
 mod start;
@@ -84,6 +87,7 @@ pub use read::ReadError;
 pub use repair::{RepairError, Repaired, repair};
 #[cfg(feature = "test-util")]
 pub use replica::Replica;
+pub use rotation::{HeldSecrets, SecretState, WrongSecret};
 pub use secret::{Secret, SecretError};
 pub use settled::Settled;
 pub use start_error::StartError;

@@ -282,6 +282,12 @@ pub(crate) async fn change_here(inner: &Inner, change: &MembershipChange) -> Res
             if inner.voters().contains(node) {
                 return Ok(());
             }
+            if inner.ephemeral_timeout(*node).is_some() {
+                return Err(Refused::Final(format!(
+                    "node {node} is an ephemeral learner and can't become a voter; promote a \
+                     learner that has a persistent data directory"
+                )));
+            }
             if !has_caught_up(inner, *node) {
                 // Not final: the learner may catch up while the caller retries.
                 return if inner.members().iter().any(|(known, _)| known == node) {
@@ -397,6 +403,7 @@ pub(crate) async fn admit(
             write(inner, ChangeMembers::SetNodes([(*node, member)].into())).await?;
         }
         None => {
+            replacement::check_secret(inner, *node, address).await?;
             for replaced in replacement::learners_replaced_by(inner, *node, address).await? {
                 remove(inner, replaced).await?;
             }

@@ -25,18 +25,22 @@ use crate::identity::Identity;
 use crate::level::Level;
 use crate::network::{Deadline, Handlers, Network, Peers, Proposed, Report};
 use crate::raft::{Command, Member, Membership, Raft, Vote};
-use crate::secret::Secret;
+use crate::secrets::Secrets;
 use crate::state::State;
 use crate::store::{LogStore, Position};
 use crate::{Index, NodeId};
 
 /// Maximum number of members that all probe each other.
 pub(crate) const MAX_MESH: usize = 9;
+/// Prefix of the documents that mark ephemeral learners. Each holds a timeout in milliseconds.
+pub(crate) const EPHEMERAL: &str = "cluster/ephemeral/";
 
 pub(crate) struct Inner {
     pub(crate) identity: RwLock<Identity>,
     pub(crate) address: SocketAddr,
-    pub(crate) secret: Secret,
+    pub(crate) secrets: Secrets,
+    /// The timeout of this node, if it is an ephemeral learner.
+    pub(crate) ephemeral: Option<Duration>,
     pub(crate) timing: Timing,
     pub(crate) data: PathBuf,
     /// Bytes that must stay free on the disk.
@@ -274,6 +278,14 @@ impl Inner {
     /// The voters of the latest configuration.
     pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
         self.configurations().pop().unwrap_or_default()
+    }
+
+    /// The timeout of a node that is marked as ephemeral. A voter never has one.
+    pub(crate) fn ephemeral_timeout(&self, node: NodeId) -> Option<Duration> {
+        let mark = self.state.read().documents().get(&format!("{EPHEMERAL}{node}"))?;
+        let millis = str::from_utf8(&mark.value).ok()?.parse().ok()?;
+        let votes = self.membership().voter_ids().any(|voter| voter == node);
+        (!votes).then(|| Duration::from_millis(millis))
     }
 
     /// The members that probe all others: everyone in a small cluster, and otherwise the voters.

@@ -11,8 +11,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::NodeId;
-use crate::network::{AskRun, Ping, Refused, To};
+use crate::network::{AskRun, AskSecrets, Ping, Refused, To};
 use crate::node::Inner;
+use crate::secrets::Record;
 
 /// How the refusal of a node begins whose data directory was copied. The node recognizes it, and
 /// stops: it stays as it is.
@@ -61,6 +62,32 @@ pub(crate) async fn check_runs_once(
         // It lives at its former address. The process at the other one has to answer first.
         (Ok(_), Err(_)) => Err(Refused::NotLeader),
         _ => Ok(()),
+    }
+}
+
+/// Rejects a new node that could not read the cluster's data. During a rotation, the handshake
+/// accepts a secret that is not in use.
+pub(crate) async fn check_secret(
+    inner: &Inner,
+    node: NodeId,
+    address: &str,
+) -> Result<(), Refused> {
+    let Some(record) = Record::read(&inner.state.read()) else { return Ok(()) };
+    match inner.peers.send(To::node(node, address), &AskSecrets(), PING_TIMEOUT).await {
+        Ok(ids) if !ids.held.contains(&record.current) => Err(Refused::Final(format!(
+            "the cluster uses the secret with the ID {}, which this node does not have; give the \
+             node the same secrets as the members",
+            record.current
+        ))),
+        Err(error) if error.is_unknown_message() && !record.retired.is_empty() => {
+            Err(Refused::Final(
+                "the cluster secret was rotated, which this node's release does not support; \
+                 upgrade the node"
+                    .to_owned(),
+            ))
+        }
+        // A node that does not respond checks its secrets itself when it has caught up.
+        Ok(_) | Err(_) => Ok(()),
     }
 }
 

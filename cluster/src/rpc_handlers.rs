@@ -8,15 +8,15 @@ use openraft::error::{Fatal, RaftError};
 use crate::NodeId;
 use crate::clock::Clock;
 use crate::network::{
-    Allot, Append, AskAcknowledged, AskLevel, AskMajority, AskPiece, AskRoom, AskRun, AskStanding,
-    ChangeMembership, Elect, HaveBlob, Heartbeat, InstallSnapshot, Join, LetGo, Message, Observe,
-    Ping, PreVote, Probe, Propose, Proposed, ReadIndex, Redeem, Refused, RequestVote, Settle, Tell,
-    Told,
+    Allot, Append, AskAcknowledged, AskLevel, AskMajority, AskPiece, AskRoom, AskRun, AskSecrets,
+    AskStanding, ChangeMembership, Elect, HaveBlob, Heartbeat, InstallSnapshot, Join, LetGo,
+    MarkEphemeral, Message, Observe, Ping, PreVote, Probe, Propose, Proposed, ReadIndex, Redeem,
+    Refused, RequestVote, Settle, Tell, Told,
 };
 use crate::node::Inner;
 use crate::{
-    admission, blobs, election, leadership, membership, older_copy, probes, proposal, read,
-    removal_check, settled, space,
+    admission, blobs, election, ephemeral, leadership, membership, older_copy, probes, proposal,
+    read, removal_check, rotation, settled, space,
 };
 
 /// Registers the handlers of all messages between nodes.
@@ -139,6 +139,10 @@ fn members(inner: &Arc<Inner>) {
     });
     on(inner, Default::default, |inner, _, AskStanding((node, instance))| async move {
         removal_check::membership_of(&inner, node, instance).await
+    });
+    on(inner, Default::default, |inner, _, AskSecrets()| async move { rotation::report(&inner) });
+    on(inner, no_leader, |inner, from, MarkEphemeral(timeout)| {
+        ephemeral::mark(inner, from, Some(timeout))
     });
     let weak = Arc::downgrade(inner);
     inner.handlers.set_redeemer(move |ticket, Redeem(instance)| {

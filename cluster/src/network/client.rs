@@ -27,6 +27,8 @@ use crate::NodeId;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay before the next attempt after a failed connection.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// Time after the last failed connection for which an address is remembered.
+const PEER_AGE: Duration = Duration::from_secs(60);
 /// Interval between checks that a connection still works.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Number of checks without traffic after which an idle connection is pinged. That also keeps
@@ -47,8 +49,8 @@ struct Introduction {
     hello: Mutex<Hello>,
 }
 
-/// Returns the credentials of the node that `Hello` describes.
-type IssueCredentials = dyn Fn(&Hello) -> Result<Arc<Credentials>, tls::Error> + Send + Sync;
+/// Returns the credentials of the node that `Hello` describes, one for each of its secrets.
+type IssueCredentials = dyn Fn(&Hello) -> Result<Vec<Arc<Credentials>>, tls::Error> + Send + Sync;
 
 struct Peer {
     address: String,
@@ -175,6 +177,10 @@ impl ConnectionPool {
 
     fn peer(&self, address: &str) -> Arc<Peer> {
         let mut peers = self.peers.lock();
+        if !peers.contains_key(address) {
+            // Learners that come and go would otherwise leave an entry for each address.
+            peers.retain(|_, peer| Arc::strong_count(peer) > 1 || peer.is_in_use());
+        }
         let peer = peers.entry(address.to_owned()).or_insert_with(|| {
             Arc::new(Peer { address: address.to_owned(), state: tokio::sync::Mutex::default() })
         });
@@ -196,6 +202,11 @@ impl ConnectionPool {
 }
 
 impl Peer {
+    fn is_in_use(&self) -> bool {
+        let Ok(state) = self.state.try_lock() else { return true };
+        state.connection().is_some() || state.failed.is_some_and(|(at, _)| at.elapsed() < PEER_AGE)
+    }
+
     async fn connected(&self, introduction: &Introduction) -> io::Result<Arc<Connection>> {
         let asked = Instant::now();
         let mut state = self.state.lock().await;
@@ -212,11 +223,13 @@ impl Peer {
         }
         let hello = introduction.hello.lock().clone();
         let credentials = (introduction.credentials)(&hello).map_err(io::Error::other)?;
-        let connecting = async {
-            let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(&self.address)).await??;
-            timeout(HANDSHAKE_TIMEOUT, handshake(stream, &credentials)).await?
-        };
-        let result: io::Result<_> = connecting.await;
+        let mut result = Err(io::ErrorKind::NotConnected.into());
+        for credentials in credentials {
+            result = connect(&self.address, &credentials).await;
+            if !result.as_ref().is_err_and(tls::is_foreign) {
+                break;
+            }
+        }
         state.failed = result.as_ref().err().map(|error| (Instant::now(), error.kind()));
         match &result {
             Ok(_) => state.logged = false,
@@ -232,6 +245,11 @@ impl Peer {
         state.connection = result.as_ref().ok().map(Arc::clone);
         result
     }
+}
+
+async fn connect(address: &str, credentials: &Credentials) -> io::Result<Arc<Connection>> {
+    let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await??;
+    timeout(HANDSHAKE_TIMEOUT, handshake(stream, credentials)).await?
 }
 
 /// Whether a node answered that refuses this one, or is refused by it.

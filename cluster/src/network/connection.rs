@@ -7,17 +7,19 @@ use std::time::Duration;
 
 use futures_util::{SinkExt, StreamExt};
 use parking_lot::Mutex;
+use rustls::server::Acceptor;
 use serde_bytes::ByteBuf;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
-use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
+use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor};
 use tokio_util::codec::{Framed, LengthDelimitedCodec};
 
+use super::credentials::Issuer;
 use super::frame::{self, Frame, Greeting, Hello, Outbox, Ticket};
 use super::limits::{Handshake, Limits};
-use super::{Certificates, Handlers, Message, Redeem, Refused};
+use super::{Certificates, Handed, Handlers, Message, Redeem, Refused};
 use crate::{NodeId, codec};
 
 /// Timeout for a peer to authenticate itself.
@@ -53,7 +55,7 @@ impl PortService {
         };
         drop(handshake);
         let refused = match authenticated {
-            Ok((frames, Greeting::Node(theirs))) => match self.limits.node() {
+            Ok((frames, Greeting::Node(theirs), _)) => match self.limits.node() {
                 Ok(_permit) => {
                     if let Err(error) = self.answer(frames, theirs.node).await {
                         tracing::debug!(
@@ -65,10 +67,13 @@ impl PortService {
                 }
                 Err(error) => error,
             },
-            Ok((frames, Greeting::Ticket(ticket))) => match self.limits.ticket() {
+            Ok((frames, Greeting::Ticket(ticket), issuer)) => match self.limits.ticket() {
                 Ok(_permit) => {
-                    let redeemed =
-                        tokio::time::timeout(REDEMPTION_TIMEOUT, self.redeem(frames, ticket)).await;
+                    let redeemed = tokio::time::timeout(
+                        REDEMPTION_TIMEOUT,
+                        self.redeem(frames, ticket, issuer),
+                    )
+                    .await;
                     match redeemed.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
                         Ok(()) => return,
                         Err(error) => error,
@@ -81,18 +86,32 @@ impl PortService {
         self.limits.refuse(from.ip(), &refused);
     }
 
-    /// Authenticates the peer. Nothing is sent to it before that.
-    async fn authenticate(&self, stream: TcpStream) -> io::Result<(Frames, Greeting)> {
-        let hello = self.hello.lock().clone();
-        let credentials = self.certificates.credentials(&hello).map_err(io::Error::other)?;
-        let server = credentials.server.clone().ok_or(io::ErrorKind::NotConnected)?;
+    /// Authenticates the peer, and returns the issuer of the secret that it has used. Nothing is sent
+    /// to the peer before that.
+    async fn authenticate(&self, stream: TcpStream) -> io::Result<(Frames, Greeting, &Issuer)> {
+        let (hello, Certificates { first, next, .. }) =
+            (self.hello.lock().clone(), &*self.certificates);
+        let configure = |issuer: &Issuer| {
+            let credentials = issuer.credentials(&hello).map_err(io::Error::other)?;
+            let server = credentials.server.clone().ok_or(io::ErrorKind::NotConnected)?;
+            io::Result::Ok((credentials, server))
+        };
         stream.set_nodelay(true)?;
-        let stream = TlsAcceptor::from(server).accept(stream).await?;
+        let (issuer, credentials, stream) = if let Some(next) = next {
+            let begun = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+            let is_next = next.has_name(begun.client_hello().server_name());
+            let issuer = if is_next { next } else { first };
+            let (credentials, server) = configure(issuer)?;
+            (issuer, credentials, begun.into_stream(server).await?)
+        } else {
+            let (credentials, server) = configure(first)?;
+            (first, credentials, TlsAcceptor::from(server).accept(stream).await?)
+        };
         let mut frames = frame::frames(stream);
         let theirs = frame::hear_greeting(&mut frames).await?;
         credentials.verify(&theirs, frames.get_ref().get_ref().1.peer_certificates())?;
         frame::greet(&mut frames, &credentials.greeting).await?;
-        Ok((frames, theirs))
+        Ok((frames, theirs, issuer))
     }
 
     /// Handles a node's requests until it closes the connection.
@@ -120,7 +139,7 @@ impl PortService {
 
     /// Lets the holder of a join token redeem it, and nothing else. It is told the reason of a
     /// refusal, as it has authenticated itself.
-    async fn redeem(&self, mut frames: Frames, ticket: Ticket) -> io::Result<()> {
+    async fn redeem(&self, mut frames: Frames, ticket: Ticket, issuer: &Issuer) -> io::Result<()> {
         let refuse = |why: String| Err(io::Error::new(io::ErrorKind::PermissionDenied, why));
         let Some(bytes) = frames.next().await else { return Ok(()) };
         let (number, payload) = match frame::decode(&bytes?)? {
@@ -130,7 +149,17 @@ impl PortService {
             }
         };
         frame::enlarge(&mut frames);
-        let reply = self.handlers.redeem(ticket, codec::decode(&payload)?).await;
+        let reply = match self.handlers.redeem(ticket, codec::decode(&payload)?).await {
+            // Whoever has the old secret can create tokens, and must not get the new one for them.
+            Ok(Handed(secret))
+                if self.certificates.next.is_some() && secret != issuer.secret.bytes() =>
+            {
+                let why = "the join token belongs to a cluster secret that is not in use; create \
+                           a new token";
+                Err(Refused::Final(why.to_owned()))
+            }
+            reply => reply,
+        };
         let payload = Ok(ByteBuf::from(codec::encode(&reply)?));
         frames.send(frame::encode(&Frame::Reply { number, payload })?).await?;
         frames.get_mut().shutdown().await?;

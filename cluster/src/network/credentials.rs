@@ -6,6 +6,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
@@ -80,21 +81,56 @@ impl Credentials {
     }
 }
 
-/// Issues a node's credentials for its current identity, and caches them until they have to be
-/// replaced.
+/// A node's credentials for each of its secrets.
 pub(crate) struct Certificates {
+    pub(super) first: Issuer,
+    pub(super) next: Option<Issuer>,
+    prefers_next: AtomicBool,
+}
+
+impl Certificates {
+    pub(crate) fn new(secret: &Secret, clock: Clock) -> Result<Self, Error> {
+        Ok(Self { first: Issuer::new(secret, clock)?, next: None, prefers_next: false.into() })
+    }
+
+    /// Adds the secret that is to replace the first one.
+    pub(crate) fn with_next(self, next: Option<&Secret>) -> Result<Self, Error> {
+        let next = next.map(|secret| Issuer::new(secret, self.first.clock.clone())).transpose()?;
+        Ok(Self { next, ..self })
+    }
+
+    pub(super) fn prefer_next(&self) {
+        self.prefers_next.store(true, Ordering::Relaxed);
+    }
+
+    /// The credentials of the node that `hello` describes, in the order in which a client tries them.
+    pub(super) fn all(&self, hello: &Hello) -> Result<Vec<Arc<Credentials>>, Error> {
+        let mut issuers: Vec<_> = std::iter::once(&self.first).chain(&self.next).collect();
+        if self.prefers_next.load(Ordering::Relaxed) {
+            issuers.reverse();
+        }
+        issuers.into_iter().map(|issuer| issuer.credentials(hello)).collect()
+    }
+}
+
+/// Issues a node's credentials for its current identity and one secret, and caches them until they
+/// have to be replaced.
+pub(super) struct Issuer {
+    pub(super) secret: Secret,
     authority: Authority,
     clock: Clock,
     current: Mutex<Option<(SystemTime, Arc<Credentials>)>>,
 }
 
-impl Certificates {
-    pub(crate) fn new(secret: &Secret, clock: Clock) -> Result<Self, Error> {
-        Ok(Self {
-            authority: Authority::new(secret, clock.clone())?,
-            clock,
-            current: Mutex::default(),
-        })
+impl Issuer {
+    fn new(secret: &Secret, clock: Clock) -> Result<Self, Error> {
+        let authority = Authority::new(secret, clock.clone())?;
+        Ok(Self { secret: secret.clone(), authority, clock, current: Mutex::default() })
+    }
+
+    /// Whether a client that sends this server name has the issuer's secret in mind.
+    pub(super) fn has_name(&self, name: Option<&str>) -> bool {
+        name == Some(&self.authority.trust.name)
     }
 
     /// The credentials of the node that `hello` describes.

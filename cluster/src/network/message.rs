@@ -258,6 +258,25 @@ pub(crate) struct Joined {
     pub(crate) cluster: u128,
 }
 
+message!(
+    /// Asks which cluster secrets the receiver has. Nodes before 0.3.0 do not know this message.
+    AskSecrets() = "secrets" -> SecretIds
+);
+message!(
+    /// Asks a member to mark the sender as an ephemeral learner with this timeout. Nodes before
+    /// 0.3.0 do not know this message.
+    MarkEphemeral(Duration) = "ephemeral" -> Result<(), Refused>
+);
+
+/// The IDs of a node's cluster secrets.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct SecretIds {
+    /// The secret that the node uses.
+    pub(crate) current: String,
+    /// All secrets that the node accepts.
+    pub(crate) held: Vec<String>,
+}
+
 /// The cluster's secret, for the holder of a join token.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Handed(#[serde(with = "serde_bytes")] pub(crate) Vec<u8>);

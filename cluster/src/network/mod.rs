@@ -43,10 +43,11 @@ pub(crate) use frame::{Hello, Ticket};
 pub(crate) use handlers::Handlers;
 pub(crate) use liveness::Liveness;
 pub(crate) use message::{
-    Allot, Append, AskAcknowledged, AskLevel, AskMajority, AskPiece, AskRoom, AskRun, AskStanding,
-    ChangeMembership, Elect, Handed, HaveBlob, Heartbeat, InstallSnapshot, Join, Joined, LetGo,
-    MembershipChange, Observation, Observe, Piece, Ping, PreVote, Probe, Propose, Proposed,
-    ReadIndex, Redeem, Refused, Report, RequestVote, Settle, Standing, Tell, Told,
+    Allot, Append, AskAcknowledged, AskLevel, AskMajority, AskPiece, AskRoom, AskRun, AskSecrets,
+    AskStanding, ChangeMembership, Elect, Handed, HaveBlob, Heartbeat, InstallSnapshot, Join,
+    Joined, LetGo, MarkEphemeral, MembershipChange, Observation, Observe, Piece, Ping, PreVote,
+    Probe, Propose, Proposed, ReadIndex, Redeem, Refused, Report, RequestVote, SecretIds, Settle,
+    Standing, Tell, Told,
 };
 pub(crate) use parts::PART_SIZE;
 pub(crate) use peers::{NO_TIMEOUT, Peers};
@@ -68,6 +69,9 @@ pub(crate) trait Port: Send + Sync + 'static {
 
     /// A way to all other nodes, with connections of its own.
     fn calls(&self, hello: Hello) -> Arc<dyn Calls>;
+
+    /// Tries the node's next secret first on new connections.
+    fn prefer_next_secret(&self) {}
 }
 
 /// The calling side of a port.

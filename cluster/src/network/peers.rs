@@ -43,7 +43,7 @@ impl Peers {
     /// The connections of a join token's holder.
     pub(crate) fn of_token(credentials: Credentials) -> Self {
         let credentials = Arc::new(credentials);
-        let issue = Box::new(move |_: &Hello| Ok(Arc::clone(&credentials)));
+        let issue = Box::new(move |_: &Hello| Ok(vec![Arc::clone(&credentials)]));
         let pool = client::ConnectionPool::new(issue, Hello { cluster: None, node: 0 });
         Self::new(Arc::new(pool), Timeouts::default())
     }

@@ -53,7 +53,11 @@ impl Port for TlsPort {
 
     fn calls(&self, hello: Hello) -> Arc<dyn Calls> {
         let certificates = Arc::clone(&self.certificates);
-        Arc::new(ConnectionPool::new(Box::new(move |hello| certificates.credentials(hello)), hello))
+        Arc::new(ConnectionPool::new(Box::new(move |hello| certificates.all(hello)), hello))
+    }
+
+    fn prefer_next_secret(&self) {
+        self.certificates.prefer_next();
     }
 }
 

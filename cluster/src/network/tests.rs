@@ -231,7 +231,7 @@ async fn certificates_are_renewed_while_connections_stay_and_old_ones_are_refuse
     let one = serving(&hand, hello(CLUSTER, 1)).await;
     let two = port(&hand).await;
     let address = one.address().to_string();
-    let certificates = Certificates::new(&secret(), hand.clock()).expect("certificates");
+    let certificates = Certificates::new(&secret(), hand.clock()).expect("certificates").first;
     let old = certificates.credentials(&hello(CLUSTER, 2)).expect("credentials");
     let is_old =
         || Arc::ptr_eq(&old, &certificates.credentials(&hello(CLUSTER, 2)).expect("credentials"));

@@ -77,7 +77,7 @@ pub(crate) struct Trust {
     certificate: CertificateDer<'static>,
     /// The server name of all nodes in TLS handshakes. A client that does not send it is a
     /// stranger, and is shown no certificate.
-    name: String,
+    pub(super) name: String,
     roots: Arc<RootCertStore>,
     provider: Arc<CryptoProvider>,
     clock: Clock,

@@ -11,7 +11,8 @@ use tokio::time::Instant;
 
 use crate::admission;
 use crate::config::{Config, Start};
-use crate::disk::Disk;
+use crate::disk::{Directory, Disk};
+use crate::ephemeral;
 use crate::identity::{self, Identity};
 use crate::membership::{self, JoinError};
 use crate::network::{
@@ -20,6 +21,7 @@ use crate::network::{
 use crate::node::Inner;
 use crate::raft::Member;
 use crate::removal_check;
+use crate::repair;
 use crate::replacement;
 use crate::secret::Secret;
 use crate::start_error::StartError;
@@ -60,6 +62,38 @@ pub(super) async fn secret(config: &Config, disk: &dyn Disk) -> Result<Secret, S
         return Ok(secret);
     }
     Err(StartError::NoSecret)
+}
+
+/// Prepares the directory of an ephemeral learner. If the cluster has removed the learner, its store
+/// is discarded, so that it joins as a new member.
+pub(super) async fn prepare_ephemeral(
+    config: &Config,
+    directory: &Directory,
+    peers: &Peers,
+) -> Result<(), StartError> {
+    let known = Identity::read(directory).map_err(|it| StartError::of_store(&config.data, it))?;
+    let (Start::Join(members), true) = (&config.start, config.learner) else {
+        return Err(not_ephemeral());
+    };
+    let Some(known) = known else { return Ok(()) };
+    if !known.learner {
+        return Err(not_ephemeral());
+    }
+    if known.removed || known.member && ephemeral::was_removed(peers, members, &known).await {
+        tracing::info!(node = known.node, "this learner was removed; joining as a new member");
+        let in_directory = |source| StartError::Directory { path: config.data.clone(), source };
+        // The identity goes last: if the process is killed, the next start discards the rest.
+        Identity { removed: true, ..known }.write(directory).map_err(in_directory)?;
+        directory.discard(&["reach"]).map_err(in_directory)?;
+        directory.discard(&repair::files()).map_err(in_directory)?;
+    }
+    Ok(())
+}
+
+fn not_ephemeral() -> StartError {
+    let why = "only a learner that joins a cluster can be ephemeral, never a voter; start this \
+               node without that setting, or with an empty data directory";
+    StartError::Join(why.into())
 }
 
 /// Determines which node this is: the one in the data directory, or a new one. A joining node asks
@@ -119,6 +153,12 @@ pub(super) async fn become_member(
 ) -> Result<(), StartError> {
     let cluster = match entry {
         Entry::Resume => {
+            // A learner may have been promoted since it joined.
+            if inner.ephemeral.is_some()
+                && inner.certain_voters(ANNOUNCE_TIMEOUT).await.contains(&identity.node)
+            {
+                return Err(not_ephemeral());
+            }
             tokio::spawn(announce_address(Arc::downgrade(inner), address));
             identity.cluster
         }
@@ -175,6 +215,10 @@ async fn request_admission(
     identity: &Identity,
     address: String,
 ) -> Result<u128, StartError> {
+    if let Some(timeout) = inner.ephemeral {
+        let marked = ephemeral::request_mark(inner, members, timeout).await;
+        marked.map_err(|error| StartError::Join(Box::new(error)))?;
+    }
     let deadline = Instant::now() + inner.timing.join;
     // One member after the other: any of them may fail meanwhile.
     let mut asked = members.iter().cycle();

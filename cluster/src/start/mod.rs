@@ -31,11 +31,12 @@ use crate::network::{
 use crate::node::{Inner, Proposal, Reader};
 use crate::raft::Raft;
 use crate::secret::Secret;
+use crate::secrets::Secrets;
 use crate::start_error::StartError;
 use crate::store::{self, Stores};
 use crate::{
-    election, leadership, leaving, membership, older_copy, probes, proposal, read, removal_check,
-    repair, rpc_handlers, space, upgrade,
+    election, ephemeral, leadership, leaving, membership, older_copy, probes, proposal, read,
+    removal_check, repair, rotation, rpc_handlers, space, upgrade,
 };
 
 const LOG_POLICY: LogPolicy = LogPolicy {
@@ -125,18 +126,24 @@ async fn start(config: Config, tuning: Tuning, handle: Handle) -> Result<Cluster
     if let Start::Join(_) = config.start {
         leaving::forget(&directory).map_err(in_directory)?;
     }
-    let disk: Arc<dyn Disk> = Arc::new(directory);
-    space::check_start(&*disk, &config.data, config.reserve)?;
-    let secret = joining::secret(&config, &*disk).await?;
+    space::check_start(&directory, &config.data, config.reserve)?;
+    let secret = joining::secret(&config, &directory).await?;
+    let next = Secrets::new(secret.clone(), tuning.next_secret.clone()).next;
     let certificates = Certificates::new(&secret, Clock::system())
+        .and_then(|first| first.with_next(next.as_ref().map(|next| &next.secret)))
         .map_err(|error| StartError::Internal(error.to_string()))?;
     let port = TlsPort::bind(&config.listen, certificates).await;
     let port =
         port.map_err(|source| StartError::Listen { address: config.listen.clone(), source })?;
+    if tuning.ephemeral.is_some() {
+        let calls = port.calls(Hello { cluster: None, node: 0 });
+        let peers = Peers::new(calls, Timeouts::new(tuning.delay));
+        joining::prepare_ephemeral(&config, &directory, &peers).await?;
+    }
     begin(
         config,
         Platform {
-            disk,
+            disk: Arc::new(directory),
             port: Arc::new(port),
             secret,
             log: LOG_POLICY,
@@ -186,6 +193,9 @@ pub(crate) async fn begin(
     tokio::spawn(read::run(Arc::downgrade(&inner), waiting_readers));
     tokio::spawn(proposal::run(Arc::downgrade(&inner), waiting_proposals));
     spawn_watchers(&inner, platform.log);
+    if inner.secrets.next.is_some() {
+        tokio::spawn(rotation::watch(Arc::downgrade(&inner), Arc::clone(&platform.port)));
+    }
 
     joining::become_member(&inner, identity, entry, advertised, &hello).await?;
     Ok(Cluster { inner })
@@ -224,7 +234,8 @@ fn assemble(
     Ok(Arc::new(Inner {
         identity: RwLock::new(identity.clone()),
         address: platform.port.address(),
-        secret: platform.secret.clone(),
+        secrets: Secrets::new(platform.secret.clone(), platform.tuning.next_secret.clone()),
+        ephemeral: platform.tuning.ephemeral,
         timing: config.timing.clone(),
         data: config.data.clone(),
         reserve: config.reserve,
@@ -293,6 +304,7 @@ fn spawn_watchers(inner: &Arc<Inner>, log: LogPolicy) {
     tokio::spawn(compaction::run(Arc::downgrade(inner), in_turn(log, inner.id())));
     tokio::spawn(blobs::tidy(Arc::downgrade(inner)));
     tokio::spawn(removal_check::watch(Arc::downgrade(inner)));
+    tokio::spawn(ephemeral::watch(Arc::downgrade(inner)));
     tokio::spawn(space::watch(Arc::downgrade(inner)));
     tokio::spawn(upgrade::watch(Arc::downgrade(inner)));
 }
