@@ -30,6 +30,8 @@ struct Survey {
     needed: BTreeSet<String>,
     /// The value of one API key that is encrypted with a data key.
     api_key: Option<SealedValue>,
+    /// The inherited keys, if the secret of the backup's cluster was rotated.
+    inherited: Option<Sealed>,
 }
 
 impl Catalog {
@@ -41,7 +43,7 @@ impl Catalog {
         let mut survey = Survey::default();
         file.rewind().map_err(FrameError::Read)?;
         backup::inspect(&mut *file, |key, value| self.survey(&mut survey, key, value))?;
-        let Survey { mut has_different_secret, data_keys, needed, api_key } = survey;
+        let Survey { mut has_different_secret, data_keys, needed, api_key, inherited } = survey;
         let wrapped = needed.iter().filter_map(|id| data_keys.get(id));
         let locked = wrapped.filter(|wrapped| self.unwrapped(wrapped).is_none());
         let missing_keys = locked.filter_map(|wrapped| Some(wrapped.key()?.to_owned())).collect();
@@ -51,7 +53,10 @@ impl Catalog {
             let key = self.unwrapped(data_keys.get(value.data_key.as_ref()?)?)?;
             sealed::decrypt(&key, &value.bytes)
         });
-        if let Some(value) = value {
+        if let Some(inherited) = inherited {
+            // These keys open everything that the backup's own cluster secret does not.
+            has_different_secret = !self.opens_inherited(&inherited);
+        } else if let Some(value) = value {
             let (claim, mut is_found) = (keys::api_key_by_value(&self.fingerprint(&value)), false);
             file.rewind().map_err(FrameError::Read)?;
             backup::inspect(file, |key, _| is_found |= key == claim.as_str())?;
@@ -63,6 +68,8 @@ impl Catalog {
     fn survey(&self, survey: &mut Survey, key: &str, value: &[u8]) {
         if let Some(id) = key.strip_prefix(keys::data_keys().as_str()) {
             survey.data_keys.extend(Sealed::decode(value).map(|wrapped| (id.to_owned(), wrapped)));
+        } else if key == keys::inherited_keys().as_str() {
+            survey.inherited = Sealed::decode(value).ok();
         } else if keys::sealed(key).is_some()
             && let Ok(secret) = Sealed::decode(value)
         {

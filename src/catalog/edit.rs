@@ -33,6 +33,11 @@ impl Edit {
         Self::default()
     }
 
+    /// An edit that begins with a transaction of the cluster itself.
+    pub(super) fn from_transaction(transaction: Transaction) -> Self {
+        Self { transaction, ..Self::default() }
+    }
+
     /// Writes a document, on condition that it does not exist.
     pub fn create<T: Document>(self, key: &Key<T>, value: &T) -> Self {
         self.when(Condition::Absent(key.as_str().to_owned())).put(key, value)

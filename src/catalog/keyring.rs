@@ -252,13 +252,16 @@ impl Catalog {
         }
     }
 
-    /// The key of a secret that names this data key.
-    pub(super) fn opening_key(&self, data_key: Option<&str>) -> Option<[u8; 32]> {
-        data_key.map_or_else(|| Some(self.cluster_key()), |id| self.data_key(id))
-    }
-
-    fn cluster_key(&self) -> [u8; 32] {
-        self.cluster.derive_key("catalog/sealed/1")
+    /// Decrypts a secret that names this data key.
+    pub(super) fn open(
+        &self,
+        data_key: Option<&str>,
+        decrypt: impl Fn(&[u8; 32]) -> Option<Vec<u8>>,
+    ) -> Option<Vec<u8>> {
+        match data_key {
+            Some(id) => decrypt(&self.data_key(id)?),
+            None => self.open_with_cluster_keys(decrypt),
+        }
     }
 
     fn data_key(&self, id: &str) -> Option<[u8; 32]> {

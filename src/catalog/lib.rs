@@ -7,6 +7,7 @@
 mod backup_secrets;
 mod blobs;
 mod change_listener;
+mod cluster_keys;
 mod document;
 mod edit;
 mod guarded;
@@ -203,7 +204,7 @@ impl Catalog {
     /// Decrypts what [`Catalog::seal`] encrypted; returns nothing if it is damaged, from another
     /// cluster, or needs a key of the operator's that this node does not have.
     pub fn unseal(&self, sealed: &Sealed) -> Option<Vec<u8>> {
-        sealed.decrypt(&self.opening_key(sealed.key())?)
+        self.open(sealed.key(), |key| sealed.decrypt(key))
     }
 
     /// Encrypts the value of an API key.
@@ -214,8 +215,8 @@ impl Catalog {
 
     /// Decrypts the value of an API key, as [`Catalog::unseal`] decrypts a secret.
     pub fn unseal_value(&self, sealed: &SealedValue) -> Option<String> {
-        let key = self.opening_key(sealed.data_key.as_deref())?;
-        String::from_utf8(sealed::decrypt(&key, &sealed.bytes)?).ok()
+        let decrypt = |key: &[u8; 32]| sealed::decrypt(key, &sealed.bytes);
+        String::from_utf8(self.open(sealed.data_key.as_deref(), decrypt)?).ok()
     }
 
     /// Encrypts what callers keep for the cluster and bring back: every node can read it, and nobody
@@ -224,9 +225,11 @@ impl Catalog {
         sealed::encrypt(&self.cluster.derive_key("catalog/token/1"), content)
     }
 
-    /// Decrypts what [`Catalog::seal_token`] encrypted; returns nothing for everything else.
+    /// Decrypts what [`Catalog::seal_token`] encrypted; returns nothing for everything else. A
+    /// token is valid for as long as this node has the cluster secret that it was made with.
     pub fn open_token(&self, token: &[u8]) -> Option<Vec<u8>> {
-        sealed::decrypt(&self.cluster.derive_key("catalog/token/1"), token)
+        let keys = self.cluster.derive_keys("catalog/token/1");
+        keys.iter().find_map(|key| sealed::decrypt(key, token))
     }
 
     /// Whether this cluster knows its API keys by the values that callers send, which it doesn't if
@@ -241,9 +244,9 @@ impl Catalog {
     }
 
     /// A keyed hash by which a secret can be looked up: the same for the same secret, in this
-    /// cluster only.
+    /// cluster only. It can't be called within [`Catalog::read`].
     pub fn fingerprint(&self, secret: &[u8]) -> String {
-        sealed::fingerprint(&self.cluster.derive_key("catalog/fingerprint/1"), secret)
+        sealed::fingerprint(&self.fingerprint_key(), secret)
     }
 }
 

@@ -1,11 +1,11 @@
-//! Secrets that are not encrypted with the current data key: finding them, and encrypting them
+//! Secrets that are not encrypted with the current key: finding them, and encrypting them
 //! again.
 
 use std::sync::Arc;
 
 use turnpike_cluster as cluster;
 
-use super::{Catalog, DataKeyId, Edit, Error, Key, Sealed, Stored, keys};
+use super::{Catalog, DataKeyId, Edit, Error, Key, Sealed, Stored, keys, sealed};
 use turnpike_model::rest::ApiKey;
 
 /// Number of documents that are looked at under the catalog's lock at a time, and the maximum
@@ -33,7 +33,7 @@ pub struct SecretWalk {
 
 impl Catalog {
     /// Goes on with a walk: returns the outdated ones among the next secrets, and nothing at the
-    /// end. Without a data key none is outdated.
+    /// end. Without a data key, only a rotation of the cluster secret makes secrets outdated.
     pub fn next_outdated(
         &self,
         walk: &mut SecretWalk,
@@ -52,12 +52,18 @@ impl Catalog {
             Some((key, _)) => walk.after = key.to_string(),
             None => *walk = SecretWalk { part: walk.part + 1, after: String::new() },
         }
-        let Some(current) = current else { return Ok(Some(Vec::new())) };
-        let place = keys::current_data_key();
-        let current: DataKeyId = Stored::read(place.as_str(), &current)?.value;
+        if current.is_none() && !self.has_inherited_keys() {
+            return Ok(Some(Vec::new()));
+        }
+        let (place, cluster_key) = (keys::current_data_key(), self.cluster_key());
+        let current =
+            current.map(|it| Stored::<DataKeyId>::read(place.as_str(), &it)).transpose()?;
         let read = |(key, document): (Arc<str>, _)| OutdatedSecret::read(&key, &document);
         let secrets = found.into_iter().map(read).filter_map(Result::transpose);
-        let is_current = |secret: &OutdatedSecret| secret.data_key() == Some(&current.0);
+        let is_current = |secret: &OutdatedSecret| match &current {
+            Some(current) => secret.data_key() == Some(&current.value.0),
+            None => secret.data_key().is_some() || secret.is_encrypted_with(&cluster_key),
+        };
         let is_outdated = |secret: &Result<_, _>| !secret.as_ref().is_ok_and(is_current);
         secrets.filter(is_outdated).collect::<Result<_, _>>().map(Some)
     }
@@ -100,6 +106,13 @@ impl OutdatedSecret {
         Ok(Some(Self::Value(keys::api_key(&id), Stored::read(key, document)?)))
     }
 
+    fn is_encrypted_with(&self, key: &[u8; 32]) -> bool {
+        match self {
+            Self::Document(_, found) => found.value.decrypt(key).is_some(),
+            Self::Value(_, found) => sealed::decrypt(key, &found.value.value.bytes).is_some(),
+        }
+    }
+
     fn data_key(&self) -> Option<&str> {
         match self {
             Self::Document(_, found) => found.value.key(),
@@ -114,7 +127,7 @@ mod tests {
     use turnpike_model::id::{ApiKeyId, ClientCertificateId};
 
     use super::*;
-    use crate::{OperatorKeys, Protection, sealed};
+    use crate::{OperatorKeys, Protection};
 
     const ONE: &str = "one key of 32 characters or more";
     const TWO: &str = "two keys of 32 characters or more";
@@ -139,18 +152,10 @@ mod tests {
     /// The secrets that a key derived from the cluster's secret opens.
     fn opened_by_the_clusters_secret(cluster: &Cluster) -> usize {
         let key = cluster.derive_key("catalog/sealed/1");
-        let opens =
-            |(key_text, document): &(Arc<str>, cluster::Document)| match OutdatedSecret::read(
-                key_text, document,
-            )
-            .expect("readable")
-            {
-                Some(OutdatedSecret::Document(_, found)) => found.value.decrypt(&key).is_some(),
-                Some(OutdatedSecret::Value(_, found)) => {
-                    sealed::decrypt(&key, &found.value.value.bytes).is_some()
-                }
-                None => false,
-            };
+        let opens = |(name, document): &(Arc<str>, cluster::Document)| {
+            let secret = OutdatedSecret::read(name, document).expect("readable");
+            secret.is_some_and(|secret| secret.is_encrypted_with(&key))
+        };
         cluster.read(|view| view.scan("").filter(opens).count())
     }
 

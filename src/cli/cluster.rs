@@ -9,7 +9,7 @@ use turnpike_cluster::{MAX_VALIDITY, Repaired};
 use super::endpoint::Admin;
 use super::output::Output;
 use super::remote::{Remote, STATUS};
-use super::{backup, backup_series, cluster_status, drain, encryption, members};
+use super::{backup, backup_series, cluster_status, drain, encryption, members, secret_rotation};
 use turnpike_identity::sigv4;
 use turnpike_model::json::text;
 
@@ -105,6 +105,13 @@ enum Command {
     /// makes all nodes reload their keys. It changes nothing if a live node does not have the new
     /// key.
     Rekey,
+    /// Switch the cluster to a new cluster secret without downtime.
+    ///
+    /// First give every node the new secret as TURNPIKE_NEXT_CLUSTER_SECRET, and restart the nodes
+    /// one at a time. Then run this command. It changes nothing unless every member responds and
+    /// has the new secret. Finally, set TURNPIKE_CLUSTER_SECRET to the new secret, remove the next
+    /// secret, and restart the nodes again. The old secret is accepted until then.
+    RotateSecret,
     /// Back up a running cluster's data and function packages to a file.
     ///
     /// The backup contains every change that any node acknowledged before the backup started. Its
@@ -170,6 +177,10 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         }
         Command::Rekey => {
             (remote()?.call("POST", "/_turnpike/cluster/rekey", None).await?, encryption::rekeyed)
+        }
+        Command::RotateSecret => {
+            let path = "/_turnpike/cluster/rotate-secret";
+            (remote()?.call("POST", path, None).await?, secret_rotation::rotated)
         }
         Command::Promote { node } => {
             return change(&arguments, node, "promote", "is now a voter").await;

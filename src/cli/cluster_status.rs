@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::output::Output;
 use super::remote::{Remote, STATUS};
-use super::{encryption, output};
+use super::{encryption, output, secret_rotation};
 use turnpike_model::json::{items, text};
 
 pub(super) fn table(answer: &Value) -> String {
@@ -43,9 +43,10 @@ pub(super) fn table(answer: &Value) -> String {
         drained.map(|node| format!("\nnode {node} is drained until it restarts")).collect();
     let encryption = encryption::state(&answer["encryption"]);
     let encryption = encryption.map(|state| format!("\n{state}")).unwrap_or_default();
+    let secret = secret_rotation::lines(&answer["secret"]);
     let problems: String = problems(answer).iter().map(|it| format!("\nWARNING: {it}")).collect();
     format!(
-        "{}\n\nterm {}, as reported by node {}{drained}{restoring}{encryption}{problems}",
+        "{}\n\nterm {}, as reported by node {}{drained}{restoring}{encryption}{secret}{problems}",
         output::table(&head, &rows),
         answer["node"]["term"],
         answer["node"]["id"]

@@ -44,6 +44,7 @@ mod petstore;
 mod ports;
 mod quickstart;
 mod remote;
+mod secret_rotation;
 mod secrets;
 mod serve;
 mod serve_console;

@@ -14,8 +14,8 @@ use turnpike_cluster::{JoinToken, Secret};
 use super::headings::SECRETS;
 use super::settings_file::{Entry, SettingsFile};
 use super::unflagged::{
-    ADMIN_AUTH, CLUSTER_SECRET, ENCRYPTION_KEY, JOIN_TOKEN, ROOT_ACCESS_KEY_ID,
-    ROOT_SECRET_ACCESS_KEY, Unflagged,
+    ADMIN_AUTH, CLUSTER_SECRET, ENCRYPTION_KEY, JOIN_TOKEN, NEXT_CLUSTER_SECRET,
+    ROOT_ACCESS_KEY_ID, ROOT_SECRET_ACCESS_KEY, Unflagged,
 };
 use crate::node::{KeyCommand, KeySource};
 use turnpike_catalog::OperatorKeys;
@@ -33,6 +33,13 @@ pub(super) struct SecretFiles {
     /// Alternatively, set TURNPIKE_CLUSTER_SECRET.
     #[arg(long, help_heading = SECRETS, env = "TURNPIKE_CLUSTER_SECRET_FILE", value_name = "FILE")]
     cluster_secret_file: Option<PathBuf>,
+    /// File that contains the secret that is to replace the cluster secret.
+    ///
+    /// Alternatively, set TURNPIKE_NEXT_CLUSTER_SECRET. The node accepts members with either secret.
+    /// See `turnpike cluster rotate-secret`.
+    #[arg(long, help_heading = SECRETS, env = "TURNPIKE_NEXT_CLUSTER_SECRET_FILE",
+        value_name = "FILE")]
+    next_cluster_secret_file: Option<PathBuf>,
     /// File that contains the node's join token.
     ///
     /// Alternatively, set TURNPIKE_JOIN_TOKEN.
@@ -79,7 +86,8 @@ impl SecretFiles {
             join_token_file: file(JOIN_TOKEN),
             root_access_key_id_file: file(ROOT_ACCESS_KEY_ID),
             root_secret_access_key_file: file(ROOT_SECRET_ACCESS_KEY),
-            // Only nodes need it.
+            // Only nodes need these.
+            next_cluster_secret_file: None,
             encryption_key_file: None,
             encryption_key_command: None,
         }
@@ -88,6 +96,7 @@ impl SecretFiles {
     fn of(&self, setting: &Unflagged) -> Option<&Path> {
         let files = [
             (CLUSTER_SECRET, &self.cluster_secret_file),
+            (NEXT_CLUSTER_SECRET, &self.next_cluster_secret_file),
             (JOIN_TOKEN, &self.join_token_file),
             (ROOT_ACCESS_KEY_ID, &self.root_access_key_id_file),
             (ROOT_SECRET_ACCESS_KEY, &self.root_secret_access_key_file),
@@ -157,8 +166,10 @@ impl Secrets {
             Place::Variable(text) => Some(text),
             Place::File(file) => {
                 let reading = || format!("can't use the {} in {}", setting.name, file.display());
-                let text = contents(&file).and_then(|bytes| match *setting == CLUSTER_SECRET {
-                    // To the first release a byte-order mark was a part of this secret.
+                let is_verbatim = [CLUSTER_SECRET, NEXT_CLUSTER_SECRET].contains(setting);
+                let text = contents(&file).and_then(|bytes| match is_verbatim {
+                    // To the first release a byte-order mark was a part of the cluster secret. The
+                    // next secret's file becomes that secret's file.
                     true => secret_of(std::str::from_utf8(&bytes)?),
                     false => secret_of(&text_file::decode(&bytes)?),
                 });
@@ -172,6 +183,12 @@ impl Secrets {
     /// The secret that all nodes share.
     pub(super) fn cluster(&self) -> anyhow::Result<Option<Secret>> {
         Ok(self.text(&CLUSTER_SECRET)?.map(Secret::new).transpose()?)
+    }
+
+    /// The secret that is to replace it.
+    pub(super) fn next_cluster(&self) -> anyhow::Result<Option<Secret>> {
+        let secret = self.text(&NEXT_CLUSTER_SECRET)?.map(Secret::new).transpose();
+        secret.context("invalid next-cluster-secret")
     }
 
     /// What a node joins with if it does not know the secret.
@@ -253,10 +270,11 @@ mod tests {
             let path = || Some(PathBuf::from(setting.name));
             let files = SecretFiles {
                 cluster_secret_file: path().filter(|_| number == 0),
-                join_token_file: path().filter(|_| number == 1),
-                root_access_key_id_file: path().filter(|_| number == 2),
-                root_secret_access_key_file: path().filter(|_| number == 3),
-                encryption_key_file: path().filter(|_| number == 4),
+                next_cluster_secret_file: path().filter(|_| number == 1),
+                join_token_file: path().filter(|_| number == 2),
+                root_access_key_id_file: path().filter(|_| number == 3),
+                root_secret_access_key_file: path().filter(|_| number == 4),
+                encryption_key_file: path().filter(|_| number == 5),
                 encryption_key_command: None,
             };
             assert_eq!(files.of(setting).is_some(), setting.is_secret, "{}", setting.name);

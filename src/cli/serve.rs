@@ -16,6 +16,9 @@ use turnpike_http::server::TrustedProxies;
 
 pub(super) use super::serve_flags::Arguments;
 
+/// The default of `--ephemeral-timeout-seconds`.
+const EPHEMERAL_TIMEOUT: Duration = Duration::from_secs(120);
+
 /// A new node has neither `--bootstrap` nor `--join`. Restarting it does not help.
 #[derive(Debug, thiserror::Error)]
 #[error(
@@ -85,6 +88,19 @@ impl Arguments {
         })
     }
 
+    /// The timeout of an ephemeral learner.
+    fn ephemeral(&self) -> anyhow::Result<Option<Duration>> {
+        match (self.ephemeral, self.ephemeral_timeout_seconds) {
+            (false, None) => Ok(None),
+            (false, Some(_)) => bail!("--ephemeral-timeout-seconds requires --ephemeral"),
+            (true, _) if self.join.is_empty() || self.node_id.is_some() => bail!(
+                "--ephemeral requires --join, and can't be used with --bootstrap or --node-id: an \
+                 ephemeral learner joins an existing cluster with a new ID"
+            ),
+            (true, seconds) => Ok(Some(seconds.map_or(EPHEMERAL_TIMEOUT, Duration::from_secs))),
+        }
+    }
+
     /// The data directory.
     pub(super) fn data(&self) -> &Path {
         &self.data
@@ -92,6 +108,9 @@ impl Arguments {
 
     /// Refuses limits that AWS does not have.
     fn check_strict(&self) -> anyhow::Result<()> {
+        if !self.aws_strict {
+            return Ok(());
+        }
         for (flag, value, at_aws) in [
             ("--max-integration-timeout-ms", self.max_integration_timeout_ms, 29_000),
             ("--max-request-mib", self.max_request_mib, 10),
@@ -142,14 +161,13 @@ impl Arguments {
 
 /// The settings of the node; an error if they can't be.
 pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<Config> {
-    if arguments.aws_strict {
-        arguments.check_strict()?;
-    }
-    let start = arguments.start()?;
-    let tls = arguments.tls();
-    let functions = arguments.functions();
+    arguments.check_strict()?;
     let connections = arguments.websocket.limits();
     let config = Config {
+        ephemeral: arguments.ephemeral()?,
+        start: arguments.start()?,
+        tls: arguments.tls(),
+        functions: arguments.functions(),
         proxies: arguments.proxies(),
         data: arguments.data,
         node_id: arguments.node_id,
@@ -158,12 +176,11 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
         metrics: arguments.metrics,
         cluster: arguments.cluster,
         edge: arguments.edge,
-        tls,
         public_url: arguments.public_url,
         advertise: arguments.advertise,
-        start,
-        learner: arguments.learner,
+        learner: arguments.learner || arguments.ephemeral,
         secret: secrets.cluster()?,
+        next_secret: secrets.next_cluster()?,
         encryption_key: secrets.encryption_key()?,
         join_token: secrets.join_token()?,
         root: secrets.root()?,
@@ -193,7 +210,6 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
         console: Console::new(arguments.console.open_id()),
         user_pools: arguments.user_pool,
         private_networks: arguments.private_network,
-        functions,
         telemetry: arguments.telemetry.config()?,
         integrations_reach_private_apis: arguments.outbound.integrations_reach_private_apis,
         destinations: arguments.outbound.destinations(),

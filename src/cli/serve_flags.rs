@@ -157,6 +157,16 @@ pub(super) struct Arguments {
     /// Remain a learner, which replicates and serves but does not vote.
     #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_LEARNER")]
     pub(super) learner: bool,
+    /// Run as a learner that leaves the cluster automatically, for use with an autoscaler.
+    ///
+    /// The node leaves when it is stopped. If it is killed, the leader removes it after
+    /// --ephemeral-timeout-seconds. The node can't be promoted. This flag requires --join.
+    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_EPHEMERAL")]
+    pub(super) ephemeral: bool,
+    /// Time without a response after which the leader removes this ephemeral learner [default: 120].
+    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_EPHEMERAL_TIMEOUT_SECONDS",
+        value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(3..=86_400))]
+    pub(super) ephemeral_timeout_seconds: Option<u64>,
     /// Maximum time that a deployment waits for all live nodes to serve it.
     #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_SETTLE_SECONDS", value_name = "SECONDS",
         default_value_t = 10)]

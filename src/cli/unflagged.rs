@@ -11,6 +11,7 @@ pub(super) struct Unflagged {
 }
 
 pub(super) const CLUSTER_SECRET: Unflagged = Unflagged::secret("cluster-secret");
+pub(super) const NEXT_CLUSTER_SECRET: Unflagged = Unflagged::secret("next-cluster-secret");
 pub(super) const JOIN_TOKEN: Unflagged = Unflagged::secret("join-token");
 pub(super) const ROOT_ACCESS_KEY_ID: Unflagged = Unflagged::secret("root-access-key-id");
 pub(super) const ROOT_SECRET_ACCESS_KEY: Unflagged = Unflagged::secret("root-secret-access-key");
@@ -19,8 +20,9 @@ pub(super) const ADMIN_AUTH: Unflagged =
     Unflagged { name: "admin-auth", is_secret: false, default: Some("on") };
 
 impl Unflagged {
-    pub(super) const ALL: [Self; 6] = [
+    pub(super) const ALL: [Self; 7] = [
         CLUSTER_SECRET,
+        NEXT_CLUSTER_SECRET,
         JOIN_TOKEN,
         ROOT_ACCESS_KEY_ID,
         ROOT_SECRET_ACCESS_KEY,

@@ -45,8 +45,12 @@ pub struct Config {
     pub start: Start,
     /// Whether the node has no vote.
     pub learner: bool,
+    /// The silence after which the cluster removes the node, if it is an ephemeral learner.
+    pub ephemeral: Option<Duration>,
     /// The cluster's secret.
     pub secret: Option<Secret>,
+    /// The secret that is to replace it.
+    pub next_secret: Option<Secret>,
     /// Where the operator's key is that protects secrets at rest, if there is one.
     pub encryption_key: Option<KeySource>,
     /// What the node joins with instead, if it does not know the secret.
@@ -240,6 +244,8 @@ impl Config {
     pub(super) fn tuning(&self) -> Tuning {
         let mut tuning = Tuning::default();
         tuning.delay = self.cluster_delay;
+        tuning.next_secret = self.next_secret.clone();
+        tuning.ephemeral = self.ephemeral;
         tuning
     }
 }

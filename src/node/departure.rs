@@ -90,6 +90,11 @@ impl Departure {
 
     /// Has a node stay that was to leave when it is stopped.
     fn undo(&self, cluster: &Cluster) -> Result<Answer, Error> {
+        if cluster.is_ephemeral() {
+            return Err(Error::conflict(
+                "an ephemeral learner always leaves the cluster when it is stopped",
+            ));
+        }
         let mut stays = false;
         self.phase.send_if_modified(|phase| {
             stays = matches!(phase, Phase::Stays | Phase::LeavesWhenStopped);
@@ -111,8 +116,8 @@ impl Departure {
     }
 
     /// Whether a node that ends is to leave.
-    pub(super) fn is_wanted(&self) -> bool {
-        *self.phase.borrow() != Phase::Stays
+    pub(super) fn is_wanted(&self, cluster: &Cluster) -> bool {
+        cluster.is_ephemeral() || *self.phase.borrow() != Phase::Stays
     }
 
     /// Leaves the cluster, and answers those who have asked for it.

@@ -239,7 +239,7 @@ impl Node {
         self.servers.close_feeds().await;
         self.connections.drain(self.websocket_drain).await;
         self.servers.stop_traffic().await;
-        let leaves = ended.is_ok() && self.departure.is_wanted();
+        let leaves = ended.is_ok() && self.departure.is_wanted(&self.cluster);
         if !leaves {
             self.servers.stop_others(false).await;
         }

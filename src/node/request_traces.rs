@@ -40,8 +40,8 @@ struct PassRequest {
 
 /// The traces and the recent failures of this node, which other nodes can ask for.
 pub(super) fn serve(cluster: &Cluster, clock: &Clock, directory: &Directory) -> Explain {
-    let explain =
-        Explain::new(RequestTraces::default(), cluster.derive_key("explain/1"), clock.clone());
+    let keys = std::sync::Arc::new(cluster.key_source("explain/1"));
+    let explain = Explain::new(RequestTraces::default(), keys, clock.clone());
     let own = explain.clone();
     cluster.receive(move |_, AskTrace(id)| {
         let trace = own.find(&id).and_then(|trace| serde_json::to_string(&trace).ok());

@@ -26,6 +26,8 @@ keys! {
     current_data_key() -> Key<DataKeyId> = "encryption/current";
     /// A data key, encrypted with the operator's.
     data_key(id: &str) -> Key<Sealed> = "encryption/keys/{id}";
+    /// The keys that outlive a rotation of the cluster secret, encrypted with the secret in use.
+    inherited_keys() -> Key<Sealed> = "encryption/inherited";
 }
 
 /// All data keys.

@@ -8,8 +8,8 @@ use turnpike_cluster::RELEASE_LEVEL;
 use turnpike_identity::sigv4::Credentials;
 
 use super::Finding;
-use crate::cli::cluster_status;
 use crate::cli::remote::{Remote, STATUS};
+use crate::cli::{cluster_status, secret_rotation};
 use crate::node::Config;
 
 /// Difference of two clocks, in milliseconds, from which on quotas are counted for the wrong day
@@ -27,6 +27,7 @@ pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
         Ok((status, clocks)) => {
             let mut findings = commits(&status);
             findings.extend(members(&status));
+            findings.extend(secret(&status["secret"]));
             findings.extend(clocks["clocks"].as_array().into_iter().flatten().filter_map(clock));
             findings
         }
@@ -69,6 +70,15 @@ fn commits(status: &Value) -> Vec<Finding> {
     }
     let advice = "start the unreachable voters, and check the network and their disks";
     problems.into_iter().map(|problem| Finding::error("commits", problem, advice)).collect()
+}
+
+/// Warns about a rotation of the cluster secret that is not finished.
+fn secret(status: &Value) -> Option<Finding> {
+    let (check, state) = ("cluster secret", secret_rotation::state(status)?);
+    Some(match secret_rotation::next_step(status) {
+        Some(step) => Finding::warning(check, state, step),
+        None => Finding::ok(check, state),
+    })
 }
 
 fn members(status: &Value) -> Vec<Finding> {

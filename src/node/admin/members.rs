@@ -26,7 +26,8 @@ struct TokenRequest {
 
 /// This node, and all members as it sees them.
 pub(super) async fn status(shared: &Shared) -> Result<Answer, Error> {
-    let members = shared.cluster.members().await;
+    let (members, secret) =
+        tokio::join!(shared.cluster.members(), shared.encryption.secret_status());
     let drained = drains::drained(&shared.cluster, &shared.service, &members).await;
     let state = shared.cluster.health();
     Ok(Answer::json(
@@ -42,6 +43,8 @@ pub(super) async fn status(shared: &Shared) -> Result<Answer, Error> {
             "gatewayPort": shared.control.settings.gateway_port,
             "publicUrl": shared.control.settings.public_url.as_ref().map(ToString::to_string),
             "encryption": shared.encryption.status().await?,
+            "secret": secret?,
+            "ephemeral": shared.cluster.ephemeral_ids(),
         }),
     ))
 }

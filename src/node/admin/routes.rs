@@ -95,6 +95,8 @@ pub(super) const ROUTES: &[Route] = &[
         Buffered(|it| Box::pin(members::token(it)))),
     Signed(Post, "/_turnpike/cluster/rekey", OPERATE,
         Buffered(|it| Box::pin(it.shared.encryption.rekey()))),
+    Signed(Post, "/_turnpike/cluster/rotate-secret", OPERATE,
+        Buffered(|it| Box::pin(it.shared.encryption.rotate_secret()))),
     Signed(Post, "/_turnpike/cluster/leave", OPERATE,
         Buffered(|it| Box::pin(members::leave(it)))),
     Signed(Post, "/_turnpike/cluster/members/{id}/promote", OPERATE,

@@ -3,6 +3,7 @@
 
 mod members;
 mod renewal;
+mod rotation;
 mod source;
 
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
-use turnpike_cluster::Cluster;
+use turnpike_cluster::{Cluster, WrongSecret};
 
 use super::errors::chain;
 use members::{Holder, told};
@@ -51,6 +52,9 @@ pub enum Error {
         /// The newest key of this node.
         given: String,
     },
+    /// The node does not have the cluster secret that is in use.
+    #[error("{0}: {advice}", advice = rotation::advice(.0))]
+    Secret(WrongSecret),
     /// The catalog.
     #[error("can't read the cluster's encryption state")]
     Catalog(#[from] turnpike_catalog::Error),
@@ -75,6 +79,7 @@ impl Encryption {
         holder.read().await?;
         holder.answer();
         unlock(&holder).await?;
+        rotation::check(&holder).await.map_err(Error::Secret)?;
         for key in catalog.missing_operator_keys()? {
             tracing::warn!(
                 key,
@@ -97,6 +102,9 @@ impl Encryption {
     pub(super) async fn locked(&self) -> Error {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
+            if let Err(error) = self.holder.cluster.has_current_secret() {
+                return Error::Secret(error);
+            }
             if let Err(error @ (Error::Missing(_) | Error::Other { .. })) =
                 unlock(&self.holder).await
             {

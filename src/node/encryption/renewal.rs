@@ -1,10 +1,11 @@
-//! Has all secrets encrypted with the data key, in the background.
+//! Has all secrets encrypted with the current key, in the background: the data key, or else the key
+//! of the cluster secret in use.
 //!
 //! The node that leads does it, in small transactions. What is done stands in the secrets
 //! themselves: whoever leads next goes on from there. Secrets that were written meanwhile with a
 //! former key, or came with a backup, are found by a later walk.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use turnpike_cluster::Role;
@@ -37,35 +38,42 @@ pub(super) async fn run(holder: Holder) {
         if !leads {
             metrics::gauge_of(metrics::OUTDATED_SECRETS).set(0.0);
         }
+        let secret = holder.cluster.secret_state().current;
         let is_done = leads
             && round(&holder, &mut waiting, &mut is_busy).await.unwrap_or_else(|error| {
                 // As while a backup is restored, or without a majority.
                 tracing::debug!(%error, "postponed the re-encryption of secrets");
                 false
             });
-        tokio::time::sleep(if is_done { IDLE } else { BUSY }).await;
+        let due = Instant::now() + if is_done { IDLE } else { BUSY };
+        while Instant::now() < due && holder.cluster.secret_state().current == secret {
+            tokio::time::sleep(BUSY).await;
+        }
     }
 }
 
 /// Does what can be done now; returns whether nothing is left.
 async fn round(holder: &Holder, waiting: &mut String, is_busy: &mut bool) -> Result<bool, Error> {
-    match holder.catalog.protection()? {
+    let key = match holder.catalog.protection()? {
         Protection::ClusterSecret => {
             begin(holder, waiting).await?;
-            return Ok(holder.catalog.operator_keys().is_none());
+            if !holder.catalog.has_inherited_keys() {
+                return Ok(holder.catalog.operator_keys().is_none());
+            }
+            "new cluster secret"
         }
         // This node can't encrypt anything, and is about to end.
         Protection::Locked(_) => return Ok(false),
-        Protection::OperatorKey(_) => {}
-    }
+        Protection::OperatorKey(_) => "encryption key",
+    };
     let Left { left, unreadable } = count(holder).await?;
     metrics::gauge_of(metrics::OUTDATED_SECRETS).set(left as f64);
     if left > 0 {
-        tracing::info!(left, "re-encrypting secrets with the encryption key");
+        tracing::info!(left, "re-encrypting secrets with the {key}");
         *is_busy = true;
         renew(holder).await?;
     } else if std::mem::take(is_busy) {
-        tracing::info!(unreadable, "all secrets are encrypted with the encryption key");
+        tracing::info!(unreadable, "all secrets are encrypted with the {key}");
     }
     Ok(left == 0)
 }

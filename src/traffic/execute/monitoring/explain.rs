@@ -5,6 +5,7 @@
 //! stage.
 
 use std::fmt::Write;
+use std::sync::Arc;
 
 use http::StatusCode;
 
@@ -24,13 +25,16 @@ pub const HEADER: &str = "x-turnpike-explain";
 /// Length of the start of a body that a request trace waits for, in bytes.
 pub(crate) const SHOWN: u64 = 16 * 1024;
 
+/// Returns the keys of valid tokens. The first one signs new tokens.
+pub type TokenKeys = Arc<dyn Fn() -> Vec<[u8; 32]> + Send + Sync>;
+
 /// Records request traces. Cheap to clone.
 #[derive(Clone)]
 pub struct Explain {
     traces: RequestTraces,
     failures: RecentFailures,
     failure_log: FailureLog,
-    key: [u8; 32],
+    keys: TokenKeys,
     clock: Clock,
 }
 
@@ -40,10 +44,10 @@ fn purpose(api: &ApiId, stage: &StageName) -> String {
 }
 
 impl Explain {
-    /// Stores traces in `traces`; tokens are made with `key`.
-    pub fn new(traces: RequestTraces, key: [u8; 32], clock: Clock) -> Self {
+    /// Stores traces in `traces`; tokens are made with `keys`.
+    pub fn new(traces: RequestTraces, keys: TokenKeys, clock: Clock) -> Self {
         let (failures, failure_log) = Default::default();
-        Self { traces, failures, failure_log, key, clock }
+        Self { traces, failures, failure_log, keys, clock }
     }
 
     /// The recent failures on this node, which are recorded whether or not they are traced.
@@ -59,7 +63,7 @@ impl Explain {
     /// A token for the traces of a stage, valid for this number of seconds.
     pub fn pass(&self, api: &ApiId, stage: &StageName, seconds: i64) -> String {
         expiring_token::issue(
-            &self.key,
+            &(self.keys)()[0],
             &purpose(api, stage),
             self.clock.seconds().saturating_add(seconds),
         )
@@ -97,12 +101,8 @@ impl Explain {
     fn has_token(&self, context: &Context) -> bool {
         let shown = context.head().headers.last_text(Known::Explain);
         let Some((shown, stage)) = shown.zip(context.stage()) else { return false };
-        expiring_token::is_valid(
-            &self.key,
-            &purpose(&stage.api, &stage.name),
-            shown,
-            self.clock.seconds(),
-        )
+        let (purpose, now) = (purpose(&stage.api, &stage.name), self.clock.seconds());
+        (self.keys)().iter().any(|key| expiring_token::is_valid(key, &purpose, shown, now))
     }
 
     /// Stores the trace of a request that was answered.
