@@ -1,5 +1,6 @@
 """The chart's manifests: valid for Kubernetes, and true of the program that they run."""
 
+import functools
 import json
 import re
 import subprocess
@@ -8,9 +9,9 @@ import kubernetes_validate
 import pytest
 import yaml
 
-from charts import CHART, helm, hook, needs_helm, of_kind, render
+from charts import CHART, containers, helm, hook, needs_helm, of_kind, pods, render
 from conftest import BINARY
-from kubernetes_api import ASKING, kubernetes_api, render_for
+from kubernetes_api import render_for
 
 pytestmark = needs_helm
 
@@ -36,16 +37,34 @@ VALUES = {
             "aws-strict": True,
             "region": "eu-central-1",
             "drain-seconds": 300,
+            "public-url": "https://apis.example.com",
+            "logs-to": ["stdout", "http://collector:4318"],
+            "traces-to": "http://collector:4318",
+            "denied-destinations": [],
+            "disk-reserve-mib": 0,
+            "logs-days": 7,
         },
         "env": [
             {"name": "RUST_LOG", "value": "info"},
             {"name": "AWS_REGION", "valueFrom": {"configMapKeyRef": {"name": "aws", "key": "it"}}},
         ],
     },
+    "learners that come and go, on both IP families": {
+        "learners": {
+            "enabled": True,
+            "kind": "Deployment",
+            "timeoutSeconds": 30,
+            "behavior": {"scaleDown": {"stabilizationWindowSeconds": 600}},
+            "volume": {"storageClass": "fast"},
+        },
+        "nextSecret": "kept-elsewhere",
+        "service": {"ipFamilies": ["IPv4", "IPv6"], "ipFamilyPolicy": "RequireDualStack"},
+    },
     "everything": {
         "image": {"repository": "registry.example/turnpike", "pullSecrets": ["registry"]},
         "voters": {"volume": {"size": "100Gi", "storageClass": "fast"}},
         "learners": {"enabled": True, "max": 30, "volume": {"storageClass": "fast"}},
+        "commonLabels": {"team": "apis"},
         "backup": {"schedule": "0 3 * * *", "claim": "backups"},
         "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn:aws:iam::1:role/a"}},
         "podAnnotations": {"example.com/team": "apis"},
@@ -81,7 +100,28 @@ REFUSED = {
     "an even number of voters": ({"voters": {"replicas": 4}}, "/voters/replicas"),
     "a value that there isn't": ({"voter": {"replicas": 3}}, "voter"),
     "a flag that there isn't": ({"settings": {"max-request-mb": 3}}, "max-request-mb"),
-    "a flag that the chart gives": ({"settings": {"join": "elsewhere:9400"}}, "join"),
+    "a flag that the chart gives": (
+        {"settings": {"join": "elsewhere:9400"}},
+        "use voters.replicas",
+    ),
+    "a flag that has a value": ({"settings": {"proxy-protocol": True}}, "use proxyProtocol"),
+    "a number out of range": ({"settings": {"max-request-mib": 1025}}, "max-request-mib"),
+    "a list that would select its default": (
+        {"settings": {"allowed-destinations": []}},
+        "allowed-destinations",
+    ),
+    "two encryption keys": (
+        {"encryptionSecret": "a", "settings": {"encryption-key-file": "/b"}},
+        "remove one of them",
+    ),
+    "a variable that the chart sets": (
+        {"extraEnv": [{"name": "TURNPIKE_CLUSTER_SECRET", "valueFrom": {}}]},
+        "already sets",
+    ),
+    "a label of a selector": ({"podLabels": {"turnpike/role": "voter"}}, "turnpike/role"),
+    "a node port of a ClusterIP": ({"service": {"nodePort": 30080}}, "/service/nodePort"),
+    "a timeout without effect": ({"learners": {"timeoutSeconds": 9}}, "kind=Deployment"),
+    "a feature that the image lacks": ({"image": {"tag": "0.2.0"}, "nextSecret": "a"}, "0.3.0"),
     "a variable that has a setting": ({"env": [{"name": "TURNPIKE_ADMIN_AUTH"}]}, "/env/0/name"),
     "no private network": ({"privateNetworks": []}, "/privateNetworks"),
     "the PROXY protocol without proxies": ({"proxyProtocol": True}, "/trustedProxies"),
@@ -104,23 +144,6 @@ def manifests(request):
     return render(values=VALUES[request.param], name="apis")
 
 
-def pods(manifests):
-    """The templates of all pods, by their names."""
-    found = {}
-    for manifest in of_kind(manifests, "StatefulSet", "Job", "CronJob", "Pod"):
-        template = manifest
-        while "containers" not in template["spec"]:
-            template = template["spec"].get("jobTemplate") or template["spec"]["template"]
-        found[manifest["metadata"]["name"]] = template
-    return found
-
-
-def containers(manifests):
-    for pod in pods(manifests).values():
-        yield from pod["spec"].get("initContainers", [])
-        yield from pod["spec"]["containers"]
-
-
 def chosen(manifests, selector):
     """The pods that a selector chooses."""
     return {
@@ -130,6 +153,7 @@ def chosen(manifests, selector):
     }
 
 
+@functools.cache
 def help_of(*command):
     done = subprocess.run([BINARY, *command, "--help"], capture_output=True, text=True, check=True)
     return done.stdout
@@ -160,7 +184,7 @@ def test_manifests_have_kubernetes_schemas(manifests, version):
 def test_secrets_stand_in_secrets_alone(manifests):
     others = [manifest for manifest in manifests if manifest["kind"] != "Secret"]
     for secret in of_kind(manifests, "Secret"):
-        for value in secret["stringData"].values():
+        for value in (secret.get("stringData") or secret["data"]).values():
             assert len(value) >= 20 and value not in json.dumps(others)
     made = {secret["metadata"]["name"] for secret in of_kind(manifests, "Secret")}
     for container in containers(manifests):
@@ -170,7 +194,7 @@ def test_secrets_stand_in_secrets_alone(manifests):
 
 
 def test_volumes_that_containers_mount_exist(manifests):
-    for manifest in of_kind(manifests, "StatefulSet", "Job", "CronJob"):
+    for manifest in of_kind(manifests, "StatefulSet", "Deployment", "Job", "CronJob"):
         claims = manifest["spec"].get("volumeClaimTemplates", [])
         pod = pods([manifest])[manifest["metadata"]["name"]]["spec"]
         there = {one["name"]: one for one in pod.get("volumes", [])}
@@ -227,7 +251,7 @@ def test_containers_have_limits_and_few_rights(manifests):
 
 
 def test_nodes_are_probed_and_have_time_to_drain(manifests):
-    for manifest in of_kind(manifests, "StatefulSet"):
+    for manifest in of_kind(manifests, "StatefulSet", "Deployment"):
         spec = manifest["spec"]["template"]["spec"]
         (node,) = spec["containers"]
         ports = {port["name"] for port in node["ports"]}
@@ -248,7 +272,8 @@ def test_nodes_are_probed_and_have_time_to_drain(manifests):
 
 def test_selectors_choose_nodes_and_nothing_else(manifests):
     sets = {
-        manifest["metadata"]["name"]: manifest for manifest in of_kind(manifests, "StatefulSet")
+        manifest["metadata"]["name"]: manifest
+        for manifest in of_kind(manifests, "StatefulSet", "Deployment")
     }
     for name, manifest in sets.items():
         assert set(chosen(manifests, manifest["spec"]["selector"]["matchLabels"])) == {name}
@@ -264,7 +289,9 @@ def test_selectors_choose_nodes_and_nothing_else(manifests):
     for policy in of_kind(manifests, "NetworkPolicy"):
         assert chosen(manifests, policy["spec"]["podSelector"]["matchLabels"]).keys() == sets.keys()
     for scaler in of_kind(manifests, "HorizontalPodAutoscaler"):
-        assert "replicas" not in sets[scaler["spec"]["scaleTargetRef"]["name"]]["spec"]
+        target = scaler["spec"]["scaleTargetRef"]
+        assert sets[target["name"]]["kind"] == target["kind"]
+        assert "replicas" not in sets[target["name"]]["spec"]
 
 
 def test_names_of_one_manifest_exist_in_another(manifests):
@@ -320,7 +347,7 @@ def test_only_the_first_installation_begins_a_cluster(manifests):
         begins = "--bootstrap" in json.dumps(manifest)
         assert not begins or (manifest["kind"], hook(manifest)) == ("Job", "pre-install")
     # Helm deletes a hook before it makes it again, unless it is told when else.
-    for manifest in of_kind(manifests, "PersistentVolumeClaim", "Secret"):
+    for manifest in filter(hook, of_kind(manifests, "PersistentVolumeClaim", "Secret")):
         policy = manifest["metadata"]["annotations"]["helm.sh/hook-delete-policy"]
         assert policy == "hook-failed"
 
@@ -328,7 +355,7 @@ def test_only_the_first_installation_begins_a_cluster(manifests):
 def test_the_program_has_the_flags_and_variables_that_pods_give(manifests):
     settings = (CHART.parent / "docs/settings.md").read_text()
     for container in containers(manifests):
-        words = [word for word in container["args"] if not word.startswith("--")]
+        words = [word for word in container["args"] if word[0].isalpha()]
         flags = {word[2:].partition("=")[0] for word in container["args"] if word.startswith("--")}
         assert flags <= flags_of(*words)
         for entry in container["env"]:
@@ -336,9 +363,19 @@ def test_the_program_has_the_flags_and_variables_that_pods_give(manifests):
                 assert f"`{entry['name']}`" in settings
 
 
-def test_the_program_has_the_flags_that_settings_allow():
+def test_settings_are_exactly_the_flags_of_serve():
     schema = json.loads((CHART / "values.schema.json").read_text())
-    assert schema["properties"]["settings"]["properties"].keys() <= flags_of("serve")
+    assert schema["properties"]["settings"]["properties"].keys() == flags_of("serve") - {"help"}
+
+
+def test_flags_that_the_chart_sets_are_reserved(manifests):
+    reserved = json.loads((CHART / "reserved-settings.json").read_text()).keys()
+    given = VALUES["settings"]["settings"].keys() | {"encryption-key-file"}
+    for node in filter(lambda it: it["args"][0] == "serve", containers(manifests)):
+        flags = {word[2:].partition("=")[0] for word in node["args"][1:]}
+        names = {entry["name"].removeprefix("TURNPIKE_") for entry in node["env"]}
+        flags |= {name.lower().replace("_", "-") for name in names} & flags_of("serve")
+        assert flags - given <= reserved
 
 
 def test_notes_name_what_there_is():
@@ -352,13 +389,16 @@ def test_notes_name_what_there_is():
         assert (kinds[word], name.removesuffix("-0")) in names, notes
 
 
-def test_numbers_are_written_out():
+def test_a_node_reads_the_settings_as_they_were_given():
     (voters,) = of_kind(render(values=VALUES["settings"]), "StatefulSet")
     entries = voters["spec"]["template"]["spec"]["containers"][0]["env"]
-    given = {entry["name"]: entry.get("value") for entry in entries}
-    assert given["TURNPIKE_WEBSOCKET_CONNECTIONS"] == "2000000"
-    assert given["TURNPIKE_WEBSOCKET_PINGS_COUNT"] == "false"
-    assert given["TURNPIKE_AWS_STRICT"] == "true"
+    environment = {entry["name"]: entry["value"] for entry in entries if "value" in entry}
+    command = [BINARY, "config", "print", "--output=json"]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    read = {one["name"]: one["value"] for one in json.loads(done.stdout)["settings"]}
+    for name, value in VALUES["settings"]["settings"].items():
+        assert str(read[name]) in (str(value), str([value])), name
 
 
 @pytest.mark.parametrize(
@@ -420,20 +460,29 @@ def test_an_installation_goes_on_with_what_it_finds(what):
     assert {one["kind"] for one in manifests if hook(one) == "pre-install"} == made
 
 
-@pytest.mark.parametrize(("before", "after", "leave"), [(3, 3, []), (3, 5, []), (5, 3, [3, 4])])
-def test_voters_that_an_upgrade_takes_away_are_told_to_leave(before, after, leave):
+@pytest.mark.parametrize(("before", "after", "leave"), [(1, 3, []), (3, 5, []), (5, 3, [3, 4])])
+def test_an_upgrade_checks_the_voters_and_tells_surplus_ones_to_leave(before, after, leave):
     running = [("StatefulSet", "turnpike", {"spec": {"replicas": before}})]
     manifests = render_for(running, values={"voters": {"replicas": after}})
     told = [one for one in manifests if hook(one) == "pre-upgrade"]
     for manifest in told:
         kubernetes_validate.validate(manifest, VERSIONS[0], strict=True)
-    args = [container["args"] for container in containers(told)]
+    told.sort(key=lambda one: int(one["metadata"]["annotations"]["helm.sh/hook-weight"]))
+    check, *args = [container["args"] for container in containers(told)]
+    assert check[:3] == ["cluster", "status", f"--check-voters={min(before, after)}"]
     address = "--admin-url=http://turnpike-%d.turnpike-peers.gateways.svc:9000"
     assert args == [["cluster", "leave", "--when-stopped", address % pod] for pod in leave]
     assert {"when-stopped", "admin-url"} <= flags_of("cluster", "leave")
 
 
-def test_volumes_without_their_secret_are_not_used():
-    with kubernetes_api(render(), [("PersistentVolumeClaim", "data-turnpike-1")]) as address:
-        done = helm("template", "turnpike", CHART, *ASKING, address)
-    assert done.returncode != 0 and "the Secret turnpike" in done.stderr, done.stderr
+@pytest.mark.parametrize(
+    ("existing", "voters", "message"),
+    [
+        (("PersistentVolumeClaim", "data-turnpike-1"), 3, "the Secret turnpike"),
+        (("PersistentVolumeClaim", "data-turnpike-0"), 1, "the Secret turnpike"),
+        (("StatefulSet", "turnpike", {"spec": {"replicas": 3}}), 1, "can't shrink to one"),
+    ],
+)
+def test_changes_that_would_lose_the_cluster_are_rejected(existing, voters, message):
+    with pytest.raises(AssertionError, match=message):
+        render_for([existing], values={"voters": {"replicas": voters}})

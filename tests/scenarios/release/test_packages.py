@@ -14,16 +14,16 @@ import sys
 import tarfile
 
 import pytest
+import yaml
 
 from conftest import BINARY, CLUSTER_SECRET, KEY, SECRET, Node, fetch
-from functions import ECHO, call, make
+from functions import ECHO, NODE, call, make
 from kubelet import ENTER
 from machines import machine
 from networks import mounts
 
 ROOT = pathlib.Path(__file__).parents[3]
 SOURCES = ROOT / "src/packages"
-TEMPLATE = ROOT / "helm/templates/_pod.tpl"
 # The block of docs/install.md that installs the tarball.
 TARBALL = r"<!-- not run: test_packages.py runs it[^\n]* -->\n```sh\n(.*?)```"
 # Answers what the packages ask of the program, and no more: packing the real one takes a while.
@@ -230,17 +230,15 @@ def test_a_node_serves_from_the_image(image, tmp_path):
 
 
 def test_the_image_fits_the_chart(image):
-    config, chart = image.settings["config"], TEMPLATE.read_text()
-    user, group = (
-        re.search(rf"^{key}: (\d+)$", chart, re.M)[1] for key in ("runAsUser", "runAsGroup")
-    )
-    assert config["User"] == f"{user}:{group}"
+    config, chart = image.settings["config"], (ROOT / "helm/templates/_node.tpl").read_text()
+    user = yaml.safe_load((ROOT / "helm/values.yaml").read_text())["podSecurityContext"]
+    assert config["User"] == "{runAsUser}:{runAsGroup}".format(**user)
     ports = re.findall(r"containerPort: (\d+)", chart)
     assert set(config["ExposedPorts"]) == {f"{port}/tcp" for port in ports}
     [volume] = config["Volumes"]
     version = config["Labels"]["org.opencontainers.image.version"]
     assert f"appVersion: {version}\n" in (ROOT / "helm/Chart.yaml").read_text()
-    assert f"mountPath: {volume}}}" in chart
+    assert f'"mountPath" "{volume}"' in chart
 
 
 def test_tools_for_images_read_the_archive(packages, tmp_path):
@@ -313,10 +311,14 @@ def test_a_debian_package_runs_a_node_as_a_service(booted, tmp_path):
     assert shown(booted, "MainPID") != process
     assert fetch(f"{node.admin}/health/ready").status == 200
 
-    if booted.run("env", "-i", "/bin/sh", "-c", "command -v python3").returncode == 0:
-        # What the unit forbids is nothing that the processes of functions need.
-        make(node.client("lambda"), "echo", ECHO)
-        assert call(node.client("lambda"), "echo", {"a": 1}).json() == {"a": 1}
+    # The unit's seccomp filter allows what the interpreters of functions need.
+    for name, code, options in [
+        ("python3", ECHO, {}),
+        ("node", {"app.js": "exports.handler = async (event) => event;"}, {"runtime": NODE}),
+    ]:
+        if booted.run("env", "-i", "/bin/sh", "-c", f"command -v {name}").returncode == 0:
+            make(node.client("lambda"), name, code, **options)
+            assert call(node.client("lambda"), name, {"a": 1}).json() == {"a": 1}
 
     booted.must("dpkg", "--no-triggers", "--remove", "turnpike")
     assert shown(booted, "ActiveState") == "inactive"

@@ -9,6 +9,9 @@ import pytest
 import yaml
 
 CHART = pathlib.Path(__file__).parents[3] / "helm"
+# The chart of release 0.2.0.
+RELEASED_CHART = CHART.parent / "tests/released/71f42e1/chart.tgz"
+LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 needs_helm = pytest.mark.skipif(
     not shutil.which("helm"),
     reason="helm is not installed; tests/run brings it where micromamba is",
@@ -27,13 +30,13 @@ def helm(*words, **options):
     )
 
 
-def render(*words, values=None, name="turnpike"):
+def render(*words, values=None, name="turnpike", chart=CHART):
     """The manifests that a release of these values has, hooks included."""
     given = ["--values", "-"] if values else []
     place = ["--namespace", "gateways", *given]
-    done = helm("template", name, CHART, *place, *words, input=yaml.safe_dump(values or {}))
+    done = helm("template", name, chart, *place, *words, input=yaml.safe_dump(values or {}))
     assert done.returncode == 0, done.stderr
-    return [manifest for manifest in yaml.safe_load_all(done.stdout) if manifest]
+    return [manifest for manifest in yaml.load_all(done.stdout, LOADER) if manifest]
 
 
 def hook(manifest):
@@ -43,3 +46,20 @@ def hook(manifest):
 
 def of_kind(manifests, *kinds):
     return [manifest for manifest in manifests if manifest["kind"] in kinds]
+
+
+def pods(manifests):
+    """The templates of all pods, by their names."""
+    found = {}
+    for manifest in of_kind(manifests, "StatefulSet", "Deployment", "Job", "CronJob", "Pod"):
+        template = manifest
+        while "containers" not in template["spec"]:
+            template = template["spec"].get("jobTemplate") or template["spec"]["template"]
+        found[manifest["metadata"]["name"]] = template
+    return found
+
+
+def containers(manifests):
+    for pod in pods(manifests).values():
+        yield from pod["spec"].get("initContainers", [])
+        yield from pod["spec"]["containers"]

@@ -12,31 +12,45 @@ import sys
 
 from conftest import BINARY, Node, eventually, fetch
 from networks import Network, ip
+from releases import PREVIOUS
 
 sys.path.append(str(pathlib.Path(__file__).parents[3] / "src/packages"))
 from image import make_root
 
 ENTRYPOINT = "/usr/local/bin/turnpike"
-# Runs in a mount namespace of its own, which `ip netns exec` makes.
+# What OpenShift assigns to a pod that names no user.
+OPENSHIFT_USER = {"runAsUser": 1000660000, "runAsGroup": 0, "fsGroup": 1000660000}
+# Runs in a mount namespace of its own, which `ip netns exec` makes. The user is UID:GID[:GROUP].
 ENTER = """set -e
 root=$1 user=$2; shift 2
 mount --bind "$root" "$root"
 while [ "$1" != -- ]; do mount --rbind "$1" "$root$2"; shift 2; done
 mount -o remount,bind,ro "$root"
 shift
-exec chroot --userspec="$user" --groups="${user#*:}" "$root" "$@"
+exec chroot --userspec="$(echo "$user" | cut -d: -f1,2)" --groups="${user##*:}" "$root" "$@"
 """
 
 
 class PodNetwork(Network):
     """Gives each pod an address that no pod had before, and this machine a way to all of them."""
 
-    def __init__(self):
+    def __init__(self, ipv6=False):
+        """With `ipv6`, pods have no IPv4 address."""
         super().__init__(0)
+        self.ipv6 = ipv6
 
     def build(self):
         super().build()
+        # The IPv4 address also reserves this network's number.
         ip("addr", "add", f"{self.peer(254)}/24", "dev", self.bridge)
+        if self.ipv6:
+            self.assign(254, self.bridge)
+
+    def assign(self, number, device, *namespace):
+        address = f"fd00:211:{self.third}::{number}" if self.ipv6 else self.peer(number)
+        prefix = [f"{address}/64", "nodad"] if self.ipv6 else [f"{address}/24"]
+        ip(*namespace, "addr", "add", *prefix, "dev", device)
+        return address
 
     def add(self):
         self.count += 1
@@ -44,10 +58,9 @@ class PodNetwork(Network):
         ip("netns", "add", space)
         ip("link", "add", outside, "type", "veth", "peer", "name", "peers", "netns", space)
         ip("link", "set", outside, "master", self.bridge, "up")
-        ip("-n", space, "addr", "add", f"{self.peer(self.count)}/24", "dev", "peers")
         for name in ("lo", "peers"):
             ip("-n", space, "link", "set", name, "up")
-        return space, self.peer(self.count)
+        return space, self.assign(self.count, "peers", "-n", space)
 
 
 class Pod(Node):
@@ -58,7 +71,9 @@ class Pod(Node):
         self.name, self.claims, self.kubernetes = name, claims, kubernetes
         self.spec = template["spec"]
         self.labels = template["metadata"]["labels"]
-        self.space, self.host = kubernetes.network.add()
+        self.space, self.ip = kubernetes.network.add()
+        self.host = f"[{self.ip}]" if ":" in self.ip else self.ip
+        self.user = OPENSHIFT_USER | self.spec["securityContext"]
         self.hosts, self.process, self.processes = {}, None, []
         self.ready = self.ending = False
         self.root = pathlib.Path(kubernetes.directory, f"{name}-{self.space}")
@@ -69,14 +84,16 @@ class Pod(Node):
         self.make_root()
         for directory in claims.values():
             # It stays root's own, as a new file system is.
-            os.chown(directory, 0, self.spec["securityContext"]["fsGroup"])
+            os.chown(directory, 0, self.user["fsGroup"])
             directory.chmod(0o2775)
 
     def make_root(self):
         """The files of the image, which all pods share, and what Kubernetes adds."""
-        image = self.kubernetes.directory / "image"
+        tag = self.spec["containers"][0]["image"].rpartition(":")[2]
+        image = self.kubernetes.directory / f"image-{tag}"
         if not image.exists():
-            make_root(image, pathlib.Path(BINARY).resolve(), documents={})
+            binary = PREVIOUS if tag == "0.2.0" else BINARY
+            make_root(image, pathlib.Path(binary).resolve(), documents={})
         shutil.copytree(image, self.root, copy_function=os.link)
         self.mounts = []
         for name in ("/dev", "/proc"):
@@ -93,6 +110,8 @@ class Pod(Node):
                     value = expand(entry["value"], found)
                 case {"fieldRef": {"fieldPath": "metadata.name"}}:
                     value = self.name
+                case {"fieldRef": {"fieldPath": "status.podIP"}}:
+                    value = self.ip
                 case {"secretKeyRef": {"name": name, "key": key}}:
                     value = self.kubernetes.secrets[name][key]
             found[entry["name"]] = value
@@ -100,7 +119,6 @@ class Pod(Node):
 
     def run(self, container, *words, **options):
         """Starts a container, or another command in it."""
-        user = self.spec["securityContext"]
         variables = self.variables(container)
         mounts = list(self.mounts)
         for volume in container.get("volumeMounts", []):
@@ -108,7 +126,8 @@ class Pod(Node):
             mounts += [str(self.claims[volume["name"]]), volume["mountPath"]]
         words = words or [expand(word, variables) for word in container["args"]]
         command = ["ip", "netns", "exec", self.space, "sh", "-c", ENTER, "sh", self.root]
-        command += [f"{user['runAsUser']}:{user['runAsGroup']}", *mounts, "--", ENTRYPOINT]
+        command += ["{runAsUser}:{runAsGroup}:{fsGroup}".format(**self.user)]
+        command += [*mounts, "--", ENTRYPOINT]
         variables |= {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "AWS_EC2_METADATA_DISABLED": "true"}
         process = subprocess.Popen([*command, *words], env=variables, **options)
         self.processes.append(process)

@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import functools
 import http.server
 import json
 import threading
@@ -48,8 +49,14 @@ def discovery(manifests):
 
 def render_for(existing, **options):
     """The manifests that Helm makes for a cluster that has these objects."""
-    with kubernetes_api(render(), existing) as address:
+    with kubernetes_api(every_kind(), existing) as address:
         return render(*ASKING, address, **options)
+
+
+@functools.cache
+def every_kind():
+    learners = {"enabled": True, "kind": "Deployment"}
+    return render(values={"learners": learners, "backup": {"schedule": "@daily", "claim": "a"}})
 
 
 @contextlib.contextmanager

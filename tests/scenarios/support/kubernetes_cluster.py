@@ -1,15 +1,42 @@
 """What Helm and Kubernetes' controllers do with the chart's manifests; `kubelet` runs the pods."""
 
+import base64
 import collections
+import contextlib
 import itertools
+import subprocess
 import threading
+
+import pytest
 
 from charts import hook, of_kind
 from conftest import eventually, fetch
-from kubelet import Pod
+from kubelet import Pod, PodNetwork
+from kubernetes_api import render_for
 from workload import Threads
 
 CLIENTS = 3
+
+
+@contextlib.contextmanager
+def cluster(directory, ipv6=False):
+    """An empty Kubernetes cluster. The caller must hold `networks.mounts`."""
+    network = PodNetwork(ipv6)
+    kubernetes = Kubernetes(directory, network)
+    try:
+        try:
+            network.build()
+        except (OSError, subprocess.CalledProcessError) as error:
+            pytest.skip(f"no network namespaces here: {getattr(error, 'stderr', error)}".strip())
+        yield kubernetes
+    finally:
+        for pod in kubernetes.pods.values():
+            pod.kill()
+        network.remove()
+
+
+class JobFailed(AssertionError):
+    """All attempts of a Job failed. The message is the log of the last one."""
 
 
 class Kubernetes:
@@ -21,55 +48,90 @@ class Kubernetes:
 
     def install(self, manifests):
         """`helm install`"""
-        before = [manifest for manifest in manifests if hook(manifest) == "pre-install"]
+        self.run_hooks(manifests, "pre-install")
+        self.update(manifests)
+
+    def upgrade(self, values):
+        """`helm upgrade`, until all pods are as they should be. Returns the manifests."""
+        manifests = render_for(self.running(), values=values)
+        self.run_hooks(manifests, "pre-upgrade")
+        self.update(manifests)
+        return manifests
+
+    def run_hooks(self, manifests, event):
         weight = lambda manifest: int(
             manifest["metadata"]["annotations"].get("helm.sh/hook-weight", 0)
         )
-        for manifest in sorted(before, key=weight):
+        for manifest in sorted((it for it in manifests if hook(it) == event), key=weight):
             self.apply(manifest)
-        self.upgrade(manifests)
 
-    def upgrade(self, manifests):
-        """`helm upgrade`, until all pods are as they should be"""
-        for manifest in manifests:
-            if hook(manifest) == "pre-upgrade":
-                self.apply(manifest)
+    def update(self, manifests):
+        """Applies the manifests without their hooks."""
+        before, self.sets = self.sets, {}
         for manifest in manifests:
             if not hook(manifest):
                 self.apply(manifest)
-        for manifest in of_kind(manifests, "StatefulSet"):
+        for name, manifest in before.items():
+            if self.sets.get(name, {}).get("kind") != manifest["kind"]:
+                self.delete(*self.pods_of(name))
+        self.heal()
+
+    def heal(self):
+        """Lets the controllers create, delete and replace pods."""
+        for manifest in of_kind(self.sets.values(), "StatefulSet"):
             self.reconcile(manifest)
+        for manifest in of_kind(self.sets.values(), "Deployment"):
+            self.scale(manifest["metadata"]["name"], 1)
 
     def running(self):
-        """The StatefulSets as Helm finds them."""
-        return [("StatefulSet", name, {"spec": one["spec"]}) for name, one in self.sets.items()]
+        """The workloads and Secrets as Helm finds them."""
+        found = [(one["kind"], name, {"spec": one["spec"]}) for name, one in self.sets.items()]
+        for name, entries in self.secrets.items():
+            data = {key: base64.b64encode(text.encode()).decode() for key, text in entries.items()}
+            found.append(("Secret", name, {"data": data}))
+        return found
 
     def apply(self, manifest):
         name = manifest["metadata"]["name"]
         match manifest["kind"]:
             case "Secret":
-                self.secrets[name] = manifest["stringData"]
+                data = manifest.get("data", {}).items()
+                decoded = {key: base64.b64decode(text).decode() for key, text in data}
+                self.secrets[name] = manifest.get("stringData", decoded)
             case "PersistentVolumeClaim":
                 self.volume(name)
             case "Service":
                 self.services[name] = manifest["spec"]
             case "Job":
-                self.run(name, manifest["spec"]["template"])
-            case "StatefulSet":
+                self.run(
+                    name, manifest["spec"]["template"], manifest["spec"].get("backoffLimit", 0)
+                )
+            case "StatefulSet" | "Deployment":
                 self.sets[name] = manifest
 
-    def run(self, name, template):
+    def run(self, name, template, retries=0):
         """Runs a pod that ends."""
-        volumes = {
-            volume["name"]: self.volume(volume["persistentVolumeClaim"]["claimName"])
-            for volume in template["spec"].get("volumes", [])
-        }
-        pod = Pod(name, template, volumes, self)
-        self.name_pods(pod)
-        try:
-            pod.run_to_its_end()
-        finally:
-            pod.kill()
+        for _ in range(1 + retries):
+            pod = Pod(name, template, self.volumes_of(template), self)
+            self.name_pods(pod)
+            try:
+                return pod.run_to_its_end()
+            except AssertionError as error:
+                failure = error
+            finally:
+                pod.kill()
+        raise JobFailed(pod.tail()) from failure
+
+    def volumes_of(self, template):
+        """The directories of a pod's volumes, by their names."""
+        found = {}
+        for volume in template["spec"].get("volumes", []):
+            claim = volume.get("persistentVolumeClaim", {}).get("claimName")
+            found[volume["name"]] = directory = self.volume(claim or f"own-{next(self.numbers)}")
+            if "secret" in volume:
+                for key, text in self.secrets[volume["secret"]["secretName"]].items():
+                    (directory / key).write_text(text)
+        return found
 
     def volume(self, claim):
         """The directory behind a claim, which stays as long as nobody deletes it."""
@@ -78,17 +140,25 @@ class Kubernetes:
             self.volumes[claim].mkdir()
         return self.volumes[claim]
 
-    def create(self, manifest, ordinal):
-        """Makes a pod of a StatefulSet, and starts it."""
+    def create(self, manifest, suffix):
+        """Makes a pod of a StatefulSet or Deployment, and starts it."""
         template = manifest["spec"]["template"]
-        name = f"{manifest['metadata']['name']}-{ordinal}"
-        volumes = {
+        name = f"{manifest['metadata']['name']}-{suffix}"
+        volumes = self.volumes_of(template) | {
             claim["metadata"]["name"]: self.volume(f"{claim['metadata']['name']}-{name}")
-            for claim in manifest["spec"]["volumeClaimTemplates"]
+            for claim in manifest["spec"].get("volumeClaimTemplates", [])
         }
         self.pods[name] = Pod(name, template, volumes, self)
         self.name_pods()
         self.pods[name].tend()
+
+    def pods_of(self, name):
+        return sorted(pod for pod in self.pods if pod.rpartition("-")[0] == name)
+
+    def delete(self, *names):
+        for name in names:
+            self.pods[name].delete()
+            del self.pods[name]
 
     def reconcile(self, manifest):
         """Makes the pods that are missing, all at once; then deletes those that are too many, and
@@ -98,10 +168,7 @@ class Kubernetes:
         for ordinal in range(count):
             if f"{name}-{ordinal}" not in self.pods:
                 self.create(manifest, ordinal)
-        own = [pod for pod in self.pods if pod.rpartition("-")[0] == name]
-        for pod in sorted(own, reverse=True)[: len(own) - count]:
-            self.pods[pod].delete()
-            del self.pods[pod]
+        self.delete(*reversed(self.pods_of(name)[count:]))
         self.wait_ready()
         for ordinal in reversed(range(count)):
             pod = self.pods[f"{name}-{ordinal}"]
@@ -109,6 +176,17 @@ class Kubernetes:
                 pod.delete()
                 self.create(manifest, ordinal)
                 self.wait_ready()
+
+    def scale(self, name, count):
+        """Gives a Deployment this many current pods, and then deletes its other pods."""
+        manifest = self.sets[name]
+        is_current = lambda pod: self.pods[pod].spec == manifest["spec"]["template"]["spec"]
+        current = list(filter(is_current, self.pods_of(name)))
+        surplus = set(self.pods_of(name)) - set(current[:count])
+        for _ in range(count - len(current)):
+            self.create(manifest, f"x{next(self.numbers)}")
+        self.wait_ready()
+        self.delete(*surplus)
 
     def lose(self, *names, volumes=False):
         """The machines of these pods are gone; their volumes too, or not."""
@@ -143,7 +221,7 @@ class Kubernetes:
                 if not chosen or not (pod.ready or service.get("publishNotReadyAddresses")):
                     continue
                 own = f"{pod.name}." if service.get("clusterIP") == "None" else ""
-                lines.append(f"{pod.host} {own}{name}.{self.namespace}.svc {own}{name}\n")
+                lines.append(f"{pod.ip} {own}{name}.{self.namespace}.svc {own}{name}\n")
         for pod in [*self.pods.values(), *more]:
             (pod.root / "etc/hosts").write_text("".join(lines))
 
