@@ -365,7 +365,10 @@ def test_the_program_has_the_flags_and_variables_that_pods_give(manifests):
 
 def test_settings_are_exactly_the_flags_of_serve():
     schema = json.loads((CHART / "values.schema.json").read_text())
-    assert schema["properties"]["settings"]["properties"].keys() == flags_of("serve") - {"help"}
+    assert schema["properties"]["settings"]["properties"].keys() == flags_of("serve") - {
+        "help",
+        "version",
+    }
 
 
 def test_flags_that_the_chart_sets_are_reserved(manifests):
