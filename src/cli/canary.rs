@@ -104,6 +104,12 @@ struct Start {
     /// Allowed increase in the rate of failed integrations over the base, in percentage points.
     #[arg(long, value_name = "MARGIN")]
     max_integration_error_rate: Option<String>,
+    /// Allowed increase in the median latency of each route's successful responses, or `off`.
+    ///
+    /// An increase of less than 2 ms is always allowed. If no --max-p… flag is set, the default is
+    /// +50%.
+    #[arg(long, value_name = "MARGIN")]
+    max_slowdown: Option<String>,
     /// Allowed increase in median latency, as a percentage of the base's latency.
     #[arg(long, value_name = "MARGIN")]
     max_p50: Option<String>,
@@ -135,6 +141,9 @@ struct Start {
     /// Override a stage variable for the canary.
     #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
     variable: Vec<(String, String)>,
+    /// Check the plan and print the warnings, without starting the rollout.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -166,7 +175,11 @@ async fn carry_out(Arguments { command, admin, output }: Arguments) -> anyhow::R
         Command::Rollback(stage) => (stage, "/rollback", json!({})),
     };
     let place = place(&remote, stage).await?;
-    remote.call("POST", &format!("{place}{action}"), Some(document)).await?;
+    let response = remote.call("POST", &format!("{place}{action}"), Some(document)).await?;
+    if matches!(&command, Command::Start(start) if start.dry_run) {
+        let warnings = canary_view::warnings(&response);
+        return output.print(&response, warnings + "the rollout can start; nothing was changed");
+    }
     show(&remote.call("GET", &place, None).await?, output)
 }
 
@@ -212,6 +225,8 @@ impl Start {
             "maxErrorRate": self.max_error_rate,
             "maxClientErrorRate": self.max_client_error_rate,
             "maxIntegrationErrorRate": self.max_integration_error_rate,
+            "maxSlowdown": self.max_slowdown,
+            "dryRun": self.dry_run.then_some(true),
             "maxP50": self.max_p50,
             "maxP90": self.max_p90,
             "maxP95": self.max_p95,

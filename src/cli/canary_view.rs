@@ -22,24 +22,47 @@ pub(super) fn text(standing: &Value) -> String {
         return "no rollout for this stage yet; see turnpike canary start --help".to_owned();
     }
     let text = |value: &Value| value.as_str().unwrap_or("-").to_owned();
-    let mut out = format!(
-        "rollout {}: {}, deployment {} gets {} % of the requests, deployment {} gets the rest\n",
-        rollout["number"],
-        text(&rollout["state"]),
-        text(&rollout["deploymentId"]),
-        rollout["percentTraffic"],
-        text(&rollout["baseDeploymentId"]),
-    );
+    let (new, old) = (text(&rollout["deploymentId"]), text(&rollout["baseDeploymentId"]));
+    let shares = match rollout["state"].as_str() {
+        Some("promoted") => format!("deployment {new} replaced deployment {old}"),
+        Some("rolled-back") => format!("deployment {old} was kept instead of deployment {new}"),
+        Some("ended") => format!("deployment {new} is no longer being rolled out"),
+        _ => format!(
+            "deployment {new} gets {} % of the requests, deployment {old} gets the rest",
+            rollout["percentTraffic"]
+        ),
+    };
+    let mut out = format!("rollout {}: {}, {shares}\n", rollout["number"], text(&rollout["state"]));
     if let Some(steps) = rollout["plan"]["steps"].as_array() {
         let steps: Vec<String> = steps.iter().map(ToString::to_string).collect();
         let hold = &rollout["plan"]["holdSeconds"];
         let _ = writeln!(out, "plan: {} %, each for at least {hold} s", steps.join(", "));
     }
+    out += &warnings(rollout);
     if standing["now"].is_object() {
         out += &comparison(&standing["now"]);
+        out += &messages("routes above a limit", &standing["now"]["comparison"]["routes"]);
     }
     out += &decisions(&rollout["decisions"]);
     out
+}
+
+/// The warnings of a rollout or a dry run, one per line.
+pub(super) fn warnings(of: &Value) -> String {
+    lines("warning: ", &of["warnings"])
+}
+
+/// The messages of a list under a title; nothing for an empty list.
+fn messages(title: &str, list: &Value) -> String {
+    match lines("  ", list) {
+        lines if lines.is_empty() => lines,
+        lines => format!("\n{title}:\n{lines}"),
+    }
+}
+
+fn lines(prefix: &str, list: &Value) -> String {
+    let messages = list.as_array().into_iter().flatten().filter_map(|it| it["message"].as_str());
+    messages.flat_map(|message| [prefix, message, "\n"]).collect()
 }
 
 /// Both sides beside each other, as bars.
@@ -56,12 +79,17 @@ fn comparison(now: &Value) -> String {
     ];
     let requests = |side: &Value| side["requests"].to_string();
     let _ = writeln!(out, "  requests  base {}, canary {}", requests(base), requests(canary));
+    let is_idle = [base, canary].map(|side| count(side, "requests") == 0.0);
     for (name, unit, base, canary) in rows {
         let most = base.max(canary);
-        for (title, side, value) in [(name, "base  ", base), ("", "canary", canary)] {
+        for (title, side, value, is_idle) in
+            [(name, "base  ", base, is_idle[0]), ("", "canary", canary, is_idle[1])]
+        {
+            let is_unknown = is_idle || unit == "ms" && value == 0.0;
+            let shown = if is_unknown { "-".to_owned() } else { format!("{value:.2} {unit}") };
             let share = if most > 0.0 { value / most } else { 0.0 };
             let bar = "█".repeat((share * WIDTH as f64).round() as usize);
-            let _ = writeln!(out, "  {title:<8}  {side}  {bar:<WIDTH$}  {value:.2} {unit}");
+            let _ = writeln!(out, "  {title:<8}  {side}  {bar:<WIDTH$}  {shown}");
         }
     }
     if let Some(why) = now["heldBy"].as_str() {
@@ -134,5 +162,10 @@ mod tests {
         );
         assert_eq!(text(&standing), expected);
         assert!(text(&json!({"rollout": null})).starts_with("no rollout"));
+        let mut changed = standing;
+        changed["now"]["canary"] = side(0, 0, 0.0);
+        assert_eq!(text(&changed).matches(&format!("canary  {none}  -\n")).count(), 3);
+        changed["rollout"]["state"] = json!("promoted");
+        assert!(text(&changed).contains("promoted, deployment new replaced deployment old\n"));
     }
 }

@@ -8,7 +8,9 @@ use tokio::sync::watch;
 
 use turnpike_catalog::{Catalog, ChangeListener};
 use turnpike_http::client::Upstream;
-use turnpike_rollouts::Counted;
+use turnpike_model::id::{ApiId, StageName};
+use turnpike_model::rest::Verb;
+use turnpike_rollouts::{Counted, Report, Traffic};
 use turnpike_traffic::stage::{Directory, StageSupervisor};
 
 /// Timeout for compiling all stages when a node starts.
@@ -47,14 +49,25 @@ pub(super) async fn wait_until_served(
 
 /// Tells rollouts what this node has counted of a stage.
 pub(super) fn count(directory: &Directory) -> turnpike_rollouts::Count {
-    let directory = directory.clone();
-    Arc::new(move |api, stage| {
-        let measured = directory.measured(api, stage)?;
-        Some(Counted {
+    Arc::new(Stages(directory.clone()))
+}
+
+struct Stages(Directory);
+
+impl Traffic for Stages {
+    fn report(&self, api: &ApiId, stage: &StageName) -> Option<Report> {
+        let measured = self.0.measured(api, stage)?;
+        let stage = Counted {
             measurement: measured.measurement,
             milliseconds: u64::try_from(measured.age.as_millis()).unwrap_or(u64::MAX),
             base: measured.base,
             canary: measured.canary,
-        })
-    })
+        };
+        Some(Report { stage, routes: measured.routes, route_count: measured.route_count })
+    }
+
+    fn has_traffic(&self, stage: (&ApiId, &StageName), route: (Verb, &str), now: Duration) -> bool {
+        let Some(stage) = self.0.find(stage.0.as_str(), stage.1.as_str()) else { return false };
+        stage.base.declared(route.1, route.0).is_some_and(|method| method.last_use.is_recent(now))
+    }
 }

@@ -53,6 +53,13 @@ impl Latencies {
         }
     }
 
+    /// The requests that were counted after `earlier` was read.
+    pub fn since(&self, earlier: &Self) -> Self {
+        let before = earlier.counts.iter().chain(std::iter::repeat(&0));
+        let counts = self.counts.iter().zip(before).map(|(now, then)| now.saturating_sub(*then));
+        Self::of_buckets(counts.collect())
+    }
+
     /// Number of requests.
     pub fn total(&self) -> u64 {
         self.counts.iter().fold(0, |total, count| total.saturating_add(*count))

@@ -15,6 +15,7 @@ pub mod process;
 pub mod queue;
 pub mod recorder;
 pub mod request_traces;
+pub mod route_figures;
 pub mod route_metrics;
 pub mod samples;
 pub mod side_figures;

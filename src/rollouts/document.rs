@@ -1,12 +1,19 @@
-//! Rollouts as documents: what begins one, and what is shown of them.
+//! Reads the JSON document that starts a rollout.
 
-use serde_json::{Map, Value, json};
-use turnpike_observe::side_figures::SideFigures;
+use serde_json::{Map, Value};
 
 use crate::error::Error;
 use crate::plan::{Plan, PlanError};
-use crate::rollout::{Decision, Rollout};
-use crate::rollouts::{Standing, Start};
+use crate::rollouts::Start;
+
+/// The read-only fields of a plan, each with the setting that must accompany it in a plan that is
+/// sent back.
+const READ_ONLY: [(&str, &str); 4] = [
+    ("holdSeconds", "hold"),
+    ("intervalSeconds", "interval"),
+    ("criteria", "minRequests"),
+    ("watchTolerances", "watch"),
+];
 
 /// Reads the document that begins a rollout: `deploymentId`, `stageVariableOverrides` and the
 /// plan's settings in camel case, such as `maxErrorRate`.
@@ -15,6 +22,11 @@ pub fn read_start(document: &Map<String, Value>, by: String) -> Result<Start, Er
     let mut settings = Vec::new();
     for (name, value) in document {
         match (name.as_str(), value) {
+            (_, Value::Null) | ("hasWebhook", Value::Bool(false)) => {}
+            _ if READ_ONLY.iter().any(|(it, with)| it == name && document.contains_key(*with)) => {}
+            ("hasWebhook", _) if document.get("webhook").is_some_and(Value::is_string) => {}
+            ("hasWebhook", _) => return Err(Error::Missing("webhook")),
+            ("dryRun", Value::Bool(is_dry_run)) => start.is_dry_run = *is_dry_run,
             ("deploymentId", Value::String(id)) => start.deployment = id.clone(),
             ("stageVariableOverrides", Value::Object(variables)) => {
                 for (name, value) in variables {
@@ -23,8 +35,13 @@ pub fn read_start(document: &Map<String, Value>, by: String) -> Result<Start, Er
                 }
             }
             ("watch", Value::Array(fields)) => {
-                for field in fields {
-                    settings.push(("watch".to_owned(), text(name, field)?));
+                for (at, field) in fields.iter().enumerate() {
+                    let mut watched = text(name, field)?;
+                    if let Some(margin) = document.get("watchTolerances").and_then(|it| it.get(at))
+                    {
+                        watched = format!("{watched}:{}", text("watchTolerances", margin)?);
+                    }
+                    settings.push(("watch".to_owned(), watched));
                 }
             }
             _ => settings.push((in_kebab_case(name), text(name, value)?)),
@@ -65,70 +82,10 @@ fn in_kebab_case(name: &str) -> String {
     out
 }
 
-/// What is shown of a stage's rollouts: the latest one, how it compares now, and earlier ones.
-pub fn shown(standing: &Standing) -> Value {
-    let mut rollouts = standing.rollouts.rollouts.iter().rev().map(rollout);
-    let latest = rollouts.next();
-    let now = standing.now.as_ref().map(|now| {
-        json!({
-            "heldSeconds": now.held.as_secs(),
-            "heldBy": now.held_by,
-            "base": side(&now.figures.base),
-            "canary": side(&now.figures.canary),
-            "comparison": now.judgement,
-        })
-    });
-    json!({ "rollout": latest, "now": now, "earlier": rollouts.collect::<Vec<_>>() })
-}
-
-/// What was counted of one side; latencies in milliseconds.
-fn side(figures: &SideFigures) -> Value {
-    let latency = |q| figures.latencies.quantile(q).as_secs_f64() * 1e3;
-    json!({
-        "requests": figures.requests,
-        "serverErrors": figures.server_errors,
-        "clientErrors": figures.client_errors,
-        "integrationErrors": figures.integration_errors,
-        "p50": latency(0.5),
-        "p90": latency(0.9),
-        "p99": latency(0.99),
-    })
-}
-
-fn rollout(rollout: &Rollout) -> Value {
-    let plan = &rollout.plan;
-    json!({
-        "number": rollout.number,
-        "state": rollout.state,
-        "deploymentId": rollout.canary.deployment,
-        "baseDeploymentId": rollout.base,
-        "percentTraffic": rollout.decisions.last().map(|last| last.percent),
-        "stageVariableOverrides": rollout.canary.stage_variable_overrides,
-        "plan": {
-            "steps": plan.steps,
-            "holdSeconds": plan.hold_seconds,
-            "intervalSeconds": plan.interval_seconds,
-            "criteria": plan.criteria,
-            "watch": plan.failure_fields,
-            "onFailure": plan.on_failure,
-            "hasWebhook": plan.webhook.is_some(),
-        },
-        "decisions": rollout.decisions.iter().map(decision).collect::<Vec<_>>(),
-    })
-}
-
-fn decision(decision: &Decision) -> Value {
-    json!({
-        "at": decision.at,
-        "action": decision.action,
-        "percentTraffic": decision.percent,
-        "reason": decision.reason,
-        "comparison": decision.judgement,
-    })
-}
-
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn read(document: Value) -> Result<Start, Error> {
@@ -156,8 +113,27 @@ mod tests {
     }
 
     #[test]
+    fn a_plan_that_is_shown_can_be_sent_back() {
+        for tag in [
+            "",
+            "steps=0.5/7 hold=1h max-p99=20 watch=context.a:1.5 watch=context.b min-requests=9",
+            "max-client-error-rate=100 max-slowdown=off on-failure=pause interval=3s",
+        ] {
+            let plan = Plan::of_tag(tag).expect("a plan");
+            let mut document = crate::view::plan(&plan);
+            document["deploymentId"] = json!("abc");
+            assert_eq!(read(document).expect("a rollout").plan, plan, "{tag}");
+        }
+    }
+
+    #[test]
     fn what_is_wrong_with_a_document_is_told() {
         for (document, expected) in [
+            (json!({"deploymentId": "a", "hasWebhook": true}), "webhook is missing"),
+            (
+                json!({"deploymentId": "a", "holdSeconds": 5}),
+                "unknown rollout setting hold-seconds",
+            ),
             (json!({}), "deploymentId is missing"),
             (json!({"deploymentId": "a", "speed": 1}), "unknown rollout setting speed"),
             (

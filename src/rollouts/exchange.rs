@@ -1,15 +1,20 @@
-//! What nodes tell each other of a rollout: the figures that they have counted.
+//! The messages in which nodes report a rollout's measurements, and which routes have traffic.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
-use turnpike_cluster::{Cluster, Message};
+use turnpike_cluster::{Cluster, Message, NodeId, SendError};
 use turnpike_model::id::{ApiId, StageName};
+use turnpike_model::rest::Verb;
+use turnpike_observe::route_figures::{ByRoute, keep_busiest};
 use turnpike_observe::side_figures::SideFigures;
 
+use crate::rollout::Rollout;
 use crate::statistics::Step;
+use crate::timeline::{Point, Timelines};
 use crate::turn::Gathered;
 
 /// Timeout for a node's figures.
@@ -30,10 +35,29 @@ pub struct Counted {
     pub canary: SideFigures,
 }
 
-/// Tells what this node has counted of a stage; nothing if the stage has no rollout here.
-pub type Count = Arc<dyn Fn(&ApiId, &StageName) -> Option<Counted> + Send + Sync>;
+/// One node's measurements of a stage and of its routes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Report {
+    /// The measurements of the whole stage.
+    pub stage: Counted,
+    /// The measurements of the busiest routes.
+    pub routes: ByRoute,
+    /// The number of routes of the larger deployment.
+    pub route_count: usize,
+}
 
-/// Asks for what a node has counted of a stage.
+/// The data plane of this node, as rollouts see it.
+pub trait Traffic: Send + Sync {
+    /// This node's measurements of a stage, if the stage has a rollout here.
+    fn report(&self, api: &ApiId, stage: &StageName) -> Option<Report>;
+    /// Whether this node has recently served a route of the stage's own deployment.
+    fn has_traffic(&self, stage: (&ApiId, &StageName), route: (Verb, &str), now: Duration) -> bool;
+}
+
+/// A shared handle to this node's data plane.
+pub type Count = Arc<dyn Traffic>;
+
+/// Requests a node's measurements of a whole stage. Release 0.2.0 knows only this message.
 #[derive(Serialize, Deserialize)]
 struct AskFigures {
     api: String,
@@ -45,47 +69,138 @@ impl Message for AskFigures {
     type Reply = Option<Counted>;
 }
 
-/// Has this node tell others what it has counted.
-pub(crate) fn tell(cluster: &Cluster, count: &Count) {
-    let count = Arc::clone(count);
-    cluster.receive(move |_, AskFigures { api, stage }| {
-        let counted = count(&ApiId::new(api), &StageName::new(stage));
-        async move { counted }
-    });
+/// Requests a node's report, and the timeline that the node has recorded as the leader.
+#[derive(Serialize, Deserialize)]
+struct AskReport(AskFigures);
+
+impl Message for AskReport {
+    const NAME: &'static str = "rollout/report";
+    type Reply = (Option<Report>, Vec<Point>);
 }
 
-/// Adds up what all live nodes have counted under the number `measurement`.
-pub(crate) async fn gather(
-    cluster: &Cluster,
-    count: &Count,
-    (api, stage): (&ApiId, &StageName),
-    (measurement, percent): (u64, f64),
-) -> Gathered {
-    let asked = cluster.member_ids().into_iter().map(|node| async move {
-        if node == cluster.id() {
-            return (node, Ok(count(api, stage)));
+/// Asks which of these routes have traffic. The reply lists their indexes.
+#[derive(Clone, Serialize, Deserialize)]
+struct AskTraffic {
+    api: String,
+    stage: String,
+    /// The verb and the path of each route.
+    routes: Vec<(String, String)>,
+    /// The current time since 1970.
+    now: Duration,
+}
+
+impl Message for AskTraffic {
+    const NAME: &'static str = "rollout/traffic";
+    type Reply = Vec<usize>;
+}
+
+/// This node's end of the messages.
+#[derive(Clone)]
+pub(crate) struct Exchange {
+    cluster: Cluster,
+    count: Count,
+    pub(crate) timelines: Arc<Timelines>,
+}
+
+impl Exchange {
+    /// Starts to respond to other nodes.
+    pub(crate) fn new(cluster: Cluster, count: Count) -> Self {
+        let timelines = Arc::<Timelines>::default();
+        let traffic = Arc::clone(&count);
+        cluster.receive(move |_, AskFigures { api, stage }| {
+            let report = traffic.report(&ApiId::new(api), &StageName::new(stage));
+            async move { report.map(|report| report.stage) }
+        });
+        let (traffic, points) = (Arc::clone(&count), Arc::clone(&timelines));
+        cluster.receive(move |_, AskReport(AskFigures { api, stage })| {
+            let (api, stage) = (ApiId::new(api), StageName::new(stage));
+            std::future::ready((traffic.report(&api, &stage), points.points(&api, &stage)))
+        });
+        let traffic = Arc::clone(&count);
+        cluster.receive(move |_, ask: AskTraffic| std::future::ready(used(&*traffic, &ask)));
+        Self { cluster, count, timelines }
+    }
+
+    /// Adds up the measurements of all live nodes for a rollout's current step.
+    pub(crate) async fn gather(&self, api: &ApiId, stage: &StageName, of: &Rollout) -> Gathered {
+        let members = self.cluster.member_ids();
+        let replies = join_all(members.iter().map(|node| self.ask(*node, api, stage))).await;
+        let mut gathered = Gathered::default();
+        gathered.figures.share = of.percent();
+        for (node, reply) in members.into_iter().zip(replies) {
+            match reply {
+                Ok((Some(report), points)) if report.stage.measurement == of.measurement() => {
+                    add(&mut gathered, &report);
+                    gathered.points.extend(points);
+                }
+                // It doesn't serve this share yet, or has another one already.
+                Ok(_) => gathered.silent.push(node),
+                Err(_) if self.cluster.silence(node).is_some_and(|silence| silence < DOWN) => {
+                    gathered.silent.push(node);
+                }
+                Err(_) => {}
+            }
         }
-        let ask = AskFigures { api: api.to_string(), stage: stage.to_string() };
-        (node, cluster.send(node, ask, TIMEOUT).await)
-    });
-    let mut gathered = Gathered::default();
-    gathered.figures.share = percent;
-    for (node, counted) in join_all(asked).await {
-        match counted {
-            Ok(Some(counted)) if counted.measurement == measurement => {
-                // A node that has just started again has forgotten when the measurement began.
-                gathered.held = gathered.held.max(Duration::from_millis(counted.milliseconds));
-                let Step { base, canary, .. } = &mut gathered.figures;
-                base.merge(&counted.base);
-                canary.merge(&counted.canary);
+        gathered.points.sort_by_key(|point| point.at);
+        gathered
+    }
+
+    async fn ask(
+        &self,
+        node: NodeId,
+        api: &ApiId,
+        stage: &StageName,
+    ) -> Result<<AskReport as Message>::Reply, SendError> {
+        if node == self.cluster.id() {
+            return Ok((self.count.report(api, stage), self.timelines.points(api, stage)));
+        }
+        let ask = || AskFigures { api: api.to_string(), stage: stage.to_string() };
+        match self.cluster.send(node, AskReport(ask()), TIMEOUT).await {
+            Err(error) if error.is_unknown_message() => {
+                let counted = self.cluster.send(node, ask(), TIMEOUT).await?;
+                Ok((counted.map(|stage| Report { stage, ..Report::default() }), Vec::new()))
             }
-            // It doesn't serve this share yet, or has another one already.
-            Ok(_) => gathered.silent.push(node),
-            Err(_) if cluster.silence(node).is_some_and(|silence| silence < DOWN) => {
-                gathered.silent.push(node);
-            }
-            Err(_) => {}
+            reply => reply,
         }
     }
-    gathered
+
+    /// Returns the indexes of the routes that have traffic on any node that responds.
+    pub(crate) async fn with_traffic(
+        &self,
+        (api, stage): (&ApiId, &StageName),
+        routes: Vec<(String, String)>,
+        now: Duration,
+    ) -> BTreeSet<usize> {
+        let ask = &AskTraffic { api: api.to_string(), stage: stage.to_string(), routes, now };
+        let asked = self.cluster.member_ids().into_iter().map(|node| async move {
+            if node == self.cluster.id() {
+                return used(&*self.count, ask);
+            }
+            self.cluster.send(node, ask.clone(), TIMEOUT).await.unwrap_or_default()
+        });
+        join_all(asked).await.into_iter().flatten().collect()
+    }
+}
+
+fn used(traffic: &dyn Traffic, ask: &AskTraffic) -> Vec<usize> {
+    let (api, stage) = (ApiId::new(ask.api.as_str()), StageName::new(ask.stage.as_str()));
+    let is_used = |at: &usize| {
+        let (verb, path) = &ask.routes[*at];
+        Verb::parse(verb)
+            .is_some_and(|verb| traffic.has_traffic((&api, &stage), (verb, path), ask.now))
+    };
+    (0..ask.routes.len()).filter(is_used).collect()
+}
+
+fn add(gathered: &mut Gathered, Report { stage, routes, route_count }: &Report) {
+    // A node that has just started again has forgotten when the measurement began.
+    gathered.held = gathered.held.max(Duration::from_millis(stage.milliseconds));
+    let Step { base, canary, .. } = &mut gathered.figures;
+    base.merge(&stage.base);
+    canary.merge(&stage.canary);
+    for (name, figures) in routes {
+        gathered.routes.entry(name.clone()).or_default().merge(figures);
+    }
+    gathered.routes = keep_busiest(std::mem::take(&mut gathered.routes));
+    gathered.route_count = gathered.route_count.max(*route_count);
 }

@@ -18,11 +18,15 @@ mod recent;
 pub mod rollout;
 mod rollouts;
 mod stage;
+mod start;
 pub mod statistics;
 mod telemetry;
 #[cfg(test)]
 mod tests;
+pub mod timeline;
 mod turn;
+mod view;
+mod warnings;
 pub mod webhook;
 
 /// The release level from which on nodes keep what a rollout adds to a stage.
@@ -30,9 +34,13 @@ pub const ROLLOUT_LEVEL: u32 = 2;
 
 pub use conductor::Conductor;
 pub use difference::Difference;
-pub use document::{read_start, shown};
+pub use document::read_start;
 pub use error::Error;
-pub use exchange::{Count, Counted};
+pub use exchange::{Count, Counted, Report, Traffic};
 pub use leftovers::release;
-pub use rollouts::{Present, Rollouts, Standing, Start};
+pub use rollout::{Present, Standing};
+pub use rollouts::{Rollouts, Start};
+pub use start::Started;
 pub use turn::Order;
+pub use view::shown;
+pub use warnings::Warning;

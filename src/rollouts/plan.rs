@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::statistics::{Criteria, WIDE_TOLERANCE};
+use crate::statistics::{Check, Criteria, WIDE_TOLERANCE};
 use turnpike_model::duration;
 
 /// Maximum number of steps.
@@ -19,6 +19,10 @@ const CLIENT_ERRORS: &str = "max-client-error-rate";
 const OFF: &str = "off";
 /// A tolerance that no rate can exceed, in percentage points.
 const UNLIMITED: f64 = 100.0;
+
+/// The setting for the latency of successful responses, and its default in percent.
+const SLOWDOWN: &str = "max-slowdown";
+const DEFAULT_SLOWDOWN: f64 = 50.0;
 
 /// How a canary is rolled out.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -39,6 +43,9 @@ pub struct Plan {
     pub on_failure: OnFailure,
     /// Address that is told of a promotion and of a rollback.
     pub webhook: Option<String>,
+    /// Tolerated increase in the median latency of each route's successful responses, in percent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_slowdown: Option<f64>,
 }
 
 /// What is done with a canary that is worse than the base.
@@ -58,7 +65,7 @@ pub enum PlanError {
     #[error(
         "unknown rollout setting {0}; the settings are steps, hold, interval, max-error-rate, \
          max-client-error-rate, max-integration-error-rate, max-p50, max-p90, max-p95, max-p99, \
-         watch, min-requests, on-failure and webhook"
+         max-slowdown, watch, min-requests, on-failure and webhook"
     )]
     Unknown(String),
     /// A setting has a value that it can't have.
@@ -86,6 +93,7 @@ impl Default for Plan {
             failure_fields: Vec::new(),
             on_failure: OnFailure::Rollback,
             webhook: None,
+            max_slowdown: None,
         }
     }
 }
@@ -97,11 +105,15 @@ impl Plan {
     pub fn of<'a>(
         settings: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, PlanError> {
-        let mut plan = Self::default();
+        let (mut plan, mut has_slowdown) = (Self::default(), false);
         for (name, value) in settings {
             plan.set(name, value)?;
+            has_slowdown |= name == SLOWDOWN;
         }
         let criteria = &mut plan.criteria;
+        if !has_slowdown && [criteria.p50, criteria.p90, criteria.p95, criteria.p99] == [None; 4] {
+            plan.max_slowdown = Some(DEFAULT_SLOWDOWN);
+        }
         let client_errors = criteria.max_client_error_rate.unwrap_or(WIDE_TOLERANCE);
         criteria.max_client_error_rate.take_if(|tolerance| *tolerance >= UNLIMITED);
         if *criteria == (Criteria { min_requests: criteria.min_requests, ..Criteria::default() }) {
@@ -124,6 +136,11 @@ impl Plan {
             return Err(PlanError::Value { name: CLIENT_ERRORS.into(), value: OFF.into(), why });
         }
         Self::of(settings)
+    }
+
+    /// The comparisons that are made for each route.
+    pub(crate) fn checks(&self) -> Vec<Check> {
+        Check::all(&self.criteria, self.max_slowdown)
     }
 
     /// Interval between comparisons: a short step is looked at when it ends.
@@ -149,6 +166,8 @@ impl Plan {
             CLIENT_ERRORS if value == OFF => criteria.max_client_error_rate = Some(UNLIMITED),
             CLIENT_ERRORS => criteria.max_client_error_rate = tolerance()?,
             "max-integration-error-rate" => criteria.max_integration_error_rate = tolerance()?,
+            SLOWDOWN if value == OFF => self.max_slowdown = None,
+            SLOWDOWN => self.max_slowdown = tolerance()?,
             "max-p50" => criteria.p50 = tolerance()?,
             "max-p90" => criteria.p90 = tolerance()?,
             "max-p95" => criteria.p95 = tolerance()?,

@@ -1,12 +1,17 @@
 //! What is stored of a stage's rollouts: plans, how far they are, and what was decided and why.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 use turnpike_catalog::{Document, Key, keys};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::Canary;
+use turnpike_observe::route_figures::ByRoute;
 
 use crate::plan::Plan;
-use crate::statistics::{Decision as Judgement, Step};
+use crate::statistics::{Decision as Judgement, EarlierSteps, Step};
+use crate::timeline::{self, Point};
+use crate::warnings::Warning;
 
 /// Maximum number of rollouts that a stage's document keeps; the oldest go first.
 const MAX_ROLLOUTS: usize = 10;
@@ -47,6 +52,37 @@ pub struct Rollout {
     pub decisions: Vec<Decision>,
     /// Whether the webhook is still to be told of the last decision.
     pub is_to_be_told: bool,
+    /// The evidence of earlier shares for each route. Dropped when the rollout is over.
+    #[serde(default, skip_serializing_if = "EarlierSteps::is_empty")]
+    pub routes: EarlierSteps,
+    /// The problems that were found before the start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Warning>,
+    /// The measurements over time. Dropped when the next rollout starts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub timeline: Vec<Point>,
+}
+
+/// A rollout as it stands, with what was counted since the canary has its present share.
+pub struct Standing {
+    /// The stage's rollouts.
+    pub rollouts: StageRollouts,
+    /// The present comparison, if a rollout is under way.
+    pub now: Option<Present>,
+}
+
+/// What nodes have counted since the canary has its present share.
+pub struct Present {
+    /// The comparison of both sides.
+    pub judgement: Judgement,
+    /// The time for which the share has been measured.
+    pub held: Duration,
+    /// What all nodes have counted.
+    pub figures: Step,
+    /// The measurements of each route.
+    pub routes: ByRoute,
+    /// Why the next step can't come, if nodes don't tell their figures.
+    pub held_by: Option<String>,
 }
 
 /// How a rollout stands.
@@ -143,9 +179,18 @@ impl StageRollouts {
     /// With another rollout, numbered after the latest one.
     pub(crate) fn with(&self, rollout: Rollout) -> Self {
         let mut rollouts = self.rollouts.clone();
+        rollouts.iter_mut().for_each(|earlier| earlier.timeline.clear());
         rollouts.push(rollout);
         let surplus = rollouts.len().saturating_sub(MAX_ROLLOUTS);
         Self { rollouts: rollouts.split_off(surplus) }
+    }
+
+    /// Adds points to the timeline of the latest rollout.
+    pub(crate) fn add_points(&mut self, points: &[Point]) {
+        if let Some(latest) = self.rollouts.last_mut() {
+            let start = latest.decisions.first().map_or(0, |first| first.at);
+            timeline::extend(&mut latest.timeline, points, start);
+        }
     }
 
     /// With the note that the webhook knows how a rollout has ended.
@@ -181,6 +226,11 @@ impl Rollout {
     pub(crate) fn note(&mut self, decision: Decision) {
         if self.decisions.len() >= MAX_DECISIONS {
             self.decisions.remove(1);
+        }
+        if decision.judgement.is_some() {
+            // The reasons of earlier decisions still name their routes.
+            let earlier = self.decisions.iter_mut().filter_map(|it| it.judgement.as_mut());
+            earlier.for_each(|judgement| judgement.routes.clear());
         }
         self.decisions.push(decision);
     }

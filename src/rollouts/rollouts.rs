@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join, ready};
+use futures_util::future::{BoxFuture, join};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use turnpike_catalog::{Catalog, ChangeListener, Edit, Stored, keys};
@@ -14,15 +14,14 @@ use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::Strings;
 use turnpike_observe::clock::Clock;
 
-use crate::ROLLOUT_LEVEL;
 use crate::error::Error;
-use crate::exchange::{self, Count};
+use crate::exchange::{Count, Exchange};
 use crate::plan::Plan;
-use crate::rollout::{self, Rollout, StageRollouts, State};
+use crate::rollout::{self, Present, Rollout, StageRollouts, Standing, State};
 use crate::stage::{Change, Stage};
-use crate::statistics::{Decision as Judgement, Step};
 use crate::telemetry;
-use crate::turn::{self, Gathered, Order, Turn, Wish};
+use crate::turn::{self, Order, Turn};
+use crate::warnings::{self, MAX_WARNINGS, Warning};
 use crate::webhook;
 
 /// Maximum number of attempts to make a change that others overtake.
@@ -45,7 +44,7 @@ struct Inner {
     catalog: Catalog,
     cluster: Cluster,
     clock: Clock,
-    count: Count,
+    exchange: Exchange,
     /// The addresses that webhooks may have.
     destinations: Destinations,
     /// When the leader is to look at a stage next. All nodes keep this, as each may come to lead.
@@ -63,26 +62,8 @@ pub struct Start {
     pub plan: Plan,
     /// Who begins it, as the decision log shows it.
     pub by: String,
-}
-
-/// A rollout as it stands, with what was counted since the canary has its present share.
-pub struct Standing {
-    /// The stage's rollouts.
-    pub rollouts: StageRollouts,
-    /// The present comparison, if a rollout is under way.
-    pub now: Option<Present>,
-}
-
-/// What nodes have counted since the canary has its present share.
-pub struct Present {
-    /// The comparison of both sides.
-    pub judgement: Judgement,
-    /// The time for which the share has been measured.
-    pub held: Duration,
-    /// What all nodes have counted.
-    pub figures: Step,
-    /// Why the next step can't come, if nodes don't tell their figures.
-    pub held_by: Option<String>,
+    /// Whether the rollout is only checked, and not started.
+    pub is_dry_run: bool,
 }
 
 /// A stage and its rollouts as of one commit.
@@ -107,35 +88,38 @@ impl Rollouts {
         count: Count,
         destinations: Destinations,
     ) -> Self {
-        exchange::tell(&cluster, &count);
+        let exchange = Exchange::new(cluster.clone(), count);
         Self {
             inner: Arc::new(Inner {
                 catalog,
                 cluster,
                 clock,
-                count,
+                exchange,
                 destinations,
                 due: Mutex::default(),
             }),
         }
     }
 
-    /// Begins a rollout; returns the index of the commit.
-    pub fn start<'a>(
-        &'a self,
-        api: &'a ApiId,
-        stage: &'a StageName,
-        start: Start,
-    ) -> BoxFuture<'a, Result<u64, Error>> {
-        let deployment = DeploymentId::new(start.deployment.as_str());
-        if self.inner.cluster.level() < ROLLOUT_LEVEL {
-            return Box::pin(ready(Err(Error::EarlierRelease)));
+    /// Finds the routes that have traffic, and whose callers a deployment would reject.
+    pub(crate) async fn warnings(
+        &self,
+        place: (&ApiId, &StageName),
+        stage: &Stage,
+        deployment: &DeploymentId,
+    ) -> Result<Vec<Warning>, turnpike_catalog::Error> {
+        let Some(base) = stage.deployment() else { return Ok(Vec::new()) };
+        let routes = |id| warnings::routes(self.catalog(), place.0, id);
+        let base = routes(base)?;
+        let candidates = warnings::candidates(&base, &routes(deployment)?);
+        if candidates.is_empty() {
+            return Ok(Vec::new());
         }
-        Box::pin(self.change(api, stage, move |found, rollouts, now| {
-            let Start { variables, plan, by, .. } = start.clone();
-            let wish = Wish { deployment: deployment.clone(), variables, plan, by };
-            turn::begin(found, rollouts, wish, now)
-        }))
+        let asked = candidates.iter().map(|(it, _)| (it.verb.to_string(), it.path.clone()));
+        let (asked, now) = (asked.collect(), self.inner.clock.since_epoch());
+        let used = self.inner.exchange.with_traffic(place, asked, now).await;
+        let found = used.into_iter().filter_map(|at| Some(candidates.get(at)?.1.clone()));
+        Ok(found.take(MAX_WARNINGS).collect())
     }
 
     /// Changes a rollout as somebody wants; returns the index of the commit.
@@ -162,20 +146,19 @@ impl Rollouts {
             if seen.stage.is_none() {
                 return Err(Error::NoStage);
             }
-            let rollouts = seen.rollouts();
-            let now = match rollouts.open() {
-                Some(open) => {
-                    let gathered = self.gather(api, stage, open).await;
-                    Some(Present {
-                        judgement: turn::judge(open, &gathered),
-                        held: gathered.held,
-                        held_by: turn::held_by(&gathered.silent),
-                        figures: gathered.figures,
-                    })
-                }
-                None => None,
+            let mut rollouts = seen.rollouts();
+            let Some(open) = rollouts.open() else { return Ok(Standing { rollouts, now: None }) };
+            let gathered = self.inner.exchange.gather(api, stage, open).await;
+            let judgement = turn::judge(open, &gathered);
+            rollouts.add_points(&gathered.points);
+            let now = Present {
+                judgement,
+                held: gathered.held,
+                held_by: turn::held_by(&gathered.silent),
+                figures: gathered.figures,
+                routes: gathered.routes,
             };
-            Ok(Standing { rollouts, now })
+            Ok(Standing { rollouts, now: Some(now) })
         })
     }
 
@@ -236,6 +219,7 @@ impl Rollouts {
         let rollouts = seen.rollouts();
         let Some(found) = &seen.stage else {
             // The stage was deleted.
+            self.inner.exchange.timelines.take(api, stage);
             if let Some(kept) = &seen.found {
                 let edit = Edit::new().delete(&rollout::key(api, stage), kept);
                 self.inner.catalog.commit(edit).await?;
@@ -246,9 +230,12 @@ impl Rollouts {
             self.commit((api, stage), &seen, adapted).await?;
             return Ok(Some(Duration::ZERO));
         }
-        if let Some(began) = turn::begin_by_tag(found, &rollouts, self.now()) {
-            self.commit((api, stage), &seen, began).await?;
-            return Ok(Some(Duration::ZERO));
+        if let Some(canary) = found.canary().filter(|_| found.waits_for_rollout()) {
+            let warnings = self.warnings((api, stage), found, &canary.deployment).await?;
+            if let Some(began) = turn::begin_by_tag(found, &rollouts, warnings, self.now()) {
+                self.commit((api, stage), &seen, began).await?;
+                return Ok(Some(Duration::ZERO));
+            }
         }
         match rollouts.latest() {
             Some(latest) if latest.state == State::Running => {
@@ -258,7 +245,13 @@ impl Rollouts {
                 decided?;
                 Ok(Some(latest.plan.interval()))
             }
-            _ => self.tell(api, stage).await,
+            _ => {
+                // An operator may have ended the rollout on a node that lacks the latest points.
+                let mut rollouts = rollouts.clone();
+                rollouts.add_points(&self.inner.exchange.timelines.take(api, stage));
+                self.commit((api, stage), &seen, Turn { rollouts, change: None }).await?;
+                self.tell(api, stage).await
+            }
         }
     }
 
@@ -269,8 +262,13 @@ impl Rollouts {
         seen: &Seen,
         rollout: &Rollout,
     ) -> Result<(), turnpike_catalog::Error> {
-        let gathered = self.gather(api, stage, rollout).await;
-        if let Some(decided) = turn::decide(&seen.rollouts(), &gathered, self.now()) {
+        let (exchange, now) = (&self.inner.exchange, self.now());
+        let gathered = exchange.gather(api, stage, rollout).await;
+        let totals = (rollout.measurement(), gathered.held, gathered.figures.clone());
+        exchange.timelines.add((api, stage), totals, now);
+        if let Some(mut decided) = turn::decide(&seen.rollouts(), &gathered, self.now()) {
+            decided.rollouts.add_points(&gathered.points);
+            decided.rollouts.add_points(&exchange.timelines.points(api, stage));
             self.commit((api, stage), seen, decided).await?;
         }
         Ok(())
@@ -311,13 +309,11 @@ impl Rollouts {
         &self.inner.catalog
     }
 
-    async fn gather(&self, api: &ApiId, stage: &StageName, rollout: &Rollout) -> Gathered {
-        let Inner { cluster, count, .. } = &*self.inner;
-        let measured = (rollout.measurement(), rollout.percent());
-        exchange::gather(cluster, count, (api, stage), measured).await
-    }
-
-    fn look(&self, api: &ApiId, stage: &StageName) -> Result<Seen, turnpike_catalog::Error> {
+    pub(crate) fn look(
+        &self,
+        api: &ApiId,
+        stage: &StageName,
+    ) -> Result<Seen, turnpike_catalog::Error> {
         self.inner.catalog.read(|documents| {
             let found = documents.get(&rollout::key(api, stage))?;
             Ok(Seen { stage: Stage::read(documents, api, stage)?, found })

@@ -43,6 +43,9 @@ pub(crate) fn rollout(canary: Canary) -> Rollout {
         measured: Vec::new(),
         decisions: Vec::new(),
         is_to_be_told: false,
+        routes: Default::default(),
+        warnings: Vec::new(),
+        timeline: Vec::new(),
     }
 }
 
@@ -158,7 +161,7 @@ impl World {
                 let plan = Plan::of([("steps", "1,10,50")]).expect("a plan");
                 let (deployment, variables, by) =
                     (id(deployment), Default::default(), String::new());
-                let wish = Wish { deployment, variables, plan, by };
+                let wish = Wish { deployment, variables, plan, by, warnings: Vec::new() };
                 let turn = turn::begin(stage, &seen.rollouts(), wish, now);
                 self.turn(node, turn.ok());
             }

@@ -7,13 +7,18 @@ use std::time::Duration;
 use turnpike_cluster::NodeId;
 use turnpike_model::id::DeploymentId;
 use turnpike_model::rest::{Canary, ROLLOUT_TAG, Strings, Trial};
+use turnpike_observe::route_figures::ByRoute;
 
 use crate::error::Error;
 use crate::plan::{OnFailure, Plan};
 use crate::rollout::{Action, Decision, Rollout, StageRollouts, State};
 use crate::stage::{Change, Stage};
-use crate::statistics::{self, Decision as Judgement, Step, Verdict};
+use crate::statistics::{self, Decision as Judgement, EarlierSteps, Step, Verdict};
+use crate::timeline::Point;
+use crate::warnings::Warning;
 
+/// A suspicious route can extend the last step to this multiple of its planned duration.
+const MAX_EXTENSION: u32 = 3;
 /// Time for which a webhook is tried again that does not answer.
 const WEBHOOK_PATIENCE: Duration = Duration::from_secs(60 * 60);
 
@@ -27,6 +32,7 @@ pub(crate) struct Turn {
 }
 
 /// What somebody wants to be rolled out.
+#[derive(Clone)]
 pub(crate) struct Wish {
     /// The deployment.
     pub(crate) deployment: DeploymentId,
@@ -36,6 +42,8 @@ pub(crate) struct Wish {
     pub(crate) plan: Plan,
     /// Who wants it, for the log.
     pub(crate) by: String,
+    /// The problems that were found before the start.
+    pub(crate) warnings: Vec<Warning>,
 }
 
 /// What somebody wants to be done with a rollout.
@@ -62,6 +70,12 @@ pub(crate) struct Gathered {
     pub(crate) held: Duration,
     /// The figures of all nodes together.
     pub(crate) figures: Step,
+    /// The measurements of each route, from the nodes whose release reports them.
+    pub(crate) routes: ByRoute,
+    /// The number of routes of the larger deployment.
+    pub(crate) route_count: usize,
+    /// The points of the timeline that are not stored yet.
+    pub(crate) points: Vec<Point>,
 }
 
 /// Begins a rollout. `now` is in milliseconds since 1970 here and below.
@@ -71,7 +85,7 @@ pub(crate) fn begin(
     wish: Wish,
     now: u64,
 ) -> Result<Turn, Error> {
-    let Wish { deployment, variables, plan, by } = wish;
+    let Wish { deployment, variables, plan, by, warnings } = wish;
     if rollouts.open().is_some() {
         return Err(Error::UnderWay);
     }
@@ -104,6 +118,9 @@ pub(crate) fn begin(
         measured: Vec::new(),
         decisions: Vec::new(),
         is_to_be_told: false,
+        routes: EarlierSteps::default(),
+        warnings,
+        timeline: Vec::new(),
     };
     share(&mut rollout, first, now);
     note(&mut rollout, Action::Started, by, None, now);
@@ -112,12 +129,17 @@ pub(crate) fn begin(
 
 /// Begins the rollout that a stage's tag describes, if a new deployment waits for it. If the tag is
 /// gone meanwhile or can't be read, nothing is left to wait for, and the deployment is served.
-pub(crate) fn begin_by_tag(stage: &Stage, rollouts: &StageRollouts, now: u64) -> Option<Turn> {
+pub(crate) fn begin_by_tag(
+    stage: &Stage,
+    rollouts: &StageRollouts,
+    warnings: Vec<Warning>,
+    now: u64,
+) -> Option<Turn> {
     let canary = stage.canary().filter(|_| stage.waits_for_rollout())?;
     let begun = stage.tagged_plan().and_then(|text| Plan::of_tag(text).ok()).and_then(|plan| {
         let (deployment, variables) = (canary.deployment.clone(), Strings::new());
         let by = format!("by the stage's tag {ROLLOUT_TAG}");
-        begin(stage, rollouts, Wish { deployment, variables, plan, by }, now).ok()
+        begin(stage, rollouts, Wish { deployment, variables, plan, by, warnings }, now).ok()
     });
     let served = || Turn { rollouts: rollouts.clone(), change: Some(Change::Promote) };
     Some(begun.unwrap_or_else(served))
@@ -217,7 +239,9 @@ pub(crate) fn obey(
 pub(crate) fn judge(rollout: &Rollout, gathered: &Gathered) -> Judgement {
     let mut steps = rollout.measured.clone();
     steps.push(gathered.figures.clone());
-    statistics::decide(&rollout.plan.criteria, &steps)
+    let (checks, routes) = (rollout.plan.checks(), &gathered.routes);
+    let of_routes = rollout.routes.judge(&checks, routes, gathered.route_count);
+    statistics::decide(&rollout.plan.criteria, &steps).with_routes(of_routes)
 }
 
 /// Decides about a running rollout; none if it goes on as it is.
@@ -225,7 +249,12 @@ pub(crate) fn decide(rollouts: &StageRollouts, gathered: &Gathered, now: u64) ->
     let mut rollout = rollouts.open().filter(|open| open.state == State::Running)?.clone();
     let judgement = judge(&rollout, gathered);
     let reason = reason(&judgement, gathered);
-    let is_over = gathered.held >= Duration::from_secs(rollout.plan.hold_seconds);
+    let hold = Duration::from_secs(rollout.plan.hold_seconds);
+    let (is_over, next) = (gathered.held >= hold, rollout.plan.step_after(rollout.percent()));
+    // Before the last step, a larger share settles a suspicion sooner than waiting does.
+    let may_wait = next.is_none() && gathered.held < hold * MAX_EXTENSION;
+    let suspect = judgement.routes.iter().find(|route| may_wait && route.is_suspicious());
+    let obstacle = held_by(&gathered.silent).or(suspect.map(ToString::to_string));
     let change = match judgement.verdict {
         Verdict::Worse if rollout.plan.on_failure == OnFailure::Rollback => {
             Some(roll_back(&mut rollout, reason, Some(judgement), now))
@@ -236,22 +265,21 @@ pub(crate) fn decide(rollouts: &StageRollouts, gathered: &Gathered, now: u64) ->
             None
         }
         _ if !is_over => return None,
-        Verdict::NotWorse if gathered.silent.is_empty() => {
-            match rollout.plan.step_after(rollout.percent()) {
-                Some(next) => {
-                    rollout.measured.push(gathered.figures.clone());
-                    share(&mut rollout, next, now);
-                    note(&mut rollout, Action::Raised, reason, Some(judgement), now);
-                    Some(Change::Try(rollout.canary.clone()))
-                }
-                None => Some(promote(&mut rollout, reason, Some(judgement), now)),
+        Verdict::NotWorse if obstacle.is_none() => match next {
+            Some(next) => {
+                rollout.measured.push(gathered.figures.clone());
+                rollout.routes.add(&rollout.plan.checks(), &gathered.routes);
+                share(&mut rollout, next, now);
+                note(&mut rollout, Action::Raised, reason, Some(judgement), now);
+                Some(Change::Try(rollout.canary.clone()))
             }
-        }
+            None => Some(promote(&mut rollout, reason, Some(judgement), now)),
+        },
         Verdict::NotWorse | Verdict::NotEnoughYet => {
             if rollout.decisions.last().is_some_and(|last| last.action == Action::Held) {
                 return None;
             }
-            let reason = held_by(&gathered.silent).unwrap_or(reason);
+            let reason = obstacle.unwrap_or(reason);
             note(&mut rollout, Action::Held, reason, Some(judgement), now);
             None
         }
@@ -261,8 +289,7 @@ pub(crate) fn decide(rollouts: &StageRollouts, gathered: &Gathered, now: u64) ->
 
 /// Why a comparison ends as it does, in words.
 fn reason(judgement: &Judgement, gathered: &Gathered) -> String {
-    let deciding = judgement.findings.iter().filter(|one| one.verdict == judgement.verdict);
-    let told: Vec<String> = deciding.map(ToString::to_string).collect();
+    let told = judgement.reasons();
     match told.is_empty() {
         true => format!("after {} requests to the canary", gathered.figures.canary.requests),
         false => told.join("; "),
@@ -305,6 +332,7 @@ fn finish(rollout: &mut Rollout, state: State) {
     rollout.state = state;
     // The decisions have what people want to know of them.
     rollout.measured.clear();
+    rollout.routes = EarlierSteps::default();
 }
 
 /// Gives the canary a share, and has nodes count anew.

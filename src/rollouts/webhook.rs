@@ -8,6 +8,7 @@ use turnpike_http::client::{Destinations, Proxy, restricted};
 use turnpike_model::id::{ApiId, StageName};
 
 use crate::rollout::Rollout;
+use crate::view;
 
 /// Timeout for the answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -45,6 +46,7 @@ pub async fn post(destinations: &Destinations, address: &str, body: &Value) -> i
 
 fn body(api: &ApiId, stage: &StageName, rollout: &Rollout) -> Value {
     let last = rollout.decisions.last();
+    let judgement = last.and_then(|decision| decision.judgement.as_ref());
     json!({
         "api": api,
         "stage": stage,
@@ -54,6 +56,8 @@ fn body(api: &ApiId, stage: &StageName, rollout: &Rollout) -> Value {
         "state": rollout.state,
         "at": last.map(|decision| decision.at),
         "reason": last.map(|decision| &decision.reason),
-        "judgement": last.and_then(|decision| decision.judgement.as_ref()),
+        "route": judgement.and_then(|it| it.route.as_ref()),
+        "cause": judgement.and_then(|it| it.cause.as_ref()),
+        "judgement": judgement.map(view::comparison),
     })
 }

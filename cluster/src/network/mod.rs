@@ -174,7 +174,7 @@ impl SendError {
 
     /// Whether the other node does not know messages of this name: an older release has no handler
     /// for them.
-    pub(crate) fn is_unknown_message(&self) -> bool {
+    pub fn is_unknown_message(&self) -> bool {
         matches!(self, Self::Failed(why) if why.starts_with(handlers::UNKNOWN))
     }
 

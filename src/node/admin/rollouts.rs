@@ -19,9 +19,11 @@ pub(super) async fn start(context: &Context) -> Result<Answer, Error> {
     let start = read_start(&body(call)?, call.caller()).map_err(refused)?;
     turnpike_services::apigateway::check_stage_variables(&start.variables)?;
     shared.control.authorize_stage_variables(caller, (&api, &stage), &start.variables).await?;
-    let index = shared.rollouts.start(&api, &stage, start).await.map_err(refused)?;
-    shared.control.settle(index).await?;
-    Ok(Answer::json(200, json!({})))
+    let started = shared.rollouts.start(&api, &stage, start).await.map_err(refused)?;
+    if let Some(index) = started.index {
+        shared.control.settle(index).await?;
+    }
+    Ok(Answer::json(200, json!({ "warnings": started.warnings })))
 }
 
 /// Pauses, resumes, changes or ends a rollout.

@@ -1,5 +1,7 @@
 //! The measured difference of both sides, over one step or several.
 
+use serde::{Deserialize, Serialize};
+
 /// What one side says by one criterion in one step.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Side {
@@ -29,7 +31,7 @@ pub(super) struct Sample {
 
 /// The averages of both sides over several steps. Both have the same weights: otherwise a rate that
 /// changes with time would look like a difference of the sides, whose shares change as well.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Comparison {
     weight: f64,
     base: f64,
@@ -61,6 +63,15 @@ impl Comparison {
         self.excess += canary.events - canary.requests * rate;
         let spread = canary.requests * (1.0 + canary.requests / base.requests);
         self.variance += spread * rate * (1.0 - rate);
+    }
+
+    /// Adds other steps, or other routes.
+    pub(super) fn merge(&mut self, other: &Self) {
+        self.weight += other.weight;
+        self.base += other.base;
+        self.canary += other.canary;
+        self.excess += other.excess;
+        self.variance += other.variance;
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -1,6 +1,7 @@
 //! What is compared, and what an operator tolerates.
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use turnpike_observe::side_figures::{MAX_COUNTED, SideFigures};
@@ -78,6 +79,10 @@ const FALSE_ALARMS: f64 = 1.0 / 60.0;
 /// Part of it that the error rate gets, if there are other criteria beside it.
 const ERROR_RATE_PART: f64 = 0.9;
 
+/// Part of it that the error rate gets in the default plan. The rest keeps that plan, together with
+/// its comparisons of routes, well below one false alarm in 100 rollouts.
+const DEFAULT_PART: f64 = 0.75;
+
 /// The default tolerance for 4xx responses, which callers cause most of, and for 5xx responses in a
 /// plan that names other criteria. In percentage points.
 pub(crate) const WIDE_TOLERANCE: f64 = 10.0;
@@ -120,7 +125,7 @@ impl Criteria {
             return WIDE_EVIDENCE;
         }
         let part = match (criterion, error_rate) {
-            (Criterion::ErrorRate, _) if others == 0 => 1.0,
+            (Criterion::ErrorRate, _) if others == 0 => DEFAULT_PART,
             (Criterion::ErrorRate, _) => ERROR_RATE_PART,
             (_, Some(_)) => (1.0 - ERROR_RATE_PART) / others as f64,
             (_, None) => 1.0 / others as f64,
@@ -131,7 +136,7 @@ impl Criteria {
 
 impl Criterion {
     /// The quantile that a criterion of latency compares.
-    pub(super) fn quantile(self) -> Option<f64> {
+    pub(crate) fn quantile(self) -> Option<f64> {
         match self {
             Self::P50 => Some(0.5),
             Self::P90 => Some(0.9),
@@ -153,7 +158,7 @@ impl Criterion {
     /// What the figures of a step say.
     pub(super) fn sample(self, base: &SideFigures, canary: &SideFigures) -> Sample {
         if let Some(q) = self.quantile() {
-            return slower(base, canary, q);
+            return slower_than(base, canary, q, |quantile| quantile);
         }
         let side = |side: &SideFigures| Side::rate(side.requests, self.errors(side));
         Sample { base: side(base), canary: side(canary) }
@@ -171,9 +176,16 @@ impl Criterion {
     }
 }
 
-/// Counts the requests that took longer than a quantile of the base, and measures that quantile.
-fn slower(base: &SideFigures, canary: &SideFigures, q: f64) -> Sample {
-    let limit = base.latencies.quantile(q);
+/// Counts the requests that took longer than a limit, and measures a quantile. `limit` computes the
+/// limit from the base's quantile, both in milliseconds.
+pub(super) fn slower_than(
+    base: &SideFigures,
+    canary: &SideFigures,
+    q: f64,
+    limit: impl Fn(f64) -> f64,
+) -> Sample {
+    let millis = limit(base.latencies.quantile(q).as_secs_f64() * 1e3);
+    let limit = Duration::from_secs_f64(millis / 1e3);
     let side = |figures: &SideFigures| Side {
         requests: figures.latencies.total() as f64,
         events: figures.latencies.above(limit) as f64,

@@ -3,10 +3,12 @@
 mod comparison;
 mod criteria;
 mod evidence;
+mod routes;
 #[cfg(test)]
 mod simulation;
 #[cfg(test)]
 mod tests;
+mod verdict;
 
 use std::fmt;
 
@@ -17,6 +19,9 @@ use comparison::{Comparison, Sample};
 pub(crate) use criteria::WIDE_TOLERANCE;
 pub use criteria::{Criteria, Criterion};
 use evidence::Evidence;
+pub(crate) use routes::Check;
+pub use routes::{ALL_ROUTES, EarlierSteps, RouteFinding};
+pub use verdict::Verdict;
 
 /// One step of a rollout so far: the figures of both sides, summed over all nodes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -29,18 +34,6 @@ pub struct Step {
     pub canary: SideFigures,
 }
 
-/// What the figures say of the canary.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Verdict {
-    /// Its share can grow.
-    NotWorse,
-    /// Neither is shown: its share stays as it is.
-    NotEnoughYet,
-    /// It has to be rolled back.
-    Worse,
-}
-
 /// The verdict on a canary, and why.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Decision {
@@ -48,6 +41,64 @@ pub struct Decision {
     pub verdict: Verdict,
     /// One for each criterion.
     pub findings: Vec<Finding>,
+    /// The comparisons of single routes that are above their tolerance, worst first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub routes: Vec<RouteFinding>,
+    /// The route that is mainly responsible for a verdict of worse.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub route: Option<String>,
+    /// The kind of fault behind a verdict of worse, such as `lost route`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+}
+
+/// Maximum number of routes that a decision's reason names.
+const MAX_NAMED: usize = 3;
+
+impl Decision {
+    /// A verdict without findings.
+    pub(crate) fn of(verdict: Verdict) -> Self {
+        Self { verdict, findings: Vec::new(), routes: Vec::new(), route: None, cause: None }
+    }
+
+    /// Adds the findings of routes. A single worse route makes the canary worse.
+    pub(crate) fn with_routes(mut self, routes: Vec<RouteFinding>) -> Self {
+        self.routes = routes;
+        let main = self.blamed().first().map(|it| (it.route.clone(), it.cause.clone()));
+        (self.route, self.cause) = main.unzip();
+        if self.route.is_some() {
+            self.verdict = Verdict::Worse;
+        }
+        let of_stage = self.findings.iter().find(|finding| finding.verdict == Verdict::Worse);
+        self.cause = self.cause.or_else(|| Some(of_stage?.criterion.to_string()));
+        self
+    }
+
+    /// The routes that are proven worse. If only the whole stage is, the route with the most
+    /// evidence for the same criterion comes first.
+    fn blamed(&self) -> Vec<&RouteFinding> {
+        let worse = self.routes.iter().filter(|it| it.verdict == Verdict::Worse);
+        let (overall, mut blamed): (Vec<_>, Vec<_>) = worse.partition(|it| it.route == ALL_ROUTES);
+        let is_proven = |route: &&RouteFinding| match route.criterion {
+            Some(of) => {
+                self.findings.iter().any(|it| it.criterion == of && it.verdict == Verdict::Worse)
+            }
+            None => !overall.is_empty() && route.route != ALL_ROUTES,
+        };
+        if blamed.is_empty() {
+            blamed.extend(self.routes.iter().find(is_proven));
+        }
+        blamed.truncate(MAX_NAMED);
+        blamed.extend(overall);
+        blamed
+    }
+
+    /// The findings that decide the verdict, as sentences.
+    pub(crate) fn reasons(&self) -> Vec<String> {
+        let of_stage = self.findings.iter().filter(|one| one.verdict == self.verdict);
+        let of_routes = self.blamed().into_iter().map(ToString::to_string);
+        of_routes.chain(of_stage.map(ToString::to_string)).collect()
+    }
 }
 
 /// What the figures say by one criterion.
@@ -86,7 +137,7 @@ pub fn decide(criteria: &Criteria, steps: &[Step]) -> Decision {
     let without_criteria =
         if requests >= criteria.min_requests { Verdict::NotWorse } else { Verdict::NotEnoughYet };
     let verdict = findings.iter().map(|finding| finding.verdict).max().unwrap_or(without_criteria);
-    Decision { verdict, findings }
+    Decision { findings, ..Decision::of(verdict) }
 }
 
 fn find(
@@ -141,10 +192,7 @@ const PATIENCE: u64 = 10;
 impl fmt::Display for Finding {
     /// In a sentence.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let value = |value: f64| match self.criterion.quantile() {
-            Some(_) => format!("{value:.1} ms"),
-            None => format!("{value:.2} %"),
-        };
+        let value = |value| verdict::formatted(value, self.criterion.quantile().is_some());
         let (canary, base) = (value(self.canary), value(self.base));
         let tolerated = value(self.tolerated);
         write!(f, "{}: canary {canary}, base {base}, ", self.criterion)?;

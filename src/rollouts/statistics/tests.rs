@@ -104,7 +104,8 @@ fn criteria_share_the_false_alarms() {
     let one = Criteria { p99: Some(10.0), ..Criteria::default() };
     let two = Criteria { max_client_error_rate: Some(1.0), ..one };
     let three = Criteria { max_error_rate: Some(1.0), ..two };
-    for criteria in [error_rate(1.0), one, two, three] {
+    assert!((error_rate(1.0).evidence_needed(Criterion::ErrorRate) - 80.0).abs() < 1e-9);
+    for criteria in [one, two, three] {
         let needed = criteria.chosen().map(|(criterion, _)| criteria.evidence_needed(criterion));
         let alarms: f64 = needed.map(|needed| 1.0 / needed).sum();
         assert!((alarms * 60.0 - 1.0).abs() < 1e-9, "{criteria:?}: {alarms}");

@@ -1,13 +1,18 @@
 //! Counts what both sides of a stage answer, while a rollout decides between them.
 
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::canary::Side;
 use turnpike_model::rest::Trial;
 use turnpike_observe::access_log;
+use turnpike_observe::route_figures::{
+    ByRoute, MAX_MEASURED_ROUTES, OTHER_ROUTES, RouteFigures, keep_busiest,
+};
 use turnpike_observe::side_figures::{MAX_COUNTED, SideFigures, SideRecorder};
 
 /// The figures of a measurement on this node.
@@ -21,6 +26,17 @@ pub struct Measured {
     pub base: SideFigures,
     /// The figures of the canary.
     pub canary: SideFigures,
+    /// The figures of the busiest routes.
+    pub routes: ByRoute,
+    /// The number of routes of the larger deployment.
+    pub route_count: usize,
+}
+
+/// This node's measurements of one route. It is created by the route's first request.
+#[derive(Default)]
+pub struct RouteRecorder {
+    /// The measurements, which a request locks for a few additions.
+    pub figures: Mutex<RouteFigures>,
 }
 
 /// The counters of a measurement, which all compilations with its number share.
@@ -29,6 +45,7 @@ pub(super) struct Measurement {
     began: Instant,
     base: SideRecorder,
     canary: SideRecorder,
+    routes: Mutex<HashMap<String, Arc<RouteRecorder>>>,
 }
 
 impl Measurement {
@@ -42,6 +59,7 @@ impl Measurement {
             began: Instant::now(),
             base: SideRecorder::default(),
             canary: SideRecorder::default(),
+            routes: Mutex::default(),
         };
         Some(same.unwrap_or_else(|| Arc::new(new())))
     }
@@ -52,13 +70,41 @@ pub struct CompiledTrial {
     /// The names of the variables whose values say that a request has failed.
     pub failure_fields: Vec<String>,
     measurement: Arc<Measurement>,
+    /// The recorder of each route of the base, then of the canary, then of unmatched requests.
+    slots: Box<[OnceLock<Arc<RouteRecorder>>]>,
+    route_count: usize,
 }
 
 impl CompiledTrial {
-    pub(super) fn new(trial: &Trial, measurement: Arc<Measurement>) -> Self {
+    /// `sizes` are the numbers of routes of the base and of the canary.
+    pub(super) fn new(trial: &Trial, measurement: Arc<Measurement>, sizes: [usize; 2]) -> Self {
         let fields = trial.failure_fields.iter().take(MAX_COUNTED);
         let name = |field: &String| access_log::variable(field).to_owned();
-        Self { failure_fields: fields.map(name).collect(), measurement }
+        Self {
+            failure_fields: fields.map(name).collect(),
+            measurement,
+            slots: (0..=sizes[0] + sizes[1]).map(|_| OnceLock::new()).collect(),
+            route_count: sizes[0].max(sizes[1]),
+        }
+    }
+
+    /// The recorder of the route in a slot. `describe` returns the route's name and its initial
+    /// figures, and is called only for the route's first request.
+    pub fn route(
+        &self,
+        slot: usize,
+        describe: impl FnOnce() -> (String, RouteFigures),
+    ) -> Option<&Arc<RouteRecorder>> {
+        Some(self.slots.get(slot)?.get_or_init(|| {
+            let (name, figures) = describe();
+            let mut routes = self.measurement.routes.lock();
+            if routes.len() >= MAX_MEASURED_ROUTES && !routes.contains_key(&name) {
+                return Arc::clone(routes.entry(OTHER_ROUTES.to_owned()).or_default());
+            }
+            let recorder = routes.entry(name).or_default();
+            recorder.figures.lock().merge(&figures);
+            Arc::clone(recorder)
+        }))
     }
 
     /// Records a request that was answered. Bit `i` of `counted` says that it has failed by the
@@ -80,8 +126,16 @@ impl CompiledTrial {
 
     /// What has been recorded so far.
     pub fn read(&self) -> Measured {
-        let Measurement { number, began, base, canary } = &*self.measurement;
-        let (measurement, age) = (*number, began.elapsed());
-        Measured { measurement, age, base: base.read(), canary: canary.read() }
+        let Measurement { number, began, base, canary, routes } = &*self.measurement;
+        let routes = routes.lock().clone();
+        let routes = routes.into_iter().map(|(name, route)| (name, route.figures.lock().clone()));
+        Measured {
+            measurement: *number,
+            age: began.elapsed(),
+            base: base.read(),
+            canary: canary.read(),
+            routes: keep_busiest(routes.collect()),
+            route_count: self.route_count,
+        }
     }
 }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use http::StatusCode;
 
 use super::backends::Limits;
+use super::monitoring::trial;
 use super::state::{ApiKind, Form, Located, Outcome};
 use crate::message::{Details, Refusal, Request};
 use crate::stage::{CompiledStage, Directory, Side};
@@ -53,6 +54,9 @@ pub(super) fn locate(
     };
     check_entrance(&stage, side, form, outcome)
         .map_err(|refusal| refusal.at_stage(stage.api.as_str(), stage.name.as_str()))?;
+    if stage.canary.is_some() {
+        trial::attribute_request(&stage, &request, &path, outcome);
+    }
     // At AWS the part that names the API is never a part of the caller's path.
     let shown = (form == Form::Other).then(|| Rc::clone(&path));
     outcome.context_mut().located(&stage, side, shown);

@@ -1,21 +1,99 @@
 //! Counts a request for the trial of its stage's canary, if one is being measured.
 
+use std::rc::Rc;
+use std::sync::Arc;
+
 use http::StatusCode;
 
 use super::access_log::{self, Ending};
-use crate::execute::state::Outcome;
+use crate::execute::state::{Compared, Context, Outcome};
+use crate::message::Head;
+use crate::stage::{CompiledMethod, CompiledStage, CompiledTrial, Side};
+use turnpike_http::Known;
+use turnpike_observe::route_figures::{NO_ROUTE, RouteFigures, Served};
 
 /// Values of a variable by which a request has not failed. A variable without a value is no failure
 /// either.
 const NO_FAILURE: [&str; 4] = ["", "-", "0", "false"];
+
+/// Assigns a request to a route of the stage's trial, before a side serves it.
+#[cold]
+pub(crate) fn attribute_request(
+    stage: &CompiledStage,
+    head: &Head,
+    path: &str,
+    outcome: &mut Outcome,
+) {
+    if stage.trial().is_none() || stage.base.routes.is_some() {
+        return;
+    }
+    let replaced = head.headers.last_text(Known::MethodOverride);
+    let verb = replaced.filter(|_| stage.base.http.is_none()).unwrap_or(head.method.as_str());
+    let matches = [Side::Base, Side::Canary].map(|side| stage.deployed(side).matching(path, verb));
+    outcome.context_mut().compared = attribute(stage, matches).map(Rc::new);
+}
+
+/// Assigns a WebSocket message with this route key to a route of the stage's trial.
+#[inline]
+pub(crate) fn of_message(context: &Context, key: Option<&str>) -> Option<Rc<Compared>> {
+    let stage = context.stage().filter(|stage| stage.trial().is_some())?;
+    let matching = |side| Some(&*stage.deployed(side).routes.as_ref()?.of_message(key)?.method);
+    attribute(stage, [Side::Base, Side::Canary].map(matching)).map(Rc::new)
+}
+
+/// Assigns the start or the end of a WebSocket connection. Both succeed without a route.
+fn of_connection(context: &Context) -> Option<Compared> {
+    let (stage, method) = context.stage().zip(context.method())?;
+    let matching = |side| stage.deployed(side).declared(&method.resource_path, method.verb);
+    Some(Compared { is_lost: false, ..attribute(stage, [Side::Base, Side::Canary].map(matching))? })
+}
+
+/// Chooses the route by the base's match, so that a request that the canary routes elsewhere, or
+/// not at all, still counts against the route that its caller expects.
+fn attribute(stage: &CompiledStage, matches: [Option<&CompiledMethod>; 2]) -> Option<Compared> {
+    let ([base, canary], other) = (matches, stage.deployed(Side::Canary));
+    let name = |method: &CompiledMethod| match &method.route {
+        Some(route) => route.key.clone(),
+        None if other.routes.is_some() => method.resource_path.clone(),
+        None => format!("{} {}", method.verb, method.resource_path),
+    };
+    let slot = match (base, canary) {
+        (Some(base), _) => base.number,
+        (None, canary) => stage.base.size + canary.map_or(other.size, |canary| canary.number),
+    };
+    let route = stage.trial()?.route(slot, || {
+        let is_gone = base.is_some_and(|it| other.declared(&it.resource_path, it.verb).is_none());
+        let figures = RouteFigures {
+            is_new: base.is_none() && canary.is_some(),
+            falls_to: canary.filter(|_| is_gone).map(name),
+            ..RouteFigures::default()
+        };
+        (base.or(canary).map_or_else(|| NO_ROUTE.to_owned(), name), figures)
+    })?;
+    Some(Compared { route: Arc::clone(route), is_lost: base.is_some() && canary.is_none() })
+}
 
 /// Counts a request or an event. Those that are refused before their method is known count as well,
 /// and belong to the side that would have served them. `status` is what they count as.
 #[inline(always)]
 pub(crate) fn record(outcome: &Outcome, ending: &Ending<'_>, status: StatusCode) {
     let context = outcome.context();
+    if let Some(method) = context.method() {
+        method.last_use.note(context.head().arrived);
+    }
     let trial = context.stage().and_then(|stage| stage.trial());
-    let Some((trial, side)) = trial.zip(context.side()) else { return };
+    if let Some((trial, side)) = trial.zip(context.side()) {
+        measure(outcome, ending, status, (trial, side));
+    }
+}
+
+#[inline(never)]
+fn measure(
+    outcome: &Outcome,
+    ending: &Ending<'_>,
+    status: StatusCode,
+    (trial, side): (&CompiledTrial, Side),
+) {
     let has_failed = |name: &String| {
         let value = access_log::value(outcome, ending, name);
         value.is_some_and(|value| !NO_FAILURE.contains(&&*value))
@@ -31,6 +109,33 @@ pub(crate) fn record(outcome: &Outcome, ending: &Ending<'_>, status: StatusCode)
     for _ in 0..outcome.retried {
         trial.record(side, StatusCode::BAD_GATEWAY.as_u16(), true, 0, outcome.elapsed());
     }
+    let context = outcome.context();
+    let connection = context.compared.is_none().then(|| of_connection(context)).flatten();
+    let Some(compared) = context.compared.as_deref().or(connection.as_ref()) else { return };
+    let is_lost = compared.is_lost && side == Side::Canary && ending.refusal.is_some();
+    let served = Served { is_lost, integration_failed, counted, ..served(outcome, status) };
+    let mut figures = compared.route.figures.lock();
+    let figures = match side {
+        Side::Base => &mut figures.base,
+        Side::Canary => &mut figures.canary,
+    };
+    figures.record(served);
+    for _ in 0..outcome.retried {
+        let status = StatusCode::BAD_GATEWAY.as_u16();
+        figures.record(Served { status, integration_failed: true, ..Served::default() });
+    }
+}
+
+/// The status of a response, and its latency if that is comparable between the sides.
+pub(crate) fn served(outcome: &Outcome, status: StatusCode) -> Served {
+    let (context, status) = (outcome.context(), status.as_u16());
+    // Each side caches authorizer results separately, and a small share misses its cache more often.
+    let authorizer = context.method().and_then(|method| method.authorizer.as_ref());
+    let is_cached = authorizer.is_some_and(|authorizer| authorizer.cache.is_some());
+    let waited = context.authorized().filter(|_| is_cached && !context.kind.is_websocket());
+    let latency = outcome.elapsed().saturating_sub(waited.map(|it| it.latency).unwrap_or_default());
+    let is_comparable = status < 400 && outcome.was_cached != Some(true);
+    Served { status, latency: is_comparable.then_some(latency), ..Served::default() }
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ use super::{error_frame, perform, record};
 use crate::execute::Execute;
 use crate::execute::access::{api_key, quota, signature, throttle};
 use crate::execute::failures::broken;
+use crate::execute::monitoring::trial;
 use crate::execute::state::{Author, Connection, EventKind, Outcome, SocketEvent};
 use crate::execute::transform::selecting::of_event;
 use crate::execute::validation::Validator;
@@ -141,7 +142,7 @@ impl Execute {
 /// (docs/aws-behaviour/websocket.md#message-routing).
 fn select(routes: Option<&Routes>, outcome: &mut Outcome) -> Result<Arc<CompiledRoute>, Refusal> {
     let routes = routes.ok_or_else(|| Refusal::forbidden("the stage has no routes"))?;
-    let (route, key) = {
+    let (route, key, compared) = {
         let context = outcome.context();
         // The expression can't select by a body that is not JSON.
         let is_json = context
@@ -151,9 +152,13 @@ fn select(routes: Option<&Routes>, outcome: &mut Outcome) -> Result<Arc<Compiled
         let is_selectable = is_json || !routes.selection.reads_body();
         let key = is_selectable.then(|| of_event(&routes.selection, context)).transpose()?;
         let route = routes.of_message(key.as_deref()).map(Arc::clone);
+        let compared = trial::of_message(context, key.as_deref());
         let told = outcome.is_traced().then(|| key.map(Cow::into_owned).unwrap_or_default());
-        (route, told)
+        (route, told, compared)
     };
+    if compared.is_some() {
+        outcome.context_mut().compared = compared;
+    }
     let Some(route) = route else {
         return Err(Refusal::forbidden(
             "no route matches the message, and there is no $default route",

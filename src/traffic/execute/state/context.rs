@@ -6,6 +6,7 @@ use std::cell::OnceCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use super::compared::Compared;
 use super::connection::Connection;
 use super::owner::{Owner, PrivateNetwork};
 use super::request_time;
@@ -150,6 +151,8 @@ pub(crate) struct Context {
     trace: Option<Rc<Trace>>,
     /// The secrets that the execution log masks, if it shows data.
     pub(crate) secrets: Option<Secrets>,
+    /// Set if a rollout measures the request.
+    pub(crate) compared: Option<Rc<Compared>>,
 }
 
 impl Context {
@@ -172,6 +175,7 @@ impl Context {
             kind: ApiKind::Rest,
             trace: None,
             secrets: None,
+            compared: None,
         }
     }
 

@@ -1,6 +1,7 @@
 //! The state of a request, which all phases share: its [`Context`], its [`Outcome`], and the values
 //! that each phase passes to the next ([`steps`]). Nothing here imports a phase.
 
+mod compared;
 mod connection;
 mod context;
 mod outcome;
@@ -12,6 +13,7 @@ mod socket_event;
 mod steps;
 mod trace;
 
+pub(super) use compared::Compared;
 pub use connection::{Connection, ConnectionRecord};
 pub(super) use context::{ApiKind, Context, NAMES, PROTOCOL};
 pub(super) use outcome::{AuthorizerAnswer, Outcome};

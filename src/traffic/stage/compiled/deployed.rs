@@ -15,7 +15,7 @@ use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_model::http;
 use turnpike_model::id::{AuthorizerId, DeploymentId};
 use turnpike_model::rest::{
-    ApiKeySource, EndpointType, Method, Snapshot, SnapshotResource, Strings,
+    ApiKeySource, EndpointType, Method, Snapshot, SnapshotResource, Strings, Verb,
 };
 
 /// The selection expression of APIs that take callers' API keys from the authorizer's answer.
@@ -91,6 +91,28 @@ impl Deployed {
             routes: None,
             http: None,
         }
+    }
+
+    /// The method or route that serves a request to a REST or an HTTP API.
+    pub fn matching(&self, path: &str, verb: &str) -> Option<&CompiledMethod> {
+        let method = match &self.http {
+            Some(api) => Some(api.find(path, verb)?.method).filter(|it| it.target().is_some())?,
+            None => self.router.find(path, verb)?.method,
+        };
+        Some(method)
+    }
+
+    /// The method or route that is declared with this path and verb. The names of path variables
+    /// are ignored. The path of a WebSocket route is its key.
+    pub fn declared(&self, path: &str, verb: Verb) -> Option<&CompiledMethod> {
+        let method = match (&self.http, &self.routes) {
+            (Some(api), _) => api
+                .get(path, verb)
+                .filter(|it| !it.is_default_route() || it.resource_path == path)?,
+            (None, Some(routes)) => &routes.of_connection(path)?.method,
+            (None, None) => self.router.get(path, verb)?,
+        };
+        Some(method)
     }
 
     /// What HTTP and WebSocket APIs have in common.

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use http::StatusCode;
 
@@ -49,6 +51,32 @@ pub struct CompiledMethod {
     pub staged: StageSettings,
     /// What it has as a route of an HTTP API.
     pub route: Option<Box<HttpRoute>>,
+    /// When this node last served it.
+    pub last_use: LastUse,
+}
+
+/// The time of a method's latest request, in seconds since 1970; zero if there was none.
+#[derive(Default)]
+pub struct LastUse(AtomicU64);
+
+impl LastUse {
+    /// The time for which a method has traffic after a request, in seconds.
+    const RECENT: u64 = 24 * 60 * 60;
+
+    /// Notes a request. The value is written at most once per second, so that workers do not
+    /// contend for its cache line.
+    #[inline(always)]
+    pub fn note(&self, now: Duration) {
+        if self.0.load(Ordering::Relaxed) < now.as_secs() {
+            self.0.store(now.as_secs(), Ordering::Relaxed);
+        }
+    }
+
+    /// Whether there was a request within the last day.
+    pub fn is_recent(&self, now: Duration) -> bool {
+        let last = self.0.load(Ordering::Relaxed);
+        last != 0 && now.as_secs().saturating_sub(last) <= Self::RECENT
+    }
 }
 
 /// A stage's settings for a method, which don't depend on the deployment.
@@ -178,6 +206,7 @@ impl CompiledMethod {
             responses: method.responses.keys().filter_map(|code| code.parse().ok()).collect(),
             staged,
             route: None,
+            last_use: LastUse::default(),
         }
     }
 }

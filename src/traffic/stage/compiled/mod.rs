@@ -223,7 +223,8 @@ impl CompiledStage {
         let measurement = carried_over.measurement(trial);
         let canary = settings.zip(canary).map(|(canary, deployed)| {
             let trial = trial.zip(measurement);
-            let trial = trial.map(|(trial, measurement)| CompiledTrial::new(trial, measurement));
+            let sizes = [base.size, deployed.size];
+            let trial = trial.map(|(trial, counters)| CompiledTrial::new(trial, counters, sizes));
             CompiledCanary::new(canary, deployed, (api, name), tags, trial)
         });
         Self {

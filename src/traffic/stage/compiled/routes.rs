@@ -155,6 +155,7 @@ fn method(
         responses: Default::default(),
         staged,
         route: None,
+        last_use: Default::default(),
     }
 }
 

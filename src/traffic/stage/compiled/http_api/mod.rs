@@ -136,6 +136,7 @@ fn method(
         models,
         responses: statuses.collect(),
         integration,
+        last_use: Default::default(),
         route: Some(Box::new(HttpRoute {
             key: route.key.clone(),
             variables: names.collect(),

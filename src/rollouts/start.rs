@@ -1,0 +1,50 @@
+//! Starts rollouts, after checking what the new deployment would break.
+
+use futures_util::future::BoxFuture;
+use turnpike_model::id::{ApiId, DeploymentId, StageName};
+
+use crate::ROLLOUT_LEVEL;
+use crate::error::Error;
+use crate::rollouts::{Rollouts, Start};
+use crate::turn::{self, Wish};
+use crate::warnings::Warning;
+
+/// The result of a request to start a rollout.
+pub struct Started {
+    /// The index of the commit; none for a dry run.
+    pub index: Option<u64>,
+    /// The problems that were found before the start.
+    pub warnings: Vec<Warning>,
+}
+
+impl Rollouts {
+    /// Starts a rollout. A dry run makes the same checks, and changes nothing.
+    pub fn start<'a>(
+        &'a self,
+        api: &'a ApiId,
+        stage: &'a StageName,
+        start: Start,
+    ) -> BoxFuture<'a, Result<Started, Error>> {
+        Box::pin(async move {
+            let Start { deployment, variables, plan, by, is_dry_run } = start;
+            if self.catalog().level() < ROLLOUT_LEVEL {
+                return Err(Error::EarlierRelease);
+            }
+            let (seen, deployment) = (self.look(api, stage)?, DeploymentId::new(deployment));
+            let found = seen.stage.as_ref().ok_or(Error::NoStage)?;
+            if !self.catalog().read(|documents| found.has(documents, api, &deployment)) {
+                return Err(Error::NoDeployment(deployment));
+            }
+            let warnings = self.warnings((api, stage), found, &deployment).await?;
+            let wish = Wish { deployment, variables, plan, by, warnings: warnings.clone() };
+            if is_dry_run {
+                turn::begin(found, &seen.rollouts(), wish, 0)?;
+                return Ok(Started { index: None, warnings });
+            }
+            let index = self.change(api, stage, |found, rollouts, now| {
+                turn::begin(found, rollouts, wish.clone(), now)
+            });
+            Ok(Started { index: Some(index.await?), warnings })
+        })
+    }
+}
