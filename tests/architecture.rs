@@ -38,7 +38,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "invoke socket",
             "self",
             // Phases.
-            "cache caller_side recording",
+            "cache caller_side mirror recording",
             "access",
             "integration_request",
             "integration",

@@ -178,6 +178,11 @@ impl Catalog {
         self.cluster.settled(index, within).await
     }
 
+    /// The cluster that replicates the catalog.
+    pub fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
     /// The release level that all members of the cluster have.
     pub fn level(&self) -> u32 {
         self.cluster.level()

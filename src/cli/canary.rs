@@ -80,6 +80,24 @@ struct Start {
     /// ID of the deployment to roll out.
     #[arg(long, value_name = "ID")]
     deployment: String,
+    /// Start with a step at 0% of this minimum duration, such as 5m.
+    ///
+    /// The base serves all callers. Copies of their requests run through the canary, and the
+    /// responses are compared. A worse canary is stopped before any caller reaches it.
+    #[arg(long, value_name = "DURATION")]
+    mirror: Option<String>,
+    /// Share of requests to mirror, after the first 100 of each route on each node [default: 10].
+    #[arg(long, value_name = "PERCENT", requires = "mirror")]
+    mirror_sample: Option<String>,
+    /// Methods to mirror in addition to GET and HEAD. Their side effects happen twice.
+    #[arg(long, value_name = "METHOD,...", requires = "mirror")]
+    mirror_methods: Option<String>,
+    /// Response headers to compare in addition to Content-Type.
+    #[arg(long, value_name = "NAME,...", requires = "mirror")]
+    mirror_headers: Option<String>,
+    /// JSON fields to exclude from the comparison, such as meta.debug.
+    #[arg(long, value_name = "PATH,...", requires = "mirror")]
+    mirror_ignore: Option<String>,
     /// Traffic share of each step, in percent. The canary is promoted after the last step [default:
     /// 1,5,25,50].
     #[arg(long, value_name = "PERCENT,...")]
@@ -219,6 +237,11 @@ impl Start {
         });
         without_nulls(json!({
             "deploymentId": self.deployment,
+            "mirror": self.mirror,
+            "mirrorSample": self.mirror_sample,
+            "mirrorMethods": self.mirror_methods,
+            "mirrorHeaders": self.mirror_headers,
+            "mirrorIgnore": self.mirror_ignore,
             "steps": self.steps,
             "hold": self.hold,
             "interval": self.interval,

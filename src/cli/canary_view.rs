@@ -36,12 +36,17 @@ pub(super) fn text(standing: &Value) -> String {
     if let Some(steps) = rollout["plan"]["steps"].as_array() {
         let steps: Vec<String> = steps.iter().map(ToString::to_string).collect();
         let hold = &rollout["plan"]["holdSeconds"];
-        let _ = writeln!(out, "plan: {} %, each for at least {hold} s", steps.join(", "));
+        let mirror = rollout["plan"]["mirror"].as_str();
+        let mirror = mirror.map(|time| format!("mirror for {time}, then ")).unwrap_or_default();
+        let _ = writeln!(out, "plan: {mirror}{} %, each for at least {hold} s", steps.join(", "));
     }
     out += &warnings(rollout);
     if standing["now"].is_object() {
         out += &comparison(&standing["now"]);
         out += &messages("routes above a limit", &standing["now"]["comparison"]["routes"]);
+    }
+    if rollout["mirror"].is_object() {
+        out += &mirror(&rollout["mirror"]);
     }
     out += &decisions(&rollout["decisions"]);
     out
@@ -50,6 +55,19 @@ pub(super) fn text(standing: &Value) -> String {
 /// The warnings of a rollout or a dry run, one per line.
 pub(super) fn warnings(of: &Value) -> String {
     lines("warning: ", &of["warnings"])
+}
+
+/// The result of the mirror step, with its differences.
+fn mirror(report: &Value) -> String {
+    let mut out = format!(
+        "\nmirror step: {} compared ({} without their bodies), {} dropped\n",
+        report["compared"], report["bodiesSkipped"], report["dropped"]
+    );
+    for difference in report["differences"].as_array().into_iter().flatten() {
+        let text = |name: &str| difference[name].as_str().unwrap_or_default();
+        let _ = writeln!(out, "  {:<9}  {}", text("result"), text("message"));
+    }
+    out
 }
 
 /// The messages of a list under a title; nothing for an empty list.

@@ -10,6 +10,7 @@ pub mod log_event;
 pub mod map_order;
 pub mod method_metrics;
 pub mod metrics;
+pub mod mirror_figures;
 pub mod plan_metrics;
 pub mod process;
 pub mod queue;

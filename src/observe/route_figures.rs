@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::mirror_figures::MirrorFigures;
 use crate::side_figures::SideFigures;
 
 /// Maximum number of routes of a stage that a node measures separately. A route takes at most 7 KB
@@ -34,6 +35,8 @@ pub struct RouteFigures {
     pub is_new: bool,
     /// The canary's route that receives the requests, if the canary lacks this route.
     pub falls_to: Option<String>,
+    /// The results of a mirror step.
+    pub mirror: MirrorFigures,
 }
 
 /// The responses of one side on one route.
@@ -94,15 +97,17 @@ impl RouteFigures {
     pub fn merge(&mut self, other: &Self) {
         self.base.merge(&other.base);
         self.canary.merge(&other.canary);
+        self.mirror.merge(&other.mirror);
         self.is_new |= other.is_new;
         if self.falls_to.is_none() {
             self.falls_to.clone_from(&other.falls_to);
         }
     }
 
-    /// The number of requests to both sides.
+    /// The number of requests to both sides, including mirrored ones.
     pub fn requests(&self) -> u64 {
-        self.base.figures.requests.saturating_add(self.canary.figures.requests)
+        let served = self.base.figures.requests.saturating_add(self.canary.figures.requests);
+        served.max(self.mirror.compared)
     }
 }
 

@@ -44,6 +44,11 @@ pub fn read_start(document: &Map<String, Value>, by: String) -> Result<Start, Er
                     settings.push(("watch".to_owned(), watched));
                 }
             }
+            ("mirrorMethods" | "mirrorHeaders" | "mirrorIgnore", Value::Array(entries)) => {
+                for entry in entries {
+                    settings.push((in_kebab_case(name), text(name, entry)?));
+                }
+            }
             _ => settings.push((in_kebab_case(name), text(name, value)?)),
         }
     }
@@ -116,6 +121,7 @@ mod tests {
     fn a_plan_that_is_shown_can_be_sent_back() {
         for tag in [
             "",
+            "mirror=5m mirror-sample=2.5 mirror-methods=post mirror-headers=ETag mirror-ignore=a.b/c",
             "steps=0.5/7 hold=1h max-p99=20 watch=context.a:1.5 watch=context.b min-requests=9",
             "max-client-error-rate=100 max-slowdown=off on-failure=pause interval=3s",
         ] {

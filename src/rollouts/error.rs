@@ -1,5 +1,6 @@
 //! Why a rollout can't be begun or changed.
 
+use turnpike_cluster::NodeId;
 use turnpike_model::id::DeploymentId;
 
 use crate::plan::PlanError;
@@ -18,6 +19,15 @@ pub enum Error {
         "some nodes run an earlier release that does not support rollouts; upgrade all nodes first"
     )]
     EarlierRelease,
+    /// A node does not know a setting of the plan.
+    #[error(
+        "node {0} runs an earlier release that supports neither mirror steps nor max-slowdown; \
+         upgrade all nodes first"
+    )]
+    NoMirrorOn(NodeId),
+    /// The plan has a mirror step, and the API is a WebSocket API.
+    #[error("WebSocket APIs can't be mirrored; remove the mirror setting")]
+    MirrorOfWebSocket,
     /// A rollout goes on.
     #[error("a rollout of this stage is in progress; promote it or roll it back first")]
     UnderWay,

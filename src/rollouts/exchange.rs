@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use serde::{Deserialize, Serialize};
 use turnpike_cluster::{Cluster, Message, NodeId, SendError};
 use turnpike_model::id::{ApiId, StageName};
@@ -12,10 +12,11 @@ use turnpike_model::rest::Verb;
 use turnpike_observe::route_figures::{ByRoute, keep_busiest};
 use turnpike_observe::side_figures::SideFigures;
 
+use crate::error::Error;
+use crate::judgement::Gathered;
 use crate::rollout::Rollout;
 use crate::statistics::Step;
 use crate::timeline::{Point, Timelines};
-use crate::turn::Gathered;
 
 /// Timeout for a node's figures.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -79,7 +80,7 @@ impl Message for AskReport {
 }
 
 /// Asks which of these routes have traffic. The reply lists their indexes.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 struct AskTraffic {
     api: String,
     stage: String,
@@ -124,7 +125,9 @@ impl Exchange {
     /// Adds up the measurements of all live nodes for a rollout's current step.
     pub(crate) async fn gather(&self, api: &ApiId, stage: &StageName, of: &Rollout) -> Gathered {
         let members = self.cluster.member_ids();
-        let replies = join_all(members.iter().map(|node| self.ask(*node, api, stage))).await;
+        let is_mirroring = of.mirroring().is_some();
+        let replies = members.iter().map(|node| self.ask(*node, api, stage, is_mirroring));
+        let replies = join_all(replies).await;
         let mut gathered = Gathered::default();
         gathered.figures.share = of.percent();
         for (node, reply) in members.into_iter().zip(replies) {
@@ -141,6 +144,11 @@ impl Exchange {
                 Err(_) => {}
             }
         }
+        // In a mirror step, nodes count only the requests that they compare, by route.
+        for route in gathered.routes.values().filter(|_| is_mirroring) {
+            gathered.figures.base.merge(&route.base.figures);
+            gathered.figures.canary.merge(&route.canary.figures);
+        }
         gathered.points.sort_by_key(|point| point.at);
         gathered
     }
@@ -150,12 +158,14 @@ impl Exchange {
         node: NodeId,
         api: &ApiId,
         stage: &StageName,
+        is_mirroring: bool,
     ) -> Result<<AskReport as Message>::Reply, SendError> {
         if node == self.cluster.id() {
             return Ok((self.count.report(api, stage), self.timelines.points(api, stage)));
         }
         let ask = || AskFigures { api: api.to_string(), stage: stage.to_string() };
         match self.cluster.send(node, AskReport(ask()), TIMEOUT).await {
+            Err(error) if error.is_unknown_message() && is_mirroring => Ok((None, Vec::new())),
             Err(error) if error.is_unknown_message() => {
                 let counted = self.cluster.send(node, ask(), TIMEOUT).await?;
                 Ok((counted.map(|stage| Report { stage, ..Report::default() }), Vec::new()))
@@ -180,6 +190,16 @@ impl Exchange {
         });
         join_all(asked).await.into_iter().flatten().collect()
     }
+}
+
+/// Fails if a member that responds runs a release without mirror steps.
+pub fn check_releases(cluster: &Cluster) -> BoxFuture<'_, Result<(), Error>> {
+    let others = cluster.member_ids().into_iter().filter(|node| *node != cluster.id());
+    let asked = join_all(others.map(|node| async move {
+        let reply = cluster.send(node, AskTraffic::default(), TIMEOUT).await;
+        reply.is_err_and(|error| error.is_unknown_message()).then_some(Error::NoMirrorOn(node))
+    }));
+    Box::pin(async { asked.await.into_iter().flatten().next().map_or(Ok(()), Err) })
 }
 
 fn used(traffic: &dyn Traffic, ask: &AskTraffic) -> Vec<usize> {

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::mirror_settings;
 use crate::statistics::{Check, Criteria, WIDE_TOLERANCE};
 use turnpike_model::duration;
+use turnpike_model::rest::Mirror;
 
 /// Maximum number of steps.
 const MAX_STEPS: usize = 50;
@@ -46,6 +48,9 @@ pub struct Plan {
     /// Tolerated increase in the median latency of each route's successful responses, in percent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_slowdown: Option<f64>,
+    /// The mirror step that precedes the first share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirror: Option<Box<Mirror>>,
 }
 
 /// What is done with a canary that is worse than the base.
@@ -65,7 +70,8 @@ pub enum PlanError {
     #[error(
         "unknown rollout setting {0}; the settings are steps, hold, interval, max-error-rate, \
          max-client-error-rate, max-integration-error-rate, max-p50, max-p90, max-p95, max-p99, \
-         max-slowdown, watch, min-requests, on-failure and webhook"
+         max-slowdown, watch, min-requests, on-failure, webhook, mirror, mirror-sample, \
+         mirror-methods, mirror-headers and mirror-ignore"
     )]
     Unknown(String),
     /// A setting has a value that it can't have.
@@ -78,6 +84,9 @@ pub enum PlanError {
         /// What is wanted.
         why: &'static str,
     },
+    /// An option of the mirror step is set without the step.
+    #[error("the mirror options require a mirror step; also set mirror to a duration, such as 5m")]
+    NoMirror,
     /// A word is not a setting with a value.
     #[error("invalid setting {0:?}: expected name=value, such as steps=1/5/25/50")]
     Word(String),
@@ -94,6 +103,7 @@ impl Default for Plan {
             on_failure: OnFailure::Rollback,
             webhook: None,
             max_slowdown: None,
+            mirror: None,
         }
     }
 }
@@ -109,6 +119,9 @@ impl Plan {
         for (name, value) in settings {
             plan.set(name, value)?;
             has_slowdown |= name == SLOWDOWN;
+        }
+        if plan.mirror.as_ref().is_some_and(|mirror| mirror.seconds == 0) {
+            return Err(PlanError::NoMirror);
         }
         let criteria = &mut plan.criteria;
         if !has_slowdown && [criteria.p50, criteria.p90, criteria.p95, criteria.p99] == [None; 4] {
@@ -145,7 +158,8 @@ impl Plan {
 
     /// Interval between comparisons: a short step is looked at when it ends.
     pub(crate) fn interval(&self) -> Duration {
-        Duration::from_secs(self.interval_seconds.min(self.hold_seconds).max(1))
+        let mirror = self.mirror.as_ref().map_or(u64::MAX, |mirror| mirror.seconds);
+        Duration::from_secs(self.interval_seconds.min(self.hold_seconds).min(mirror).max(1))
     }
 
     /// The share after `percent`, unless the canary is promoted then.
@@ -198,7 +212,12 @@ impl Plan {
                 }
                 self.webhook = Some(value.to_owned());
             }
-            _ => return Err(PlanError::Unknown(name.to_owned())),
+            "mirror" => {
+                self.mirror.get_or_insert_default().seconds = seconds(value).map_err(refused)?;
+            }
+            _ => mirror_settings::set(self.mirror.get_or_insert_default(), name, value)
+                .ok_or_else(|| PlanError::Unknown(name.to_owned()))?
+                .map_err(refused)?,
         }
         Ok(())
     }
@@ -313,6 +332,12 @@ mod tests {
                 "invalid value \"stop\" for on-failure: expected rollback or pause",
             ),
             ("webhook=ftp://x", "invalid value \"ftp://x\" for webhook"),
+            ("mirror=0", "invalid value \"0\" for mirror"),
+            ("mirror-sample=5", "the mirror options require a mirror step"),
+            ("mirror=1m mirror-sample=0", "invalid value \"0\" for mirror-sample"),
+            ("mirror=1m mirror-methods=ANY", "invalid value \"ANY\" for mirror-methods"),
+            ("mirror=1m mirror-headers=a:b", "invalid value \"a:b\" for mirror-headers"),
+            ("mirror=1m mirror-ignore=", "invalid value \"\" for mirror-ignore"),
             ("speed=1", "unknown rollout setting speed"),
             ("steps", "invalid setting \"steps\""),
         ] {

@@ -5,11 +5,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use turnpike_catalog::{Document, Key, keys};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::Canary;
+use turnpike_model::rest::{Canary, Mirror};
 use turnpike_observe::route_figures::ByRoute;
 
 use crate::plan::Plan;
-use crate::statistics::{Decision as Judgement, EarlierSteps, Step};
+use crate::statistics::{Decision as Judgement, EarlierSteps, MirrorReport, Step};
 use crate::timeline::{self, Point};
 use crate::warnings::Warning;
 
@@ -61,6 +61,9 @@ pub struct Rollout {
     /// The measurements over time. Dropped when the next rollout starts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub timeline: Vec<Point>,
+    /// The result of the mirror step, as of the step's latest decision.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirror: Option<MirrorReport>,
 }
 
 /// A rollout as it stands, with what was counted since the canary has its present share.
@@ -81,7 +84,7 @@ pub struct Present {
     pub figures: Step,
     /// The measurements of each route.
     pub routes: ByRoute,
-    /// Why the next step can't come, if nodes don't tell their figures.
+    /// Why the next step can't come, apart from the verdict and the step's duration.
     pub held_by: Option<String>,
 }
 
@@ -215,6 +218,16 @@ impl Rollout {
     /// The canary's share, in percent.
     pub fn percent(&self) -> f64 {
         self.canary.percent_traffic
+    }
+
+    /// The settings of the mirror step, if that is the current step.
+    pub(crate) fn mirroring(&self) -> Option<&Mirror> {
+        self.canary.trial.as_ref()?.mirror.as_deref()
+    }
+
+    /// The minimum duration of the current step.
+    pub(crate) fn hold(&self) -> Duration {
+        Duration::from_secs(self.mirroring().map_or(self.plan.hold_seconds, |it| it.seconds))
     }
 
     /// The number under which nodes count now.

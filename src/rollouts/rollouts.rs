@@ -16,6 +16,7 @@ use turnpike_observe::clock::Clock;
 
 use crate::error::Error;
 use crate::exchange::{Count, Exchange};
+use crate::judgement::{Judged, judge};
 use crate::plan::Plan;
 use crate::rollout::{self, Present, Rollout, StageRollouts, Standing, State};
 use crate::stage::{Change, Stage};
@@ -149,12 +150,15 @@ impl Rollouts {
             let mut rollouts = seen.rollouts();
             let Some(open) = rollouts.open() else { return Ok(Standing { rollouts, now: None }) };
             let gathered = self.inner.exchange.gather(api, stage, open).await;
-            let judgement = turn::judge(open, &gathered);
+            let Judged { judgement, obstacle, mirror, .. } = judge(open, &gathered);
+            if let Some(open) = rollouts.rollouts.last_mut().filter(|_| mirror.is_some()) {
+                open.mirror = mirror;
+            }
             rollouts.add_points(&gathered.points);
             let now = Present {
                 judgement,
                 held: gathered.held,
-                held_by: turn::held_by(&gathered.silent),
+                held_by: obstacle,
                 figures: gathered.figures,
                 routes: gathered.routes,
             };
@@ -232,7 +236,8 @@ impl Rollouts {
         }
         if let Some(canary) = found.canary().filter(|_| found.waits_for_rollout()) {
             let warnings = self.warnings((api, stage), found, &canary.deployment).await?;
-            if let Some(began) = turn::begin_by_tag(found, &rollouts, warnings, self.now()) {
+            let checked = (warnings, !warnings::is_websocket(self.catalog(), api)?);
+            if let Some(began) = turn::begin_by_tag(found, &rollouts, checked, self.now()) {
                 self.commit((api, stage), &seen, began).await?;
                 return Ok(Some(Duration::ZERO));
             }

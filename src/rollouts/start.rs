@@ -5,9 +5,10 @@ use turnpike_model::id::{ApiId, DeploymentId, StageName};
 
 use crate::ROLLOUT_LEVEL;
 use crate::error::Error;
+use crate::exchange::check_releases;
 use crate::rollouts::{Rollouts, Start};
 use crate::turn::{self, Wish};
-use crate::warnings::Warning;
+use crate::warnings::{Warning, is_websocket};
 
 /// The result of a request to start a rollout.
 pub struct Started {
@@ -34,6 +35,12 @@ impl Rollouts {
             let found = seen.stage.as_ref().ok_or(Error::NoStage)?;
             if !self.catalog().read(|documents| found.has(documents, api, &deployment)) {
                 return Err(Error::NoDeployment(deployment));
+            }
+            if plan.mirror.is_some() {
+                if is_websocket(self.catalog(), api)? {
+                    return Err(Error::MirrorOfWebSocket);
+                }
+                check_releases(self.catalog().cluster()).await?;
             }
             let warnings = self.warnings((api, stage), found, &deployment).await?;
             let wish = Wish { deployment, variables, plan, by, warnings: warnings.clone() };

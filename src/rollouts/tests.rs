@@ -10,11 +10,12 @@ use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{self, Canary, Deployment, Trial};
 use turnpike_observe::side_figures::SideFigures;
 
+use crate::judgement::Gathered;
 use crate::plan::Plan;
 use crate::rollout::{Action, Rollout, StageRollouts, State, key};
 use crate::rollouts::{Seen, edit};
 use crate::stage::Stage;
-use crate::turn::{self, Gathered, Order, Turn, Wish};
+use crate::turn::{self, Order, Turn, Wish};
 
 const API: &str = "abcdefghij";
 const STAGE: &str = "prod";
@@ -46,6 +47,7 @@ pub(crate) fn rollout(canary: Canary) -> Rollout {
         routes: Default::default(),
         warnings: Vec::new(),
         timeline: Vec::new(),
+        mirror: None,
     }
 }
 

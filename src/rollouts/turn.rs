@@ -4,21 +4,17 @@
 
 use std::time::Duration;
 
-use turnpike_cluster::NodeId;
 use turnpike_model::id::DeploymentId;
 use turnpike_model::rest::{Canary, ROLLOUT_TAG, Strings, Trial};
-use turnpike_observe::route_figures::ByRoute;
 
 use crate::error::Error;
+use crate::judgement::{Gathered, Judged, judge};
 use crate::plan::{OnFailure, Plan};
 use crate::rollout::{Action, Decision, Rollout, StageRollouts, State};
 use crate::stage::{Change, Stage};
-use crate::statistics::{self, Decision as Judgement, EarlierSteps, Step, Verdict};
-use crate::timeline::Point;
+use crate::statistics::{Decision as Judgement, EarlierSteps, Verdict};
 use crate::warnings::Warning;
 
-/// A suspicious route can extend the last step to this multiple of its planned duration.
-const MAX_EXTENSION: u32 = 3;
 /// Time for which a webhook is tried again that does not answer.
 const WEBHOOK_PATIENCE: Duration = Duration::from_secs(60 * 60);
 
@@ -61,23 +57,6 @@ pub enum Order {
     RollBack,
 }
 
-/// What the nodes have counted since the canary has its present share.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Gathered {
-    /// Live members that did not say what they have counted.
-    pub(crate) silent: Vec<NodeId>,
-    /// The time for which the share has been measured.
-    pub(crate) held: Duration,
-    /// The figures of all nodes together.
-    pub(crate) figures: Step,
-    /// The measurements of each route, from the nodes whose release reports them.
-    pub(crate) routes: ByRoute,
-    /// The number of routes of the larger deployment.
-    pub(crate) route_count: usize,
-    /// The points of the timeline that are not stored yet.
-    pub(crate) points: Vec<Point>,
-}
-
 /// Begins a rollout. `now` is in milliseconds since 1970 here and below.
 pub(crate) fn begin(
     stage: &Stage,
@@ -106,9 +85,10 @@ pub(crate) fn begin(
     if !variables.is_empty() {
         canary.stage_variable_overrides.get_or_insert_default().extend(variables);
     }
-    canary.trial.get_or_insert_default().failure_fields = plan.failure_fields.clone();
+    let trial = canary.trial.get_or_insert_default();
+    (trial.failure_fields, trial.mirror) = (plan.failure_fields.clone(), plan.mirror.clone());
     let number = rollouts.latest().map_or(0, |latest| latest.number) + 1;
-    let first = plan.steps.first().copied().unwrap_or(100.0);
+    let first = if plan.mirror.is_some() { 0.0 } else { plan.step_after(0.0).unwrap_or(100.0) };
     let mut rollout = Rollout {
         number,
         base: stage.deployment().cloned(),
@@ -121,6 +101,7 @@ pub(crate) fn begin(
         routes: EarlierSteps::default(),
         warnings,
         timeline: Vec::new(),
+        mirror: None,
     };
     share(&mut rollout, first, now);
     note(&mut rollout, Action::Started, by, None, now);
@@ -132,15 +113,21 @@ pub(crate) fn begin(
 pub(crate) fn begin_by_tag(
     stage: &Stage,
     rollouts: &StageRollouts,
-    warnings: Vec<Warning>,
+    (mut warnings, can_mirror): (Vec<Warning>, bool),
     now: u64,
 ) -> Option<Turn> {
     let canary = stage.canary().filter(|_| stage.waits_for_rollout())?;
-    let begun = stage.tagged_plan().and_then(|text| Plan::of_tag(text).ok()).and_then(|plan| {
-        let (deployment, variables) = (canary.deployment.clone(), Strings::new());
-        let by = format!("by the stage's tag {ROLLOUT_TAG}");
-        begin(stage, rollouts, Wish { deployment, variables, plan, by, warnings }, now).ok()
-    });
+    let begun =
+        stage.tagged_plan().and_then(|text| Plan::of_tag(text).ok()).and_then(|mut plan| {
+            if plan.mirror.take_if(|_| !can_mirror).is_some() {
+                let message =
+                    "the mirror step was skipped: WebSocket APIs can't be mirrored".to_owned();
+                warnings.push(Warning { route: None, kind: "no-mirror".to_owned(), message });
+            }
+            let (deployment, variables) = (canary.deployment.clone(), Strings::new());
+            let by = format!("by the stage's tag {ROLLOUT_TAG}");
+            begin(stage, rollouts, Wish { deployment, variables, plan, by, warnings }, now).ok()
+        });
     let served = || Turn { rollouts: rollouts.clone(), change: Some(Change::Promote) };
     Some(begun.unwrap_or_else(served))
 }
@@ -186,7 +173,7 @@ pub(crate) fn adapt(stage: &Stage, rollouts: &StageRollouts, now: u64) -> Option
         rollout.canary = Canary { trial, ..canary.clone() };
         share(&mut rollout, canary.percent_traffic, now);
         let mut reason = "the stage was changed by another call".to_owned();
-        if canary.percent_traffic == 0.0 {
+        if canary.percent_traffic == 0.0 && rollout.mirroring().is_none() {
             rollout.state = State::Paused;
             reason += "; the rollout is paused because the canary receives no traffic";
         }
@@ -214,7 +201,9 @@ pub(crate) fn obey(
             rollout.state = State::Running;
             let percent = match rollout.percent() {
                 // Nothing can be learned without requests.
-                0.0 => rollout.plan.step_after(0.0).unwrap_or(100.0),
+                0.0 if rollout.mirroring().is_none() => {
+                    rollout.plan.step_after(0.0).unwrap_or(100.0)
+                }
                 percent => percent,
             };
             share(&mut rollout, percent, now);
@@ -235,26 +224,12 @@ pub(crate) fn obey(
     Ok(Turn { rollouts: rollouts.with_latest(rollout), change })
 }
 
-/// Compares both sides by all that was counted so far.
-pub(crate) fn judge(rollout: &Rollout, gathered: &Gathered) -> Judgement {
-    let mut steps = rollout.measured.clone();
-    steps.push(gathered.figures.clone());
-    let (checks, routes) = (rollout.plan.checks(), &gathered.routes);
-    let of_routes = rollout.routes.judge(&checks, routes, gathered.route_count);
-    statistics::decide(&rollout.plan.criteria, &steps).with_routes(of_routes)
-}
-
 /// Decides about a running rollout; none if it goes on as it is.
 pub(crate) fn decide(rollouts: &StageRollouts, gathered: &Gathered, now: u64) -> Option<Turn> {
     let mut rollout = rollouts.open().filter(|open| open.state == State::Running)?.clone();
-    let judgement = judge(&rollout, gathered);
-    let reason = reason(&judgement, gathered);
-    let hold = Duration::from_secs(rollout.plan.hold_seconds);
-    let (is_over, next) = (gathered.held >= hold, rollout.plan.step_after(rollout.percent()));
-    // Before the last step, a larger share settles a suspicion sooner than waiting does.
-    let may_wait = next.is_none() && gathered.held < hold * MAX_EXTENSION;
-    let suspect = judgement.routes.iter().find(|route| may_wait && route.is_suspicious());
-    let obstacle = held_by(&gathered.silent).or(suspect.map(ToString::to_string));
+    let Judged { judgement, reason, obstacle, mirror } = judge(&rollout, gathered);
+    let is_over = gathered.held >= rollout.hold();
+    rollout.mirror = mirror.or(rollout.mirror);
     let change = match judgement.verdict {
         Verdict::Worse if rollout.plan.on_failure == OnFailure::Rollback => {
             Some(roll_back(&mut rollout, reason, Some(judgement), now))
@@ -265,10 +240,13 @@ pub(crate) fn decide(rollouts: &StageRollouts, gathered: &Gathered, now: u64) ->
             None
         }
         _ if !is_over => return None,
-        Verdict::NotWorse if obstacle.is_none() => match next {
+        Verdict::NotWorse if obstacle.is_none() => match rollout.plan.step_after(rollout.percent())
+        {
             Some(next) => {
-                rollout.measured.push(gathered.figures.clone());
-                rollout.routes.add(&rollout.plan.checks(), &gathered.routes);
+                if rollout.mirroring().is_none() {
+                    rollout.measured.push(gathered.figures.clone());
+                    rollout.routes.add(&rollout.plan.checks(), &gathered.routes);
+                }
                 share(&mut rollout, next, now);
                 note(&mut rollout, Action::Raised, reason, Some(judgement), now);
                 Some(Change::Try(rollout.canary.clone()))
@@ -287,31 +265,10 @@ pub(crate) fn decide(rollouts: &StageRollouts, gathered: &Gathered, now: u64) ->
     Some(Turn { rollouts: rollouts.with_latest(rollout), change })
 }
 
-/// Why a comparison ends as it does, in words.
-fn reason(judgement: &Judgement, gathered: &Gathered) -> String {
-    let told = judgement.reasons();
-    match told.is_empty() {
-        true => format!("after {} requests to the canary", gathered.figures.canary.requests),
-        false => told.join("; "),
-    }
-}
-
 /// Whether a webhook that has not been reached is still worth another attempt.
 pub(crate) fn is_recent(rollout: &Rollout, now: u64) -> bool {
     let decided = rollout.decisions.last().map_or(0, |last| last.at);
     Duration::from_millis(now.saturating_sub(decided)) < WEBHOOK_PATIENCE
-}
-
-/// Why a share is held though its time is over, if the reason is nodes that don't answer.
-pub(crate) fn held_by(silent: &[NodeId]) -> Option<String> {
-    let names: Vec<String> = silent.iter().map(ToString::to_string).collect();
-    (!silent.is_empty()).then(|| {
-        format!(
-            "no measurements for this step from node {}: the node is unreachable, is lagging, or \
-             runs an earlier release",
-            names.join(", node ")
-        )
-    })
 }
 
 fn promote(rollout: &mut Rollout, why: String, judgement: Option<Judgement>, now: u64) -> Change {
@@ -342,6 +299,8 @@ fn share(rollout: &mut Rollout, percent: f64, now: u64) {
     let trial = rollout.canary.trial.get_or_insert_with(Trial::default);
     // Nodes compare numbers only, so a clock that was set back does no harm.
     trial.measurement = now.max(last + 1);
+    // Any share ends the mirror step.
+    trial.mirror.take_if(|_| percent > 0.0);
 }
 
 fn note(

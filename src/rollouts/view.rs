@@ -59,6 +59,8 @@ fn rollout(rollout: &Rollout) -> Value {
         "stageVariableOverrides": rollout.canary.stage_variable_overrides,
         "plan": plan(&rollout.plan),
         "warnings": rollout.warnings,
+        "isMirroring": rollout.state.is_open() && rollout.mirroring().is_some(),
+        "mirror": rollout.mirror,
         "timeline": rollout.timeline,
         "decisions": rollout.decisions.iter().map(decision).collect::<Vec<_>>(),
     })
@@ -66,7 +68,7 @@ fn rollout(rollout: &Rollout) -> Value {
 
 /// A plan, in a form that can be sent back. The webhook's URL is omitted: it may contain a token.
 pub(crate) fn plan(plan: &Plan) -> Value {
-    let criteria = &plan.criteria;
+    let (criteria, mirror) = (&plan.criteria, plan.mirror.as_deref());
     let margin = |tolerance: Option<f64>| tolerance.map(|it| format!("+{it}%"));
     let or_off = |tolerance| margin(tolerance).unwrap_or_else(|| "off".to_owned());
     let watched: Vec<_> = criteria.max_counted.into_iter().map_while(margin).collect();
@@ -86,6 +88,11 @@ pub(crate) fn plan(plan: &Plan) -> Value {
         "watch": plan.failure_fields,
         "watchTolerances": watched,
         "onFailure": plan.on_failure,
+        "mirror": mirror.map(|it| format!("{}s", it.seconds)),
+        "mirrorSample": mirror.map(|it| it.sample),
+        "mirrorMethods": mirror.map(|it| &it.methods),
+        "mirrorHeaders": mirror.map(|it| &it.headers),
+        "mirrorIgnore": mirror.map(|it| &it.ignored),
         "hasWebhook": plan.webhook.is_some(),
         "holdSeconds": plan.hold_seconds,
         "intervalSeconds": plan.interval_seconds,

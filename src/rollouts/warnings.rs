@@ -45,6 +45,12 @@ impl Route {
     }
 }
 
+/// Whether an API is a WebSocket API.
+pub(crate) fn is_websocket(catalog: &Catalog, api: &ApiId) -> Result<bool, Error> {
+    let found = catalog.read(|documents| documents.get(&keys::api(api)))?;
+    Ok(found.is_some_and(|api| api.value.protocol == http::Protocol::WebSocket))
+}
+
 /// Reads the routes of a deployment. A deployment that does not exist has none.
 pub(crate) fn routes(
     catalog: &Catalog,

@@ -58,6 +58,7 @@ fn body(api: &ApiId, stage: &StageName, rollout: &Rollout) -> Value {
         "reason": last.map(|decision| &decision.reason),
         "route": judgement.and_then(|it| it.route.as_ref()),
         "cause": judgement.and_then(|it| it.cause.as_ref()),
+        "mirror": rollout.mirror,
         "judgement": judgement.map(view::comparison),
     })
 }

@@ -63,6 +63,7 @@ known! {
     ForwardedProto "X-Forwarded-Proto",
     MethodOverride "X-HTTP-Method-Override",
     Explain "X-Turnpike-Explain",
+    Mirror "X-Turnpike-Mirror",
 }
 
 /// Number of slots of [`TABLE`]. Most are empty, so most other names need no comparison.

@@ -33,6 +33,36 @@ pub struct Trial {
     /// Whether clients of AWS see the canary's deployment as the one that the stage serves, and no
     /// canary.
     pub is_shown_as_deployed: bool,
+    /// The settings of the mirror step, while that step is in progress.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirror: Option<Box<Mirror>>,
+}
+
+/// A rollout's first step, in which the canary receives only copies of requests.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Mirror {
+    /// The minimum duration of the step.
+    pub seconds: u64,
+    /// The share of requests that are copied, in percent.
+    pub sample: f64,
+    /// The methods whose requests are copied.
+    pub methods: Vec<String>,
+    /// The response headers that are compared, in lowercase.
+    pub headers: Vec<String>,
+    /// The paths of JSON fields that are not compared, such as `meta.debug`.
+    pub ignored: Vec<String>,
+}
+
+impl Default for Mirror {
+    fn default() -> Self {
+        Self {
+            seconds: 0,
+            sample: 10.0,
+            methods: vec!["GET".to_owned(), "HEAD".to_owned()],
+            headers: vec!["content-type".to_owned()],
+            ignored: Vec::new(),
+        }
+    }
 }
 
 /// Name of the tag of a stage whose new deployments are rolled out step by step; its value is the

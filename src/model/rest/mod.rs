@@ -33,7 +33,7 @@ pub use api::{ApiKeySource, Endpoint, EndpointAccessMode, EndpointType, IpAddres
 pub use api_key::{ApiKey, SealedValue};
 pub use authorizer::{Authorizer, AuthorizerType, ClaimRule, JwtConfiguration, JwtIssuer};
 pub use base_path_mapping::BasePathMapping;
-pub use canary::{Canary, ROLLOUT_TAG, Served, Trial};
+pub use canary::{Canary, Mirror, ROLLOUT_TAG, Served, Trial};
 pub use client_certificate::ClientCertificate;
 pub use deployment::{Deployment, Snapshot, SnapshotResource};
 pub use documentation::{DocumentationPart, DocumentationVersion, Location, LocationType};

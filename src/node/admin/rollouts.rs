@@ -93,9 +93,11 @@ pub(super) fn refused(error: turnpike_rollouts::Error) -> Error {
         Refused::UnderWay
         | Refused::OtherCanary(_)
         | Refused::NoneUnderWay
+        | Refused::NoMirrorOn(_)
         | Refused::EarlierRelease => Error::conflict(error.to_string()),
         Refused::Catalog(error) => error.into(),
         Refused::Missing(_)
+        | Refused::MirrorOfWebSocket
         | Refused::NothingBefore
         | Refused::Served(_)
         | Refused::Percent(_)

@@ -3,6 +3,7 @@
 mod comparison;
 mod criteria;
 mod evidence;
+mod mirror;
 mod routes;
 #[cfg(test)]
 mod simulation;
@@ -19,6 +20,7 @@ use comparison::{Comparison, Sample};
 pub(crate) use criteria::WIDE_TOLERANCE;
 pub use criteria::{Criteria, Criterion};
 use evidence::Evidence;
+pub use mirror::{Assessment, MirrorFinding, MirrorReport};
 pub(crate) use routes::Check;
 pub use routes::{ALL_ROUTES, EarlierSteps, RouteFinding};
 pub use verdict::Verdict;

@@ -91,6 +91,11 @@ impl Check {
         chosen.chain(slowdown.map(Self::Slowdown)).collect()
     }
 
+    /// Whether the check compares latencies.
+    pub(crate) fn is_of_latency(&self) -> bool {
+        self.criterion().is_none_or(|criterion| criterion.quantile().is_some())
+    }
+
     fn criterion(self) -> Option<Criterion> {
         match self {
             Self::Of(criterion, _) => Some(criterion),

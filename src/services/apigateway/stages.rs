@@ -34,6 +34,7 @@ impl Target<'_> {
         let name = self.body.required("stageName", "Stage name must be specified")?;
         let deployment = DeploymentId::new(self.body.required("deploymentId", NO_DEPLOYMENT)?);
         let mut stage = new(self, StageName::new(name), deployment.clone(), "description")?;
+        super::tagging::check_releases(&self.control.catalog, &stage.tags).await?;
         if let Some(settings) = self.body.object("canarySettings")? {
             let named = settings.non_empty("deploymentId")?;
             stage.canary =

@@ -1,5 +1,6 @@
 //! What tags may be, and how answers show them.
 
+use turnpike_catalog::Catalog;
 use turnpike_control::tag_limits::{MAX_KEY, MAX_TAGS, MAX_VALUE, RESERVED};
 use turnpike_control::wire::{Error, Input, Members};
 use turnpike_model::http::{CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature};
@@ -39,6 +40,21 @@ pub(super) fn check_of_stage(tags: &Strings) -> Result<(), Error> {
             Sticky::VALUES
         ))),
         _ => Ok(()),
+    }
+}
+
+/// Rejects a tag with settings of release 0.3.0 while a node runs an earlier release. As the leader, that node
+/// could not parse the plan, and would serve new deployments without a rollout.
+pub(crate) async fn check_releases(catalog: &Catalog, tags: &Strings) -> Result<(), Error> {
+    let Some(Ok(plan)) = tags.get(ROLLOUT_TAG).map(|plan| Plan::of_tag(plan)) else {
+        return Ok(());
+    };
+    let is_new = plan.mirror.is_some() || tags[ROLLOUT_TAG].contains("max-slowdown=");
+    match is_new {
+        true => turnpike_rollouts::check_releases(catalog.cluster()).await.map_err(|error| {
+            Error::bad_request(format!("Invalid value of tag '{ROLLOUT_TAG}': {error}"))
+        }),
+        false => Ok(()),
     }
 }
 

@@ -66,6 +66,7 @@ impl Target<'_> {
         let is_stage = matches!(thing, Taggable::Stage(..) | Taggable::ApiStage(..));
         if is_stage {
             check_of_stage(&tags)?;
+            super::tagging::check_releases(&self.control.catalog, &tags).await?;
         }
         if let Taggable::Api(api) | Taggable::ApiStage(api, _) = &thing
             && self.read(|documents| kinds::protocol(documents, api))? == Some(Protocol::Http)

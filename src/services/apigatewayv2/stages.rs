@@ -32,6 +32,7 @@ impl Target<'_> {
         };
         let mut stage = new(protocol, name, now);
         stage.tags = apigateway::tagging::read_of_stage(self.body)?;
+        apigateway::tagging::check_releases(&self.control.catalog, &stage.tags).await?;
         if protocol == Protocol::Http {
             apigateway::tagging::check_of_http_stage(&stage.tags)?;
         }

@@ -71,6 +71,11 @@ impl BodyMemory {
         Self { free: Arc::new(Semaphore::new(total as usize)), total }
     }
 
+    /// Whether bodies use more than half of the memory.
+    pub(crate) fn is_half_used(&self) -> bool {
+        self.free.available_permits() < self.total as usize / 2
+    }
+
     /// Reads a whole body of at most `limit` bytes; `refuse` makes a refusal of one that can't be
     /// read.
     pub(crate) async fn whole(

@@ -33,6 +33,7 @@ mod backends;
 mod failures;
 mod headers;
 mod memory;
+mod mirror;
 mod monitoring;
 mod recording;
 mod rendering;
@@ -126,7 +127,11 @@ impl Execute {
     }
 
     /// Answers a request; failures are responses, too.
-    pub async fn serve(&self, request: Request, caller: Option<Weak<dyn Presence>>) -> Reply {
+    pub async fn serve(
+        self: &Rc<Self>,
+        request: Request,
+        caller: Option<Weak<dyn Presence>>,
+    ) -> Reply {
         let mut outcome = Outcome::new(&self.owner, &request, Instant::now());
         outcome.caller = caller;
         let limits = &self.backends.limits;
@@ -170,10 +175,17 @@ impl Execute {
     }
 
     /// The phases of a request whose stage is found, in API Gateway's order.
-    async fn run(&self, mut located: Located, outcome: &mut Outcome) -> Result<Reply, Refusal> {
+    async fn run(
+        self: &Rc<Self>,
+        mut located: Located,
+        outcome: &mut Outcome,
+    ) -> Result<Reply, Refusal> {
         let Backends { memory, limits, .. } = &self.backends;
         endpoint::of_methods(&located)?;
         compression::inflate(&mut located, memory, limits.body).await?;
+        if located.stage.canary.is_some() {
+            self.mirror(&mut located, outcome);
+        }
         self.monitor.begin(outcome);
         if located.stage.needs_caller() {
             located = Box::pin(caller_side::choose(located, &self.backends, outcome)).await?;
@@ -191,6 +203,17 @@ impl Execute {
         compression::deflate(&mut reply, outcome.context()).await?;
         Ok(reply)
     }
+
+    /// Starts the task that runs a request's copy, if a rollout mirrors the request.
+    #[cold]
+    fn mirror(self: &Rc<Self>, located: &mut Located, outcome: &Outcome) {
+        let Some(job) = mirror::select(located, outcome) else { return };
+        let this = Rc::clone(self);
+        tokio::task::spawn_local(async move {
+            let (backends, Callers { keys, signers }) = (&this.backends, &this.callers);
+            job.run(mirror::Worker { backends, keys, signers }).await;
+        });
+    }
 }
 
 /// Adds the headers that every response has.
@@ -198,6 +221,7 @@ impl Execute {
 fn mark(reply: &mut Reply, outcome: &Outcome) {
     cors::mark(reply, outcome.context());
     outcome.mark(reply);
+    mirror::observe(reply, outcome);
 }
 
 /// The phases after access control, for callers' requests and for test invocations.

@@ -1,17 +1,19 @@
 //! Counts what both sides of a stage answer, while a rollout decides between them.
 
 use std::collections::HashMap;
+use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::canary::Side;
-use turnpike_model::rest::Trial;
+use turnpike_model::rest::{Mirror, Trial};
 use turnpike_observe::access_log;
 use turnpike_observe::route_figures::{
-    ByRoute, MAX_MEASURED_ROUTES, OTHER_ROUTES, RouteFigures, keep_busiest,
+    ByRoute, MAX_MEASURED_ROUTES, OTHER_ROUTES, RouteFigures, Served, keep_busiest,
 };
 use turnpike_observe::side_figures::{MAX_COUNTED, SideFigures, SideRecorder};
 
@@ -37,6 +39,25 @@ pub struct Measured {
 pub struct RouteRecorder {
     /// The measurements, which a request locks for a few additions.
     pub figures: Mutex<RouteFigures>,
+    /// The number of mirrored requests in progress.
+    pub copies: AtomicU32,
+    /// The base's latest response to a mirrored request that can't be repeated.
+    pub previous: Mutex<Option<Arc<MirroredResponse>>>,
+}
+
+/// The parts of a response that a mirror step compares.
+#[derive(Clone)]
+pub struct MirroredResponse {
+    /// The status and the latency.
+    pub served: Served,
+    /// Whether the gateway rejected the request.
+    pub is_rejected: bool,
+    /// A hash of each compared header, if the response has that header.
+    pub headers: Vec<Option<u64>>,
+    /// The body's content encoding.
+    pub encoding: Option<String>,
+    /// The body, unless it is too large or incomplete.
+    pub body: Option<Bytes>,
 }
 
 /// The counters of a measurement, which all compilations with its number share.
@@ -69,6 +90,8 @@ impl Measurement {
 pub struct CompiledTrial {
     /// The names of the variables whose values say that a request has failed.
     pub failure_fields: Vec<String>,
+    /// The settings of the mirror step, while that step is in progress.
+    pub mirror: Option<Arc<Mirror>>,
     measurement: Arc<Measurement>,
     /// The recorder of each route of the base, then of the canary, then of unmatched requests.
     slots: Box<[OnceLock<Arc<RouteRecorder>>]>,
@@ -82,6 +105,7 @@ impl CompiledTrial {
         let name = |field: &String| access_log::variable(field).to_owned();
         Self {
             failure_fields: fields.map(name).collect(),
+            mirror: trial.mirror.clone().map(Arc::from),
             measurement,
             slots: (0..=sizes[0] + sizes[1]).map(|_| OnceLock::new()).collect(),
             route_count: sizes[0].max(sizes[1]),

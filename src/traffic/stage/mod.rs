@@ -38,7 +38,7 @@ pub use compiled::{
 };
 pub use directory::Directory;
 pub use domain_names::{BasePaths, Destination, DomainNames};
-pub use measurement::{CompiledTrial, Measured, RouteRecorder};
+pub use measurement::{CompiledTrial, Measured, MirroredResponse, RouteRecorder};
 pub use path_start::first_segment;
 pub use router::{Found, PathParameters, Router};
 pub use supervisor::StageSupervisor;

@@ -7,11 +7,12 @@ use rand::{Rng, SeedableRng};
 use turnpike_observe::route_figures::{ByRoute, RouteFigures, Served};
 
 use super::{most, rollouts};
+use crate::judgement::Gathered;
 use crate::plan::Plan;
 use crate::rollout::{Rollout, StageRollouts, State};
 use crate::statistics::Step;
 use crate::tests::{canary, rollout};
-use crate::turn::{self, Gathered};
+use crate::turn;
 
 const ROUTES: usize = 50;
 /// With Zipf's distribution, this route has 2 percent of the requests.
@@ -125,8 +126,10 @@ fn healthy_canaries_with_fifty_routes_are_rarely_rolled_back() {
     }
 }
 
-fn fail(served: &mut Served, status: u16, is_lost: bool) {
-    *served = Served { status, is_lost, ..Served::default() };
+fn fail(served: &mut Served, is_affected: bool, status: u16, is_lost: bool) {
+    if is_affected {
+        *served = Served { status, is_lost, ..Served::default() };
+    }
 }
 
 #[test]
@@ -134,11 +137,11 @@ fn fail(served: &mut Served, status: u16, is_lost: bool) {
 fn each_fault_is_rolled_back_at_a_modest_rate_with_its_cause() {
     let rare = Some("GET /10");
     let faults: [(&str, Option<&str>, Fault); 5] = [
-        ("5xx responses", None, |_, served| fail(served, 500, false)),
+        ("5xx responses", None, |_, served| fail(served, true, 500, false)),
         ("median latency", None, |_, served| served.latency = served.latency.map(|it| it * 2)),
-        ("5xx responses", rare, |at, it| (at == RARE).then(|| fail(it, 502, false)).unwrap_or(())),
-        ("lost route", rare, |at, it| (at == RARE).then(|| fail(it, 403, true)).unwrap_or(())),
-        ("401 or 403", rare, |at, it| (at == RARE).then(|| fail(it, 401, false)).unwrap_or(())),
+        ("5xx responses", rare, |at, it| fail(it, at == RARE, 502, false)),
+        ("lost route", rare, |at, it| fail(it, at == RARE, 403, true)),
+        ("401 or 403", rare, |at, it| fail(it, at == RARE, 401, false)),
     ];
     for (cause, route, fault) in faults {
         let (count, mut named, mut times) = (rollouts() / 10, 0, Vec::new());

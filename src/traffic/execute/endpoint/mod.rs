@@ -17,6 +17,7 @@ use super::state::{ApiKind, Form, Located, Outcome};
 use crate::message::{Details, Refusal, Request};
 use crate::stage::{CompiledStage, Directory, Side};
 use address::Address;
+use turnpike_http::Known;
 use turnpike_mapping::path::normalized;
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::http::DEFAULT;
@@ -54,6 +55,10 @@ pub(super) fn locate(
     };
     check_entrance(&stage, side, form, outcome)
         .map_err(|refusal| refusal.at_stage(stage.api.as_str(), stage.name.as_str()))?;
+    // Backends must be able to trust the header that marks a mirrored request.
+    if request.headers.has(Known::Mirror) {
+        request.head_mut().headers.remove(Known::Mirror);
+    }
     if stage.canary.is_some() {
         trial::attribute_request(&stage, &request, &path, outcome);
     }

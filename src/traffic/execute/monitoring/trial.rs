@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use http::StatusCode;
+use http::{Method, StatusCode};
 
 use super::access_log::{self, Ending};
 use crate::execute::state::{Compared, Context, Outcome};
@@ -27,10 +27,18 @@ pub(crate) fn attribute_request(
     if stage.trial().is_none() || stage.base.routes.is_some() {
         return;
     }
-    let replaced = head.headers.last_text(Known::MethodOverride);
-    let verb = replaced.filter(|_| stage.base.http.is_none()).unwrap_or(head.method.as_str());
+    let verb = verb(stage, head);
     let matches = [Side::Base, Side::Canary].map(|side| stage.deployed(side).matching(path, verb));
     outcome.context_mut().compared = attribute(stage, matches).map(Rc::new);
+}
+
+/// The method by which a request is routed. REST APIs let a header override it.
+pub(crate) fn verb<'a>(stage: &CompiledStage, head: &'a Head) -> &'a str {
+    let replaced = head.headers.last_text(Known::MethodOverride);
+    let is_valid = |verb: &&str| Method::from_bytes(verb.as_bytes()).is_ok();
+    replaced
+        .filter(|verb| stage.base.http.is_none() && is_valid(verb))
+        .unwrap_or(head.method.as_str())
 }
 
 /// Assigns a WebSocket message with this route key to a route of the stage's trial.
@@ -70,7 +78,12 @@ fn attribute(stage: &CompiledStage, matches: [Option<&CompiledMethod>; 2]) -> Op
         };
         (base.or(canary).map_or_else(|| NO_ROUTE.to_owned(), name), figures)
     })?;
-    Some(Compared { route: Arc::clone(route), is_lost: base.is_some() && canary.is_none() })
+    Some(Compared {
+        route: Arc::clone(route),
+        is_lost: base.is_some() && canary.is_none(),
+        is_routed_by_base: base.is_some(),
+        mirror: Default::default(),
+    })
 }
 
 /// Counts a request or an event. Those that are refused before their method is known count as well,
@@ -82,7 +95,8 @@ pub(crate) fn record(outcome: &Outcome, ending: &Ending<'_>, status: StatusCode)
         method.last_use.note(context.head().arrived);
     }
     let trial = context.stage().and_then(|stage| stage.trial());
-    if let Some((trial, side)) = trial.zip(context.side()) {
+    // A mirror step measures only the requests that it compares.
+    if let Some((trial, side)) = trial.filter(|trial| trial.mirror.is_none()).zip(context.side()) {
         measure(outcome, ending, status, (trial, side));
     }
 }

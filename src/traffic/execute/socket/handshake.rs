@@ -47,7 +47,7 @@ impl Execute {
     /// error if the request is no valid handshake. Returns a response if the connection is refused,
     /// or if the request is not for a WebSocket API.
     pub async fn connect(
-        &self,
+        self: &Rc<Self>,
         request: Request,
         id: ConnectionId,
         handshake: Result<(), Refusal>,

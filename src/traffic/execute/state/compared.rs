@@ -1,8 +1,14 @@
 //! The state of a request that a rollout measures.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
+use bytes::Bytes;
+use tokio::sync::oneshot;
+
 use crate::stage::RouteRecorder;
+use turnpike_http::Headers;
+use turnpike_observe::route_figures::Served;
 
 /// A request's place in the comparison of the base with the canary.
 pub(crate) struct Compared {
@@ -10,4 +16,16 @@ pub(crate) struct Compared {
     pub(crate) route: Arc<RouteRecorder>,
     /// Whether the base has a route for the request, and the canary has none.
     pub(crate) is_lost: bool,
+    /// Whether the base has a route for the request.
+    pub(crate) is_routed_by_base: bool,
+    /// If the request is mirrored, the channel that passes the base's response to the copy.
+    pub(crate) mirror: Cell<Option<oneshot::Sender<Responded>>>,
+}
+
+/// The base's response to a mirrored request.
+pub(crate) struct Responded {
+    pub(crate) served: Served,
+    pub(crate) headers: Headers,
+    /// Receives the body when the caller has received it.
+    pub(crate) body: oneshot::Receiver<Bytes>,
 }

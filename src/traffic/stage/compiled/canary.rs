@@ -36,7 +36,7 @@ impl CompiledCanary {
         deployed: Arc<Deployed>,
         (api, stage): (&ApiId, &StageName),
         tags: &Strings,
-        trial: Option<CompiledTrial>,
+        mut trial: Option<CompiledTrial>,
     ) -> Self {
         let sticky = tags.get(STICKY_TAG).and_then(|value| {
             let sticky = Sticky::parse(value);
@@ -51,6 +51,10 @@ impl CompiledCanary {
             }
             sticky
         });
+        // A client of AWS may have set a share that the leader has not noticed yet.
+        if let Some(trial) = trial.as_mut().filter(|_| canary.percent_traffic > 0.0) {
+            trial.mirror = None;
+        }
         Self {
             metrics: SideMetrics::new(&deployed),
             deployed,

@@ -1,0 +1,168 @@
+//! Turns the measurements of all nodes into a verdict on the current step, with its reason.
+
+use std::time::Duration;
+
+use turnpike_cluster::NodeId;
+use turnpike_observe::route_figures::ByRoute;
+
+use crate::rollout::Rollout;
+use crate::statistics::{
+    self, Assessment, Check, Decision as Judgement, EarlierSteps, MirrorReport, Step, Verdict,
+};
+use crate::timeline::Point;
+
+/// A suspicion can extend a step to this multiple of its planned duration.
+const MAX_EXTENSION: u32 = 3;
+/// The number of comparisons that a mirror step needs, unless `min-requests` is lower.
+const MIN_MIRRORED: u64 = 20;
+/// The time for which a mirror step waits at least for a route whose first copy is not finished. It
+/// covers the timeouts of a copy and of its first repetition.
+const MIN_WAIT: Duration = Duration::from_secs(120);
+/// A copy runs under other conditions than the caller's request, so a smaller increase in latency
+/// proves nothing. In milliseconds.
+const MIN_MIRRORED_SLOWDOWN: f64 = 10.0;
+/// Maximum number of differences that a reason names.
+const MAX_NAMED: usize = 3;
+
+/// What the nodes have counted since the canary has its present share.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Gathered {
+    /// Live members that did not say what they have counted.
+    pub(crate) silent: Vec<NodeId>,
+    /// The time for which the share has been measured.
+    pub(crate) held: Duration,
+    /// The figures of all nodes together.
+    pub(crate) figures: Step,
+    /// The measurements of each route, from the nodes whose release reports them.
+    pub(crate) routes: ByRoute,
+    /// The number of routes of the larger deployment.
+    pub(crate) route_count: usize,
+    /// The points of the timeline that are not stored yet.
+    pub(crate) points: Vec<Point>,
+}
+
+/// The verdict on the current step.
+pub(crate) struct Judged {
+    pub(crate) judgement: Judgement,
+    /// The reason for the verdict.
+    pub(crate) reason: String,
+    /// The reason why the step can't end although the canary is not worse.
+    pub(crate) obstacle: Option<String>,
+    /// The differences, in a mirror step.
+    pub(crate) mirror: Option<MirrorReport>,
+}
+
+/// Compares both sides by all that was counted so far.
+pub(crate) fn judge(rollout: &Rollout, gathered: &Gathered) -> Judged {
+    let judged = match rollout.mirroring() {
+        Some(_) => of_mirror(rollout, gathered),
+        None => of_share(rollout, gathered),
+    };
+    Judged { obstacle: held_by(&gathered.silent).or(judged.obstacle), ..judged }
+}
+
+fn of_share(rollout: &Rollout, gathered: &Gathered) -> Judged {
+    let (plan, mut steps) = (&rollout.plan, rollout.measured.clone());
+    steps.push(gathered.figures.clone());
+    let routes = rollout.routes.judge(&plan.checks(), &gathered.routes, gathered.route_count);
+    let judgement = statistics::decide(&plan.criteria, &steps).with_routes(routes);
+    let reason = match judgement.reasons().join("; ") {
+        none if none.is_empty() => {
+            format!("after {} requests to the canary", gathered.figures.canary.requests)
+        }
+        reasons => reasons,
+    };
+    // Before the last step, a larger share settles a suspicion sooner than waiting does.
+    let is_last = plan.step_after(rollout.percent()).is_none();
+    let may_wait = is_last && gathered.held < rollout.hold() * MAX_EXTENSION;
+    let suspect = judgement.routes.iter().find(|route| may_wait && route.is_suspicious());
+    Judged { obstacle: suspect.map(ToString::to_string), judgement, reason, mirror: None }
+}
+
+fn of_mirror(rollout: &Rollout, gathered: &Gathered) -> Judged {
+    let (plan, routes) = (&rollout.plan, &gathered.routes);
+    let report = MirrorReport::of(&plan.criteria, routes);
+    let checks: Vec<_> = plan.checks().into_iter().filter(Check::is_of_latency).collect();
+    let mut slow = EarlierSteps::default().judge(&checks, routes, gathered.route_count);
+    slow.retain(|route| route.canary - route.base >= MIN_MIRRORED_SLOWDOWN);
+    let needed = plan.criteria.min_requests.min(MIN_MIRRORED);
+    let verdict = if report.compared < needed { Verdict::NotEnoughYet } else { Verdict::NotWorse };
+    let mut judgement = Judgement::of(verdict).with_routes(slow);
+    let with = |result| report.differences.iter().filter(move |it| it.result == result);
+    if let Some(worst) = with(Assessment::Worse).next() {
+        judgement.verdict = Verdict::Worse;
+        (judgement.route, judgement.cause) = (Some(worst.route.clone()), Some(worst.cause.clone()));
+    }
+    let worse = with(Assessment::Worse).take(MAX_NAMED).map(|it| it.message.clone());
+    let reason = match judgement.verdict {
+        Verdict::Worse => worse.chain(judgement.reasons()).collect::<Vec<_>>().join("; "),
+        Verdict::NotWorse => format!("no regression in {} mirrored requests", report.compared),
+        Verdict::NotEnoughYet => format!(
+            "the mirror step needs {needed} compared requests, and has {}; send requests, or skip \
+             the step with `turnpike canary set`",
+            report.compared
+        ),
+    };
+    let limit = rollout.hold() * MAX_EXTENSION;
+    // A route that has mostly failed so far holds the step until more requests settle the matter.
+    let suspect = with(Assessment::Suspected)
+        .find(|it| it.is_typical() || gathered.held < limit && it.is_suspicious())
+        .map(|it| format!("{}; waiting for more requests on this route", it.message));
+    let may_wait = gathered.held < limit.max(MIN_WAIT);
+    let unchecked = routes.iter().find(|(_, route)| {
+        may_wait && route.mirror.compared == 0 && route.mirror.started + route.mirror.dropped > 0
+    });
+    let unchecked = unchecked.map(|(name, _)| format!("{name} has not been compared yet"));
+    Judged { judgement, reason, obstacle: suspect.or(unchecked), mirror: Some(report) }
+}
+
+/// Why a share is held though its time is over, if the reason is nodes that don't answer.
+fn held_by(silent: &[NodeId]) -> Option<String> {
+    let names: Vec<String> = silent.iter().map(ToString::to_string).collect();
+    (!silent.is_empty()).then(|| {
+        format!(
+            "no measurements for this step from node {}: the node is unreachable, is lagging, or \
+             runs an earlier release",
+            names.join(", node ")
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use turnpike_observe::mirror_figures::{Difference, Kind};
+    use turnpike_observe::route_figures::RouteFigures;
+
+    use super::*;
+    use crate::plan::Plan;
+    use crate::tests::{canary, rollout};
+
+    #[test]
+    fn a_mirror_step_ends_only_when_no_route_is_in_doubt() {
+        use Verdict::{NotEnoughYet, NotWorse, Worse};
+        let plan = Plan::of_tag("mirror=1m").expect("a plan");
+        let mut rollout = Rollout { plan, ..rollout(canary("2", 0.0, 1)) };
+        rollout.canary.trial.get_or_insert_default().mirror = rollout.plan.mirror.clone();
+        for (kind, [count, noise, compared], others, expected) in [
+            (Kind::FieldRemoved, [0, 0, 5], 5, (NotEnoughYet, false)),
+            (Kind::FieldRemoved, [19, 0, 20], 0, (Worse, false)),
+            (Kind::FieldRemoved, [1, 0, 1], 500, (NotWorse, true)),
+            (Kind::FieldRemoved, [1, 0, 3], 500, (NotWorse, false)),
+            (Kind::FieldRemoved, [0, 0, 0], 500, (NotWorse, true)),
+            (Kind::FieldRemoved, [250, 240, 500], 0, (NotWorse, false)),
+            (Kind::FieldAdded, [500, 0, 500], 0, (NotWorse, false)),
+            (Kind::LostRoute, [1, 0, 1], 0, (Worse, false)),
+        ] {
+            let (mut rare, mut busy) = (RouteFigures::default(), RouteFigures::default());
+            let (subject, base, canary) = Default::default();
+            rare.mirror.add(&Difference { kind, subject, base, canary }, count, noise);
+            (rare.mirror.started, rare.mirror.compared, busy.mirror.compared) =
+                (1, compared, others);
+            let routes = ByRoute::from([("GET /rare".into(), rare), ("GET /busy".into(), busy)]);
+            let held = Duration::from_secs(60);
+            let judged = judge(&rollout, &Gathered { routes, held, ..Gathered::default() });
+            let found = (judged.judgement.verdict, judged.obstacle.is_some());
+            assert_eq!(found, expected, "{kind:?} {count} {noise} {compared}");
+        }
+    }
+}

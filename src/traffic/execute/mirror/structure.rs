@@ -1,0 +1,210 @@
+//! Compares the structure of two JSON documents: their fields and types, but not their values.
+//!
+//! The elements of an array are compared together, as `[]`. So are the members of an object whose
+//! keys look like data, as `*`. Such keys may be secret, and never appear in a difference.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Map, Value};
+
+use turnpike_observe::mirror_figures::{Difference, Kind, MAX_DIFFERENCES};
+
+/// Maximum length of a field's path. It also limits the depth of the comparison.
+const MAX_PATH: usize = 160;
+/// Maximum length of a key that is taken for the name of a field.
+const MAX_NAME: usize = 32;
+/// An object with more members is a map.
+const MAX_FIELDS: usize = 100;
+/// An object with this many members is a map if all of them are objects with the same keys.
+const MIN_ENTRIES: usize = 3;
+/// Stands for keys that are data.
+const ANY_KEY: &str = "*";
+
+/// A decoded body.
+pub(super) enum Content {
+    Json(Value),
+    Empty,
+    Other,
+}
+
+impl Content {
+    /// Parses a body, whatever type it declares.
+    pub(super) fn of(body: &[u8]) -> Self {
+        match body.trim_ascii_start().first() {
+            None => Self::Empty,
+            Some(b'{' | b'[') => serde_json::from_slice(body).map_or(Self::Other, Self::Json),
+            Some(_) => Self::Other,
+        }
+    }
+
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Json(value) => type_of(value),
+            Self::Empty => "an empty body",
+            Self::Other => "not JSON",
+        }
+    }
+}
+
+/// Returns the most severe differences. `ignored` lists paths such as `items.price`.
+pub(super) fn differences(base: &Content, canary: &Content, ignored: &[String]) -> Vec<Difference> {
+    let mut walk = Walk { ignored, found: BTreeSet::new() };
+    match (base, canary) {
+        (Content::Json(base), Content::Json(canary)) => walk.values("$", &[base], &[canary]),
+        (Content::Json(_), _) | (Content::Other, Content::Empty) => {
+            walk.add(Kind::TypeChanged, "$", base.name(), canary.name());
+        }
+        _ => {}
+    }
+    walk.found.into_iter().collect()
+}
+
+type Object = Map<String, Value>;
+
+struct Walk<'a> {
+    ignored: &'a [String],
+    found: BTreeSet<Difference>,
+}
+
+impl Walk<'_> {
+    fn add(&mut self, kind: Kind, path: &str, base: &str, canary: &str) {
+        if self.is_skipped(path) {
+            return;
+        }
+        let (subject, base, canary) = (path.to_owned(), base.to_owned(), canary.to_owned());
+        self.found.insert(Difference { kind, subject, base, canary });
+        if self.found.len() > MAX_DIFFERENCES {
+            self.found.pop_last();
+        }
+    }
+
+    fn is_skipped(&self, path: &str) -> bool {
+        let names = || path.split(['$', '.', '[', ']', '*']).filter(|name| !name.is_empty());
+        path.len() > MAX_PATH || self.ignored.iter().any(|it| it.split('.').eq(names()))
+    }
+
+    /// Compares all values that each side has at one path.
+    fn values(&mut self, path: &str, base: &[&Value], canary: &[&Value]) {
+        if base.is_empty() || canary.is_empty() || self.is_skipped(path) {
+            return;
+        }
+        let [old, new] = [base, canary].map(|all| {
+            all.iter().filter(|it| !it.is_null()).map(|it| type_of(it)).collect::<BTreeSet<_>>()
+        });
+        // A null in the base reveals nothing about the type.
+        let Some(usual) = old.first() else { return };
+        let is_nulled = new.is_empty() && !base.iter().any(|it| it.is_null());
+        if let Some(other) = new.difference(&old).next().copied().or(is_nulled.then_some("null")) {
+            self.add(Kind::TypeChanged, path, usual, other);
+        }
+        let [old, new] = [base, canary]
+            .map(|all| all.iter().filter_map(|it| it.as_array()).flatten().collect::<Vec<_>>());
+        if !old.is_empty() && new.is_empty() && canary.iter().any(|it| it.is_array()) {
+            self.add(Kind::ArrayEmptied, path, "", "");
+        }
+        self.values(&format!("{path}[]"), &old, &new);
+        let [old, new] = [base, canary]
+            .map(|all| all.iter().filter_map(|it| it.as_object()).collect::<Vec<_>>());
+        if !old.is_empty() && !new.is_empty() {
+            self.objects(path, &old, &new);
+        }
+    }
+
+    fn objects(&mut self, path: &str, base: &[&Object], canary: &[&Object]) {
+        let is_map = base.iter().chain(canary).any(|object| is_map(object));
+        let [old, new] = [base, canary].map(|objects| {
+            let mut members = BTreeMap::<&str, Vec<&Value>>::new();
+            for (key, value) in objects.iter().copied().flatten() {
+                let name = if is_map || !is_name(key) { ANY_KEY } else { key };
+                members.entry(name).or_default().push(value);
+            }
+            members
+        });
+        // Several keys without any overlap are either renamed fields or data, so they are masked.
+        let is_masked = old.len().min(new.len()) > 1 && !old.keys().any(|it| new.contains_key(it));
+        let child = |name: &str| format!("{path}.{}", if is_masked { ANY_KEY } else { name });
+        for (name, values) in &old {
+            // If the sides list different items, the canary's may all lack an optional field.
+            let is_expected = values.len() == base.len() || base.len() == canary.len();
+            match new.get(name) {
+                Some(others) => self.values(&child(name), values, others),
+                None if *name == ANY_KEY || !is_expected => {}
+                None => self.add(Kind::FieldRemoved, &child(name), "", ""),
+            }
+        }
+        for name in new.keys().filter(|name| **name != ANY_KEY && !old.contains_key(*name)) {
+            self.add(Kind::FieldAdded, &child(name), "", "");
+        }
+    }
+}
+
+fn is_map(object: &Object) -> bool {
+    let mut entries = object.values().map(Value::as_object);
+    let Some(first) = entries.next() else { return false };
+    let is_like_first = |entry: Option<&Object>| {
+        first.zip(entry).is_some_and(|(first, entry)| first.keys().eq(entry.keys()))
+    };
+    object.len() > MAX_FIELDS
+        || 2 * object.keys().filter(|key| !is_name(key)).count() >= object.len()
+        || object.len() >= MIN_ENTRIES && entries.all(is_like_first)
+}
+
+/// Whether a key looks like a name that a programmer chose, rather than an ID, an address or a token.
+fn is_name(key: &str) -> bool {
+    let name = key.trim_start_matches(['_', '$', '@']).as_bytes();
+    let count = |is: fn(&u8) -> bool| name.iter().filter(|byte| is(byte)).count();
+    let (upper, lower) = (count(u8::is_ascii_uppercase), count(u8::is_ascii_lowercase));
+    let is_random_case = name.len() > 12 && lower > 0 && 3 * upper > name.len();
+    name.first().is_some_and(u8::is_ascii_alphabetic)
+        && key.len() <= MAX_NAME
+        && name.iter().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(byte))
+        && count(u8::is_ascii_digit) <= 2
+        && !is_random_case
+}
+
+fn type_of(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "null",
+        Value::Bool(_) => "boolean",
+        Value::Number(_) => "number",
+        Value::String(_) => "string",
+        Value::Array(_) => "array",
+        Value::Object(_) => "object",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn structures_are_compared_without_values_or_keys_that_are_data() {
+        for (base, canary, expected) in [
+            (r#"{"a":1,"b":[1,2]}"#, r#"{"b":[3],"a":2.5}"#, ""),
+            (r#"{"a":1,"b":1}"#, r#"{"a":1,"c":1}"#, "FieldRemoved $.b, FieldAdded $.c"),
+            (r#"[{"p":1},{"p":2}]"#, r#"[{"p":"1"}]"#, "TypeChanged $[].p"),
+            (r#"[{"p":1,"q":1},{"p":2}]"#, r#"[{"p":1}]"#, ""),
+            (r#"{"a":null,"b":1}"#, r#"{"a":1,"b":null}"#, "TypeChanged $.b"),
+            (r#"{"a":[{"b":1}]}"#, r#"{"a":[]}"#, "ArrayEmptied $.a"),
+            (r#"{"ann@x.org":{"n":1}}"#, r#"{"bob@x.org":{"n":1}}"#, ""),
+            (r#"{"u-12345":{"n":1,"m":1}}"#, r#"{"u-777":{"n":1}}"#, "FieldRemoved $.*.m"),
+            (
+                r#"{"ann":{"n":1},"bob":{"n":1},"eve":{"n":1}}"#,
+                r#"{"joe":{}}"#,
+                "FieldRemoved $.*.n",
+            ),
+            (r#"{"ann":1,"bob":1}"#, r#"{"eve":1,"joe":1}"#, "FieldRemoved $.*, FieldAdded $.*"),
+            (r#"{"a":1,"b":1,"kXhQzPwLmNbVcRtY":1}"#, r#"{"a":1,"b":1}"#, ""),
+            (r#"{"meta":[{"debug":{"a":1}}]}"#, r#"{"meta":[{}]}"#, ""),
+            (r#"{"a":1}"#, "<html>", "TypeChanged $"),
+            ("text", "", "TypeChanged $"),
+            ("text", "other", ""),
+        ] {
+            let [old, new] = [base, canary].map(|text| Content::of(text.as_bytes()));
+            let found = differences(&old, &new, &["meta.debug".to_owned()]);
+            let found: Vec<_> =
+                found.iter().map(|it| format!("{:?} {}", it.kind, it.subject)).collect();
+            assert_eq!(found.join(", "), expected, "{base} {canary}");
+        }
+    }
+}
