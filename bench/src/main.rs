@@ -18,6 +18,7 @@ mod idle;
 mod instructions;
 mod links;
 mod logs;
+mod mirror;
 mod phases;
 mod proxy;
 mod push;
@@ -74,6 +75,8 @@ enum Command {
     Idle(idle::Options),
     /// Consecutive deployments on three nodes, each checked immediately on the other two
     Deploys(deploys::Options),
+    /// Callers' p99 latency with and without a rollout's mirror step
+    Mirror(mirror::Options),
     /// Creation, update and deletion of a stack of many resources on three nodes
     Stacks(stacks::Options),
     /// Latency of the control plane for an API with many resources and for importing a large file
@@ -154,6 +157,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Idle(options) => Box::pin(idle::run(options)).await,
         Command::Stacks(options) => Box::pin(stacks::run(options)).await,
         Command::Deploys(options) => Box::pin(deploys::run(options)).await,
+        Command::Mirror(options) => Box::pin(mirror::run(options)).await,
         Command::Control(options) => Box::pin(control::run(options)).await,
         Command::Console(options) => Box::pin(console::run(options)).await,
         Command::Push(options) => Box::pin(push::run(options)).await,
