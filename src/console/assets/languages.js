@@ -33,7 +33,11 @@ const vtl = StreamLanguage.define({
 /** @type {Record<string, StreamLanguage<unknown>>} */
 const LANGUAGES = {
   javascript: StreamLanguage.define(javascript),
-  json: StreamLanguage.define(json),
+  // The mode marks keys as both strings and properties.
+  json: StreamLanguage.define({
+    ...json,
+    token: (stream, state) => json.token(stream, state)?.replace("string ", "") ?? null,
+  }),
   python: StreamLanguage.define(python),
   vtl,
   yaml: StreamLanguage.define(yaml),

@@ -49,7 +49,11 @@ function log(kind, text) {
     entry.append(Object.assign(document.createElement(tag), { className, textContent }));
   add("time", "muted", new Date().toISOString().slice(11, 23));
   add("span", `badge ${tone}`, kind);
-  add("bdi", "line", omitted > 0 ? `${text.slice(0, MAX_LENGTH)}… (${omitted} more)` : text);
+  // As on other pages, characters that would reverse the text's direction are spelled out.
+  const shown = text
+    .slice(0, MAX_LENGTH)
+    .replace(/[\u202a-\u202e\u2066-\u2069]/g, (mark) => `\\u{${mark.charCodeAt(0).toString(16)}}`);
+  add("bdi", "line", omitted > 0 ? `${shown}… (${omitted} more characters)` : shown);
   list.append(entry);
   if (list.childElementCount > MAX_ENTRIES) list.firstElementChild?.remove();
   if (isAtEnd) list.scrollTop = list.scrollHeight;

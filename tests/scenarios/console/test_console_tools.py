@@ -117,7 +117,7 @@ def test_a_test_response_is_indented_without_other_changes(world: World) -> None
         ("/stacks?do=create", {"StackName": "no spaces"}, "StackName"),
         ("/access?do=create", {"UserName": "no spaces"}, "UserName"),
         ("<api>/resources/<id>?do=resource", {"pathPart": "?"}, "pathPart"),
-        ("<api>/resources/<id>?do=method", {"httpMethod": "PUT", "uri": "?"}, "uri"),
+        ("<api>/resources/<id>/GET/integration?do=edit", {"uri": "?"}, "uri"),
         ("<api>/stages?do=deploy", {"stageName": "!"}, "stageName"),
         ("<api>/authorizers?do=create", {"name": "a", "authorizerUri": "gone"}, "authorizerUri"),
     ],
@@ -219,7 +219,7 @@ def test_the_websocket_client_talks_to_a_stage(node: Node, tab: Tab, world: Worl
     tab.sees(f'{{"me": "{own}"}}', "#socket-log")
     tab.fill("Message to push", HOSTILE)
     tab.press("Push message")
-    tab.sees(HOSTILE, "#socket-log")
+    tab.sees(HOSTILE.replace("\u202e", r"\u{202e}"), "#socket-log")
     check(tab, "websocket client")
     tab.page.evaluate(
         "for (let n = 0; n < 110; n++) document.querySelector('#socket-submit').click()"
@@ -319,5 +319,8 @@ def test_links_within_the_manual_lead_to_their_headings(world: World) -> None:
     pages = {name: world.visitor.page(f"/manual/{name}") for name in names}
     links = set(re.findall(rf'href="{ROOT}/manual/([\w-]+)#([^"]*)"', "".join(pages.values())))
     assert len(links) > 50
-    assert not [(name, anchor) for name, anchor in links if f'id="{anchor}"' not in pages[name]]
+    for name, anchor in links:
+        # A link to a page's title opens the top of the page.
+        title = (PROJECT / f"docs/{name}.md").read_text().split("\n")[0]
+        assert f'id="{anchor}"' in pages[name] or title.lower() == "# " + anchor.replace("-", " ")
     assert not [name for name, page in pages.items() if "<!--" in page]

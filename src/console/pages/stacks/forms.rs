@@ -92,7 +92,7 @@ fn summary(_: &Call, template: &Value) -> Markup {
             p.note.warn { "This template requires “Allow IAM resources and transforms”." }
         }
         @if !parameters.is_empty() {
-            h3 { "Parameters of this template" }
+            h2 { "Parameters of this template" }
             ul.entries { @for it in parameters { li {
                 strong { (short(it.str("ParameterKey"))) } " "
                 @match it["DefaultValue"].as_str() {
