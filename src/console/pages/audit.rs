@@ -70,7 +70,7 @@ fn expand(event: &mut Value) {
 /// The API, the stage and a description of a `ManageDeployments` event, whose name is only the
 /// permission that these actions share.
 fn deployment_action(record: &Value) -> Option<(String, String, &'static str)> {
-    let path = record.str("requestParameters/path").strip_prefix("/_turnpike/");
+    let path = record.str("requestParameters/path").strip_prefix('/');
     let parts: Vec<_> =
         path.filter(|_| record["eventName"] == "ManageDeployments")?.split('/').collect();
     let [kind, api, stage, action @ ..] = &parts[..] else { return None };
@@ -151,7 +151,8 @@ fn record(record: &Value) -> Markup {
         details {
             summary {
                 (short(name)) " "
-                @if record.at("requestParameters/turnpike-dry-run") == "true" {
+                @let given = &record["requestParameters"];
+                @if given["turnpike-dry-run"] == "true" || given.text("dryRun") == "true" {
                     (view::badge("dry run"))
                 }
                 @if let Some(error) = record["errorCode"].as_str() { span.badge.bad { (error) } }

@@ -13,7 +13,6 @@ const PAGES: &[(&str, &str)] = &[
     ("ApiGateway::Deployment", "/restapis/{api}/stages"),
     ("ApiGateway::DomainName", "/domains/{id}"),
     ("ApiGateway::GatewayResponse", "/restapis/{api}/responses"),
-    ("ApiGateway::Method", "/restapis/{api}/resources"),
     ("ApiGateway::Model", "/restapis/{api}/models/{id}"),
     ("ApiGateway::RequestValidator", "/restapis/{api}/validators/{id}"),
     ("ApiGateway::Resource", "/restapis/{api}/resources/{id}"),
@@ -48,6 +47,12 @@ const PAGES: &[(&str, &str)] = &[
 /// The address of a resource's page. `related` has the types and IDs of the resources that it was
 /// changed with. A part of an API has an address only if exactly one API can be its parent.
 pub(super) fn href(visit: &Visit, kind: &str, id: &str, related: &[[&str; 2]]) -> Option<String> {
+    if let ("AWS::ApiGateway::Method", [api, resource, verb]) =
+        (kind, &id.split('|').collect::<Vec<_>>()[..])
+    {
+        let parts = json!({"api": api, "resource": resource, "verb": verb});
+        return Some(visit.href_of("/restapis/{api}/resources/{resource}/{verb}", &parts));
+    }
     let (_, template) =
         PAGES.iter().find(|(known, _)| kind.strip_prefix("AWS::") == Some(known))?;
     let parent = APIS[usize::from(template.starts_with("/apis/"))];

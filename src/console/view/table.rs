@@ -45,7 +45,9 @@ impl<'a> Column<'a> {
     }
 
     fn searched(self, row: &Value) -> String {
-        row.text(self.title_and_member().1).to_lowercase()
+        let value = row.at(self.title_and_member().1);
+        // A cell that links to a resource is found by its name, not by its address.
+        value.get("name").unwrap_or(value).text("").to_lowercase()
     }
 
     fn class(self) -> Option<&'static str> {
