@@ -4,7 +4,7 @@ use anyhow::bail;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
-use super::apis::find_typed;
+use super::apis::{ApiType, find_any, find_typed};
 use super::endpoint::Admin;
 use super::output;
 use super::remote::{Remote, encoded};
@@ -63,7 +63,11 @@ async fn allow(remote: &Remote, place: &str, minutes: i64) -> anyhow::Result<()>
     let Some((api, stage)) = place.rsplit_once('/') else {
         bail!("invalid value '{place}' for --allow: expected API/STAGE")
     };
-    let (kind, api) = find_typed(remote, api).await?;
+    let (kind, api) = match find_typed(remote, api).await {
+        Ok(found) => found,
+        // A WebSocket API has the same paths as an HTTP API.
+        Err(error) => (ApiType::Http, find_any(remote, api).await.map_err(|_| error)?),
+    };
     // So that a wrong name is told here.
     remote.call("GET", &format!("{}/stages/{}", kind.path(&api), encoded(stage)), None).await?;
     let asked = json!({"restApiId": api, "stageName": stage, "validSeconds": minutes * 60});

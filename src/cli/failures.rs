@@ -3,10 +3,10 @@
 use clap::Args;
 use serde_json::Value;
 
-use super::apis::find_typed;
+use super::apis::find_any;
 use super::endpoint::Admin;
 use super::output::{self, Output};
-use super::remote::encoded;
+use super::remote::{Refused, encoded};
 use turnpike_model::json::written;
 use turnpike_observe::clock::rfc3339;
 
@@ -36,7 +36,13 @@ pub(super) struct Arguments {
 
 pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let remote = arguments.admin.remote()?;
-    let (_, api) = find_typed(&remote, &arguments.api).await?;
+    let api = match find_any(&remote, &arguments.api).await {
+        // A user who may not list APIs can still specify an ID.
+        Err(error) if error.downcast_ref::<Refused>().is_some_and(|it| it.status == 403) => {
+            arguments.api.clone()
+        }
+        found => found?,
+    };
     let (stage, limit) = (encoded(&arguments.stage), arguments.limit);
     let mut path = format!("/_turnpike/failures/{}/{stage}?limit={limit}", encoded(&api));
     if let Some(status) = &arguments.status {

@@ -32,7 +32,7 @@ RESPONSES = {
     b"/reset": b"",
     b"/malformed": b"nonsense\r\n\r\n",
     b"/large": HEAD % (200, 11 << 20),
-    b"/stream": HEAD % (200, 1000) + b"the start",
+    b"/stream": HEAD % (200, 1_000_000) + b"the start",
 }
 
 
@@ -212,6 +212,7 @@ def test_failures_of_http_and_websocket_apis(calling, address):
     with sockets.Socket(calling[1], chat) as client:
         errors = [client.ask({"action": action}) for action in ("tell", "none")]
     assert fetch(calling[1].url(chat, "prod")).status == 426
+    assert calling[0].command("explain", "--allow", f"{chat}/prod").returncode == 0
     found = listed(calling[2], chat)["failures"][::-1]
     assert [it["requestId"] for it in found[:2]] == [it["requestId"] for it in errors]
     assert [(it["verb"], it["resource"], it["cause"]) for it in found] == [
@@ -274,7 +275,8 @@ def test_records_and_log_lines_have_no_secrets(calling, functions):
         )
     failures = listed(node, url("").split("/")[-2])["failures"]
     assert len(failures) == len(paths)
-    assert [it for it in failures if "hidden" in json.dumps(it)] == []
+    assert "Unable to transform request (line 1, column " in failures[2]["reason"]
+    assert not [(it["path"], it["reason"]) for it in failures if "hidden" in json.dumps(it)]
     assert "hidden" not in pathlib.Path(f"{node.data}.log").read_text()
 
 
@@ -289,6 +291,10 @@ def test_a_user_sees_only_the_failures_of_permitted_apis(calling):
     allowed = statement("turnpike:GetRequestTrace", resources)
     with user(node.client("iam"), "one-api", allowed) as keys:
         environment = {"AWS_ACCESS_KEY_ID": keys["key"], "AWS_SECRET_ACCESS_KEY": keys["secret"]}
+        environment |= {
+            "TURNPIKE_ROOT_ACCESS_KEY_ID": keys["key"],
+            "TURNPIKE_ROOT_SECRET_ACCESS_KEY": keys["secret"],
+        }
         command = lambda *arguments: node.command(*arguments, **environment)
         assert ids[own] in command("failures", own, "prod").stdout
         assert "no method of the API matches" in command("explain", ids[own]).stdout

@@ -20,6 +20,8 @@ const MIN_SECRET: usize = 6;
 const HIDDEN: &str = "***";
 /// Phrases that are followed by a function's output.
 const BEFORE_OUTPUT: [&str; 2] = ["customer function error", "function failed"];
+/// The phrase that introduces an error of a template, which may contain any value of the request.
+const TEMPLATE_ERROR: &str = "Unable to transform ";
 /// The start of the only validation error that quotes the model and not the body.
 const MISSING_PROPERTIES: &str = "[object has missing required properties ([";
 
@@ -76,7 +78,19 @@ fn invalid_body(problems: Option<&str>) -> Cow<'static, str> {
     }
 }
 
+/// Removes the output of a function, and all of a template's error except its position.
 fn without_output(text: &str) -> String {
+    if let Some((before, error)) = text.split_once(TEMPLATE_ERROR)
+        && !BEFORE_OUTPUT.iter().any(|phrase| before.contains(phrase))
+    {
+        let message = if error.starts_with("request") { "request" } else { "response" };
+        let is_position = |it: &&str| it.replace(|c: char| c.is_ascii_digit(), "") == ", column )";
+        let position = error.rsplit_once(" (line ").map(|it| it.1).filter(is_position);
+        let position = position.map(|it| format!(" (line {it}")).unwrap_or_default();
+        return format!(
+            "{before}{TEMPLATE_ERROR}{message}{position}; trace a request for the details"
+        );
+    }
     let ends = BEFORE_OUTPUT.iter().filter_map(|phrase| Some(text.find(phrase)? + phrase.len()));
     match ends.min() {
         Some(end) => format!("{}; see the function's log", &text[..end]),
@@ -108,7 +122,7 @@ fn without_values(mut text: String, context: &Context) -> String {
     text
 }
 
-/// Errors of templates and parsers quote their input, which may contain quotes itself.
+/// Errors of parsers quote their input, which may contain quotes itself.
 fn without_quotes(text: &str) -> String {
     let Some((before, rest)) = text.split_once('"') else { return text.to_owned() };
     let after = rest.rsplit_once('"').map_or("", |(_, after)| after);
