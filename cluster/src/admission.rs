@@ -88,7 +88,7 @@ pub(crate) async fn redeem(
         }
         Err(_) => return Err(Refused::NotLeader),
     }
-    tracing::info!("a node redeemed a join token and received the cluster secret");
+    tracing::info!("a node redeemed a join token");
     let current = cluster.read(|view| cluster.inner.secrets.current(view.state));
     Ok(Handed(current.secret.bytes().to_vec()))
 }

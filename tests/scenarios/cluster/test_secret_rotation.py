@@ -213,6 +213,7 @@ def test_a_stored_secret_is_rotated_twice_and_each_backup_needs_the_secret_of_it
                 refused(read, "ConflictException", 409)
 
 
+@pytest.mark.long
 @needs_previous
 def test_a_member_of_the_previous_release_prevents_the_switch(tmp_path):
     place = lambda number: {"binary": PREVIOUS} if number == 2 else {}
