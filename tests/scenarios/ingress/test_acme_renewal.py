@@ -31,6 +31,7 @@ def node(authority: AcmeServer, tmp_path_factory: pytest.TempPathFactory) -> Ite
     }
     with nodes(tmp_path_factory.mktemp("ari"), 1, lambda _: {"environment": environment}) as found:
         authority.places = [(found[0].ports["gateway"], None)]
+        authority.kinds = ["http-01"]
         yield found[0]
 
 
