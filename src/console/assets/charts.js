@@ -24,6 +24,10 @@ const TICKS = [
   [1, 2, 3, 6, 12].map((count) => count * HOUR),
   [1, 2, 5, 10, 30, 90, 180].map((count) => count * DAY),
 ].flat();
+/** The intervals between the ticks of the value axis. */
+const STEPS = Array.from({ length: 24 }, (_, at) => at - 6).flatMap((exponent) =>
+  [1, 2, 5].map((digit) => Number(`${digit}e${exponent}`)),
+);
 /** The dash patterns of lines, which tell them apart without color. */
 const DASHES = [[], [6, 3], [2, 3]];
 const COMPACT = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
@@ -145,7 +149,7 @@ class Plot {
     const values = (_plot, ticks) => ticks.map((it) => `${COMPACT.format(it)} ${unit}`.trim());
     /** @type {uPlot.Range.Function} */
     const height = (_plot, least, most) =>
-      [Math.min(0, least ?? 0), (most ?? 0) > 0 ? most * 1.1 : 1];
+      [Math.min(0, least ?? 0), (most ?? 0) > 0 ? most * 1.1 : counts ? 4 : 1];
     return {
       ...this.size(),
       padding: [10, 18, 0, 0],
@@ -154,7 +158,7 @@ class Plot {
       scales: { x: { time: false, range: () => this.range() }, y: { range: height } },
       axes: [
         { ...axis, size: 26, space: 62, incrs: TICKS, values: times, grid: { show: false } },
-        { ...axis, size: unit === "ms" ? 58 : 46, space: 32, values },
+        { ...axis, size: unit === "ms" ? 58 : 46, space: 26, incrs: STEPS, values },
       ],
       series: [{}, ...this.series()],
       hooks: {

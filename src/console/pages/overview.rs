@@ -107,7 +107,7 @@ fn rollbacks(visit: &Visit, rollouts: &[Value]) -> Markup {
             p.note.warn {
                 a href=(visit.href_of(CANARY, rollout)) { strong { (short(rollout.str("label"))) } }
                 " was rolled back at " (view::time(&rollout["decidedAt"])) ": "
-                (short(rollout.str("reason")))
+                (view::sentence(&rollout["reason"]))
             }
         }
     }

@@ -11,6 +11,11 @@ import browser as browsers
 from conftest import Node, build, eventually, fetch, nodes
 from consoles import Tab, Visitor, words
 
+#: Without a new frame and a spare process for each page, a browser uses much less CPU.
+CHEAP = (
+    "--disable-features=RenderDocument,BackForwardCache,SpareRendererForSitePerProcess,"
+    "WebUIOmniboxPopup,WebUIOmniboxAimPopup"
+)
 UUID = "0b1e7c52-4a4f-4a7e-9a55-3f6f2c1d9e01"
 SHORT = "Jx9-Kg_0IAMEVbw="
 
@@ -38,7 +43,7 @@ def test_a_chart_is_read_updated_and_zoomed(
 ) -> None:
     if not browsers.program():
         pytest.skip("there is no browser here (Debian: chromium)")
-    with browsers.Browser(tmp_path_factory.mktemp("browser")) as browser:
+    with browsers.Browser(tmp_path_factory.mktemp("browser"), CHEAP) as browser:
         tab = Tab(browser, node.admin).sign_in()
         tab.go(f"/restapis/{api}/stages/prod/monitor?minutes=15")
         tab.sees("Requests per minute")
@@ -59,17 +64,17 @@ def test_a_chart_is_read_updated_and_zoomed(
             "document.querySelector('.u-over').getBoundingClientRect().toJSON()"
         )
         for kind, part in [
-            ("mouseMoved", 0.25),
-            ("mousePressed", 0.25),
+            ("mouseMoved", 0.28),
+            ("mousePressed", 0.28),
             ("mouseMoved", 0.4),
-            ("mouseMoved", 0.5),
-            ("mouseReleased", 0.5),
+            ("mouseMoved", 0.47),
+            ("mouseReleased", 0.47),
         ]:
             place = {"x": box["x"] + part * box["width"], "y": box["y"] + 20}
             tab.page.call("Input.dispatchMouseEvent", type=kind, button="left", **place)
         tab.wait("location.search.includes('start=')")
         chart = json.loads(tab.wait("document.querySelector('.plot').dataset.chart"))
-        assert chart["edges"][-1] - chart["edges"][0] in (240, 300)
+        assert chart["edges"][-1] - chart["edges"][0] == 240
         tab.sees("Custom", ".ranges [aria-current]")
 
 

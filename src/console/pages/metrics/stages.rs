@@ -45,7 +45,7 @@ pub(super) async fn add(page: &mut Page<'_>) -> Result<()> {
         }
     };
     let (stages, is_complete) = stages(visit, &apis).await?;
-    let stages = match busiest(visit, stages).await {
+    let mut stages = match busiest(visit, stages).await {
         Ok(stages) if !stages.is_empty() => stages,
         other => {
             let advice = "No requests in this time range. Metrics appear within seconds of a \
@@ -55,7 +55,11 @@ pub(super) async fn add(page: &mut Page<'_>) -> Result<()> {
             return Ok(());
         }
     };
-    let charts = charts(visit, &stages[..stages.len().min(MAX_SERIES)]).await?;
+    let table = table(visit, &stages).await;
+    // Sorting by name keeps the colors of the stages when their ranks change.
+    let shown = stages.len().min(MAX_SERIES);
+    stages[..shown].sort_by(|one, other| one.label.cmp(&other.label));
+    let charts = charts(visit, &stages[..shown]).await?;
     page.plain(html! {
         (controls)
         @if !is_complete {
@@ -66,7 +70,7 @@ pub(super) async fn add(page: &mut Page<'_>) -> Result<()> {
             p.muted { "The charts show the " (MAX_SERIES) " busiest stages." }
         }
     });
-    page.part("Busiest stages", Vec::new(), table(visit, &stages).await);
+    page.part("Busiest stages", Vec::new(), table);
     Ok(())
 }
 

@@ -62,7 +62,7 @@ fn marked(cell: &Value) -> Markup {
 }
 
 /// The findings of a comparison: the routes above their tolerance, and each criterion of the stage.
-pub(super) fn criteria(visit: &Visit, plan: &Value, comparison: &Value) -> Markup {
+pub(super) fn criteria(visit: &Visit, plan: &Value, comparison: &Value) -> Option<Markup> {
     let row = |finding: &Value, label: String, unit: &str| {
         let amount = |name| format!("{} {unit}", text::figure(finding.number(name)));
         let route = finding["route"].as_str().unwrap_or(ALL_ROUTES);
@@ -95,7 +95,12 @@ pub(super) fn criteria(visit: &Visit, plan: &Value, comparison: &Value) -> Marku
         Text("Limit", "limit"),
         Shown("Result", "result", badge),
     ];
-    view::table(visit, &columns, &rows, "The rollout ended before its first comparison.")
+    (!rows.is_empty()).then(|| {
+        html! {
+            (view::table(visit, &columns, &rows, ""))
+            p.muted { "Single routes and slowdowns are listed only if they are above their limit." }
+        }
+    })
 }
 
 /// The measurements of the current step, for the whole stage and for its busiest routes.
@@ -117,6 +122,10 @@ pub(super) fn routes(visit: &Visit, now: &Value) -> Markup {
         };
         let mut row =
             json!({"route": route, "requests": cell("requests", None), "result": worst(None)});
+        // A difference in mirrored responses is not among the findings.
+        if comparison["route"] == route && comparison["result"] == "worse" {
+            row["result"] = "worse".into();
+        }
         for (member, settings) in MEASURES {
             row[member] = cell(member, worst(Some(settings)));
         }

@@ -5,6 +5,7 @@ mod status;
 mod timeline;
 
 use super::UPDATE;
+use crate::pages::access::names;
 use crate::pages::api::Api;
 use crate::pages::prelude::*;
 
@@ -37,10 +38,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         true => ("Comparison", &now["comparison"]),
         false => ("Last comparison", compared.rfind(|it| it.is_object()).unwrap_or(&Value::Null)),
     };
-    let mut cards = vec![
-        (title, comparison::criteria(visit, &rollout["plan"], latest)),
-        ("Base and canary over time", timeline::charts(rollout)),
-    ];
+    let criteria = comparison::criteria(visit, &rollout["plan"], latest);
+    let mut cards = Vec::from_iter(criteria.map(|table| (title, table)));
+    cards.push(("Base and canary over time", timeline::charts(rollout)));
     cards.extend(is_open.then(|| ("Routes", comparison::routes(visit, now))));
     if rollout["mirror"].is_object() {
         let was_last = rollout.list("timeline").last().is_none_or(|it| it["percentTraffic"] == 0.0);
@@ -50,13 +50,16 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     for (title, content) in cards {
         page.card(title, Vec::new(), content);
     }
-    records(&mut page, &standing);
+    records(&mut page, &standing).await;
     Ok(page.live())
 }
 
 /// Adds the decisions and the plan of the latest rollout, and the earlier rollouts.
-fn records(page: &mut Page<'_>, standing: &Value) {
-    let decisions: Vec<_> = standing.list("rollout/decisions").iter().rev().cloned().collect();
+async fn records(page: &mut Page<'_>, standing: &Value) {
+    let mut decisions: Vec<_> = standing.list("rollout/decisions").iter().rev().cloned().collect();
+    // The reason for the start is the caller who started the rollout.
+    let start = decisions.len().saturating_sub(1);
+    names::resolve(page.visit, &mut decisions[start..], "reason").await;
     let columns = [
         Time("Time", "at"),
         Badge("Decision", "action"),
