@@ -37,7 +37,7 @@ def use_key(node, key, directory):
 
 def test_the_example_of_the_manual_creates_a_dated_backup(node):
     directory = node.key_file.parent
-    run(f"export TURNPIKE_ADMIN_URL={node.admin}\n{block('dated_backup')}", directory)
+    run(f"export TURNPIKE_ADMIN_URL={node.admin}\n" + block("dated_backup"), directory)
     assert len(list(directory.glob("backups/turnpike-*Z.backup"))) == 1
 
 

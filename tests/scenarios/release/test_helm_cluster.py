@@ -162,11 +162,8 @@ def test_all_pods_are_lost_at_once_and_come_back_at_other_addresses(kubernetes, 
 
 def test_learners_come_back_as_the_same_members_or_leave_with_their_pods(kubernetes, url):
     settled(kubernetes, 3)
-    # The voters keep their settings, so that they are not restarted.
-    environment = kubernetes.pods["turnpike-0"].environment
-    values = BASE | {
-        "settings": {"max-request-mib": 9} if "TURNPIKE_MAX_REQUEST_MIB" in environment else {}
-    }
+    # The voters keep their values, so that they are not restarted.
+    values = kubernetes.values or BASE
     kubernetes.upgrade(values | {"learners": {"enabled": True}})
     settled(kubernetes, 3, learners=1)
     kubernetes.lose("turnpike-learner-0")

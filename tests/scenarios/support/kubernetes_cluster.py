@@ -45,6 +45,8 @@ class Kubernetes:
         self.secrets, self.services, self.sets, self.volumes = {}, {}, {}, {}
         self.pods, self.numbers = {}, itertools.count()
         self.calls = Calls(self)
+        # The values of the last successful upgrade.
+        self.values = None
 
     def install(self, manifests):
         """`helm install`"""
@@ -56,6 +58,7 @@ class Kubernetes:
         manifests = render_for(self.running(), values=values)
         self.run_hooks(manifests, "pre-upgrade")
         self.update(manifests)
+        self.values = values
         return manifests
 
     def run_hooks(self, manifests, event):
