@@ -178,6 +178,7 @@ def test_learners_come_back_as_the_same_members_or_leave_with_their_pods(kuberne
     kubernetes.upgrade(values)
 
 
+@pytest.mark.long
 def test_a_trial_grows_to_three_voters_with_only_ipv6_and_any_user(tmp_path):
     values = {
         "service": {"ipFamilies": ["IPv6"]},

@@ -88,7 +88,11 @@ class Kubernetes:
 
     def running(self):
         """The workloads and Secrets as Helm finds them."""
-        found = [(one["kind"], name, {"spec": one["spec"]}) for name, one in self.sets.items()]
+        found = [
+            # An autoscaler sets the replicas that a manifest omits.
+            (one["kind"], name, {"spec": {"replicas": len(self.pods_of(name))} | one["spec"]})
+            for name, one in self.sets.items()
+        ]
         for name, entries in self.secrets.items():
             data = {key: base64.b64encode(text.encode()).decode() for key, text in entries.items()}
             found.append(("Secret", name, {"data": data}))
