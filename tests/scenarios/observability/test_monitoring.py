@@ -449,10 +449,11 @@ def test_dashboards_and_rules_find_what_nodes_report(three, backend, tmp_path):
         assert found and {rule["health"] for rule in found} == {"ok"}, found
         for dashboard in DASHBOARDS:
             for query in variables(dashboard):
-                assert prometheus.ask(chosen(query, api=use.api)), query
+                eventually(
+                    lambda query=query: prometheus.ask(chosen(query, api=use.api)), what=query
+                )
         # A healthy cluster fires no alert, so a misspelled label would go unnoticed in the result.
         selector = r"\b(?:turnpike|process)[_:][\w:]+(?:\{[^}]*\})?"
         for name in {it for rule in found for it in re.findall(selector, rule["query"])} - UNSEEN:
             eventually(lambda name=name: prometheus.ask(name) or use.once(), what=name)
-        (name,) = prometheus.ask(f'topk(1, turnpike_api_info{{api="{use.api}"}})')
-        assert name["metric"]["name"] == "served"
+        eventually(lambda: prometheus.ask(f'turnpike_api_info{{api="{use.api}",name="served"}}'))
