@@ -48,6 +48,8 @@ pub(super) struct Entry {
 enum Kind {
     Boolean,
     Number,
+    /// A number that release 0.2.0 accepted only in quotes.
+    NumberOrText,
     Text,
     List,
 }
@@ -171,6 +173,8 @@ impl Kind {
             Self::Boolean
         } else if numbers.iter().any(|number| value == *number) {
             Self::Number
+        } else if value == TypeId::of::<u16>() {
+            Self::NumberOrText
         } else if matches!(flag.get_action(), ArgAction::Append) {
             Self::List
         } else {
@@ -181,7 +185,7 @@ impl Kind {
     fn words(self) -> &'static str {
         match self {
             Self::Boolean => "true or false",
-            Self::Number => "an unquoted integer",
+            Self::Number | Self::NumberOrText => "an unquoted integer",
             Self::Text => "a quoted string",
             Self::List => "a list of quoted strings",
         }
@@ -192,14 +196,16 @@ impl Kind {
         let text = |value: &DeValue<'_>| value.as_str().map(str::to_owned);
         match (self, value) {
             (Self::Boolean, DeValue::Boolean(value)) => Some(vec![value.to_string()]),
-            (Self::Number, DeValue::Integer(number)) => {
+            (Self::Number | Self::NumberOrText, DeValue::Integer(number)) => {
                 let number = i128::from_str_radix(number.as_str(), number.radix()).ok()?;
                 Some(vec![number.to_string()])
             }
             (Self::List, DeValue::Array(values)) => {
                 values.iter().map(|value| text(value.get_ref())).collect()
             }
-            (Self::Text | Self::List, value) => text(value).map(|text| vec![text]),
+            (Self::Text | Self::List | Self::NumberOrText, value) => {
+                text(value).map(|text| vec![text])
+            }
             _ => None,
         }
     }
@@ -219,7 +225,7 @@ pub(super) fn typed(flag: &Arg, values: Vec<String>) -> Value {
     let kind = Kind::of(flag);
     let mut values = values.into_iter().map(|value| match kind {
         Kind::Boolean | Kind::Number => serde_json::from_str(&value).unwrap_or(value.into()),
-        Kind::Text | Kind::List => Value::from(value),
+        Kind::Text | Kind::List | Kind::NumberOrText => Value::from(value),
     });
     if kind == Kind::List { values.collect() } else { values.next().unwrap_or_default() }
 }
@@ -286,6 +292,8 @@ mod tests {
         for (text, key, expected) in [
             ("max-request-mib = 20", "max-request-mib", &["20"][..]),
             ("max-request-mib = 0x14\r\n", "max-request-mib", &["20"]),
+            ("logs-days = 7", "logs-days", &["7"]),
+            ("logs-days = '7'", "logs-days", &["7"]),
             ("bootstrap = false", "bootstrap", &["false"]),
             ("websocket-pings-count = false", "websocket-pings-count", &["false"]),
             ("gateway = '127.0.0.1:80'", "gateway", &["127.0.0.1:80"]),
