@@ -52,6 +52,7 @@ use turnpike_cluster::Cluster;
 use turnpike_catalog::{Catalog, keys};
 use turnpike_control::{Control, Settings};
 use turnpike_functions::Functions;
+use turnpike_iam::Iam;
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::{self, Recorder};
 use turnpike_traffic::execute::Owner;
@@ -160,8 +161,7 @@ impl Node {
         let (recorder, sockets) = (Recorder::install()?, listeners::bind(&config)?);
         let (clock, admin) = (Clock::system(), sockets.admin_address()?);
         let (cluster, catalog, _reports) = join(&config).await?;
-        let (encryption, root) = secrets(&config, &cluster, &catalog).await?;
-        let iam = root.identities(&config, &catalog, &clock);
+        let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
         let (settings, owner) = (settings(&config, &root, &sockets)?, owner(&config));
         let (reach, functions) = reach(&config, &catalog, &clock, &plane, &iam, admin)?;
@@ -290,16 +290,18 @@ async fn join(config: &Config) -> Result<(Cluster, Catalog, systemd::Reports), E
 }
 
 /// Opens the cluster's secrets, keeps them encrypted with the operator's key, and reads the root
-/// credentials among them.
+/// credentials among them. Returns the identities that can sign calls as well.
 async fn secrets(
     config: &Config,
     cluster: &Cluster,
     catalog: &Catalog,
-) -> Result<(Encryption, Root), Error> {
+    clock: &Clock,
+) -> Result<(Encryption, Root, Iam), Error> {
     let encryption = Encryption::start(config.encryption_key.clone(), cluster, catalog).await?;
     let root = credentials::root(config, catalog).await?;
     actix_web::rt::spawn(encryption.clone().renew());
-    Ok((encryption, root))
+    let iam = root.identities(config, catalog, clock);
+    Ok((encryption, root, iam))
 }
 
 /// Starts the tasks and the listeners; from then on the node is ready.
