@@ -104,7 +104,7 @@ impl Console {
         if (is_post || wants_feed(request)) && !is_from_console(&*host, request) {
             return Err(Failure::new(403, "Cross-site requests are not allowed."));
         }
-        if let Some(asset) = assets::answer(path) {
+        if let Some(asset) = assets::answer(request, path) {
             return Ok(asset);
         }
         let mut given = parameters(request.query_string());

@@ -1,9 +1,12 @@
 //! The style sheets and scripts, which are a part of the binary.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::LazyLock;
+use std::io::Read;
+use std::sync::{LazyLock, OnceLock};
 
-use actix_web::HttpResponse;
+use actix_web::http::header::{AcceptEncoding, Encoding};
+use actix_web::{HttpMessage, HttpRequest, HttpResponse};
+use flate2::{Compression, read::GzEncoder};
 
 use crate::ROOT;
 
@@ -47,11 +50,30 @@ pub(crate) fn href(name: &str) -> String {
 }
 
 /// Answers a path below the root, if it is that of an asset. A page may be from another release.
-pub(crate) fn answer(path: &str) -> Option<HttpResponse> {
+pub(crate) fn answer(request: &HttpRequest, path: &str) -> Option<HttpResponse> {
     let (version, name) = path.strip_prefix("/assets/")?.split_once('/')?;
-    let (_, kind, content) = *ALL.iter().find(|(known, ..)| *known == name)?;
+    let index = ALL.iter().position(|(known, ..)| *known == name)?;
+    let (_, kind, content) = ALL[index];
     let cache = if version == *VERSION { "max-age=31536000, immutable" } else { "no-store" };
-    Some(
-        HttpResponse::Ok().content_type(kind).insert_header(("cache-control", cache)).body(content),
-    )
+    let mut response = HttpResponse::Ok();
+    response.content_type(kind).insert_header(("cache-control", cache));
+    response.insert_header(("vary", "accept-encoding"));
+    let offered = [Encoding::gzip(), Encoding::identity()];
+    let chosen = request.get_header::<AcceptEncoding>().and_then(|it| it.negotiate(offered.iter()));
+    Some(if chosen == Some(Encoding::gzip()) {
+        response.insert_header(("content-encoding", "gzip")).body(compressed(index))
+    } else {
+        response.body(content)
+    })
+}
+
+/// An asset in gzip format. Each asset is compressed once, when it is first requested.
+fn compressed(index: usize) -> &'static [u8] {
+    static COMPRESSED: [OnceLock<Vec<u8>>; ALL.len()] = [const { OnceLock::new() }; ALL.len()];
+    COMPRESSED[index].get_or_init(|| {
+        let mut bytes = Vec::new();
+        let mut encoder = GzEncoder::new(ALL[index].2.as_bytes(), Compression::default());
+        encoder.read_to_end(&mut bytes).expect("reading from memory does not fail");
+        bytes
+    })
 }

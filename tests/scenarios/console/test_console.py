@@ -341,11 +341,11 @@ def test_the_facts_of_a_stage_fit_a_phone(tab: Tab, world: World) -> None:
 def test_the_first_page_is_small(tab: Tab, world: World) -> None:
     tab.go("/")
     loaded = tab.page.evaluate(
-        "performance.getEntries().map((it) => [it.name, it.decodedBodySize])"
+        "performance.getEntries().map((it) => [it.name, it.encodedBodySize])"
     )
     sizes = {name: size for name, size in reversed(loaded) if size}
     assert all(name.startswith(tab.origin) for name in sizes)
-    assert 20_000 < sum(sizes.values()) < 200_000
+    assert 20_000 < sum(sizes.values()) < 100_000
 
 
 def test_the_search_needs_no_mouse_and_the_theme_stays(tab: Tab, world: World) -> None:
