@@ -157,13 +157,16 @@ pub(super) struct Arguments {
     /// Remain a learner, which replicates and serves but does not vote.
     #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_LEARNER")]
     pub(super) learner: bool,
-    /// Run as a learner that leaves the cluster automatically, for use with an autoscaler.
+    /// Run as a learner that leaves the cluster automatically.
     ///
-    /// The node leaves when it is stopped. If it is killed, the leader removes it after
-    /// --ephemeral-timeout-seconds. The node can't be promoted. This flag requires --join.
+    /// Use this flag with an autoscaler. The node leaves when it is stopped. If it is killed, the
+    /// leader removes it after --ephemeral-timeout-seconds. The node can't be promoted. This flag
+    /// requires --join.
     #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_EPHEMERAL")]
     pub(super) ephemeral: bool,
-    /// Time without a response after which the leader removes this ephemeral learner [default: 120].
+    /// Time after which the leader removes this learner if it is silent.
+    ///
+    /// The default is 120 seconds. This flag requires --ephemeral.
     #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_EPHEMERAL_TIMEOUT_SECONDS",
         value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(3..=86_400))]
     pub(super) ephemeral_timeout_seconds: Option<u64>,
