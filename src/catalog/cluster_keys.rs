@@ -48,29 +48,46 @@ impl Catalog {
     /// Whether stored data was written with this node's next secret. Before a rotation, that shows
     /// that the node's two secrets are swapped.
     pub fn has_data_of_next_secret(&self) -> bool {
-        let labels = [SEALING, FINGERPRINT, INHERITED];
-        let [Some(sealing), Some(fingerprint), Some(wrapping)] = labels.map(|it| self.next_key(it))
+        self.sample_data(1).contains(&true)
+    }
+
+    /// Whether stored data depends on a cluster secret, and none of it on this node's first secret.
+    pub fn has_only_data_of_other_secrets(&self) -> bool {
+        let samples = self.sample_data(0);
+        !samples.is_empty() && !samples.contains(&true)
+    }
+
+    /// For some documents that depend on a cluster secret, whether that is the secret at this
+    /// position among the node's secrets.
+    fn sample_data(&self, position: usize) -> Vec<bool> {
+        let derive = |label| self.cluster.derive_keys(label).get(position).copied();
+        let [Some(sealing), Some(fingerprint), Some(wrapping)] =
+            [SEALING, FINGERPRINT, INHERITED].map(derive)
         else {
-            return false;
+            return Vec::new();
         };
         let samples: Vec<_> = self.cluster.read(|view| {
             let prefixes = keys::WITH_SECRETS.iter().copied().chain(["encryption/"]);
             prefixes.flat_map(|prefix| view.scan(prefix).take(SAMPLES)).collect()
         });
-        samples.iter().any(|(key, document)| {
+        let results = samples.iter().filter_map(|(key, document)| {
             if keys::parse_api_key(key).is_none() {
-                let opens = |it: Sealed| it.decrypt(&sealing).or(it.decrypt(&wrapping)).is_some();
-                return Sealed::decode(&document.value).is_ok_and(opens);
+                let found = Sealed::decode(&document.value).ok()?;
+                if found.decrypt(&sealing).or(found.decrypt(&wrapping)).is_some() {
+                    return Some(true);
+                }
+                // Foreign inherited keys do not count, because an operator cannot delete them.
+                return (keys::has_secret(key) && found.key().is_none()).then_some(false);
             }
-            let Ok(ApiKey { value, .. }) = ApiKey::decode(&document.value) else { return false };
-            // The value may be encrypted with a data key, but its fingerprint is always there.
-            let is_claimed = |text: String| {
-                let claim = sealed::fingerprint(&fingerprint, text.as_bytes());
-                self.read(|documents| documents.exists(&keys::api_key_by_value(&claim)))
-            };
-            sealed::decrypt(&sealing, &value.bytes).is_some()
-                || self.unseal_value(&value).is_some_and(is_claimed)
-        })
+            let ApiKey { value, .. } = ApiKey::decode(&document.value).ok()?;
+            if value.data_key.is_none() {
+                return Some(sealed::decrypt(&sealing, &value.bytes).is_some());
+            }
+            // A data key encrypts the value, but the fingerprint depends on the cluster secret.
+            let claim = sealed::fingerprint(&fingerprint, self.unseal_value(&value)?.as_bytes());
+            Some(self.read(|documents| documents.exists(&keys::api_key_by_value(&claim))))
+        });
+        results.collect()
     }
 
     /// The key for new secrets if there is no data key.

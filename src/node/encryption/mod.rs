@@ -55,6 +55,13 @@ pub enum Error {
     /// The node does not have the cluster secret that is in use.
     #[error("{0}: {advice}", advice = rotation::advice(.0))]
     Secret(WrongSecret),
+    /// A rotation would begin from a secret that the stored data does not belong to.
+    #[error(
+        "can't begin a rotation, because the stored secrets belong to neither of this node's \
+         cluster secrets: set cluster-secret to the secret in use. If they were restored with \
+         --allow-different-secret, start without next-cluster-secret and delete them first"
+    )]
+    ForeignData,
     /// The catalog.
     #[error("can't read the cluster's encryption state")]
     Catalog(#[from] turnpike_catalog::Error),
@@ -79,7 +86,7 @@ impl Encryption {
         holder.read().await?;
         holder.answer();
         unlock(&holder).await?;
-        rotation::check(&holder).await.map_err(Error::Secret)?;
+        rotation::check(&holder).await?;
         for key in catalog.missing_operator_keys()? {
             tracing::warn!(
                 key,

@@ -6,8 +6,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use turnpike_cluster::{HeldSecrets, NodeId, SecretState, WrongSecret};
 
-use super::Encryption;
 use super::members::Holder;
+use super::{Encryption, Error};
 use turnpike_control::wire::{Answer, Error as Refusal};
 
 /// Maximum time that the switch waits for all live members to apply it.
@@ -77,11 +77,18 @@ impl Progress {
 }
 
 /// Checks that a starting node has the secret that its cluster uses.
-pub(super) async fn check(Holder { cluster, catalog, .. }: &Holder) -> Result<(), WrongSecret> {
-    if !cluster.secret_state().is_recorded && catalog.has_data_of_next_secret() {
-        return Err(WrongSecret::Swapped);
+pub(super) async fn check(Holder { cluster, catalog, .. }: &Holder) -> Result<(), Error> {
+    let secrets = cluster.secret_state();
+    // The first secret is about to be recorded. A wrong one would lock the right one out.
+    if !secrets.is_recorded && secrets.held.len() > 1 {
+        if catalog.has_data_of_next_secret() {
+            return Err(Error::Secret(WrongSecret::Swapped));
+        }
+        if catalog.has_only_data_of_other_secrets() {
+            return Err(Error::ForeignData);
+        }
     }
-    cluster.check_secrets().await
+    cluster.check_secrets().await.map_err(Error::Secret)
 }
 
 /// What the operator has to do about a wrong secret.

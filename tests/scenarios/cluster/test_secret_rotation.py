@@ -213,6 +213,14 @@ def test_a_stored_secret_is_rotated_twice_and_each_backup_needs_the_secret_of_it
                 refused(read, "ConflictException", 409)
 
 
+def test_a_wrong_secret_at_the_start_of_a_rotation_does_not_lock_the_right_one_out(tmp_path):
+    with nodes(tmp_path, 1) as (node,):
+        keys = Keys(node)
+        fails_to_start(node, "belong to neither", THIRD, NEW)
+        restart(node, OLD, NEW)
+        keys.check(node)
+
+
 @pytest.mark.long
 @needs_previous
 def test_a_member_of_the_previous_release_prevents_the_switch(tmp_path):
