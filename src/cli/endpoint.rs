@@ -82,7 +82,9 @@ fn from_environment() -> anyhow::Result<Option<(Credentials, Option<String>)>> {
         return Ok(Some((root, None)));
     }
     let (id, secret) = (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"));
-    let found = id.zip(secret).map(|(access_key_id, secret_access_key)| {
+    let found = id.zip(secret).map(|(access_key_id, secret)| {
+        // A Kubernetes Secret that was created from a file keeps the file's line ending.
+        let secret_access_key = secret.trim_end_matches(['\r', '\n']).to_owned();
         (Credentials { access_key_id, secret_access_key }, variable("AWS_SESSION_TOKEN"))
     });
     Ok(found)

@@ -49,7 +49,8 @@ def test_a_changed_key_replaces_the_old_one_and_a_failed_backup_deletes_nothing(
     words = ["backup", tmp_path / "a", "--dated", "--keep=1", "--output=json"]
     done = as_user(node, FIRST, *words)
     assert done.returncode == 1 and "403" in done.stderr and old.exists()
-    done = as_user(node, SECOND, *words)
+    # As in a Kubernetes Secret that was created from the key file.
+    done = as_user(node, f"{SECOND}\n", *words)
     assert json.loads(done.stdout)["deleted"] == [str(old)] and not old.exists()
 
 
