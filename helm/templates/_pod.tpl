@@ -6,10 +6,14 @@ The section's maps are merged into the top-level ones, and its other values repl
 {{- $options := dict
   "podSecurityContext" (dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault"))
   "securityContext" (dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL"))) }}
+{{- /* With those values, which have no fullnameOverride, Helm has not merged the defaults in. */}}
+{{- $isReused := not (hasKey $values "fullnameOverride") }}
+{{- $top := dict }}
 {{- range list "podLabels" "podAnnotations" "nodeSelector" "affinity" "tolerations" "topologySpreadConstraints" "priorityClassName" "podSecurityContext" "securityContext" "extraEnv" "envFrom" "extraVolumes" "extraVolumeMounts" }}
-{{- if hasKey $values . }}{{ $_ := set $options . (get $values . | deepCopy) }}{{ end }}
+{{- if hasKey $values . }}{{ $_ := set (ternary $top $options $isReused) . (get $values . | deepCopy) }}{{ end }}
 {{- end }}
-{{- range $name, $value := get $values .section | default dict }}
+{{- range $layer := list $top (get $values .section | default dict) }}
+{{- range $name, $value := $layer }}
 {{- $base := get $options $name }}
 {{- if and (kindIs "map" $value) (kindIs "map" $base) }}
 {{- range $key, $item := $value }}
@@ -18,6 +22,7 @@ The section's maps are merged into the top-level ones, and its other values repl
 {{- end }}
 {{- else }}
 {{- $_ := set $options $name $value }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- toJson $options }}

@@ -10,6 +10,16 @@
 {{- end }}
 {{- end }}
 
+{{- range $section := list "voters" "learners" }}
+{{- range $extra := (include "turnpike.options" (dict "chart" $ "section" $section) | fromJson).extraEnv }}
+{{- range $values.env }}
+{{- if eq .name $extra.name }}
+{{- fail (printf "env and extraEnv both set %s for the %s; remove one of them" .name $section) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- if and (not (dig "create" true $values.serviceAccount)) $values.serviceAccount.annotations }}
 {{- fail "serviceAccount.annotations requires serviceAccount.create; annotate the existing ServiceAccount instead" }}
 {{- end }}
@@ -36,4 +46,16 @@
 {{- $running := include "turnpike.runningReplicas" (list . (include "turnpike.name" .)) | int }}
 {{- if and (gt $running 1) (eq (int $values.voters.replicas) 1) }}
 {{- fail (printf "the cluster has %d voters and can't shrink to one; set voters.replicas to 3 or 5" $running) }}
+{{- end }}
+
+{{- /* Without a rotation, pods with another cluster secret can't join the others or read their data. */}}
+{{- $wanted := include "turnpike.secret" . }}
+{{- $current := include "turnpike.runningSecret" (list . "TURNPIKE_CLUSTER_SECRET") }}
+{{- $next := include "turnpike.runningSecret" (list . "TURNPIKE_NEXT_CLUSTER_SECRET") }}
+{{- if and $current (ne $wanted $current) (ne $wanted $next) (dig "enabled" true ($values.upgradeCheck | default dict)) }}
+{{- $before := lookup "v1" "Secret" .Release.Namespace $current | dig "data" "cluster-secret" "" }}
+{{- $after := lookup "v1" "Secret" .Release.Namespace $wanted | dig "data" "cluster-secret" "" }}
+{{- if and $before $after (ne $before $after) }}
+{{- fail (printf "the Secret %s has a different cluster secret than %s, which the nodes use; set secret=%s. To rotate the secret, first upgrade with nextSecret. To undo a wrong change of secret, set upgradeCheck.enabled=false" $wanted $current $current) }}
+{{- end }}
 {{- end }}

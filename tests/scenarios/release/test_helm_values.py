@@ -130,6 +130,32 @@ def test_only_nodes_get_the_cluster_secret_and_the_backup_job_gets_only_its_key(
     ]
 
 
+def test_a_variable_in_both_env_and_extra_env_is_rejected():
+    values = {"env": [VARIABLE], "learners": {"extraEnv": [{"name": "TOKEN", "value": "a"}]}}
+    with pytest.raises(AssertionError, match="env and extraEnv both set TOKEN for the learners"):
+        render(values=values)
+
+
+def test_only_a_rotation_changes_the_cluster_secret():
+    def upgrade(running, values):
+        (voters,) = of_kind(render(values=running), "StatefulSet")
+        contents = {"turnpike": "b2xk", "copy": "b2xk", "new": "bmV3"}
+        existing = [
+            ("Secret", name, {"data": {"cluster-secret": it}}) for name, it in contents.items()
+        ]
+        render_for(
+            [*existing, ("StatefulSet", "turnpike", {"spec": voters["spec"]})], values=values
+        )
+
+    # The second upgrade has lost its values after a rotation.
+    for running, values in [({}, {"secret": "new"}), ({"secret": "new"}, {})]:
+        with pytest.raises(AssertionError, match="has a different cluster secret"):
+            upgrade(running, values)
+    upgrade({}, {"secret": "copy"})
+    upgrade({"nextSecret": "new"}, {"secret": "new"})
+    upgrade({"secret": "new"}, {"upgradeCheck": {"enabled": False}})
+
+
 def test_services_and_the_service_account_take_their_options():
     options = {
         "type": "LoadBalancer",
@@ -228,11 +254,18 @@ def test_a_running_release_keeps_a_name_that_is_usually_too_long():
     assert [one["metadata"]["name"] for one in of_kind(manifests, "StatefulSet")] == [release]
 
 
-def test_reusing_the_values_of_the_last_release_gives_the_same_manifests(tmp_path):
+CONTEXTS = {
+    "podSecurityContext": {"fsGroup": 7, "runAsUser": None},
+    "securityContext": {"readOnlyRootFilesystem": False},
+}
+
+
+@pytest.mark.parametrize("values", [OLD_VALUES, CONTEXTS], ids=["old values", "new values"])
+def test_reusing_the_values_of_the_last_release_gives_the_same_manifests(tmp_path, values):
     """`helm upgrade --reuse-values` replaces the chart's defaults with the old ones."""
     chart = shutil.copytree(CHART, tmp_path / "chart")
     with tarfile.open(RELEASED_CHART) as archive:
         (chart / "values.yaml").write_bytes(archive.extractfile("helm/values.yaml").read())
-    reused, fresh = (render(values=OLD_VALUES, chart=it) for it in (chart, CHART))
+    reused, fresh = (render(values=values, chart=it) for it in (chart, CHART))
     for one, other in zip(reused, fresh, strict=True):
         assert one == other or one["kind"] == "Secret"
