@@ -162,6 +162,7 @@ impl Execute {
         let (mut reply, refusal) = match result {
             Ok(reply) => (reply, None),
             Err(refusal) => {
+                mirror::observe_rejection(&refusal, outcome);
                 let refusal = gateway_response::reword(refusal, outcome.context());
                 outcome.refused(&refusal);
                 (gateway_response::render(&refusal, outcome.context()), Some(refusal))

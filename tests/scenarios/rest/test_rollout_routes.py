@@ -294,6 +294,27 @@ def test_copies_are_marked_and_are_not_callers_requests(stage, shop):
     assert not served
 
 
+@pytest.mark.parametrize("rare", ["open", "lost"])
+def test_requests_that_the_base_rejects_are_not_mirrored_whatever_their_status(stage, shop, rare):
+    client = stage.client
+    stage.break_rare("key")
+    client.put_gateway_response(restApiId=stage.api, responseType="DEFAULT_4XX", statusCode="402")
+    client.create_deployment(restApiId=stage.api, stageName="prod")
+    patch = replace("/apiKeyRequired", "false")
+    client.update_method(**stage.method("/rare"), patchOperations=patch)
+    stage.break_rare(rare)
+    stage.start("same", **MIRROR)
+
+    def has_compared(rollout):
+        assert (stage.call("/rare").status, stage.call("/busy").status) == (402, 200)
+        return rollout["state"] != "running" or rollout["mirror"]["compared"] >= 3
+
+    rollout = stage.wait(has_compared)
+    assert rollout["state"] == "running"
+    assert {it["route"] for it in rollout["mirror"]["differences"]} <= {"GET /busy"}
+    assert {it.path for it in list(shop.arrivals)} == {"busy"}
+
+
 def test_requests_with_side_effects_are_copied_once_and_never_repeated(stage, shop):
     stage.start("500", **MIRROR, mirrorMethods="POST")
     numbers = itertools.count()

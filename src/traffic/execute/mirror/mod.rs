@@ -19,7 +19,8 @@ use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 
 use super::monitoring::trial;
-use super::state::{Located, Outcome, Responded};
+use super::state::{Compared, Located, Outcome, Responded, Waiting};
+use crate::message::Refusal;
 use crate::stage::{MirroredResponse, RouteRecorder, Side};
 use compare::Round;
 use load::Slot;
@@ -58,10 +59,7 @@ pub(super) fn select(located: &mut Located, outcome: &Outcome) -> Option<Job> {
     let (route, verb) = (&compared.route, trial::verb(&located.stage, &located.request));
     // A lost route needs no copy, so it is found for all methods. CORS may replace `OPTIONS` routes.
     if compared.is_lost && verb != Method::OPTIONS {
-        let (subject, base, canary) = Default::default();
-        let mirror = &mut route.figures.lock().mirror;
-        mirror.compared += 1;
-        mirror.add(&Difference { kind: Kind::LostRoute, subject, base, canary }, 1, 0);
+        compared.mirror.set(Some(Waiting::LostRoute));
         return None;
     }
     if !settings.methods.iter().any(|method| method == verb) {
@@ -76,25 +74,46 @@ pub(super) fn select(located: &mut Located, outcome: &Outcome) -> Option<Job> {
         return None;
     };
     let (sender, response) = oneshot::channel();
-    compared.mirror.set(Some(sender));
+    compared.mirror.set(Some(Waiting::Copy(sender)));
     let original = Original::of(located, outcome.context());
     Some(Job { original, settings, route: Arc::clone(route), response, slot })
 }
 
-/// Passes the base's response to the request's copy, if there is one.
+/// Cancels the copy of a request that the base's own checks have rejected. The response's status
+/// does not reveal that, because a gateway response can replace it.
+#[inline]
+pub(super) fn observe_rejection(refusal: &Refusal, outcome: &Outcome) {
+    if let Some(compared) = &outcome.context().compared
+        && refusal.status.is_client_error()
+    {
+        compared.mirror.set(None);
+    }
+}
+
+/// Passes the base's response to the mirror step, if that waits for it.
 #[inline]
 pub(super) fn observe(reply: &mut Reply, outcome: &Outcome) {
-    #[cold]
-    fn pass_on(sender: oneshot::Sender<Responded>, reply: &mut Reply, outcome: &Outcome) {
-        // A caller whom the base has turned away must not reach a backend through the canary.
-        if !matches!(reply.status.as_u16(), 401 | 403 | 429 | 499) {
+    if let Some(compared) = &outcome.context().compared {
+        pass_on(compared, reply, outcome);
+    }
+}
+
+#[cold]
+fn pass_on(compared: &Compared, reply: &mut Reply, outcome: &Outcome) {
+    match (compared.mirror.take(), reply.status.as_u16()) {
+        // A caller whom the base has rejected must not reach a backend through the canary.
+        (None, _) | (_, 401 | 403 | 429 | 499) | (Some(Waiting::LostRoute), 400..) => {}
+        (Some(Waiting::LostRoute), _) => {
+            let (subject, base, canary) = Default::default();
+            let mirror = &mut compared.route.figures.lock().mirror;
+            mirror.compared += 1;
+            mirror.add(&Difference { kind: Kind::LostRoute, subject, base, canary }, 1, 0);
+        }
+        (Some(Waiting::Copy(sender)), _) => {
             let (served, headers) = (trial::served(outcome, reply.status), reply.headers.clone());
             let body = capture::tee(&mut reply.body);
             let _ = sender.send(Responded { served, headers, body });
         }
-    }
-    if let Some(sender) = outcome.context().compared.as_ref().and_then(|it| it.mirror.take()) {
-        pass_on(sender, reply, outcome);
     }
 }
 

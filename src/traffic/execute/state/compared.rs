@@ -18,8 +18,16 @@ pub(crate) struct Compared {
     pub(crate) is_lost: bool,
     /// Whether the base has a route for the request.
     pub(crate) is_routed_by_base: bool,
-    /// If the request is mirrored, the channel that passes the base's response to the copy.
-    pub(crate) mirror: Cell<Option<oneshot::Sender<Responded>>>,
+    /// The part of a mirror step that waits for the base's response.
+    pub(crate) mirror: Cell<Option<Waiting>>,
+}
+
+/// The part of a mirror step that waits for the base's response to a request.
+pub(crate) enum Waiting {
+    /// The request's copy, which receives the response through this channel.
+    Copy(oneshot::Sender<Responded>),
+    /// The canary has no route for the request. That is a difference if the base succeeds.
+    LostRoute,
 }
 
 /// The base's response to a mirrored request.

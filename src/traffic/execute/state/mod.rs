@@ -13,7 +13,7 @@ mod socket_event;
 mod steps;
 mod trace;
 
-pub(super) use compared::{Compared, Responded};
+pub(super) use compared::{Compared, Responded, Waiting};
 pub use connection::{Connection, ConnectionRecord};
 pub(super) use context::{ApiKind, Context, NAMES, PROTOCOL};
 pub(super) use outcome::{AuthorizerAnswer, Outcome};
