@@ -62,6 +62,13 @@ pub struct Occurrences {
     pub noise: u64,
 }
 
+impl Occurrences {
+    /// Whether the difference can break callers, and is more frequent than its noise.
+    pub(crate) fn is_suspect(&self) -> bool {
+        self.difference.kind.is_regression() && self.count > self.noise
+    }
+}
+
 /// The results of mirroring one route.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct MirrorFigures {
@@ -85,10 +92,7 @@ impl MirrorFigures {
             known.noise = known.noise.saturating_add(noise);
             return;
         }
-        let significance = |it: &Occurrences| {
-            let is_suspect = it.difference.kind.is_regression() && it.count > it.noise;
-            (is_suspect, it.count.abs_diff(it.noise))
-        };
+        let significance = |it: &Occurrences| (it.is_suspect(), it.count.abs_diff(it.noise));
         if self.differences.len() >= MAX_DIFFERENCES {
             self.differences.sort_by_key(significance);
             self.differences.remove(0);

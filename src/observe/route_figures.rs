@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::mirror_figures::MirrorFigures;
+use crate::mirror_figures::{MirrorFigures, Occurrences};
 use crate::side_figures::SideFigures;
 
 /// Maximum number of routes of a stage that a node measures separately. A route takes at most 7 KB
@@ -112,13 +112,17 @@ impl RouteFigures {
 }
 
 /// Keeps the [busiest routes](MAX_REPORTED_ROUTES), and merges the rest into [`OTHER_ROUTES`].
+/// In a mirror step, suspected routes come first: merged with others, they would be tolerated.
 pub fn keep_busiest(mut routes: ByRoute) -> ByRoute {
     if routes.len() <= MAX_REPORTED_ROUTES {
         return routes;
     }
     let mut others = routes.remove(OTHER_ROUTES).unwrap_or_default();
     let mut sorted: Vec<_> = routes.into_iter().collect();
-    sorted.sort_by_key(|(_, figures)| Reverse(figures.requests()));
+    sorted.sort_by_cached_key(|(_, figures)| {
+        let is_suspect = figures.mirror.differences.iter().any(Occurrences::is_suspect);
+        Reverse((is_suspect, figures.requests()))
+    });
     sorted.drain(MAX_REPORTED_ROUTES..).for_each(|(_, figures)| others.merge(&figures));
     (others.is_new, others.falls_to) = (false, None);
     sorted.into_iter().chain([(OTHER_ROUTES.to_owned(), others)]).collect()
@@ -127,6 +131,20 @@ pub fn keep_busiest(mut routes: ByRoute) -> ByRoute {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::mirror_figures::{Difference, Kind};
+
+    #[test]
+    fn a_rare_route_that_a_mirror_step_suspects_is_kept() {
+        let mut route = RouteFigures::default();
+        route.mirror.compared = 100;
+        let mut routes: ByRoute =
+            (0..300).map(|at| (format!("GET /{at}"), route.clone())).collect();
+        let (subject, base, canary) = Default::default();
+        route.mirror.compared = 1;
+        route.mirror.add(&Difference { kind: Kind::LostRoute, subject, base, canary }, 1, 0);
+        routes.insert("GET /rare".to_owned(), route);
+        assert!(keep_busiest(routes).contains_key("GET /rare"));
+    }
 
     #[test]
     fn a_thousand_routes_make_a_bounded_message_that_loses_no_request() {

@@ -11,7 +11,7 @@ use super::structure::{self, Content};
 use crate::stage::MirroredResponse;
 use turnpike_http::{Headers, Known};
 use turnpike_model::rest::Mirror;
-use turnpike_observe::mirror_figures::{Difference, Kind, MirrorFigures};
+use turnpike_observe::mirror_figures::{Difference, Kind, MAX_DIFFERENCES, MirrorFigures};
 use turnpike_observe::route_figures::Served;
 
 /// Keeps the parts of a response that are compared.
@@ -116,7 +116,9 @@ impl Round {
         figures.compared += 1;
         figures.bodies_skipped += u64::from(self.is_body_skipped);
         self.noise.iter().for_each(|difference| figures.add(difference, 0, 1));
-        self.found.iter().rev().for_each(|difference| figures.add(difference, 1, 0));
+        // More differences than the route keeps would evict each other, and none would be proven.
+        let most_severe = self.found.iter().take(MAX_DIFFERENCES / 2);
+        most_severe.rev().for_each(|difference| figures.add(difference, 1, 0));
     }
 }
 
@@ -222,6 +224,17 @@ mod tests {
         let round = |before| Round::of(&settings(), true, Some(before), &base, &canary);
         assert_eq!(kinds(&round(&base)), [Kind::FieldRemoved, Kind::HeaderChanged]);
         assert_eq!(kinds(&round(&before)), []);
+    }
+
+    #[test]
+    fn evidence_grows_although_a_response_has_more_differences_than_are_kept() {
+        let fields: Vec<_> = ('a'..='z').map(|name| format!(r#""{name}":1"#)).collect();
+        let body = format!("{{{}}}", fields.join(","));
+        let base = reply(200, &[("content-type", "a/b")], body.as_bytes());
+        let round = Round::of(&settings(), true, Some(&base), &base, &reply(200, &[], b"{}"));
+        let mut figures = MirrorFigures::default();
+        (0..20).for_each(|_| round.record(&mut figures));
+        assert_eq!(figures.differences.iter().map(|it| it.count).max(), Some(20));
     }
 
     #[test]
