@@ -11,7 +11,7 @@ use crate::statistics::{
 };
 use crate::timeline::Point;
 
-/// A suspicion can extend a step to this multiple of its planned duration.
+/// A suspicion can extend a step to this multiple of its planned duration and requests.
 const MAX_EXTENSION: u32 = 3;
 /// The number of comparisons that a mirror step needs, unless `min-requests` is lower.
 const MIN_MIRRORED: u64 = 20;
@@ -73,8 +73,13 @@ fn of_share(rollout: &Rollout, gathered: &Gathered) -> Judged {
         reasons => reasons,
     };
     // Before the last step, a larger share settles a suspicion sooner than waiting does.
-    let is_last = plan.step_after(rollout.percent()).is_none();
-    let may_wait = is_last && gathered.held < rollout.hold() * MAX_EXTENSION;
+    // A step at 100 percent compares nothing, so it does not count.
+    let next = plan.step_after(rollout.percent());
+    let is_last = rollout.percent() < 100.0 && next.is_none_or(|next| next >= 100.0);
+    // With little traffic, the number of requests determines the length of a step.
+    let most_requests = plan.criteria.min_requests.saturating_mul(MAX_EXTENSION.into());
+    let has_few_requests = gathered.figures.canary.requests < most_requests;
+    let may_wait = is_last && (has_few_requests || gathered.held < rollout.hold() * MAX_EXTENSION);
     let suspect = judgement.routes.iter().find(|route| may_wait && route.is_suspicious());
     Judged { obstacle: suspect.map(ToString::to_string), judgement, reason, mirror: None }
 }
@@ -131,11 +136,36 @@ fn held_by(silent: &[NodeId]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use turnpike_observe::mirror_figures::{Difference, Kind};
-    use turnpike_observe::route_figures::RouteFigures;
+    use turnpike_observe::route_figures::{RouteFigures, Served};
 
     use super::*;
     use crate::plan::Plan;
     use crate::tests::{canary, rollout};
+
+    #[test]
+    fn a_suspected_route_extends_the_last_step_that_compares() {
+        let mut route = RouteFigures::default();
+        for _ in 0..12 {
+            route.base.record(Served { status: 200, ..Served::default() });
+            route.canary.record(Served { status: 401, ..Served::default() });
+        }
+        for (steps, seconds, requests, expected) in [
+            ("50", 120, 1000, true),
+            ("50", 3600, 200, true),
+            ("50", 360, 600, false),
+            ("50/100", 120, 1000, true),
+            ("50/75", 120, 1000, false),
+        ] {
+            let plan = Plan::of([("steps", steps)]).expect("a plan");
+            let rollout = Rollout { plan, ..rollout(canary("2", 50.0, 1)) };
+            let routes = ByRoute::from([("GET /rare".to_owned(), route.clone())]);
+            let held = Duration::from_secs(seconds);
+            let mut gathered = Gathered { routes, held, ..Gathered::default() };
+            gathered.figures.canary.requests = requests;
+            let is_held = judge(&rollout, &gathered).obstacle.is_some();
+            assert_eq!(is_held, expected, "{steps} {seconds} {requests}");
+        }
+    }
 
     #[test]
     fn a_mirror_step_ends_only_when_no_route_is_in_doubt() {
