@@ -280,6 +280,25 @@ def test_records_and_log_lines_have_no_secrets(calling, functions):
     assert "hidden" not in pathlib.Path(f"{node.data}.log").read_text()
 
 
+def test_a_denied_resource_has_no_session_id(calling):
+    node = calling[0]
+    denied = {"Effect": "Deny", "Principal": "*", "Action": "*", "Resource": "execute-api:/*"}
+    policy = {"x-amazon-apigateway-policy": {"Version": "2012-10-17", "Statement": [denied]}}
+    url = serve(node, {"/{name}": {"GET": (mock(), {})}}, **policy)
+    for path in ["/cart;jsessionid=hidden", "/cart;a=b%20hidden"]:
+        failure = story(node, fetch(url(path)))["failure"]
+        assert "/prod/GET/cart" in failure["reason"] and "hidden" not in json.dumps(failure)
+
+
+def test_query_values_do_not_garble_a_reason(calling):
+    node = calling[0]
+    api = deploy(node, {"/": forward(f"http://127.0.0.1:{free_port()}/")})
+    queries = ["", "?status=failed&type=network&sort=backend"]
+    responses = [fetch(node.url(api, "prod", f"/{query}")) for query in queries]
+    plain, queried = (story(node, it)["failure"]["reason"] for it in responses)
+    assert "Connection refused" in plain and queried == plain
+
+
 def test_a_user_sees_only_the_failures_of_permitted_apis(calling):
     node = calling[0]
     own, other = (deploy(node, {"/": mock()}) for _ in range(2))

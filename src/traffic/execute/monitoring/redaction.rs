@@ -108,7 +108,9 @@ fn without_values(mut text: String, context: &Context) -> String {
         }
     };
     secrets::all(context).iter().for_each(|secret| add(secret, None));
-    context.query().iter().for_each(|(_, value)| add(value, None));
+    // A plain word, as in `?status=failed`, matches the reason's own text.
+    let is_word = |value: &str| value.bytes().all(|byte| byte.is_ascii_alphabetic());
+    context.query().iter().filter(|it| !is_word(it.1)).for_each(|(_, value)| add(value, None));
     for (name, value) in context.deployed().into_iter().flat_map(|it| &it.variables) {
         add(value, Some(name));
     }
@@ -129,10 +131,15 @@ fn without_quotes(text: &str) -> String {
     format!("{before}\"{HIDDEN}\"{after}")
 }
 
-/// Removes the user information and the query from a word that is a URI.
+/// Removes matrix parameters from a method's ARN, and the user information and query from a URI.
 fn without_credentials(word: &str) -> Cow<'_, str> {
+    if let Some((arn, rest)) = word.split_once(';').filter(|_| word.starts_with("arn:")) {
+        return [arn, if rest.ends_with(',') { "," } else { "" }].concat().into();
+    }
     let Some((scheme, rest)) = word.split_once("://") else { return word.into() };
-    let rest = rest.split(['?', '#']).next().unwrap_or_default();
+    let (rest, query) = rest.split_once(['?', '#']).unwrap_or((rest, ""));
+    // The `@` may be a part of the query, or end a password that contains `?` or `#`.
+    let rest = if query.contains('@') { HIDDEN } else { rest };
     format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or_default()).into()
 }
 
@@ -147,6 +154,9 @@ mod tests {
         for (uri, expected) in [
             ("https://user:p@ss@host/path?key=1", "https://host/path"),
             ("http://host:80#token", "http://host:80"),
+            ("https://user:pass#word@host/", "https://***"),
+            ("arn:aws:execute-api:r:1:a/s/GET/x;id=1,", "arn:aws:execute-api:r:1:a/s/GET/x,"),
+            ("failed;", "failed;"),
             ("why?", "why?"),
         ] {
             assert_eq!(without_credentials(uri), expected);
