@@ -92,6 +92,9 @@ class Stage:
     def break_rare(self, fault):
         if fault == "lost":
             self.client.delete_method(**self.method("/rare"))
+        if fault == "closed":
+            patch = replace("/disableExecuteApiEndpoint", "true")
+            self.client.update_rest_api(restApiId=self.api, patchOperations=patch)
         if fault == "key":
             patch = replace("/apiKeyRequired", "true")
             self.client.update_method(**self.method("/rare"), patchOperations=patch)
@@ -183,6 +186,13 @@ def test_default_criteria_roll_back_each_fault_and_name_it(stage, shop, plan, fa
     assert verdict(rollout) == ("rolled-back", route, cause)
     assert f"{route}: {cause}" in rollout["decisions"][-1]["reason"]
     assert any(point["base"]["requests"] for point in rollout["timeline"])
+
+
+def test_a_canary_whose_endpoint_is_disabled_is_rolled_back(stage):
+    stage.break_rare("closed")
+    with Callers(stage, ["/busy"]):
+        stage.start("x", **QUICK)
+        assert verdict(stage.ends()) == ("rolled-back", "GET /busy", "401 or 403 responses")
 
 
 def test_a_route_that_falls_to_the_default_route_does_not_hide(stage):

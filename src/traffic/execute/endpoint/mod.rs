@@ -53,14 +53,16 @@ pub(super) fn locate(
         Some(id) => stage.side_of_connection(id),
         None => stage.side_of(&request),
     };
-    check_entrance(&stage, side, form, outcome)
-        .map_err(|refusal| refusal.at_stage(stage.api.as_str(), stage.name.as_str()))?;
     // Backends must be able to trust the header that marks a mirrored request.
     if request.headers.has(Known::Mirror) {
         request.head_mut().headers.remove(Known::Mirror);
     }
     if stage.canary.is_some() {
         trial::attribute_request(&stage, &request, &path, outcome);
+    }
+    if let Err(refusal) = check_entrance(&stage, side, form, outcome) {
+        trial::record_closed(&stage, side, outcome);
+        return Err(refusal.at_stage(stage.api.as_str(), stage.name.as_str()));
     }
     // At AWS the part that names the API is never a part of the caller's path.
     let shown = (form == Form::Other).then(|| Rc::clone(&path));

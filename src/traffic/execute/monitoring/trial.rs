@@ -101,6 +101,23 @@ pub(crate) fn record(outcome: &Outcome, ending: &Ending<'_>, status: StatusCode)
     }
 }
 
+/// Counts a request that a side rejects because its endpoint is disabled or private. Such a request
+/// is rejected before its context has a stage, so [`record`] does not see it.
+#[cold]
+pub(crate) fn record_closed(stage: &CompiledStage, side: Side, outcome: &Outcome) {
+    let Some(trial) = stage.trial().filter(|trial| trial.mirror.is_none()) else { return };
+    let status = StatusCode::FORBIDDEN.as_u16();
+    trial.record(side, status, false, 0, outcome.elapsed());
+    if let Some(compared) = &outcome.context().compared {
+        let (mut figures, served) =
+            (compared.route.figures.lock(), Served { status, ..Served::default() });
+        match side {
+            Side::Base => figures.base.record(served),
+            Side::Canary => figures.canary.record(served),
+        }
+    }
+}
+
 #[inline(never)]
 fn measure(
     outcome: &Outcome,
