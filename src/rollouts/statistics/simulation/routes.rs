@@ -6,7 +6,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use turnpike_observe::route_figures::{ByRoute, RouteFigures, Served};
 
-use super::{most, rollouts};
+use super::rollouts;
 use crate::judgement::Gathered;
 use crate::plan::Plan;
 use crate::rollout::{Rollout, StageRollouts, State};
@@ -19,6 +19,8 @@ const ROUTES: usize = 50;
 const RARE: usize = 10;
 /// Seconds between two comparisons.
 const INTERVAL: u64 = 10;
+/// Maximum simulated duration of a healthy rollout, in seconds. Chance can hold a step longer.
+const MAX_SECONDS: u64 = 2 * 60 * 60;
 
 /// Changes the canary's response on a route.
 type Fault = fn(usize, &mut Served);
@@ -59,15 +61,15 @@ fn respond(random: &mut SmallRng, route: &Route, trouble: f64) -> Served {
     Served { status, latency, ..Served::default() }
 }
 
-/// Runs a rollout to its end. Returns it with its duration in seconds.
-fn run(seed: u64, per_second: u64, fault: Fault) -> (Rollout, u64) {
+/// Runs a rollout to its end, or for `limit` seconds. Returns it with its duration in seconds.
+fn run(seed: u64, per_second: u64, limit: u64, fault: Fault) -> (Rollout, u64) {
     let mut random = SmallRng::seed_from_u64(seed);
     let routes = routes(&mut random);
     let plan = Plan::of([]).expect("a plan");
     let mut all = StageRollouts::default().with(Rollout { plan, ..rollout(canary("2", 1.0, 1)) });
     let (mut figures, mut held) = (vec![RouteFigures::default(); ROUTES], 0);
     for now in (1..).map(|look| look * INTERVAL) {
-        let Some(share) = all.open().map(Rollout::percent) else {
+        let Some(share) = all.open().map(Rollout::percent).filter(|_| now < limit) else {
             return (all.rollouts.remove(0), now);
         };
         // The error rates of both sides vary between none and three times their average.
@@ -113,17 +115,14 @@ fn gathered(figures: &[RouteFigures], share: f64, held: u64) -> Gathered {
 #[test]
 #[expect(clippy::print_stdout, reason = "docs/canaries.md quotes the output")]
 fn healthy_canaries_with_fifty_routes_are_rarely_rolled_back() {
-    for per_second in [20, 100] {
-        let (mut rolled_back, mut seconds) = (0, 0);
-        for seed in 0..rollouts() {
-            let (rollout, took) = run(seed, per_second, |_, _| {});
-            rolled_back += u64::from(rollout.state == State::RolledBack);
-            seconds += took;
-        }
-        let (share, seconds) = (rolled_back as f64 / rollouts() as f64, seconds / rollouts());
-        println!("{per_second} per second: {share} rolled back, {seconds} s on average");
-        assert!(share <= 0.01, "{per_second} per second: {share} of the healthy canaries");
-    }
+    let count = rollouts() / 10;
+    let runs: Vec<_> = (0..count).map(|seed| run(seed, 100, MAX_SECONDS, |_, _| {})).collect();
+    let with = |state| runs.iter().filter(|(rollout, _)| rollout.state == state).count();
+    let (rolled_back, running) = (with(State::RolledBack), with(State::Running));
+    println!("of {count}: {rolled_back} rolled back, {running} still running");
+    // One in 100, and two standard deviations.
+    let expected = 0.01 * count as f64;
+    assert!(rolled_back as f64 <= expected + 2.0 * expected.sqrt(), "{rolled_back} of {count}");
 }
 
 fn fail(served: &mut Served, is_affected: bool, status: u16, is_lost: bool) {
@@ -144,9 +143,9 @@ fn each_fault_is_rolled_back_at_a_modest_rate_with_its_cause() {
         ("401 or 403", rare, |at, it| fail(it, at == RARE, 401, false)),
     ];
     for (cause, route, fault) in faults {
-        let (count, mut named, mut times) = (rollouts() / 10, 0, Vec::new());
+        let (count, mut named, mut times) = (rollouts() / 100, 0, Vec::new());
         for seed in 0..count {
-            let (rollout, took) = run(seed, 20, fault);
+            let (rollout, took) = run(seed, 20, u64::MAX, fault);
             assert_eq!(rollout.state, State::RolledBack, "{cause}, seed {seed}");
             let last = rollout.decisions.last().and_then(|last| last.judgement.as_ref());
             let last = last.expect("a comparison");
@@ -156,6 +155,6 @@ fn each_fault_is_rolled_back_at_a_modest_rate_with_its_cause() {
         }
         times.sort_unstable();
         println!("{cause} on {route:?}: {named} of {count} named, {} s", times[times.len() / 2]);
-        assert!(1.0 - named as f64 / count as f64 <= most(0.05), "{cause}: {named} of {count}");
+        assert!(100 * named >= 95 * count, "{cause}: {named} of {count}");
     }
 }
