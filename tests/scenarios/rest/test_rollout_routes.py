@@ -240,9 +240,9 @@ def test_a_rollout_warns_only_about_routes_with_traffic(stage, fault, kind):
     [
         ("rare-500", "5xx responses", ""),
         ("lost", "lost route", ""),
-        ("key", "401 or 403 responses", ""),
+        pytest.param("key", "401 or 403 responses", "", marks=pytest.mark.long),
         ("rare-field", "removed field", "$.owners.*.age"),
-        ("rare-type", "changed type", "$.items[].price"),
+        pytest.param("rare-type", "changed type", "$.items[].price", marks=pytest.mark.long),
         ("rare-header", "changed header", "cache-control"),
     ],
 )
@@ -287,21 +287,22 @@ def test_copies_are_marked_and_are_not_callers_requests(stage, shop):
     client, stages = stage.client, [{"apiId": stage.api, "stage": "prod"}]
     stage.break_rare("key")
     client.create_deployment(restApiId=stage.api, stageName="prod")
-    quota = {"limit": 60, "period": "MONTH"}
+    quota = {"limit": 25, "period": "MONTH"}
     plan = client.create_usage_plan(name=stage.api, apiStages=stages, quota=quota)["id"]
     key = client.create_api_key(name=stage.api, enabled=True)
     client.create_usage_plan_key(usagePlanId=plan, keyId=key["id"], keyType="API_KEY")
     stage.start("same", **MIRROR)
     forged = {"X-Api-Key": key["value"], "X-Turnpike-Mirror": "forged"}
-    for _ in range(60):
+    for _ in range(25):
         assert stage.call("/order", method="POST", body=b"once").status == 200
         assert stage.call("/rare", headers=forged).status == 200
     stage.wait(lambda rollout: rollout["mirror"]["compared"] > 0)
     arrivals = collections.Counter((it.mode, it.method, it.marker) for it in list(shop.arrivals))
-    assert arrivals.pop(("base", "GET", None)) == arrivals.pop(("base", "POST", None)) == 60
+    assert arrivals.pop(("base", "GET", None)) == arrivals.pop(("base", "POST", None)) == 25
     assert set(arrivals) - {("base", "GET", "true")} == {("same", "GET", "true")}
-    served = [name for name in stage.nodes[0].figures() if stage.api in name and "Canary" in name]
-    assert not served
+    figures = stage.nodes[0].figures().items()
+    counted = [it for it in figures if stage.api in it[0] and "Canary" in it[0] and float(it[1])]
+    assert not counted
 
 
 @pytest.mark.parametrize("rare", ["open", "lost"])

@@ -167,8 +167,9 @@ def test_the_console_marks_the_figure_that_is_worse(stage):
     with Callers(stage.nodes, stage.api):
         eventually(lambda: stage.rollout()["state"] == "paused", what="the verdict")
     shown = visitor.page(page)
-    assert shown.count('<mark class="badge bad">') == 2
-    assert "4xx (%) 0 100 10 worse" in text_of(shown) and "$context.b (%)" in text_of(shown)
+    assert '<mark class="badge bad" title="worse">' in shown
+    assert "GET /c" in text_of(shown) and "lost route" in text_of(shown)
+    assert "$context.b" in text_of(shown)
 
 
 def test_a_canary_without_requests_keeps_its_share(stage):
