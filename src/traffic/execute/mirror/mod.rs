@@ -40,7 +40,8 @@ const MAX_REPETITIONS: u32 = 24;
 const REPEAT_UNTIL: u64 = 200;
 /// Bodies that are larger together, or compressed, are compared on another thread.
 const MAX_INLINE: usize = 8 * 1024;
-/// Maximum size of the base's previous body that is kept for a route whose requests are not repeated.
+/// Maximum size of the base's previous body that is kept for a route whose requests are not
+/// repeated.
 const MAX_KEPT: usize = 4 * 1024;
 
 /// A request that was selected for mirroring.
@@ -57,7 +58,8 @@ pub(super) fn select(located: &mut Located, outcome: &Outcome) -> Option<Job> {
     let settings = Arc::clone(located.stage.trial()?.mirror.as_ref()?);
     let compared = outcome.context().compared.as_ref().filter(|it| it.is_routed_by_base)?;
     let (route, verb) = (&compared.route, trial::verb(&located.stage, &located.request));
-    // A lost route needs no copy, so it is found for all methods. CORS may replace `OPTIONS` routes.
+    // A lost route needs no copy, so it is found for all methods. CORS may replace `OPTIONS`
+    // routes.
     if compared.is_lost && verb != Method::OPTIONS {
         compared.mirror.set(Some(Waiting::LostRoute));
         return None;

@@ -149,7 +149,8 @@ fn is_map(object: &Object) -> bool {
         || object.len() >= MIN_ENTRIES && entries.all(is_like_first)
 }
 
-/// Whether a key looks like a name that a programmer chose, rather than an ID, an address or a token.
+/// Whether a key looks like a name that a programmer chose, rather than an ID, an address or a
+/// token.
 fn is_name(key: &str) -> bool {
     let name = key.trim_start_matches(['_', '$', '@']).as_bytes();
     let count = |is: fn(&u8) -> bool| name.iter().filter(|byte| is(byte)).count();

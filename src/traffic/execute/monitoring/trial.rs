@@ -160,7 +160,8 @@ fn measure(
 /// The status of a response, and its latency if that is comparable between the sides.
 pub(crate) fn served(outcome: &Outcome, status: StatusCode) -> Served {
     let (context, status) = (outcome.context(), status.as_u16());
-    // Each side caches authorizer results separately, and a small share misses its cache more often.
+    // Each side caches authorizer results separately, and a small share misses its cache more
+    // often.
     let authorizer = context.method().and_then(|method| method.authorizer.as_ref());
     let is_cached = authorizer.is_some_and(|authorizer| authorizer.cache.is_some());
     let waited = context.authorized().filter(|_| is_cached && !context.kind.is_websocket());
