@@ -1,4 +1,5 @@
-//! Logs integration failures at a limited rate: one line per interval for each stage and cause.
+//! Logs failures of integrations and authorizers at a limited rate: one line per interval for each
+//! stage and cause.
 
 use std::sync::Arc;
 
@@ -75,6 +76,7 @@ impl FailureLog {
 }
 
 fn write(failure: &Failure, suppressed: u64) {
+    let subject = if failure.cause.is_some() { "an integration" } else { "an authorizer" };
     tracing::warn!(
         api = failure.api,
         stage = failure.stage,
@@ -83,7 +85,7 @@ fn write(failure: &Failure, suppressed: u64) {
         cause = failure.cause.as_deref(),
         reason = &*failure.reason,
         suppressed,
-        "an integration failed"
+        "{subject} failed"
     );
 }
 

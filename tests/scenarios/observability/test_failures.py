@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import pathlib
+import re
 import socket
 import socketserver
 import threading
@@ -13,6 +14,7 @@ import pytest
 
 import http_apis
 import sockets
+from authorizers import guarded
 from conftest import KEY, SECRET, eventually, fetch, free_port, nodes, replace, serve
 from consoles import Visitor, words
 from identities import statement, user
@@ -142,6 +144,14 @@ def test_each_cause_is_counted_listed_and_logged_once(calling, functions, addres
         # The minute may have ended in between, which logs the suppressed failures.
         assert 1 <= sum(f'"{cause}"' in line for line in lines) <= 2, (cause, lines)
     assert sum('"backend_5xx"' in line for line in lines) < causes.count("backend_5xx")
+
+
+def test_a_failing_authorizer_is_logged(calling):
+    node = calling[0]
+    api, _, url = guarded(node, "absent")
+    assert fetch(url("/pets"), headers={"Authorization": "token"}).status == 500
+    log = pathlib.Path(f"{node.data}.log")
+    eventually(lambda: re.search(f"an authorizer failed.*{api}", log.read_text()))
 
 
 def test_any_node_explains_a_failure_by_either_id(calling, tmp_path):

@@ -10,6 +10,7 @@ use super::redaction;
 use crate::execute::state::{Context, Outcome};
 use crate::message::Refusal;
 use crate::stage::{CompiledIntegration, Side};
+use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::failures::{Cause, Failure, FailureCounters, FailureLog, RecentFailures};
 
 /// The counters of requests that match no stage.
@@ -67,7 +68,8 @@ pub(super) fn record(
         }
     });
     let failure = Arc::new(describe(outcome, ending, cause));
-    if cause.is_some() {
+    let response = ending.refusal.and_then(|refusal| refusal.response);
+    if cause.is_some() || response == Some(GatewayResponseType::AuthorizerConfigurationError) {
         log.report(&failure);
     }
     recent.add(failure);
