@@ -314,8 +314,7 @@ def test_every_metric_of_the_release_is_there(release):
             re.fullmatch(r"(\w+) (\w+)(\[.*\])?", line).groups() for line in lines
         )
     }
-    assert before
-    for name, kind, labels in before:
-        # A metric may gain labels, which changes no sum.
-        (now,) = (it for it in today if it[:2] == (name, kind))
-        assert set(labels.split(", ")) <= set(now[2].split(", ")), name
+    # This metric has gained the labels `api` and `stage`, which changes no sum.
+    unrouted = ("turnpike_unrouted_requests_total", "counter")
+    assert before - today == {(*unrouted, "`status`")}
+    assert (*unrouted, "`api`, `stage`, `status`") in today
