@@ -16,7 +16,7 @@ pub(super) fn page() -> HttpResponse {
         let (alert, text) = section.split_once('\n').unwrap_or_default();
         html += &format!("<h2 id={}>{alert}</h2><p>", alert.to_lowercase());
         // The manual's other pages are not served, so a link becomes the name of its file.
-        let text = text.trim().replace('&', "&amp;").replace('<', "&lt;");
+        let text = unwrapped(text.trim()).replace('&', "&amp;").replace('<', "&lt;");
         for (at, part) in text.split('`').enumerate() {
             html += &match at % 2 {
                 0 => part.replace("](#", " (see ").replace("](", " (docs/").replace('[', ""),
@@ -25,4 +25,17 @@ pub(super) fn page() -> HttpResponse {
         }
     }
     HttpResponse::Ok().content_type("text/html; charset=utf-8").body(html)
+}
+
+/// Joins the lines of each paragraph and list item, so that the browser can wrap them.
+fn unwrapped(text: &str) -> String {
+    let (mut joined, mut previous) = (String::new(), "");
+    for line in text.lines() {
+        let marker = line.trim_start_matches(|char: char| char.is_ascii_digit());
+        let is_item = marker.starts_with(". ") || line.starts_with("- ");
+        joined.push(if is_item || line.is_empty() || previous.is_empty() { '\n' } else { ' ' });
+        joined += line.trim();
+        previous = line;
+    }
+    joined.trim_start().to_owned()
 }
