@@ -275,12 +275,31 @@ def test_a_stack_is_created_changed_and_deleted(node: Node, tab: Tab, world: Wor
     assert "Broken failed." in shown(world, "/stacks/shop")
     for part in ["", "/resources", "/events", "/template", "/drift"] if PICTURES else ["/template"]:
         tab.go(f"/stacks/shop{part}")
+        if part == "/template":
+            tab.wait(f"{EDITOR}?.querySelector('.cm-content').innerText.includes('Resources')")
+            assert tab.page.evaluate(f"{EDITOR}.host.checkVisibility()")
         check(tab, f"stack {part}")
 
     world.play("/stacks/shop?do=delete", {}, "DELETE_IN_PROGRESS", "gone")
     eventually(lambda: "shop DELETE_COMPLETE" in shown(world, "/stacks?deleted=1"), 60, "deletion")
     assert "No stacks yet" in shown(world, "/stacks")
     assert world.visitor.ask(f"{ROOT}/stacks/shop").status == 404
+
+
+def test_a_stack_update_keeps_the_line_endings_of_a_parameter(node: Node, world: World) -> None:
+    client, text = node.client("cloudformation"), "a\r\nb"
+    template = {"Parameters": {"Text": {"Type": "String"}}}
+    template["Resources"] = {"First": stored(ref("Text"), Name="first")}
+    given = [{"ParameterKey": "Text", "ParameterValue": text}]
+    client.create_stack(StackName="lines", TemplateBody=json.dumps(template), Parameters=given)
+    status = lambda: client.describe_stacks(StackName="lines")["Stacks"][0]["StackStatus"]
+    eventually(lambda: status() == "CREATE_COMPLETE", within=60, what="the creation")
+    template["Resources"]["Second"] = stored(ref("Text"), Name="second")
+    world.play("/stacks/lines?do=update", {"TemplateBody": json.dumps(template)}, "Events")
+    eventually(lambda: status() == "UPDATE_COMPLETE", within=60, what="the update")
+    assert node.client("ssm").get_parameter(Name="second")["Parameter"]["Value"] == text
+    client.delete_stack(StackName="lines")
+    eventually(lambda: not client.describe_stacks()["Stacks"], within=60, what="the deletion")
 
 
 def test_lists_have_names_and_links(node: Node, world: World, sample: dict[str, str]) -> None:

@@ -66,11 +66,9 @@ fn with_template(form: Form, template: &str, stack: &Value) -> Form {
             .preset(stack["Capabilities"].is_array()),
     ];
     form.fields(fields).trial("cloudformation ValidateTemplate", summary).plan(move |mut call| {
-        let parameter = |(name, value): (&String, &Value)| match value == MASK {
-            true if current[name] == MASK => {
-                json!({"ParameterKey": name, "UsePreviousValue": true})
-            }
-            _ => json!({"ParameterKey": name, "ParameterValue": value}),
+        let parameter = |(name, value): (&String, &Value)| match is_kept(&current[name], value) {
+            true => json!({"ParameterKey": name, "UsePreviousValue": true}),
+            false => json!({"ParameterKey": name, "ParameterValue": value}),
         };
         let given = take(&mut call.input, "Parameters");
         if !given.is_null() {
@@ -81,6 +79,14 @@ fn with_template(form: Form, template: &str, stack: &Value) -> Form {
         }
         Ok(vec![call])
     })
+}
+
+/// Whether the user left a value unchanged that the form cannot send back exactly. Secrets are
+/// masked, and browsers convert line endings.
+fn is_kept(current: &Value, given: &Value) -> bool {
+    let current = current.str("");
+    let shown = current.replace("\r\n", "\n").replace('\r', "\n");
+    (current == MASK || shown != current) && given.str("") == shown
 }
 
 /// The parameters and capabilities that a valid template needs.
