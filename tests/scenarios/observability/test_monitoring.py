@@ -327,8 +327,7 @@ def test_each_alert_has_cases_and_a_runbook():
 def test_nodes_serve_every_runbook(one):
     page = fetch(f"http://{one.address('metrics')}/runbooks").text
     assert set(re.findall(r"<h2 id=(\w+)>", page)) == {it["alert"].lower() for it in alerts()}
-    # The page shows line breaks, so they must occur only before paragraphs and list items.
-    assert re.search(r"\n2\. ", page) and not re.search(r"\n *[a-z]", page)
+    assert "<li>" in page and "(docs/" in page and not re.search(r'href="[^#]', page)
 
 
 @needs_helm
