@@ -362,12 +362,13 @@ def test_api_names_follow_renames_and_deletions(calling):
         start = f'turnpike_api_info{{api="{api}",name='
         return [json.loads(it[len(start) : -3]) for it in page.split("\n") if it.startswith(start)]
 
-    assert names() == ["before"]
+    # These calls return once a majority has the change, so another node can apply it later.
+    eventually(lambda: names() == ["before"])
     name = 'a\\"} 1\\\\n\\'
     client.update_rest_api(restApiId=api, patchOperations=replace("/name", name + "\n"))
-    assert names() == [name + "\ufffd"]
+    eventually(lambda: names() == [name + "\ufffd"])
     client.delete_rest_api(restApiId=api)
-    assert names() == []
+    eventually(lambda: names() == [])
 
 
 def test_the_process_and_its_connections_are_measured(tmp_path):
