@@ -30,15 +30,11 @@ const MAX_WARNINGS: usize = 20;
 const FAULTY_DEPLOYMENT: &str = "The deployment has settings that cannot work, such as a template \
     with a syntax error. The node's log lists them.";
 /// Parts of the import warnings that mean that a method has less protection than its document says.
-const UNPROTECTED: [&str; 4] = [
-    "requests are not validated",
-    "is not enforced",
-    "nothing else is enforced",
-    "Invalid format for 'requestTemplates'",
-];
+const UNPROTECTED: [&str; 3] =
+    ["requests are not validated", "is not enforced", "nothing else is enforced"];
 /// Replaces those warnings, which may quote secrets in the document.
-const FAULTY_IMPORT: &str = "The import ignored a request validator, a security requirement or a \
-    request template of the OpenAPI document. Set FailOnWarnings to see the cause.";
+const FAULTY_IMPORT: &str = "The import ignored a request validator or a security requirement of \
+    the OpenAPI document. Set FailOnWarnings to see the cause.";
 
 /// Returns `true` if a response has one of the [`UNPROTECTED`] warnings.
 fn drops_protection(response: &[u8]) -> bool {

@@ -252,15 +252,14 @@ def test_a_deployment_preference_is_ignored(node: Node) -> None:
 
 
 def test_an_import_that_drops_a_protection_is_a_warning(one: Node) -> None:
-    def api(integration: dict | None = None, **operation: object) -> dict:
-        operation["x-amazon-apigateway-integration"] = {"type": "mock"} | (integration or {})
+    def api(**operation: object) -> dict:
+        operation["x-amazon-apigateway-integration"] = {"type": "mock"}
         body = {"openapi": "3.0.1", "info": {"title": "a"}, "paths": {"/a": {"get": operation}}}
         return resource("ApiGateway::RestApi", Body=body)
 
     faulty = {
         "Validator": api(**{"x-amazon-apigateway-request-validator": "sesame"}),
         "Scheme": api(security=[{"sesame": []}]),
-        "Template": api({"requestTemplates": {"application/json": {"sesame": 1}}}),
     }
     stack = Stack(one).create({"Resources": faulty | {"Open": api(security=[{"NONE": []}])}})
     warnings = stack.warnings()

@@ -68,6 +68,8 @@ impl<'a> Reader<'a> {
     /// The members of an integration or of its response, as the operations take them. What is of
     /// another type is told with its place.
     fn input(&mut self, place: Place<'_>, node: &Node<'a>) -> Input {
+        let kind = node.get("type").and_then(|it| it.spelled()).unwrap_or_default();
+        let is_mapped = ["aws", "http"].iter().any(|it| kind.eq_ignore_ascii_case(it));
         let mut members = Map::new();
         for (name, node) in node.members() {
             if node.value.is_null() {
@@ -78,7 +80,7 @@ impl<'a> Reader<'a> {
                     (self.mappings(place, name, &node), "an object")
                 }
                 "requestTemplates" | "responseTemplates" => {
-                    (self.templates(place, name, &node), "an object")
+                    (self.templates(place, name, &node, is_mapped), "an object")
                 }
                 "timeoutInMillis" => (node.whole().map(Value::from), "an integer"),
                 "cacheKeyParameters" => {
@@ -124,15 +126,24 @@ impl<'a> Reader<'a> {
         Some(mappings.into())
     }
 
-    /// A map of templates, without those that are objects or lists.
-    fn templates(&mut self, place: Place<'_>, member: &str, node: &Node<'a>) -> Option<Value> {
+    /// A map of templates, without those that are objects or lists. Such a template is an error if
+    /// it `is_mapped` to a backend's request: without it, the backend would get the caller's body.
+    fn templates(
+        &mut self,
+        place: Place<'_>,
+        member: &str,
+        node: &Node<'a>,
+        is_mapped: bool,
+    ) -> Option<Value> {
         node.object()?;
         let mut templates = Map::new();
         for (content_type, template) in node.members() {
-            if template.value.is_object() || template.value.is_array() {
-                self.warn_of_type(place, member, content_type, template.value);
-            } else {
+            if !template.value.is_object() && !template.value.is_array() {
                 templates.insert(content_type.to_owned(), template.spelled().into());
+            } else if is_mapped {
+                self.report.refuse(&template, "a template must be a string");
+            } else {
+                self.warn_of_type(place, member, content_type, template.value);
             }
         }
         Some(templates.into())
