@@ -53,7 +53,9 @@ pub use routing_rule::{HeaderMatch, RoutingCondition, RoutingRule};
 pub use stage::{AccessLog, Flushes, MethodSetting, Stage, UnauthorizedCacheControl};
 pub use sticky::{STICKY_TAG, Sticky};
 pub use usage::Usage;
-pub use usage_plan::{ApiStage, Quota, QuotaPeriod, Throttle, UsagePlan, UsagePlanKey};
+pub use usage_plan::{
+    ApiStage, Quota, QuotaPeriod, RATE_LIMIT_HEADERS_TAG, Throttle, UsagePlan, UsagePlanKey,
+};
 pub use vpc_link::VpcLink;
 
 /// Strings by name: AWS's map of strings.

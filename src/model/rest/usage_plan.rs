@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::{Strings, spelled};
 use crate::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 
+/// The tag of a usage plan that adds `RateLimit` headers to responses: `on` or `off`.
+pub const RATE_LIMIT_HEADERS_TAG: &str = "rate-limit-headers";
+
 /// A usage plan. Its keys are documents of their own, because there may be very many.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct UsagePlan {
@@ -101,6 +104,11 @@ impl ApiStage {
 }
 
 impl UsagePlan {
+    /// Whether responses report a key's limits to its caller.
+    pub fn reports_limits(&self) -> bool {
+        self.tags.get(RATE_LIMIT_HEADERS_TAG).is_some_and(|value| value == "on")
+    }
+
     /// A stage that both plans include, if there is one.
     pub fn shared_stage<'a>(&'a self, other: &Self) -> Option<&'a ApiStage> {
         self.api_stages

@@ -5,7 +5,7 @@ use turnpike_control::system_tags;
 use turnpike_control::tag_limits::{MAX_KEY, MAX_TAGS, MAX_VALUE, RESERVED};
 use turnpike_control::wire::{Error, Input, Members};
 use turnpike_model::http::{CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature};
-use turnpike_model::rest::{ROLLOUT_TAG, STICKY_TAG, Sticky, Strings};
+use turnpike_model::rest::{RATE_LIMIT_HEADERS_TAG, ROLLOUT_TAG, STICKY_TAG, Sticky, Strings};
 use turnpike_rollouts::plan::Plan;
 
 /// Whether an answer has `tags` when there are none: AWS's operations differ
@@ -76,6 +76,18 @@ pub(crate) fn check_of_http_api(tags: &Strings) -> Result<(), Error> {
 pub(crate) fn check_of_http_stage(tags: &Strings) -> Result<(), Error> {
     let cache = tags.get(CACHE_TAG).map(|value| ResponseCache::parse(value));
     cache.transpose().map(drop).map_err(Error::bad_request)
+}
+
+/// Checks the tags of a usage plan. A value that is in `stored` passes, because earlier releases
+/// accepted any value.
+pub(super) fn check_of_usage_plan(tags: &Strings, stored: &Strings) -> Result<(), Error> {
+    let value = tags.get(RATE_LIMIT_HEADERS_TAG);
+    match value.filter(|_| value != stored.get(RATE_LIMIT_HEADERS_TAG)).map(String::as_str) {
+        None | Some("on" | "off") => Ok(()),
+        Some(value) => Err(Error::bad_request(format!(
+            "Invalid value '{value}' of tag '{RATE_LIMIT_HEADERS_TAG}': expected on or off"
+        ))),
+    }
 }
 
 /// Something may have these tags.

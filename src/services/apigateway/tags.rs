@@ -1,6 +1,8 @@
 //! Tags: TagResource, GetTags, UntagResource, of everything that can be tagged.
 
-use super::tagging::{check, check_of_http_api, check_of_http_stage, check_of_stage};
+use super::tagging::{
+    check, check_of_http_api, check_of_http_stage, check_of_stage, check_of_usage_plan,
+};
 use super::{
     Target, access_associations, api_keys, client_certificates, domain_name_lookup, kinds,
     usage_plans, vpc_links,
@@ -52,8 +54,8 @@ impl Target<'_> {
         ))
     }
 
-    /// Changes something's tags. Those of stages say how canaries are served, so every node has
-    /// them when the call is answered. Nobody who serves requests looks at others.
+    /// Changes something's tags. The tags of stages and usage plans affect requests, so every node
+    /// has them when the call returns.
     async fn retag(
         &self,
         resource_arn: &str,
@@ -76,9 +78,13 @@ impl Target<'_> {
                 false => check_of_http_api(&tags)?,
             }
         }
+        let is_plan = matches!(thing, Taggable::UsagePlan(_));
+        if is_plan {
+            check_of_usage_plan(&tags, &found.tags)?;
+        }
         if tags != found.tags {
             let index = self.commit((found.retag)(tags)).await?;
-            if is_stage {
+            if is_stage || is_plan {
                 self.control.settle(index).await?;
             }
         }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::tagging::{Shown, show};
+use super::tagging::{Shown, check_of_usage_plan, show};
 use super::usage_plan_patches::{Draft, check, patch, throttle, throttles};
 use super::usage_plan_quotas::QuotaParts;
 use super::{Target, api_keys, plan_stages};
@@ -10,7 +10,7 @@ use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members, Page, operations};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
-use turnpike_model::rest::{ApiStage, Quota, Throttle, UsagePlan};
+use turnpike_model::rest::{ApiStage, Quota, Strings, Throttle, UsagePlan};
 
 /// AWS's message for a plan that there isn't.
 pub(super) const MISSING: &str = "Invalid Usage Plan ID specified";
@@ -37,6 +37,7 @@ impl Target<'_> {
             tags: super::tagging::read(body)?,
         };
         check(&plan)?;
+        check_of_usage_plan(&plan.tags, &Strings::new())?;
         let key = keys::usage_plan(&plan.id);
         // No key is in the plan yet, and so none is in a rival too.
         let (edit, _) =

@@ -9,6 +9,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
+use super::allowance::Allowance;
+use super::balance::Account;
 use super::calendar::Calendar;
 use super::day::Day;
 use super::handle::PlanHandle;
@@ -17,7 +19,9 @@ use super::limits::Rate;
 use super::local_quota::LocalQuota;
 use super::local_tokens::LocalTokens;
 use super::rate_limiter::RateLimiter;
+use super::shared_bucket::TOKEN_LIFETIME;
 use super::waiters::Waiter;
+use turnpike_catalog::Catalog;
 use turnpike_model::id::{ApiId, StageName, UsagePlanId};
 use turnpike_model::rest::Verb;
 
@@ -48,6 +52,7 @@ pub(super) struct PlanKey {
     plan: PlanHandle,
     calendar: Arc<Calendar>,
     limiter: RateLimiter,
+    catalog: Catalog,
 }
 
 /// A method of a stage.
@@ -71,6 +76,7 @@ pub struct KeyAccess {
     value: String,
     rate: Option<Arc<LocalTokens>>,
     method_rates: Vec<(String, Verb, Arc<LocalTokens>)>,
+    reports_limits: bool,
     is_current: AtomicBool,
 }
 
@@ -100,6 +106,7 @@ impl PlanKey {
         plan: PlanHandle,
         calendar: Arc<Calendar>,
         limiter: RateLimiter,
+        catalog: Catalog,
     ) -> Self {
         Self {
             quota: Arc::new(quota),
@@ -110,6 +117,7 @@ impl PlanKey {
             plan,
             calendar,
             limiter,
+            catalog,
         }
     }
 
@@ -132,6 +140,7 @@ impl PlanKey {
             value: value.to_owned(),
             rate,
             method_rates: methods.collect(),
+            reports_limits: limits.plan.reports_limits(),
             is_current: AtomicBool::new(true),
         });
         let mut granted = self.granted.lock();
@@ -273,13 +282,50 @@ impl KeyAccess {
         self.is_current.store(false, Ordering::Release);
     }
 
+    /// Whether responses report the key's limits to the caller.
+    pub(crate) fn reports_limits(&self) -> bool {
+        self.reports_limits
+    }
+
+    /// The state of the quota, if the plan has one. Tokens that other nodes hold count as used.
+    pub(crate) fn quota_allowance(&self) -> Option<Allowance> {
+        let PlanKey { quota: local, calendar, catalog, .. } = &*self.plan_key;
+        let limits = local.limits.load();
+        let (plan, quota) = (&limits.plan.id, limits.plan.quota?);
+        let day = match calendar.open_day() {
+            0 => calendar.today(),
+            open => open,
+        };
+        let account = Account { plan, key: &local.key, quota, day, node: catalog.cluster().id() };
+        let ceiling = local.balance.cached(&account).or_else(|| {
+            catalog.read(|documents| local.balance.read(documents, &account, local.tokens.spent()))
+        })?;
+        let unrecorded: u64 = local.unrecorded.counts().iter().map(|(_, count)| count).sum();
+        let remaining = ceiling.saturating_sub(local.tokens.spent() + unrecorded);
+        Allowance::of_quota(quota, remaining, day, Duration::from_nanos(calendar.now()).as_secs())
+    }
+
+    /// The state of the rate limit for a method, estimated from this node's latest draw.
+    pub(crate) fn rate_allowance(&self, resource: &str, verb: Verb) -> Option<Allowance> {
+        let local = self.tokens(resource, verb)?;
+        let last = local.last_level.lock().map(|(_, level, seen)| (level, seen.elapsed()));
+        let (level, age) = last.unwrap_or_default();
+        let held = if age < TOKEN_LIFETIME { local.tokens.load(Ordering::Acquire) } else { 0 };
+        Some(Allowance::of_rate(local.rate, level + held as f64, age))
+    }
+
+    /// The tokens of the rate limit that applies to a method.
+    #[inline]
+    fn tokens(&self, resource: &str, verb: Verb) -> Option<&Arc<LocalTokens>> {
+        let of_method =
+            self.method_rates.iter().find(|(path, of, _)| *of == verb && path == resource);
+        of_method.map(|(_, _, tokens)| tokens).or(self.rate.as_ref())
+    }
+
     /// Takes a token of the method's rate if the plan has one for it, else of the key's own.
     /// Source: docs/aws-behaviour/requests.md#throttling.
     pub async fn pass(&self, resource: &str, verb: Verb) -> Result<(), Exceeded> {
-        let of_method =
-            self.method_rates.iter().find(|(path, of, _)| *of == verb && path == resource);
-        let tokens = of_method.map(|(_, _, tokens)| tokens).or(self.rate.as_ref());
-        let Some(tokens) = tokens else { return Ok(()) };
+        let Some(tokens) = self.tokens(resource, verb) else { return Ok(()) };
         if self.plan_key.limiter.take(tokens).await {
             return Ok(());
         }

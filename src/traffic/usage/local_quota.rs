@@ -8,6 +8,7 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::balance::Balance;
 use super::day::{Day, DayCount};
 use super::leased_tokens::LeasedTokens;
 use super::limits::Limits;
@@ -18,6 +19,7 @@ pub(super) struct LocalQuota {
     pub(super) key: ApiKeyId,
     pub(super) limits: ArcSwap<Limits>,
     pub(super) tokens: LeasedTokens,
+    pub(super) balance: Balance,
     pub(super) unrecorded: UnrecordedRequests,
     /// Whether the plan's actor has been asked for more tokens.
     pub(super) is_wanting: AtomicBool,
@@ -49,6 +51,7 @@ impl LocalQuota {
             key,
             limits: ArcSwap::new(limits),
             tokens: LeasedTokens::default(),
+            balance: Balance::default(),
             unrecorded: UnrecordedRequests::default(),
             is_wanting: AtomicBool::new(false),
             has_leased: AtomicBool::new(false),
@@ -96,6 +99,7 @@ impl LocalQuota {
     /// Forgets that the quota was used up: it may have something left again.
     pub(super) fn reopen(&self) {
         self.exhausted.store(0, Ordering::Release);
+        self.balance.invalidate();
     }
 
     /// Remembers that the quota is used up on this day, and tells those who wait.

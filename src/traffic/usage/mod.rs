@@ -18,6 +18,8 @@
 //! owns it gives tokens to all nodes, a few at a time ([`rate_limiter`]).
 
 mod actor;
+mod allowance;
+mod balance;
 mod calendar;
 mod clocks;
 mod cluster_store;
@@ -48,6 +50,7 @@ mod simulation;
 mod usage_changes;
 mod waiters;
 
+pub(crate) use allowance::Allowance;
 pub use key_access::{Denied, Exceeded, KeyAccess};
 pub use key_cache::KeyCache;
 pub use registry::{PlanRegistry, Settings};

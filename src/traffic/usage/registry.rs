@@ -184,6 +184,7 @@ impl PlanRegistry {
             active.handle.clone(),
             Arc::clone(&store.calendar),
             store.limiter.clone(),
+            store.catalog.clone(),
         ));
         active.keys.insert(key, Arc::clone(&added));
         active.handle.add_key(&added.quota);

@@ -7,6 +7,7 @@ use std::time::Duration;
 use time::Date;
 use tokio::time::Instant;
 
+use super::balance::Proposal;
 use super::day::{Day, date};
 use super::lease_size::LeaseSizing;
 use super::lease_store::LeaseStore;
@@ -212,7 +213,8 @@ impl<S: LeaseStore> Ledger<'_, S> {
         usage.days.entry(today.day()).or_default().used += tokens;
         usage.crossed = crossed.or(usage.crossed);
         usage.forget_former_nodes(|node| self.store.is_member(node));
-        usage.leased.insert(self.store.node(), number);
+        let applied = usage.leased.insert(self.store.node(), number);
+        local.balance.lease(day, local.tokens.spent(), Proposal { number, tokens, applied });
         let before = usage.held.insert(self.store.node(), sizing.held + tokens).unwrap_or_default();
         let lost = if local.has_leased.load(Ordering::Acquire) { 0 } else { before };
         let key = keys::usage(self.plan, &local.key, today);

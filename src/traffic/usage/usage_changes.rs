@@ -44,6 +44,8 @@ struct MonthChange {
     month: Date,
     /// Requests by day of the month.
     days: BTreeMap<u8, i64>,
+    /// The returned tokens among them, by day.
+    returned: BTreeMap<Day, u64>,
 }
 
 impl Batch {
@@ -57,8 +59,12 @@ impl Batch {
                 quota,
                 month,
                 days: BTreeMap::new(),
+                returned: BTreeMap::new(),
             });
             *change.days.entry(date.day()).or_default() += requests;
+            if requests < 0 {
+                *change.returned.entry(day).or_default() += requests.unsigned_abs();
+            }
         }
         Self { number, months: months.into_values().collect() }
     }
@@ -129,16 +135,18 @@ impl<S: LeaseStore> Ledger<'_, S> {
             let Some(plan) = documents.get(&keys::usage_plan(self.plan))? else { return Ok(None) };
             let mut edit = Edit::new().rely_on(&keys::usage_plan(self.plan), &plan);
             let mut is_empty = true;
-            for MonthChange { quota, month, days } in changes {
+            for MonthChange { quota, month, days, returned } in changes {
                 let key = keys::usage(self.plan, &quota.key, *month);
                 let found: Option<Stored<Usage>> = documents.get(&key)?;
                 let mut usage = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
                 usage.forget_former_nodes(|node| self.store.is_member(node));
-                if usage.posted.insert(node, number) == Some(number) {
+                let applied = usage.posted.insert(node, number);
+                if applied == Some(number) {
                     // Recorded by an earlier attempt, whose commit was not answered.
                     continue;
                 }
                 is_empty = false;
+                quota.balance.give_back(*month, returned, number, applied);
                 match quota.tokens.unspent().1 {
                     0 => usage.held.remove(&node),
                     unspent => usage.held.insert(node, unspent),

@@ -5,6 +5,7 @@ mod api_kind;
 mod compared;
 mod connection;
 mod context;
+mod limit_headers;
 mod log_details;
 mod outcome;
 mod overrides;

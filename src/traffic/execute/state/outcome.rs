@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::api_kind::ApiKind;
 use super::context::Context;
+use super::limit_headers;
 use super::log_details::LogDetails;
 use super::owner::Owner;
 use super::secrets;
@@ -21,7 +22,8 @@ use crate::integration::lambda::FUNCTION_ERROR;
 use crate::message::{Peer, Refusal, Request};
 use crate::stage::{CompiledAuthorizer, CompiledRoute};
 use turnpike_http::client::http1;
-use turnpike_http::{FieldValue, Known, Presence, Reply};
+use turnpike_http::{FieldValue, Headers, Known, Presence, Reply};
+use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::execution_log::{ExecutionLog, Line};
 use turnpike_observe::method_metrics;
 use turnpike_observe::request_traces::PhaseTrace;
@@ -67,6 +69,8 @@ pub(crate) struct Outcome {
     /// Value of the response's `WWW-Authenticate` header.
     pub(crate) challenge: Option<String>,
     reason: Option<String>,
+    /// The type of the gateway response, if the request was rejected.
+    rejection: Option<GatewayResponseType>,
     /// The execution log, if somebody reads it.
     log: Option<Box<ExecutionLog>>,
     /// If the request is traced: what each phase decided, and the time of the last decision.
@@ -101,6 +105,7 @@ impl Outcome {
             warning: None,
             challenge: None,
             reason: None,
+            rejection: None,
             log: None,
             phases: None,
             is_watched: false,
@@ -292,6 +297,7 @@ impl Outcome {
     /// Notes why the request was refused, for the logs; the caller learns less.
     pub(crate) fn refused(&mut self, refusal: &Refusal) {
         self.reason = Some(refusal.reason.clone().into_owned());
+        self.rejection = refusal.response;
         if let Some(log) = &mut self.log {
             secrets::collect(&self.context, log.secrets());
             log.write(&Line::Failed(&refusal.reason));
@@ -306,6 +312,15 @@ impl Outcome {
             ApiKind::Rest => self.mark_for_rest_api(reply),
             ApiKind::Http => self.mark_for_http_api(reply),
             ApiKind::WebSocket(_) => self.mark_event(reply),
+        }
+        self.report_limits(&mut reply.headers);
+    }
+
+    /// Adds the `RateLimit` fields, if the request counts in a usage plan that enables them.
+    #[inline]
+    pub(crate) fn report_limits(&self, headers: &mut Headers) {
+        if let Some(key) = self.context.key.as_ref().filter(|key| key.reports_limits()) {
+            limit_headers::set(headers, key, &self.context, self.rejection);
         }
     }
 
