@@ -116,7 +116,8 @@ def test_rest_api_guides(tmp_path, ports, backend):
         )
         assert zipfile.is_zipfile(tmp_path / "weather.zip")
         assert said.endswith('{"place": "Oslo", "from": "192.0.2.1"}\n')
-        said = run(replaced(block("sell"), ports), tmp_path)
+        said = run(replaced(block("sell") + block("limit_headers"), ports), tmp_path)
+        assert 'RateLimit: "quota";r=9998;t=' in said, said
         assert '{"sky": "grey"}' in said and re.search(r"gold +\S+ +ann +7 +\S+ +1 +9999", said), (
             said
         )
