@@ -34,6 +34,7 @@ use turnpike_model::rest::{
     UsagePlanKey, VpcLink,
 };
 use turnpike_model::sampling::SamplingRule;
+use turnpike_model::throttling::Throttling;
 
 /// Maximum size of a decompressed document, in bytes; a larger one is treated as damaged.
 const MAX_DECOMPRESSED: u64 = 256 * 1024 * 1024;
@@ -74,6 +75,7 @@ impl Document for UsagePlanId {}
 impl Document for UsagePlanKey {}
 impl Document for Usage {}
 impl Document for OpenDay {}
+impl Document for Throttling {}
 impl Document for AccessAssociation {}
 impl Document for BasePathMapping {}
 impl Document for RoutingRule {}

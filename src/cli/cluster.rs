@@ -9,7 +9,9 @@ use turnpike_cluster::{MAX_VALIDITY, Repaired};
 use super::endpoint::Admin;
 use super::output::Output;
 use super::remote::{Remote, STATUS};
-use super::{backup, backup_series, cluster_status, drain, encryption, members, secret_rotation};
+use super::{
+    backup, backup_series, cluster_status, drain, encryption, members, secret_rotation, throttles,
+};
 use turnpike_identity::sigv4;
 use turnpike_model::json::text;
 
@@ -112,6 +114,13 @@ enum Command {
     /// has the new secret. Finally, set TURNPIKE_CLUSTER_SECRET to the new secret, remove the next
     /// secret, and restart the nodes again. The old secret is accepted until then.
     RotateSecret,
+    /// Show or change how throttles are counted, and the account's limit.
+    ///
+    /// The scope applies to the throttles of the account, stages, methods and routes, and to the
+    /// WebSocket rate limits. A new cluster has the scope "cluster". A cluster that was created by
+    /// 0.2.0 or earlier has the scope "node" until you change it. Usage plans always apply to all
+    /// nodes together.
+    Throttles(throttles::Arguments),
     /// Back up a running cluster's data and function packages to a file.
     ///
     /// The backup contains every change that any node acknowledged before the backup started. Its
@@ -181,6 +190,9 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         Command::RotateSecret => {
             let path = "/_turnpike/cluster/rotate-secret";
             (remote()?.call("POST", path, None).await?, secret_rotation::rotated)
+        }
+        Command::Throttles(change) => {
+            (throttles::run(&remote()?, change).await?, throttles::describe)
         }
         Command::Promote { node } => {
             return change(&arguments, node, "promote", "is now a voter").await;

@@ -55,6 +55,7 @@ mod settings;
 mod settings_file;
 mod telemetry;
 mod template;
+mod throttles;
 mod top;
 mod unflagged;
 mod usage;

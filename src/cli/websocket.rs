@@ -62,17 +62,18 @@ pub(super) struct WebSocket {
     #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_PENDING", value_name = "N",
         default_value_t = Connections::PENDING)]
     websocket_pending: usize,
-    /// Maximum number of new connections per second on the node.
+    /// Maximum number of new connections per second.
     ///
     /// Additional connection requests get 429. By default, there is no limit. AWS allows 500 per
-    /// account.
+    /// account. `turnpike cluster throttles` shows whether all nodes share the limit.
     #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_CONNECTS_PER_SECOND",
         value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     websocket_connects_per_second: Option<u32>,
-    /// Maximum number of @connections calls per second on the node.
+    /// Maximum number of @connections calls per second.
     ///
     /// The burst size is half of this value. Additional calls get 429. By default, there is no
-    /// limit. AWS allows 10000 per account.
+    /// limit. AWS allows 10000 per account. `turnpike cluster throttles` shows whether all nodes
+    /// share the limit.
     #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_CALLS_PER_SECOND",
         value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     websocket_calls_per_second: Option<u32>,

@@ -21,4 +21,5 @@ mod package;
 pub mod portal;
 pub mod rest;
 pub mod sampling;
+pub mod throttling;
 pub mod work;

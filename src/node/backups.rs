@@ -19,6 +19,7 @@ use turnpike_cluster::{BlobError, BlobId, Cluster};
 
 use super::errors::chain;
 use super::shared::Shared;
+use super::throttling;
 use turnpike_catalog::{Catalog, SecretMismatch, keys};
 use turnpike_control::listener;
 use turnpike_control::wire::{Answer, Call, Error};
@@ -110,6 +111,7 @@ pub(super) async fn receive(
         ));
     }
     let file = check_secrets(shared.control.catalog.clone(), head, file).await?;
+    let (file, adopted) = adopt_throttling(&shared.control.catalog, file).await?;
     let restored = shared.cluster.restore_beside(file, keys::is_own, keys::is_kept);
     let restored = restored.await.map_err(refused)?;
     let settled =
@@ -130,12 +132,21 @@ pub(super) async fn receive(
         "opens_api_keys": opens_api_keys,
         "missing_encryption_keys": missing_keys,
         "index": restored.index,
-        "documents": restored.documents,
-        "left_out": restored.left_out,
+        "documents": restored.documents + adopted,
+        "left_out": restored.left_out.saturating_sub(adopted),
         "lagging": settled.lagging,
         "absent": settled.absent,
     });
     Ok(Answer::json(200, answer))
+}
+
+/// Copies the backup's throttle settings. Returns the file and the number of copied documents.
+async fn adopt_throttling(catalog: &Catalog, mut file: Scratch) -> Result<(Scratch, u64), Error> {
+    let read = tokio::task::spawn_blocking(move || (throttling::of_backup(&mut file), file));
+    let (settings, file) = read.await.map_err(|_| Error::internal())?;
+    let settings = settings.map_err(|error| refused(RestoreError::Backup(error)))?;
+    throttling::adopt(catalog, settings).await?;
+    Ok((file, settings.is_some().into()))
 }
 
 /// Rejects a backup whose secrets this cluster could not use. A restore can't be undone, and a second

@@ -20,7 +20,7 @@ use turnpike_traffic::execute::invoke::Invoker;
 use turnpike_traffic::execute::{BodyMemory, Monitor, Owner, Reach};
 use turnpike_traffic::integration::ClusterServices;
 use turnpike_traffic::integration::lambda::{Lambda, Roles};
-use turnpike_traffic::stage::Directory;
+use turnpike_traffic::stage::{Directory, Throttles};
 use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings};
 use turnpike_traffic::websocket::{
     ConnectionRouter, DisconnectCoordinator, FailureDetector, Management, OrphanedConnections,
@@ -42,6 +42,7 @@ pub(super) struct DataPlane {
     pub(super) tls: Upstream,
     pub(super) balancers: Balancers,
     pub(super) plans: PlanRegistry,
+    pub(super) throttles: Throttles,
     pub(super) rollouts: Rollouts,
     pub(super) connections: Registry,
     detector: FailureDetector,
@@ -94,7 +95,8 @@ impl DataPlane {
             Box::new(iam.clone()),
             Box::new(telemetry.sampler.clone()),
         ];
-        stages::wait_until_served(catalog, &directory, &tls, &stages, listeners).await;
+        let throttles = Throttles::start(catalog);
+        stages::wait_until_served(catalog, &directory, &tls, &stages, &throttles, listeners).await;
         Conductor::new(rollouts.clone()).start();
         Ok(Self {
             directory,
@@ -102,6 +104,7 @@ impl DataPlane {
             tls,
             balancers,
             plans,
+            throttles,
             rollouts,
             connections,
             detector,
@@ -144,6 +147,7 @@ impl DataPlane {
             Arc::clone(owner),
             &config.connections,
         )
+        .with_throttles(&self.throttles)
     }
 }
 

@@ -43,13 +43,14 @@ mod stacks;
 mod stages;
 mod systemd;
 mod telemetry;
+mod throttling;
 pub(crate) mod tls;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Arbiter;
-use turnpike_cluster::Cluster;
+use turnpike_cluster::{Cluster, Start};
 
 use turnpike_catalog::{Catalog, keys};
 use turnpike_control::{Control, Settings};
@@ -190,7 +191,10 @@ impl Node {
             undeployed: Default::default(),
             plans: plane.plans.clone(),
             registry: plane.connections.clone(),
-            connection_limiter: ConnectionLimiter::new(&config.connections),
+            connection_limiter: ConnectionLimiter::with_throttles(
+                &config.connections,
+                &plane.throttles,
+            ),
             service: service.clone(),
             departure: departure.clone(),
             feeds: Feeds::default(),
@@ -289,6 +293,9 @@ async fn join(config: &Config) -> Result<(Cluster, Catalog, systemd::Reports), E
             break;
         }
         tracing::info!("still catching up with the cluster");
+    }
+    if cluster.was_new() && matches!(config.start, Start::Bootstrap) {
+        throttling::initialize(&catalog).await;
     }
     Ok((cluster, catalog, reports))
 }

@@ -60,6 +60,7 @@
 //! | `usageplans/{plan}/keys/{key}` | the membership of an API key in the plan |
 //! | `usage/{plan}/{key}/{year}-{month}` | the key's usage of the plan, by days |
 //! | `openday` | the current quota day |
+//! | `throttling` | the scope of throttles, and the account's limit |
 //! | `restapis/{api}/flushes/{stage}` | number of flushes of the stage's caches |
 //! | `restapis/{api}/mappings/{name}:{base path}` | a copy of the domain name's mapping, indexed by the API |
 //! | `restapis/{api}/routingrules/{name}:{id}` | a copy of the domain name's routing rule, indexed by the API |

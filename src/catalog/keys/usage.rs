@@ -1,4 +1,4 @@
-//! Keys of API keys, usage plans and usage.
+//! Keys of API keys, usage plans, usage and throttles.
 
 use time::Date;
 
@@ -6,6 +6,7 @@ use super::{Key, Prefix, keys, part};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::usage::OpenDay;
 use turnpike_model::rest::{ApiKey, Usage, UsagePlan, UsagePlanKey};
+use turnpike_model::throttling::Throttling;
 
 keys! {
     /// The usage plans that include stages of an API, one entry for each stage and plan.
@@ -39,6 +40,8 @@ keys! {
     usage_of_plan(plan: &UsagePlanId) -> Key<Usage> = "usage/{plan}";
     /// The current quota day, which all leases depend on.
     open_day() -> Key<OpenDay> = "openday";
+    /// The scope of throttles, and the account's limit.
+    throttling() -> Key<Throttling> = "throttling";
 }
 
 /// Parses the key of an API key; `None` for every other key.

@@ -9,7 +9,7 @@ use turnpike_identity::sigv4::Credentials;
 
 use super::Finding;
 use crate::cli::remote::{Remote, STATUS};
-use crate::cli::{cluster_status, secret_rotation};
+use crate::cli::{cluster_status, secret_rotation, throttles};
 use crate::node::Config;
 
 /// Difference of two clocks, in milliseconds, from which on quotas are counted for the wrong day
@@ -24,10 +24,11 @@ pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
         return vec![Finding::ok("clock", message)];
     }
     match ask(config).await {
-        Ok((status, clocks)) => {
+        Ok((status, clocks, throttling)) => {
             let mut findings = commits(&status);
             findings.extend(members(&status));
             findings.extend(secret(&status["secret"]));
+            findings.extend(throttle_scope(&throttling));
             findings.extend(clocks["clocks"].as_array().into_iter().flatten().filter_map(clock));
             findings
         }
@@ -39,7 +40,7 @@ pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
     }
 }
 
-async fn ask(config: &Config) -> anyhow::Result<(Value, Value)> {
+async fn ask(config: &Config) -> anyhow::Result<(Value, Value, Value)> {
     // Where signatures are off, any are taken.
     let credentials = config.root.clone().unwrap_or_else(|| Credentials {
         access_key_id: "none".to_owned(),
@@ -50,7 +51,9 @@ async fn ask(config: &Config) -> anyhow::Result<(Value, Value)> {
     let status = remote.call("GET", STATUS, None).await?;
     // A node of release e5a54ed does not compare clocks.
     let clocks = remote.call("GET", "/_turnpike/cluster/clocks", None).await.unwrap_or_default();
-    Ok((status, clocks))
+    // A node of 0.2.0 has no throttle settings.
+    let throttling = remote.call("GET", throttles::PATH, None).await.unwrap_or_default();
+    Ok((status, clocks, throttling))
 }
 
 /// An address that a node listens on, as this machine reaches it.
@@ -78,6 +81,17 @@ fn secret(status: &Value) -> Option<Finding> {
     Some(match secret_rotation::next_step(status) {
         Some(step) => Finding::warning(check, state, step),
         None => Finding::ok(check, state),
+    })
+}
+
+/// Warns until the operator of an upgraded cluster has chosen a scope for throttles.
+fn throttle_scope(settings: &Value) -> Option<Finding> {
+    let (check, state) = ("throttles", throttles::describe(settings));
+    let advice = "after all nodes are upgraded, run `turnpike cluster throttles --scope cluster`, \
+                  or `--scope node` to keep counting per node";
+    Some(match settings["scopeChosen"].as_bool()? {
+        true => Finding::ok(check, state),
+        false => Finding::warning(check, state, advice),
     })
 }
 

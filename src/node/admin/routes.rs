@@ -12,7 +12,8 @@ use super::{deployments, layers, logs, members, rollouts, templates, traces};
 use crate::node::service::Order;
 use crate::node::shared::Shared;
 use crate::node::{
-    activity, audit, backends, backups, clocks, functions, health, request_traces, runbooks, stacks,
+    activity, audit, backends, backups, clocks, functions, health, request_traces, runbooks,
+    stacks, throttling,
 };
 use Method::{Any, Delete, Get, Post, Put};
 use Route::{Public, Signed};
@@ -98,6 +99,10 @@ pub(super) const ROUTES: &[Route] = &[
         Buffered(|it| Box::pin(it.shared.encryption.rekey()))),
     Signed(Post, "/_turnpike/cluster/rotate-secret", OPERATE,
         Buffered(|it| Box::pin(it.shared.encryption.rotate_secret()))),
+    Signed(Get, "/_turnpike/cluster/throttles", CLUSTER_STATUS,
+        Buffered(|it| Box::pin(ready(throttling::show(&it.shared.control.catalog))))),
+    Signed(Post, "/_turnpike/cluster/throttles", OPERATE,
+        Buffered(|it| Box::pin(throttling::change(&it.shared.control, &it.call.body)))),
     Signed(Post, "/_turnpike/cluster/leave", OPERATE,
         Buffered(|it| Box::pin(members::leave(it)))),
     Signed(Post, "/_turnpike/cluster/members/{id}/promote", OPERATE,

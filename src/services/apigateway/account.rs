@@ -5,6 +5,7 @@ use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Op, Operation, any_of, operations, patched};
 use turnpike_model::arn;
 use turnpike_model::rest::Account;
+use turnpike_model::throttling::AccountThrottle;
 
 const PATHS: &[&str] = &["/cloudwatchRoleArn", "/features"];
 const BAD_ROLE: &str = "The role ARN is not well formed";
@@ -16,7 +17,7 @@ impl Target<'_> {
     /// written.
     pub(super) fn get_account(&self) -> Result<Answer, Error> {
         let found = self.control.catalog.read(|documents| documents.get(&keys::account()))?;
-        Ok(Answer::json(200, members(&found.map(|found| found.value).unwrap_or_default())))
+        self.describe_account(&found.map(|found| found.value).unwrap_or_default())
     }
 
     /// Creates the account's document with the first change; a patch that changes nothing commits
@@ -35,14 +36,23 @@ impl Target<'_> {
             };
             self.commit(edit).await?;
         }
-        Ok(Answer::json(200, members(&changed)))
+        self.describe_account(&changed)
+    }
+
+    /// An account without a limit reports AWS's default, because clients expect numbers.
+    fn describe_account(&self, account: &Account) -> Result<Answer, Error> {
+        let found = self.control.catalog.read(|documents| documents.get(&keys::throttling()))?;
+        let limit = found.and_then(|found| found.value.account).unwrap_or(AccountThrottle::AWS);
+        Ok(Answer::json(200, members(account, limit)))
     }
 }
 
-fn members(account: &Account) -> Members {
+fn members(account: &Account, limit: AccountThrottle) -> Members {
+    let throttle =
+        Members::new().set("burstLimit", limit.burst_limit).set("rateLimit", limit.rate_limit);
     Members::new()
         .some("cloudwatchRoleArn", account.cloudwatch_role_arn.clone())
-        .set("throttleSettings", Members::new().set("burstLimit", 5000).set("rateLimit", 10_000.0))
+        .set("throttleSettings", throttle)
         .set("features", vec![USAGE_PLANS])
         .set("apiKeyVersion", "4")
 }

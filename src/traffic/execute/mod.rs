@@ -195,7 +195,9 @@ impl Execute {
             return Ok(reply);
         }
         let routed = route::find(located, outcome)?;
-        throttle::pass_route(&routed.method, outcome)?;
+        if throttle::precedes_authorization(&routed.method) {
+            throttle::pass_stage(&routed.method, outcome).await?;
+        }
         let admitted = access::admit(routed, self.signers(), &self.backends, outcome).await?;
         let keyed = api_key::identify(admitted, &self.callers.keys, outcome)?;
         let keyed = throttle::pass(keyed, outcome).await?;

@@ -12,6 +12,7 @@ use super::cache;
 use super::compiled::CarriedOver;
 use super::compiled::{CompiledStage, Sources};
 use super::directory::Slot;
+use super::throttles::Throttles;
 use turnpike_catalog::{Catalog, Documents, EncodedIdentity, keys};
 use turnpike_http::client::{Identity, Upstream};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
@@ -70,10 +71,12 @@ impl StageActor {
         api: ApiId,
         stage: StageName,
         slot: Slot,
+        throttles: Throttles,
     ) -> Self {
+        let carried_over = CarriedOver::new(throttles, &api, &stage);
         let observed =
             Observed { api, stage, deployment: None, index: 0, compilations: 0, failure: None };
-        Self { catalog, slot, upstream, carried_over: CarriedOver::default(), observed }
+        Self { catalog, slot, upstream, carried_over, observed }
     }
 
     /// Compiles the stage of an API of either version. None if the stage was deleted meanwhile, or

@@ -2,6 +2,7 @@
 //! find the result in the [`Directory`].
 
 mod actor;
+mod bucket;
 mod cache;
 mod canary;
 mod coalescing_cache;
@@ -16,6 +17,7 @@ mod router;
 mod routing_rules;
 mod supervisor;
 mod throttle;
+mod throttles;
 
 #[cfg(test)]
 mod fuzz;
@@ -25,6 +27,7 @@ pub(crate) mod tests;
 use std::collections::HashMap;
 
 pub use actor::Observed;
+pub use bucket::Bucket;
 pub use cache::{CachePolicy, CachedResponse, MAX_CACHED_BODY};
 pub use canary::{Side, Split};
 pub use coalescing_cache::{CoalescingCache, Lookup, Reservation, Weighed, cache_key};
@@ -44,7 +47,7 @@ pub use path_start::first_segment;
 pub use private_access::PrivateAccess;
 pub use router::{Found, PathParameters, Router};
 pub use supervisor::StageSupervisor;
-pub use throttle::Bucket;
+pub use throttles::Throttles;
 
 /// A table whose keys come from operators. Callers only look things up in it, so it can use a fast
 /// hash that does not resist collisions made on purpose.

@@ -17,6 +17,7 @@ use super::actor::{Close, Compile, Flush, Observe, Observed, StageActor};
 use super::directory::Directory;
 use super::domain_names::BasePaths;
 use super::private_access::PrivateAccess;
+use super::throttles::Throttles;
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_http::client::Upstream;
 use turnpike_model::http::Protocol;
@@ -38,6 +39,7 @@ pub struct StageSupervisor {
     reached: watch::Sender<u64>,
     /// Others that follow the catalog's changes. A commit is processed when they have seen it.
     listeners: Vec<Box<dyn ChangeListener>>,
+    throttles: Throttles,
 }
 
 impl StageSupervisor {
@@ -62,9 +64,16 @@ impl StageSupervisor {
                 actors: HashMap::new(),
                 reached,
                 listeners,
+                throttles: Throttles::default(),
             },
             receiver,
         )
+    }
+
+    /// Compiles stages with these throttles, and keeps their settings up to date.
+    #[must_use]
+    pub fn with_throttles(self, throttles: Throttles) -> Self {
+        Self { throttles, ..self }
     }
 
     /// Follows the catalog until the cluster stops. Must run in an actix arbiter.
@@ -86,6 +95,7 @@ impl StageSupervisor {
 
     /// Brings everything up to date that a commit has changed.
     async fn follow(&mut self, changed: &Changed) {
+        let throttling = keys::throttling();
         for key in changed.keys.iter() {
             let stage = keys::parse_stage(&key.key).or_else(|| keys::parse_api_stage(&key.key));
             if let Some((api, stage)) = stage {
@@ -94,6 +104,8 @@ impl StageSupervisor {
                 self.refresh_api(api);
             } else if let Some(id) = keys::parse_certificate(&key.key) {
                 self.refresh_certificate(id).await;
+            } else if *key.key == *throttling.as_str() && self.throttles.reload(&self.catalog) {
+                self.compile_all(self.actors.keys().cloned().collect::<Vec<_>>()).await;
             }
         }
         for (api, stage) in changed.keys.iter().filter_map(|key| keys::parse_flushes(&key.key)) {
@@ -127,6 +139,7 @@ impl StageSupervisor {
     async fn load(&mut self) -> u64 {
         let (index, wanted) =
             self.catalog.read(|documents| (documents.index(), documents.all_stage_keys()));
+        self.throttles.reload(&self.catalog);
         let gone: Vec<_> =
             self.actors.keys().filter(|stage| !wanted.contains(stage)).cloned().collect();
         for (api, stage) in gone {
@@ -252,6 +265,7 @@ impl StageSupervisor {
                 api.clone(),
                 stage.clone(),
                 slot,
+                self.throttles.clone(),
             );
             let thread = &self.threads[self.actors.len() % self.threads.len()];
             let actor = StageActor::start_in_arbiter(thread, |_| actor);

@@ -15,7 +15,8 @@
 //! # Rates
 //!
 //! Each rate of a key has one token bucket for the whole cluster ([`shared_bucket`]). The node that
-//! owns it gives tokens to all nodes, a few at a time ([`rate_limiter`]).
+//! owns it gives tokens to all nodes, a few at a time ([`rate_limiter`]). The throttles of
+//! stages use the same kind of bucket ([`shared_throttle`]).
 
 mod actor;
 mod allowance;
@@ -24,6 +25,7 @@ mod calendar;
 mod clocks;
 mod cluster_store;
 mod day;
+mod draw_messages;
 mod handle;
 mod inbox;
 mod key_access;
@@ -41,16 +43,22 @@ mod open_day;
 mod pacing;
 mod peers;
 mod rate_limiter;
+mod refill_time;
 mod registry;
 mod renewal;
 mod round;
 mod shared_bucket;
+mod shared_throttle;
 #[cfg(test)]
 mod simulation;
+mod throttle_counter;
 mod usage_changes;
 mod waiters;
 
 pub(crate) use allowance::Allowance;
 pub use key_access::{Denied, Exceeded, KeyAccess};
 pub use key_cache::KeyCache;
+pub(crate) use refill_time::RefillTime;
 pub use registry::{PlanRegistry, Settings};
+pub(crate) use shared_throttle::SharedThrottle;
+pub(crate) use throttle_counter::ThrottleCounter;

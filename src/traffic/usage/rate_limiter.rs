@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep_until, timeout_at};
 use turnpike_cluster::{Cluster, Message, SendError};
 
-use super::limits::Rate;
+use super::draw_messages::{DrawThrottle, DrawTokens, Drawn, Visit};
 use super::local_tokens::{Drawing, LocalTokens};
 use super::membership::Membership;
-use super::shared_bucket::{Draw, LastLevel, SharedBucket, TOKEN_LIFETIME};
+use super::shared_bucket::SharedBucket;
+use super::shared_throttle::Owners;
 use super::waiters::Waiter;
 
 /// Silence after which a node is taken for dead. Nodes hear of each other twice a second.
@@ -51,39 +51,21 @@ struct Inner {
     refused: Mutex<BTreeMap<u64, Instant>>,
 }
 
-/// Asks a bucket's owner for tokens.
-#[derive(Serialize, Deserialize)]
-struct DrawTokens {
-    bucket: String,
-    /// Tokens that the asking node has not spent.
-    held: u64,
-    wanted: u64,
-    rate: Rate,
-    /// Whether the plan prefers to serve requests where no majority can be reached.
-    prefers_serving: bool,
-    /// The owner's process that tokens were drawn from last, and the level that was left.
-    last_level: Option<(u64, LastLevel)>,
-}
-
-/// The tokens that an owner gives.
-#[derive(Default, Serialize, Deserialize)]
-struct Drawn {
-    tokens: u64,
-    /// Delay before asking again.
-    retry_after: Duration,
-    /// The owner's process.
-    process: u64,
-    /// The level that is left.
-    level: f64,
-}
-
-impl Message for DrawTokens {
-    const NAME: &'static str = "usage/draw";
-    type Reply = Drawn;
-}
-
 impl RateLimiter {
+    /// The limiter of usage plans.
     pub(super) fn new(cluster: &Cluster) -> Self {
+        Self::serving(cluster, Inner::draw)
+    }
+
+    /// The limiter of throttles, which has its own buckets and message.
+    pub(super) fn for_throttles(cluster: &Cluster) -> Self {
+        Self::serving(cluster, Inner::draw_throttle)
+    }
+
+    fn serving<M: Message<Reply = Drawn>>(
+        cluster: &Cluster,
+        serve: fn(&Inner, u64, &M) -> Drawn,
+    ) -> Self {
         let membership = Membership::new(vec![cluster.id()], 1);
         let limiter = Self(Arc::new(Inner {
             cluster: cluster.clone(),
@@ -94,8 +76,8 @@ impl RateLimiter {
             refused: Mutex::default(),
         }));
         let owner = Arc::downgrade(&limiter.0);
-        cluster.receive(move |node, ask: DrawTokens| {
-            let drawn = owner.upgrade().map(|inner| inner.draw(node, &ask)).unwrap_or_default();
+        cluster.receive(move |node, ask: M| {
+            let drawn = owner.upgrade().map(|inner| serve(&inner, node, &ask)).unwrap_or_default();
             async move { drawn }
         });
         limiter
@@ -157,40 +139,18 @@ impl RateLimiter {
 
     /// Draws tokens from the bucket's owner, be it this node. None if the owner did not answer.
     async fn draw(&self, local: &LocalTokens) -> Option<()> {
-        let inner = &self.0;
-        let before = inner.now();
-        let lasted = before.saturating_sub(local.drawn.load(Ordering::Relaxed));
-        let last_level = local
-            .last_level
-            .lock()
-            .map(|(process, level, seen)| (process, LastLevel { level, age: seen.elapsed() }));
-        let ask = DrawTokens {
-            bucket: local.bucket.clone(),
-            held: local.tokens.load(Ordering::Acquire),
-            wanted: local.next_draw(Duration::from_nanos(lasted)),
-            rate: local.rate,
-            prefers_serving: local.prefers_serving.load(Ordering::Relaxed),
-            last_level,
-        };
-        let owner = inner.membership.load().owner(&local.bucket);
-        let drawn = match owner {
-            own if own == inner.cluster.id() => inner.draw(own, &ask),
-            other => inner
-                .cluster
-                .send(other, ask, OWNER_TIMEOUT)
-                .await
-                .inspect_err(|error| inner.owner_failed(other, error))
-                .ok()?,
-        };
-        // Tokens count from the request, but must not have expired on a very slow way back.
-        let usable = inner.now().saturating_sub(TOKEN_LIFETIME.as_nanos() as u64 / 2);
-        local.drawn.store(before.max(usable), Ordering::Release);
-        local.round_trip.store(inner.now().saturating_sub(before), Ordering::Relaxed);
-        local.tokens.fetch_add(drawn.tokens, Ordering::AcqRel);
-        let delay = u64::try_from(drawn.retry_after.as_nanos()).unwrap_or(u64::MAX);
-        local.empty_until.store(inner.now().saturating_add(delay), Ordering::Release);
-        *local.last_level.lock() = Some((drawn.process, drawn.level, Instant::now()));
+        let before = self.0.now();
+        let owner = self.0.membership.load().owner(&local.bucket);
+        let drawn = self.0.ask(owner, DrawTokens::next(local, before), Inner::draw).await?;
+        drawn.add_to(local, before, self.0.now());
         Some(())
+    }
+}
+
+impl Owners for RateLimiter {
+    async fn draw_throttle(&self, ask: DrawThrottle) -> Option<Drawn> {
+        let owner = self.0.membership.load().owner(&ask.tokens.bucket);
+        self.0.ask(owner, ask, Inner::draw_throttle).await
     }
 }
 
@@ -230,44 +190,40 @@ impl Inner {
         self.refresh_membership();
     }
 
-    /// Draws from a bucket that this node owns.
+    /// Sends a request to a bucket's owner, or serves it if this node is the owner.
+    async fn ask<M: Message<Reply = Drawn> + Sync>(
+        &self,
+        owner: u64,
+        ask: M,
+        serve: fn(&Self, u64, &M) -> Drawn,
+    ) -> Option<Drawn> {
+        if owner == self.cluster.id() {
+            return Some(serve(self, owner, &ask));
+        }
+        let drawn = self.cluster.send(owner, ask, OWNER_TIMEOUT).await;
+        drawn.inspect_err(|error| self.owner_failed(owner, error)).ok()
+    }
+
     fn draw(&self, node: u64, ask: &DrawTokens) -> Drawn {
+        self.visit(node, ask, |bucket, visit| ask.serve(bucket, visit))
+    }
+
+    fn draw_throttle(&self, node: u64, ask: &DrawThrottle) -> Drawn {
+        self.visit(node, &ask.tokens, |bucket, visit| ask.serve(bucket, visit))
+    }
+
+    /// Draws from a bucket that this node owns.
+    fn visit(
+        &self,
+        node: u64,
+        ask: &DrawTokens,
+        serve: impl FnOnce(&mut SharedBucket, Visit) -> Drawn,
+    ) -> Drawn {
         let now = self.started.elapsed();
-        let elsewhere = ask.last_level.filter(|(process, _)| *process != self.process);
-        let draw = Draw {
-            node,
-            held: ask.held,
-            wanted: ask.wanted,
-            rate: ask.rate,
-            elsewhere: elsewhere.map(|(_, level)| level),
-        };
         let share = self.membership.load().share(ask.prefers_serving);
         let mut buckets = self.buckets.lock();
         let bucket =
-            buckets.entry(ask.bucket.clone()).or_insert_with(|| SharedBucket::new(draw.rate, now));
-        let (tokens, retry_after) = bucket.draw(&draw, share, now);
-        Drawn { tokens, retry_after, process: self.process, level: bucket.level() }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Nodes of earlier releases send rate and burst as fields of their own.
-    #[test]
-    fn a_rate_is_sent_as_its_fields() {
-        let level = LastLevel { level: 0.5, age: Duration::from_millis(7) };
-        let ask = DrawTokens {
-            bucket: "plan/key/".to_owned(),
-            held: 1,
-            wanted: 2,
-            rate: Rate { per_second: 2.5, burst: 9 },
-            prefers_serving: true,
-            last_level: Some((3, level)),
-        };
-        let flat = ("plan/key/", 1_u64, 2_u64, 2.5, 9_i64, true, Some((3_u64, 0.5, level.age)));
-        let bytes = bincode::serialize(&ask).expect("a message");
-        assert_eq!(bytes, bincode::serialize(&flat).expect("a message"));
+            buckets.entry(ask.bucket.clone()).or_insert_with(|| SharedBucket::new(ask.rate, now));
+        serve(bucket, Visit { node, process: self.process, share, now })
     }
 }

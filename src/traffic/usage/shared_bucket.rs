@@ -109,6 +109,19 @@ impl SharedBucket {
         (tokens, Duration::from_secs_f64(delay.min(3600.0)))
     }
 
+    /// Deducts requests that passed without a drawn token. The level may become negative.
+    pub(super) fn deduct(&mut self, tokens: u64) {
+        self.level -= tokens as f64;
+    }
+
+    /// Records that a node spends some of its tokens immediately, so that they leave room in the
+    /// bucket. Otherwise a small burst would stay blocked until that node's next draw.
+    pub(super) fn mark_spent(&mut self, node: u64, tokens: u64) {
+        if let Some((held, _)) = self.out.get_mut(&node) {
+            *held = held.saturating_sub(tokens);
+        }
+    }
+
     /// Lowers the level to what the lost owner's bucket would have now: what was left in it, plus
     /// what has come in since, less what was drawn here since.
     fn take_over(&mut self, last: LastLevel, now: Duration) {

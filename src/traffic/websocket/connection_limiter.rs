@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::limits::Limits;
-use crate::stage::Bucket;
+use crate::stage::{Bucket, Throttles};
 
 /// Counts the connections of a node. Clones are cheap and share their state.
 #[derive(Clone, Debug, Default)]
@@ -41,17 +41,22 @@ pub(super) enum LimitExceeded {
 }
 
 impl ConnectionLimiter {
-    /// The limiter of a node.
+    /// The limiter of a node that always counts its rate separately.
     pub fn new(limits: &Limits) -> Self {
-        let rate = limits.connects_per_second.map(|rate| Bucket::new(rate.into(), rate.into()));
-        Self(Arc::new(Counts { rate, ..Counts::default() }))
+        Self::with_throttles(limits, &Throttles::default())
+    }
+
+    /// The limiter of a node whose rate has the scope of `throttles`.
+    pub fn with_throttles(limits: &Limits, throttles: &Throttles) -> Self {
+        let bucket = |rate: u32| throttles.bucket("connects", rate.into(), rate.into());
+        Self(Arc::new(Counts { rate: limits.connects_per_second.map(bucket), ..Counts::default() }))
     }
 
     /// Permits a connection to be opened, if no limit is reached.
-    pub(super) fn acquire(&self, limits: &Limits) -> Result<Permit, LimitExceeded> {
+    pub(super) async fn acquire(&self, limits: &Limits) -> Result<Permit, LimitExceeded> {
         let Counts { all, pending, rate } = &*self.0;
-        if rate.as_ref().is_some_and(|rate| !rate.take()) {
-            return Err(LimitExceeded::Rate);
+        if let Some(rate) = rate {
+            rate.admit().await.map_err(|_| LimitExceeded::Rate)?;
         }
         // From here on the permit exists, and counts itself back when it is dropped.
         all.fetch_add(1, Ordering::Relaxed);
@@ -82,13 +87,17 @@ impl Drop for Permit {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
 
     #[test]
     fn each_limit_is_enforced_and_permits_are_returned() {
         let limiter = ConnectionLimiter::default();
         let limits = Limits { connections: 3, pending: 2, ..Limits::default() };
-        let acquire = || limiter.acquire(&limits);
+        let acquire_at =
+            |limiter: &ConnectionLimiter| limiter.acquire(&limits).now_or_never().expect("no wait");
+        let acquire = || acquire_at(&limiter);
         let (mut first, second) = (acquire().expect("a permit"), acquire().expect("a permit"));
         assert_eq!(acquire().err(), Some(LimitExceeded::Pending));
         first.opened();
@@ -100,9 +109,8 @@ mod tests {
         drop((third, fourth));
         let rate = Limits { connects_per_second: Some(2), ..Limits::default() };
         let slow = ConnectionLimiter::new(&rate);
-        let _both =
-            [slow.acquire(&limits), slow.acquire(&limits)].map(|one| one.expect("a permit"));
-        assert_eq!(slow.acquire(&limits).err(), Some(LimitExceeded::Rate));
+        let _both = [acquire_at(&slow), acquire_at(&slow)].map(|one| one.expect("a permit"));
+        assert_eq!(acquire_at(&slow).err(), Some(LimitExceeded::Rate));
         let left = [&limiter.0.all, &limiter.0.pending].map(|count| count.load(Ordering::Relaxed));
         assert_eq!(left, [0, 0]);
     }

@@ -60,7 +60,7 @@ impl Upgrader {
     pub async fn upgrade(&self, request: Request) -> Result<Opening, Reply> {
         let id = ConnectionId::random(self.node);
         let arrived = request.arrived;
-        let (checked, handshake) = match self.check(&request) {
+        let (checked, handshake) = match self.check(&request).await {
             Ok(checked) => (Some(checked), Ok(())),
             Err(refusal) => (None, Err(refusal)),
         };
@@ -73,15 +73,20 @@ impl Upgrader {
 
     /// Checks the limits and the handshake. Returns the value of `Sec-WebSocket-Accept` and the
     /// connection's permit.
-    fn check(&self, request: &Request) -> Result<(String, Permit), Refusal> {
+    async fn check(&self, request: &Request) -> Result<(String, Permit), Refusal> {
         if self.registry.is_draining() {
             return Err(unavailable("the node is draining or stopping"));
         }
-        let permit = self.limiter.acquire(&self.context.limits).map_err(|limit| match limit {
-            LimitExceeded::Connections => unavailable("the node has reached its connection limit"),
-            LimitExceeded::Pending => too_many("too many connections are being opened"),
-            LimitExceeded::Rate => too_many("the limit of new connections per second was exceeded"),
-        })?;
+        let permit =
+            self.limiter.acquire(&self.context.limits).await.map_err(|limit| match limit {
+                LimitExceeded::Connections => {
+                    unavailable("the node has reached its connection limit")
+                }
+                LimitExceeded::Pending => too_many("too many connections are being opened"),
+                LimitExceeded::Rate => {
+                    too_many("the limit of new connections per second was exceeded")
+                }
+            })?;
         Ok((handshake::check(request)?, permit))
     }
 }

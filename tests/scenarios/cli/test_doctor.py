@@ -96,6 +96,7 @@ def test_beside_a_node_its_ports_are_its_own_and_members_are_compared(tmp_path):
         expected = f"{first.address('admin')} is in use by this node (process {first.process.pid})"
         assert found["port of --admin"] == ("ok", expected, "")
         assert found["node 1"][0] == found["node 2"][0] == "ok"
+        assert found["throttles"][0] == "ok" and "all nodes together" in found["throttles"][1]
         state, message, _ = found["clock"]
         assert state == "ok" and message.startswith("the clock of node ")
         # Without the root credentials the members are not asked for in vain.

@@ -239,6 +239,32 @@ def test_apis_answer_as_they_did_at_the_release(released):
         assert (answer.status, answer.text) == (status, body), call
 
 
+def test_throttles_count_per_node_after_an_upgrade_and_after_its_restore(released, tmp_path):
+    node, file = released[0], tmp_path / "backup"
+    unchosen = {"scope": "node", "scopeChosen": False, "account": None}
+
+    def settings(of, *flags):
+        return json.loads(of.command("cluster", "throttles", *flags, "--output", "json").stdout)
+
+    def doctor():
+        addresses = [word for name in node.ports for word in (f"--{name}", node.address(name))]
+        done = node.command("doctor", "--data", node.data, *addresses, "--output", "json")
+        return next(it for it in json.loads(done.stdout)["findings"] if it["check"] == "throttles")
+
+    assert settings(node) == unchosen
+    finding = doctor()
+    assert finding["state"] == "warning" and "--scope cluster" in finding["advice"]
+    assert node.command("cluster", "backup", file).returncode == 0
+    new = Node(tmp_path, 1, environment=node.environment).start()
+    try:
+        assert settings(new.wait_ready())["scope"] == "cluster"
+        assert new.command("cluster", "restore", file).returncode == 0
+        assert settings(new) == unchosen
+    finally:
+        new.stop()
+    assert settings(node, "--scope", "cluster")["scope"] == "cluster"
+
+
 def test_recorded_calls_and_requests_get_the_same_responses(services):
     node, reads = services
     clients = {name: node.client(name) for name in {call["service"] for call in reads["reads"]}}

@@ -1,7 +1,11 @@
 """How many requests a stage lets through."""
 
-from conftest import fetch, replace, serve
+import itertools
+import json
+
+from conftest import eventually, fetch, replace, serve
 from integrations import mock
+from signatures import signed
 
 
 def statuses(url, count):
@@ -56,6 +60,56 @@ def test_a_method_is_throttled_as_its_stage_says(one):
         client.test_invoke_method(restApiId=api, resourceId=resource, httpMethod="GET")["status"]
         == 200
     )
+
+
+def throttles(node, *flags):
+    done = node.command("cluster", "throttles", *flags, "--output", "json")
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def test_three_nodes_share_throttles_until_the_scope_changes(three):
+    paths = {path: {"GET": (mock(), {})} for path in ("/limited", "/a", "/b")}
+    api = serve(three[0], paths)("").split("/")[-2]
+    client, rates = three[0].client(), (number / 1e6 for number in itertools.count(1))
+
+    def passed(*paths):
+        urls = [node.url(api, "prod", path) for node in three for path in paths]
+        return sum(statuses(url, 5).count(200) for url in urls)
+
+    def passed_by_stage():
+        limit = replace("/~1limited/GET/throttling/burstLimit", "4")
+        limit += replace("/~1limited/GET/throttling/rateLimit", f"{next(rates):f}")
+        client.update_stage(restApiId=api, stageName="prod", patchOperations=limit)
+        return passed("/limited")
+
+    def passed_by_account():
+        throttles(three[1], "--account-rate", f"{next(rates):f}", "--account-burst", "7")
+        return passed("/limited", "/a", "/b")
+
+    # A node that is starved of CPU falls back to its share. Each attempt has new buckets.
+    assert throttles(three[2]) == {"scope": "cluster", "scopeChosen": True, "account": None}
+    eventually(lambda: passed_by_stage() == 4, what="one burst for the cluster")
+    eventually(lambda: passed_by_account() == 7, what="one burst for the account")
+    assert client.get_account()["throttleSettings"]["burstLimit"] == 7
+    changed = throttles(three[2], "--scope", "node", "--no-account-limit")
+    assert changed == {"scope": "node", "scopeChosen": True, "account": None}
+    eventually(lambda: passed_by_stage() == 12, what="one burst for each node")
+    assert passed("/a") == 15
+
+
+def test_invalid_throttle_settings_are_rejected(one):
+    account = {"rateLimit": 1, "burstLimit": 1}
+    for change, why in [
+        ({"scope": "region"}, "expected `cluster` or `node`"),
+        ({"scop": "node"}, "unknown field"),
+        ({"account": {"rateLimit": 1}}, "burstLimit"),
+        ({"account": {**account, "rateLimit": -1}}, "greater than 0"),
+        ({"account": account, "removeAccount": True}, "not both"),
+    ]:
+        url, body = f"{one.admin}/_turnpike/cluster/throttles", json.dumps(change).encode()
+        response = signed(url, method="POST", body=body, service="apigateway")
+        assert response.status == 400 and why in response.text, response.text
 
 
 def test_a_canary_is_told_and_counted_apart(one):

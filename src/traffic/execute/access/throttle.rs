@@ -15,15 +15,15 @@ use turnpike_model::rest::GatewayResponseType;
 pub(crate) async fn pass(keyed: Keyed, outcome: &mut Outcome) -> Result<Keyed, Refusal> {
     let keyed = pass_plan(keyed, outcome).await?;
     let routed = &keyed.admitted.0;
-    if routed.method.route.is_none() {
-        pass_stage(&routed.method, outcome)?;
+    if routed.method.staged.throttle.is_some() && routed.method.route.is_none() {
+        pass_stage(&routed.method, outcome).await?;
     }
     Ok(keyed)
 }
 
-/// The stage of an HTTP API takes its token before the caller is authorized.
-pub(crate) fn pass_route(method: &CompiledMethod, outcome: &mut Outcome) -> Result<(), Refusal> {
-    if method.route.is_some() { pass_stage(method, outcome) } else { Ok(()) }
+/// Whether a request needs the stage's token before the caller is authorized, as in an HTTP API.
+pub(crate) fn precedes_authorization(method: &CompiledMethod) -> bool {
+    method.staged.throttle.is_some() && method.route.is_some()
 }
 
 /// Takes a token from the plan's bucket, if the request counts in a plan.
@@ -46,16 +46,24 @@ pub(crate) async fn pass_key(
     })
 }
 
-/// Takes a token from the stage's bucket, if the stage limits the method.
-pub(crate) fn pass_stage(method: &CompiledMethod, outcome: &mut Outcome) -> Result<(), Refusal> {
+/// Takes a token from the stage's bucket for the method, then one from the account's, if they exist.
+pub(crate) async fn pass_stage(
+    method: &CompiledMethod,
+    outcome: &mut Outcome,
+) -> Result<(), Refusal> {
     let Some(bucket) = &method.staged.throttle else { return Ok(()) };
-    if bucket.take() {
+    let Err(empty) = bucket.admit().await else {
         outcome.decided("throttle", |_| {
             format!("allowed (rate {:.2} per second, burst {})", bucket.rate(), bucket.burst())
         });
         return Ok(());
-    }
-    Err(too_many(exceeded(method, outcome.context(), bucket.rate(), bucket.burst()).into()))
+    };
+    let (rate, burst) = (empty.rate(), empty.burst());
+    let reason = match empty.is_account() {
+        true => format!("Account throttle limit exceeded. Limit: {rate:.2} Burst: {burst}"),
+        false => exceeded(method, outcome.context(), rate, burst),
+    };
+    Err(too_many(reason.into()))
 }
 
 fn exceeded(method: &CompiledMethod, context: &Context, rate: f64, burst: i64) -> String {

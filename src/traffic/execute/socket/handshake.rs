@@ -123,7 +123,7 @@ impl Execute {
             return connected(outcome, Headers::default(), Vec::new());
         };
         outcome.routed_event(&route);
-        throttle::pass_stage(&route.method, outcome)?;
+        throttle::pass_stage(&route.method, outcome).await?;
         check_parameters(outcome.context())?;
         let (method, path) = (Arc::clone(&route.method), Rc::from("/"));
         let routed = Box::new(Routed { request, stage: Arc::clone(&stage), method, path });

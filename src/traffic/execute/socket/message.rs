@@ -105,7 +105,7 @@ impl Execute {
         if let Some(key) = &key {
             throttle::pass_key(key, &route.method, outcome).await?;
         }
-        throttle::pass_stage(&route.method, outcome)?;
+        throttle::pass_stage(&route.method, outcome).await?;
         validate(&route, &self.backends.validator, outcome).await?;
         if !route.has_target {
             return Err(Refusal::configuration("the route has no integration"));

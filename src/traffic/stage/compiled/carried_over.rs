@@ -13,6 +13,7 @@ use crate::stage::cache::{self, Cache, CachePolicy};
 use crate::stage::canary::Side;
 use crate::stage::measurement::Measurement;
 use crate::stage::throttle::{Buckets, MethodSettings, setting};
+use crate::stage::throttles::Throttles;
 use turnpike_catalog::Error;
 use turnpike_model::http::{self, RouteKey, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
@@ -42,8 +43,17 @@ pub(super) struct SideContext<'a> {
 }
 
 impl CarriedOver {
+    /// The state of a stage that has not been compiled yet.
+    pub(crate) fn new(throttles: Throttles, api: &ApiId, stage: &StageName) -> Self {
+        Self { buckets: Buckets::new(throttles, api, stage), ..Self::default() }
+    }
+
     /// Begins a compilation.
     pub(crate) fn begin(&mut self) {
+        if self.buckets.follow_account() {
+            // The methods of the kept deployments refer to the previous buckets.
+            self.deployments = KeptDeployments::default();
+        }
         self.deployments.begin();
     }
 

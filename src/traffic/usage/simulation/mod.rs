@@ -11,6 +11,7 @@
 //! lease is taken of another day than the open one.
 
 mod node;
+mod throttles;
 mod world;
 
 use std::env;

@@ -26,7 +26,7 @@ use super::sdk_retries::Attempt;
 use super::stage_connections::Audience;
 use crate::execute::Owner;
 use crate::message::Request;
-use crate::stage::{Bucket, Directory};
+use crate::stage::{Bucket, Directory, Throttles};
 use responses::Refusal;
 use target::Subject;
 use turnpike_http::{BodyError, Reply};
@@ -69,6 +69,13 @@ impl Management {
         }
     }
 
+    /// Gives the limit of calls per second the scope of `throttles`.
+    #[must_use]
+    pub fn with_throttles(self, throttles: &Throttles) -> Self {
+        let share = |own: Arc<Bucket>| throttles.bucket("@connections", own.rate(), own.burst());
+        Self { rate_limit: self.rate_limit.map(share).map(Arc::new), ..self }
+    }
+
     /// The target of a request; `None` if it is not an `@connections` call.
     pub fn target(&self, request: &Request) -> Option<Target> {
         target::find(&self.directory, request)
@@ -108,8 +115,8 @@ impl Management {
         })?;
         authentication::authorize(claim, (&head, &body), &target, callers, &self.owner).await?;
         // After the authorization, so that only authorized calls count towards the limit.
-        if self.rate_limit.as_ref().is_some_and(|rate_limit| !rate_limit.take()) {
-            return Err(Refusal::too_many());
+        if let Some(rate_limit) = &self.rate_limit {
+            rate_limit.admit().await.map_err(|_| Refusal::too_many())?;
         }
         self.perform(request, target, body).await
     }

@@ -1,0 +1,39 @@
+//! The cluster's settings for throttles, which the operator changes.
+
+use serde::{Deserialize, Serialize};
+
+/// How throttles are counted, and the account's limit. A cluster that 0.2.0 created has the
+/// defaults, so that an upgrade does not tighten its limits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Throttling {
+    /// The scope of all throttles; `None` until one is chosen, which counts per node.
+    pub scope: Option<ThrottleScope>,
+    /// The limit for the requests to all APIs together; `None` if there is no limit.
+    pub account: Option<AccountThrottle>,
+}
+
+/// The nodes that share a throttle's rate and burst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ThrottleScope {
+    /// All nodes together allow the limit.
+    Cluster,
+    /// Each node allows the whole limit.
+    Node,
+}
+
+/// The token bucket of the account.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AccountThrottle {
+    /// Requests per second.
+    pub rate_limit: f64,
+    /// Requests that may arrive at once.
+    pub burst_limit: u32,
+}
+
+impl AccountThrottle {
+    /// The default of an account at AWS.
+    pub const AWS: Self = Self { rate_limit: 10_000.0, burst_limit: 5_000 };
+}

@@ -1,0 +1,61 @@
+//! Connects this node's throttles with the other nodes, if the cluster counts them.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use turnpike_cluster::Cluster;
+
+use super::rate_limiter::RateLimiter;
+use super::shared_throttle::SharedThrottle;
+
+/// Interval between updates of the members.
+const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The state that all throttles of a node have in common.
+pub(crate) struct ThrottleCounter {
+    limiter: RateLimiter,
+    /// Whether the throttles' scope is the cluster.
+    is_shared: AtomicBool,
+    /// A copy of the number of members, which is cheaper for requests to read.
+    members: AtomicU64,
+}
+
+impl ThrottleCounter {
+    /// Starts to serve other nodes' draws. Must be called in an actix arbiter.
+    pub(crate) fn start(cluster: &Cluster) -> Arc<Self> {
+        let counter = Arc::new(Self {
+            limiter: RateLimiter::for_throttles(cluster),
+            is_shared: AtomicBool::new(false),
+            members: AtomicU64::new(1),
+        });
+        counter.refresh();
+        let weak = Arc::downgrade(&counter);
+        actix_web::rt::spawn(async move {
+            while weak.upgrade().inspect(|counter| counter.refresh()).is_some() {
+                tokio::time::sleep(REFRESH_INTERVAL).await;
+            }
+        });
+        counter
+    }
+
+    fn refresh(&self) {
+        self.limiter.refresh();
+        self.members.store(self.limiter.nodes(), Ordering::Relaxed);
+    }
+
+    /// Switches between counting in the cluster and counting per node.
+    pub(crate) fn set_shared(&self, is_shared: bool) {
+        self.is_shared.store(is_shared, Ordering::Relaxed);
+    }
+
+    /// Whether this node shares its throttles with any other node.
+    pub(crate) fn is_shared(&self) -> bool {
+        self.is_shared.load(Ordering::Relaxed) && self.members.load(Ordering::Relaxed) > 1
+    }
+
+    /// Takes a token from a shared throttle. Returns whether the request may pass.
+    pub(crate) async fn take(&self, throttle: &SharedThrottle) -> bool {
+        throttle.take(&self.limiter, self.members.load(Ordering::Relaxed)).await
+    }
+}
