@@ -93,7 +93,8 @@ pub(super) struct Drawing<'a>(&'a LocalTokens);
 impl<'a> Drawing<'a> {
     /// None while another request draws.
     pub(super) fn begin(local: &'a LocalTokens) -> Option<Self> {
-        (!local.is_drawing.swap(true, Ordering::AcqRel)).then_some(Self(local))
+        // Not `then_some`: dropping its unused value would end the other request's turn.
+        if local.is_drawing.swap(true, Ordering::AcqRel) { None } else { Some(Self(local)) }
     }
 }
 
