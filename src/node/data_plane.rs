@@ -23,8 +23,8 @@ use turnpike_traffic::integration::lambda::{Lambda, Roles};
 use turnpike_traffic::stage::{Directory, Throttles};
 use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings};
 use turnpike_traffic::websocket::{
-    ConnectionRouter, DisconnectCoordinator, FailureDetector, Management, OrphanedConnections,
-    Registry,
+    ConnectionLimiter, ConnectionRouter, DisconnectCoordinator, FailureDetector, Management,
+    OrphanedConnections, Registry,
 };
 
 use super::figures::Figures;
@@ -136,6 +136,11 @@ impl DataPlane {
             connections: self.connections.clone(),
             pools: self.balancers.pools().clone(),
         }
+    }
+
+    /// Limits new WebSocket connections.
+    pub(super) fn connection_limiter(&self, config: &Config) -> ConnectionLimiter {
+        ConnectionLimiter::with_throttles(&config.connections, &self.throttles)
     }
 
     /// Serves `@connections` calls.

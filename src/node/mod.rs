@@ -60,9 +60,7 @@ use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::{self, Recorder};
 use turnpike_traffic::execute::Owner;
 use turnpike_traffic::usage::PlanRegistry;
-use turnpike_traffic::websocket::{
-    ConnectionLimiter, DisconnectCoordinator, OrphanedConnections, Registry,
-};
+use turnpike_traffic::websocket::{DisconnectCoordinator, OrphanedConnections, Registry};
 
 use data_plane::{DataPlane, invoker, reach};
 use departure::Departure;
@@ -176,6 +174,7 @@ impl Node {
         let (control, stacks) = services::add(control, invoker, plane.balancers.clone(), admin);
         let shared = Shared {
             management: plane.management(&config, &owner),
+            connection_limiter: plane.connection_limiter(&config),
             monitor: plane.monitor(&cluster, &clock),
             figures: plane.figures(recorder, &cluster, &control.catalog, &clock),
             control,
@@ -191,10 +190,6 @@ impl Node {
             undeployed: Default::default(),
             plans: plane.plans.clone(),
             registry: plane.connections.clone(),
-            connection_limiter: ConnectionLimiter::with_throttles(
-                &config.connections,
-                &plane.throttles,
-            ),
             service: service.clone(),
             departure: departure.clone(),
             feeds: Feeds::default(),
