@@ -140,7 +140,6 @@ fn a_throttle_holds_within_five_percent_while_load_moves() {
                 for load in [Load::Even, Load::Jumping, Load::Skewed] {
                     let case = case(nodes, limit, traffic, load);
                     let (passed, _) = run(case);
-                    println!("{passed:.3} {case:?}");
                     misses.extend(((passed - 1.0).abs() > 0.05).then_some((passed, case)));
                 }
             }
