@@ -8,6 +8,7 @@ import time
 import pytest
 
 import http_apis
+import sockets
 from conftest import eventually, refused, replace, serve
 from integrations import cached, mock
 from plans import COMPONENTS, KEYED, ask, day, keyed_api, make_key, make_plan
@@ -194,3 +195,15 @@ def test_an_http_api_can_expose_the_headers_to_browsers(one, backend):
     assert int(answers[1].headers["Retry-After"]) > 900
     exposed = answers[1].headers["Access-Control-Expose-Headers"]
     assert set(exposed.lower().split(",")) == {it.lower() for it in FIELDS}
+
+
+def test_websocket_handshakes_have_the_headers(one):
+    client = one.client()
+    api = sockets.make(one, {"$connect": {"ApiKeyRequired": True}, "$default": sockets.ME})
+    _, value = make_key(client, make_plan(client, api, quota=day(2), tags=ON))
+    key = {"additional_headers": {"X-Api-Key": value}}
+    for left in (1, 0):
+        with sockets.Socket(one, api, **key) as socket:
+            assert states(socket.connection.response.headers)["quota"][0] == left
+    status, headers, _ = sockets.refused(one, api, **key)
+    assert (status, states(headers)) == (429, {"quota": (0, int(headers["Retry-After"]))})

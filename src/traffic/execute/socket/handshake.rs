@@ -73,7 +73,8 @@ impl Execute {
             Err(refusal) => Err(refusal),
         };
         let (decided, refusal) = match result {
-            Ok(Decision::Opened(connected)) => {
+            Ok(Decision::Opened(mut connected)) => {
+                outcome.report_limits(&mut connected.headers);
                 log_lines::connected(&mut outcome);
                 (Ok(connected), None)
             }
