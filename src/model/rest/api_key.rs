@@ -44,6 +44,11 @@ pub struct ApiKey {
     pub value: SealedValue,
 }
 
+impl ApiKey {
+    /// Maximum number of usage plans of a key.
+    pub const MAX_PLANS: usize = 10;
+}
+
 /// The encrypted value of an API key. As JSON it is only the name of its key: the catalog stores
 /// the bytes behind the JSON.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -24,6 +24,7 @@ pub mod schema;
 mod stage;
 mod sticky;
 pub mod usage;
+mod usage_identifier;
 mod usage_plan;
 mod vpc_link;
 
@@ -53,6 +54,9 @@ pub use routing_rule::{HeaderMatch, RoutingCondition, RoutingRule};
 pub use stage::{AccessLog, Flushes, MethodSetting, Stage, UnauthorizedCacheControl};
 pub use sticky::{STICKY_TAG, Sticky};
 pub use usage::Usage;
+pub use usage_identifier::{
+    HolderValue, TOKEN_HOLDERS_TAG, USAGE_IDENTIFIER_TAG, UsageIdentifier, holder_limit,
+};
 pub use usage_plan::{
     ApiStage, Quota, QuotaPeriod, RATE_LIMIT_HEADERS_TAG, Throttle, UsagePlan, UsagePlanKey,
 };

@@ -3,9 +3,10 @@
 use rand::Rng;
 
 use super::Target;
+use turnpike_catalog::keys;
 use turnpike_control::wire::Error;
 use turnpike_model::id::ApiKeyId;
-use turnpike_model::rest::ApiKey;
+use turnpike_model::rest::{ApiKey, HolderValue};
 
 /// Maximum length of an API key's value, in characters.
 const MAX_VALUE: usize = 128;
@@ -15,7 +16,16 @@ const MADE_VALUE: usize = 40;
 impl Target<'_> {
     /// A key's value, if this cluster has sealed it.
     pub(super) fn value(&self, key: &ApiKey) -> Option<String> {
-        self.control.catalog.unseal_value(&key.value)
+        let stored = self.control.catalog.unseal_value(&key.value)?;
+        Some(HolderValue::shown(&stored).to_owned())
+    }
+
+    /// Returns `true` if the key exists, and claims identify it instead of a secret value.
+    pub(super) fn is_token_holder(&self, key: &ApiKeyId) -> Result<bool, Error> {
+        let catalog = &self.control.catalog;
+        let found = catalog.read(|documents| documents.get(&keys::api_key(key)))?;
+        let stored = found.and_then(|found| catalog.unseal_value(&found.value.value));
+        Ok(stored.is_some_and(|stored| HolderValue::is_stored(&stored)))
     }
 }
 
@@ -28,8 +38,12 @@ pub(super) fn unreadable(key: &ApiKeyId) -> String {
     )
 }
 
-/// A value as its caller chose it: something that fits into a header field.
+/// The stored form of a value that the caller chose. The value must fit into a header field, or name
+/// a token holder.
 pub(super) fn checked_value(value: String, least: usize) -> Result<String, Error> {
+    if let Some(holder) = HolderValue::parse(&value).map_err(Error::bad_request)? {
+        return Ok(holder.stored().to_owned());
+    }
     let length = value.chars().count();
     if length < least {
         return Err(Error::bad_request(format!(

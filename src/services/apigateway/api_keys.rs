@@ -10,7 +10,7 @@ use turnpike_control::wire::{
     Answer, Error, Members, Op, Operation, any_of, as_boolean, operations, patched,
 };
 use turnpike_model::id::{ApiId, ApiKeyId, StageName};
-use turnpike_model::rest::{ApiKey, SealedValue, Strings};
+use turnpike_model::rest::{ApiKey, HolderValue, SealedValue, Strings};
 
 /// AWS's message for a key that there isn't.
 pub(super) const MISSING: &str = "Invalid API Key identifier specified";
@@ -67,6 +67,7 @@ impl Target<'_> {
         })?;
         let edit = edit.create(&keys::api_key(&key.id), &key).create(&claim, &key.id);
         self.commit(edit).await?;
+        let value = HolderValue::shown(&value).to_owned();
         Ok(Answer::json(201, members(&key, Some(value), Shown::UnlessEmpty)))
     }
 
@@ -173,7 +174,7 @@ impl Target<'_> {
             plan_stages::leave_all(&found.value, Edit::new().delete(&keys::api_key(&key), &found));
         // The claim of a value that another cluster has sealed can't be told. It is in nobody's
         // way.
-        let edit = match self.value(&found.value) {
+        let edit = match self.control.catalog.unseal_value(&found.value.value) {
             Some(value) => edit.discard(&keys::api_key_by_value(
                 &self.control.catalog.fingerprint(value.as_bytes()),
             )),

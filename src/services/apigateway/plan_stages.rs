@@ -13,10 +13,8 @@ use turnpike_catalog::{Documents, Edit, Prefix, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::http::RestFeature;
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
-use turnpike_model::rest::{ApiKey, ApiStage, UsagePlan, UsagePlanKey};
+use turnpike_model::rest::{ApiKey, ApiStage, UsagePlan, UsagePlanKey, holder_limit};
 
-/// Maximum number of usage plans of a key.
-const MAX_PLANS: usize = 10;
 /// Keys of a plan that are read at a time.
 const PIECE: usize = 1000;
 
@@ -163,14 +161,34 @@ pub(super) fn join(
         edit = edit.rely_on(&keys::usage_plan(id), &other);
         plans.push(id.clone());
     }
-    if plans.len() >= MAX_PLANS {
+    if plans.len() >= ApiKey::MAX_PLANS {
         return Err(Error::limit_exceeded(format!(
-            "An API Key may be in at most {MAX_PLANS} Usage Plans"
+            "An API Key may be in at most {} Usage Plans",
+            ApiKey::MAX_PLANS
         )));
     }
     plans.push(plan.id.clone());
     key.plans = plans;
     Ok(edit.create(&joined, &UsagePlanKey { key: key.id.clone() }))
+}
+
+/// Adds to an edit that a token holder's key leaves the plans that enroll holders and share a stage
+/// with `plan`. As two calls, the move would fail whenever a request enrolls the holder in between.
+pub(super) fn leave_enrolling(
+    documents: &Documents<'_>,
+    plan: &UsagePlan,
+    key: &mut ApiKey,
+    mut edit: Edit,
+) -> Result<Edit, Error> {
+    for id in key.plans.clone().iter().filter(|id| **id != plan.id) {
+        let Some(other) = documents.get(&keys::usage_plan(id))? else { continue };
+        let enrolls = matches!(holder_limit(&other.value.tags), Ok(Some(_)));
+        if enrolls && plan.shared_stage(&other.value).is_some() {
+            key.plans.retain(|joined| joined != id);
+            edit = edit.discard(&keys::usage_plan_key(id, &key.id));
+        }
+    }
+    Ok(edit)
 }
 
 /// Adds to an edit that a key has joined a plan.

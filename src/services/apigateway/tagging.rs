@@ -5,7 +5,10 @@ use turnpike_control::system_tags;
 use turnpike_control::tag_limits::{MAX_KEY, MAX_TAGS, MAX_VALUE, RESERVED};
 use turnpike_control::wire::{Error, Input, Members};
 use turnpike_model::http::{CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature};
-use turnpike_model::rest::{RATE_LIMIT_HEADERS_TAG, ROLLOUT_TAG, STICKY_TAG, Sticky, Strings};
+use turnpike_model::rest::{
+    RATE_LIMIT_HEADERS_TAG, ROLLOUT_TAG, STICKY_TAG, Sticky, Strings, TOKEN_HOLDERS_TAG,
+    USAGE_IDENTIFIER_TAG, UsageIdentifier, holder_limit,
+};
 use turnpike_rollouts::plan::Plan;
 
 /// Whether an answer has `tags` when there are none: AWS's operations differ
@@ -30,8 +33,9 @@ pub(crate) fn read_of_stage(body: &Input) -> Result<Strings, Error> {
     Ok(tags)
 }
 
-/// A stage may have these tags: some of them say how its canary is served.
+/// A stage may have these tags: some of them configure its canary or its usage identifier.
 pub(super) fn check_of_stage(tags: &Strings) -> Result<(), Error> {
+    UsageIdentifier::of_tags(tags).map_err(Error::bad_request)?;
     if let Some(Err(error)) = tags.get(ROLLOUT_TAG).map(|plan| Plan::of_tag(plan)) {
         return Err(Error::bad_request(format!("Invalid value of tag '{ROLLOUT_TAG}': {error}")));
     }
@@ -81,12 +85,26 @@ pub(crate) fn check_of_http_stage(tags: &Strings) -> Result<(), Error> {
 /// Checks the tags of a usage plan. A value that is in `stored` passes, because earlier releases
 /// accepted any value.
 pub(super) fn check_of_usage_plan(tags: &Strings, stored: &Strings) -> Result<(), Error> {
+    if tags.get(TOKEN_HOLDERS_TAG) != stored.get(TOKEN_HOLDERS_TAG) {
+        holder_limit(tags).map_err(Error::bad_request)?;
+    }
     let value = tags.get(RATE_LIMIT_HEADERS_TAG);
     match value.filter(|_| value != stored.get(RATE_LIMIT_HEADERS_TAG)).map(String::as_str) {
         None | Some("on" | "off") => Ok(()),
         Some(value) => Err(Error::bad_request(format!(
             "Invalid value '{value}' of tag '{RATE_LIMIT_HEADERS_TAG}': expected on or off"
         ))),
+    }
+}
+
+/// Rejects the tag that could never have an effect on the stage of a WebSocket API.
+pub(crate) fn check_of_websocket_stage(tags: &Strings) -> Result<(), Error> {
+    match tags.contains_key(USAGE_IDENTIFIER_TAG) {
+        true => Err(Error::bad_request(format!(
+            "The tag '{USAGE_IDENTIFIER_TAG}' is not supported for WebSocket APIs, which have no \
+             JWT authorizers. Return usageIdentifierKey from a Lambda authorizer instead"
+        ))),
+        false => Ok(()),
     }
 }
 

@@ -70,12 +70,14 @@ impl Target<'_> {
             check_of_stage(&tags)?;
             super::tagging::check_releases(&self.control.catalog, &tags).await?;
         }
-        if let Taggable::Api(api) | Taggable::ApiStage(api, _) = &thing
-            && self.read(|documents| kinds::protocol(documents, api))? == Some(Protocol::Http)
-        {
-            match is_stage {
-                true => check_of_http_stage(&tags)?,
-                false => check_of_http_api(&tags)?,
+        if let Taggable::Api(api) | Taggable::ApiStage(api, _) = &thing {
+            match (self.read(|documents| kinds::protocol(documents, api))?, is_stage) {
+                (Some(Protocol::Http), true) => check_of_http_stage(&tags)?,
+                (Some(Protocol::Http), false) => check_of_http_api(&tags)?,
+                (Some(Protocol::WebSocket), true) => {
+                    super::tagging::check_of_websocket_stage(&tags)?
+                }
+                _ => {}
             }
         }
         let is_plan = matches!(thing, Taggable::UsagePlan(_));

@@ -11,7 +11,7 @@ const API_KEY: &str = "API_KEY";
 
 impl Target<'_> {
     /// Refuses a key that is in another plan for one of this plan's stages: a request counts in one
-    /// plan only.
+    /// plan only. A token holder's key moves out of a plan that enrolls holders.
     pub(super) async fn create_usage_plan_key(&self, plan: &str) -> Result<Answer, Error> {
         let id = UsagePlanId::new(plan);
         let kind = self.body.required("keyType", "Usage Plan Key type must be specified")?;
@@ -21,11 +21,15 @@ impl Target<'_> {
                 "Invalid Usage Plan Key type specified. Must be {API_KEY}"
             )));
         }
+        let is_holder = self.is_token_holder(&key)?;
         let (found, edit) = self.read(|documents| {
             let plan = usage_plans::find(documents, &id)?;
             let found = api_keys::find(documents, &key)?;
             let mut changed = found.value.clone();
-            let edit = Edit::new().rely_on(&keys::usage_plan(&id), &plan);
+            let mut edit = Edit::new().rely_on(&keys::usage_plan(&id), &plan);
+            if is_holder {
+                edit = plan_stages::leave_enrolling(documents, &plan.value, &mut changed, edit)?;
+            }
             let edit = plan_stages::join(documents, &plan.value, &mut changed, &[], edit)?;
             let edit =
                 plan_stages::joined(&id, &key, edit.update(&keys::api_key(&key), &found, &changed));

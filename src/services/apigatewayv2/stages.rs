@@ -33,8 +33,9 @@ impl Target<'_> {
         let mut stage = new(protocol, name, now);
         stage.tags = apigateway::tagging::read_of_stage(self.body)?;
         apigateway::tagging::check_releases(&self.control.catalog, &stage.tags).await?;
-        if protocol == Protocol::Http {
-            apigateway::tagging::check_of_http_stage(&stage.tags)?;
+        match protocol {
+            Protocol::Http => apigateway::tagging::check_of_http_stage(&stage.tags)?,
+            Protocol::WebSocket => apigateway::tagging::check_of_websocket_stage(&stage.tags)?,
         }
         apply(protocol, &mut stage, self.body)?;
         stage.history.add(None, stage.deployment.as_ref(), now, &self.call.caller());

@@ -5,6 +5,7 @@
 //! (docs/aws-behaviour/authorization.md#cognito-user-pools), and
 //! docs/aws-behaviour/authorization.md#jwt-authorizers.
 
+use std::borrow::Cow;
 use std::fmt::Write;
 
 use serde::{Serialize, Serializer};
@@ -31,13 +32,20 @@ pub struct Claims {
     granted: Option<Vec<String>>,
     /// Whether the values are JSON.
     is_json: bool,
+    /// The claims that are neither strings nor integers, which their text does not always show.
+    other_types: Vec<String>,
 }
 
 impl Claims {
     /// Writes the claims of a user pool's token, as texts.
     pub fn new(claims: &Map<String, Value>) -> Self {
         let text = |(name, value): (&String, &Value)| Some((name.clone(), text(name, value)?));
-        Self { values: claims.iter().filter_map(text).collect(), granted: None, is_json: false }
+        Self {
+            values: claims.iter().filter_map(text).collect(),
+            granted: None,
+            is_json: false,
+            other_types: other_types(claims),
+        }
     }
 
     /// Writes claims as JSON. Scopes are in `scope`, separated by spaces, or in `scp`.
@@ -55,6 +63,7 @@ impl Claims {
             values: claims.iter().map(json).collect(),
             granted: Some(scopes.collect()),
             is_json: true,
+            other_types: other_types(claims),
         }
     }
 
@@ -88,6 +97,16 @@ impl Claims {
     /// A claim.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.iter().find(|(known, _)| *known == name).map(|(_, value)| value)
+    }
+
+    /// A claim that can identify a caller: a string, or the digits of an integer. Other numbers are
+    /// rounded when they are parsed, so different callers could share one.
+    pub(crate) fn identifier(&self, name: &str) -> Option<Cow<'_, str>> {
+        let value = self.get(name).filter(|_| self.other_types.iter().all(|it| it != name))?;
+        match self.is_json && value.starts_with('"') {
+            true => serde_json::from_str(value).ok().map(Cow::Owned),
+            false => Some(Cow::Borrowed(value)),
+        }
     }
 
     /// Whom the token is about, as text. Empty if it does not say so.
@@ -139,6 +158,12 @@ impl Serialize for Claims {
         let value = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
         serializer.collect_map(self.iter().map(|(name, text)| (name, value(text))))
     }
+}
+
+/// The names of the claims that are neither strings nor integers.
+fn other_types(claims: &Map<String, Value>) -> Vec<String> {
+    let is_other = |value: &Value| !(value.is_string() || value.is_i64() || value.is_u64());
+    claims.iter().filter(|(_, value)| is_other(value)).map(|(name, _)| name.clone()).collect()
 }
 
 /// A value as Go prints it: `[a b]`, `map[a:b]`. The parser of tokens has limited its depth.

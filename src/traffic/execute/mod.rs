@@ -54,7 +54,7 @@ use tokio::time::Instant;
 use crate::message::{Refusal, Request};
 use crate::stage::Directory;
 use crate::usage::KeyCache;
-use access::{api_key, quota, throttle};
+use access::{api_key, quota, throttle, token_holder};
 use backends::Backends;
 use cache::Found;
 use monitoring::access_log::Ending;
@@ -199,7 +199,11 @@ impl Execute {
             throttle::pass_stage(&routed.method, outcome).await?;
         }
         let admitted = access::admit(routed, self.signers(), &self.backends, outcome).await?;
-        let keyed = api_key::identify(admitted, &self.callers.keys, outcome)?;
+        let keys = &self.callers.keys;
+        let keyed = match admitted.0.stage.usage_identifier {
+            None => api_key::identify(admitted, keys, outcome)?,
+            Some(_) => Box::pin(token_holder::identify(admitted, keys, outcome)).await?,
+        };
         let keyed = throttle::pass(keyed, outcome).await?;
         let admitted = quota::spend(keyed, outcome).await?;
         let mut reply = perform(admitted, &self.backends, outcome).await?;

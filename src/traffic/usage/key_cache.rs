@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use super::enrollment::{Enrollment, Holder, NotEnrolled};
 use super::key_access::KeyAccess;
 use super::registry::PlanRegistry;
 use turnpike_model::id::{ApiId, StageName};
@@ -18,6 +19,7 @@ const MIN_KEYS: usize = 64;
 pub struct KeyCache {
     registry: PlanRegistry,
     known: RefCell<Known>,
+    enrollment: Enrollment,
 }
 
 /// What keys may do, by their values.
@@ -36,7 +38,22 @@ struct Cached {
 impl KeyCache {
     /// An empty cache.
     pub fn new(registry: PlanRegistry) -> Self {
-        Self { registry, known: RefCell::new(Known { keys: HashMap::new(), limit: MIN_KEYS }) }
+        let known = RefCell::new(Known { keys: HashMap::new(), limit: MIN_KEYS });
+        Self { registry, known, enrollment: Enrollment::default() }
+    }
+
+    /// The access of a token holder's key. A new holder is enrolled first, if a plan allows it.
+    pub(crate) async fn access_of_holder(
+        &self,
+        holder: Holder<'_>,
+    ) -> Result<Arc<KeyAccess>, NotEnrolled> {
+        let access = || self.access(holder.value.stored(), holder.api, holder.stage);
+        if let Some(access) = access()? {
+            return Ok(access);
+        }
+        Box::pin(self.enrollment.enroll(self.registry.store(), holder)).await?;
+        // The key is missing only if an operator has changed it at this moment.
+        access()?.ok_or(NotEnrolled::Busy)
     }
 
     /// What the key with this value may do at a stage; none if it has no access to it.

@@ -26,6 +26,7 @@ mod clocks;
 mod cluster_store;
 mod day;
 mod draw_messages;
+mod enrollment;
 mod handle;
 mod inbox;
 mod key_access;
@@ -56,6 +57,7 @@ mod usage_changes;
 mod waiters;
 
 pub(crate) use allowance::Allowance;
+pub(crate) use enrollment::{Holder, NotEnrolled};
 pub use key_access::{Denied, Exceeded, KeyAccess};
 pub use key_cache::KeyCache;
 pub(crate) use refill_time::RefillTime;

@@ -24,7 +24,7 @@ use super::usage_changes::CLOSE_TIMEOUT;
 use super::{open_day, peers};
 use turnpike_catalog::{Catalog, ChangeListener, QuotaBalance, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
-use turnpike_model::rest::UsagePlan;
+use turnpike_model::rest::{HolderValue, UsagePlan};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::metrics;
 
@@ -99,6 +99,11 @@ impl PlanRegistry {
         registry
     }
 
+    /// The catalog and the cluster.
+    pub(super) fn store(&self) -> &ClusterStore {
+        &self.shared.store
+    }
+
     fn answer_others(&self) {
         let ClusterStore { catalog, cluster, calendar, .. } = &*self.shared.store;
         let registry = self.clone();
@@ -125,7 +130,7 @@ impl PlanRegistry {
     ) -> Result<Option<Arc<KeyAccess>>, turnpike_catalog::Error> {
         let before = self.shared.changes.load(Ordering::Acquire);
         let Some(found) = self.find(value, api, stage)? else { return Ok(None) };
-        let access = self.plan_key(found).grant(value, api, stage);
+        let access = self.plan_key(found).grant(HolderValue::shown(value), api, stage);
         // The access may miss a change that was made meanwhile, so it is for this request alone.
         if self.shared.changes.load(Ordering::Acquire) != before {
             access.revoke();

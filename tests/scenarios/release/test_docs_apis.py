@@ -44,7 +44,7 @@ def test_authorizers_admit_only_callers_with_credentials(tmp_path, configured, i
         issuer={issuer.url}/own audience=client-1 token={issuer.token("own")}
     """
     script = block("jwt_http_api") + block("jwt_rest_api")
-    script += block("cognito_authorizer") + block("iam_authorization")
+    script += block("cognito_authorizer") + block("token_holders") + block("iam_authorization")
     ports = {"4566": configured.ports["gateway"], "7002": backend.split(":")[1]}
     output = run(variables + replaced(script, ports), tmp_path, timeout=300)
     # Each call has its status in a comment.

@@ -14,7 +14,7 @@ use crate::message::{Details, Head, Refusal};
 use crate::stage::{CompiledMethod, CompiledStage};
 use crate::usage::{KeyAccess, KeyCache};
 use turnpike_http::Known;
-use turnpike_model::rest::{ApiKeySource, GatewayResponseType};
+use turnpike_model::rest::{ApiKeySource, GatewayResponseType, HolderValue};
 use turnpike_observe::execution_log::AccessLine;
 
 /// Finds the access that the request's API key has to the stage. Methods that require no key skip
@@ -121,7 +121,9 @@ fn shown<'a>(head: &'a Head, permission: Option<&'a Permission>, outcome: &Outco
     let value = match outcome.context().deployed().map(|deployed| deployed.key_source) {
         Some(ApiKeySource::Header) | None => head.headers.last_text(Known::ApiKey),
         Some(ApiKeySource::Authorizer) => {
-            permission.and_then(|permission| permission.usage_key.as_deref())
+            // Only verified claims select a token holder's key. A function may echo a caller's input.
+            let value = permission.and_then(|permission| permission.usage_key.as_deref());
+            value.filter(|value| !HolderValue::is_stored(value))
         }
     };
     value.unwrap_or_default()
@@ -133,13 +135,13 @@ fn unreadable(error: turnpike_catalog::Error) -> Refusal {
 }
 
 /// The refusal of a request without a valid API key.
-pub(crate) fn forbidden(reason: &'static str) -> Refusal {
+pub(crate) fn forbidden(reason: impl Into<Cow<'static, str>>) -> Refusal {
     Refusal::from(Details {
         response: Some(GatewayResponseType::InvalidApiKey),
         status: StatusCode::FORBIDDEN,
         error_type: "ForbiddenException",
         message: Cow::Borrowed("Forbidden"),
-        reason: Cow::Borrowed(reason),
+        reason: reason.into(),
         validation: None,
     })
 }

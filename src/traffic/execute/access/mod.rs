@@ -8,6 +8,7 @@ pub(super) mod resource_policy;
 pub(super) mod signature;
 pub(super) mod throttle;
 mod token;
+pub(super) mod token_holder;
 
 use std::borrow::Cow;
 use std::sync::Arc;

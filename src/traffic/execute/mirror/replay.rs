@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout};
 
 use super::capture::{self, BODY_TIMEOUT, MAX_BODY};
 use super::compare;
-use crate::execute::access::{self, api_key};
+use crate::execute::access::{self, token_holder};
 use crate::execute::backends::Backends;
 use crate::execute::monitoring::trial;
 use crate::execute::state::{Call, Context, Form, Located, Outcome};
@@ -141,7 +141,7 @@ async fn run(
     }
     let routed = route::find(located, outcome)?;
     let admitted = access::admit(routed, signers, backends, outcome).await?;
-    let admitted = api_key::identify(admitted, keys, outcome)?.admitted;
+    let admitted = token_holder::identify(admitted, keys, outcome).await?.admitted;
     let accepted = method_request::accept(admitted, backends, outcome).await?;
     let mut prepared = integration_request::prepare(accepted, backends, outcome).await?;
     // Integrations without a proxy forward only mapped headers. Events have the request's headers.

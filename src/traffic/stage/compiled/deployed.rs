@@ -15,7 +15,8 @@ use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_model::http;
 use turnpike_model::id::{AuthorizerId, DeploymentId};
 use turnpike_model::rest::{
-    ApiKeySource, EndpointType, Method, Snapshot, SnapshotResource, Strings, Verb,
+    ApiKeySource, AuthorizationType, EndpointType, Method, Snapshot, SnapshotResource, Strings,
+    Verb,
 };
 
 /// The selection expression of APIs that take callers' API keys from the authorizer's answer.
@@ -41,6 +42,8 @@ pub struct Deployed {
     pub variables: Strings,
     /// Where callers' API keys come from.
     pub key_source: ApiKeySource,
+    /// Whether a method requires both a token and an API key, so that a usage identifier applies.
+    pub(super) has_token_holders: bool,
     /// Media types that are binary.
     pub binary: BinaryTypes,
     /// Size in bytes from which responses are compressed. None if neither requests nor responses
@@ -89,6 +92,11 @@ impl Deployed {
             resource_policy: CompiledPolicy::compile(&snapshot.api),
             variables: variables.clone(),
             key_source: snapshot.api.api_key_source,
+            has_token_holders: snapshot
+                .resources
+                .iter()
+                .flat_map(|resource| &resource.methods)
+                .any(|it| it.api_key_required && takes_tokens(it.authorization_type)),
             binary: BinaryTypes::new(&snapshot.api.binary_media_types),
             minimum_compression: snapshot.api.minimum_compression_size,
             gateway_responses: GatewayResponses::new(&snapshot.gateway_responses, variables),
@@ -140,6 +148,9 @@ impl Deployed {
                 KEY_OF_AUTHORIZER => ApiKeySource::Authorizer,
                 _ => ApiKeySource::Header,
             },
+            has_token_holders: snapshot.routes.iter().any(|it| {
+                it.route.api_key_required && it.route.authorization == http::AuthorizationType::Jwt
+            }),
             binary: BinaryTypes::default(),
             minimum_compression: None,
             gateway_responses: GatewayResponses::default(),
@@ -149,4 +160,8 @@ impl Deployed {
             http: None,
         }
     }
+}
+
+fn takes_tokens(authorization: AuthorizationType) -> bool {
+    matches!(authorization, AuthorizationType::Jwt | AuthorizationType::CognitoUserPools)
 }

@@ -40,7 +40,10 @@ use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::http::{self, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::{self, Canary, Method, Snapshot, SnapshotResource, Stage, Strings};
+use turnpike_model::rest::{
+    self, Canary, Method, Snapshot, SnapshotResource, Stage, Strings, USAGE_IDENTIFIER_TAG,
+    UsageIdentifier,
+};
 use turnpike_observe::access_log::{AccessLog, needs_details};
 
 pub use authorizer::{CompiledAuthorizer, PermissionCache};
@@ -82,6 +85,8 @@ pub struct CompiledStage {
     pub needs_details: bool,
     /// The canary, if there is one.
     pub canary: Option<CompiledCanary>,
+    /// The claims that identify the API keys of token holders, if the stage's tag names any.
+    pub(crate) usage_identifier: Option<UsageIdentifier>,
     /// The metrics of requests to the stage's own deployment.
     metrics: SideMetrics,
 }
@@ -224,6 +229,7 @@ impl CompiledStage {
     ) -> Self {
         let Common { api, name, is_traced, monitoring, access_log, canary: settings, tags } =
             *common;
+        let usage_identifier = usage_identifier(common, &base, canary.as_deref());
         let trial = settings.and_then(|canary| canary.trial.as_ref());
         let measurement = carried_over.measurement(trial);
         let canary = settings.zip(canary).map(|(canary, deployed)| {
@@ -246,6 +252,7 @@ impl CompiledStage {
             access_log,
             needs_details,
             canary,
+            usage_identifier,
         }
     }
 
@@ -270,6 +277,7 @@ impl CompiledStage {
             access_log: None,
             needs_details: false,
             canary: None,
+            usage_identifier: None,
         }
     }
 
@@ -331,6 +339,28 @@ impl CompiledStage {
         let sides = [Side::Base, Side::Canary].map(|side| self.deployed(side));
         sides.iter().any(|side| side.routes.as_ref().is_some_and(|routes| routes.wants_keys))
     }
+}
+
+/// The stage's usage identifier. A tag without effect is logged, not rejected, because tools may
+/// create a stage before its routes. An invalid tag can only come from an earlier release.
+fn usage_identifier(
+    common: &Common<'_>,
+    base: &Deployed,
+    canary: Option<&Deployed>,
+) -> Option<UsageIdentifier> {
+    let Common { api, name: stage, tags, .. } = *common;
+    let identifier = UsageIdentifier::of_tags(tags)
+        .inspect_err(|error| tracing::warn!(%api, %stage, "{error}; the tag is ignored"))
+        .ok()??;
+    if !base.has_token_holders && !canary.is_some_and(|canary| canary.has_token_holders) {
+        tracing::warn!(
+            %api,
+            %stage,
+            "the tag {USAGE_IDENTIFIER_TAG} has no effect; set apiKeyRequired on a method or route \
+             with a JWT or Cognito authorizer, and deploy the API"
+        );
+    }
+    Some(identifier)
 }
 
 /// The stage's variables with the canary's overrides.

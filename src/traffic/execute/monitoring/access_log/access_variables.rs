@@ -13,8 +13,8 @@ use crate::execute::state::Outcome;
 use crate::message::Refusal;
 use turnpike_model::rest::AuthorizationType::{AwsIam, Custom, Jwt};
 use turnpike_model::rest::GatewayResponseType::{
-    self, AccessDenied, AuthorizerConfigurationError, ExpiredToken, InvalidSignature,
-    MissingAuthenticationToken, Unauthorized,
+    self, AccessDenied, AuthorizerConfigurationError, ExpiredToken, InvalidApiKey,
+    InvalidSignature, MissingAuthenticationToken, Unauthorized,
 };
 
 /// `$context.authorize.error`.
@@ -98,6 +98,13 @@ pub(super) fn authorizer<'v>(
         }
         "integrationLatency" => returned().or_else(|| details?.invocation_latency.map(millis)),
         "requestId" => returned().or_else(|| details?.invocation_id.as_deref().map(Cow::Borrowed)),
+        // The authorizer accepted the token, but its claims identify no usable API key.
+        _ if let Some(refusal) = refusal(ending, &[InvalidApiKey])
+            && context.stage().is_some_and(|stage| stage.usage_identifier.is_some())
+            && authorized.is_some_and(|it| !it.permission.claims.is_empty()) =>
+        {
+            Some(Cow::Borrowed(&*refusal.reason))
+        }
         // HTTP APIs have no other variable for errors of access control.
         _ if context.kind.is_http() => {
             let failure = failure.or_else(|| refusal(ending, &[AccessDenied]));

@@ -1,0 +1,195 @@
+//! Enrolls a new token holder in the usage plan that has the tag `token-holders`.
+//!
+//! Enrollment writes the same documents as CreateApiKey and CreateUsagePlanKey. Quotas, rates and
+//! all management operations therefore treat the holder like any other key.
+
+use std::sync::atomic::AtomicUsize;
+use std::time::Duration;
+
+use tokio::sync::Mutex;
+
+use super::cluster_store::ClusterStore;
+use super::waiters::Waiter;
+use turnpike_catalog::{Documents, Edit, Error, Key, Stored, keys};
+use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
+use turnpike_model::rest::{ApiKey, HolderValue, Strings, UsagePlan, UsagePlanKey, holder_limit};
+
+/// Maximum number of requests that wait for an enrollment on one worker.
+const MAX_WAITING: usize = 1000;
+/// Maximum time that a request waits for its enrollment, on a local network.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// One worker's queue of enrollments. A worker commits one at a time, so concurrent first requests
+/// of a holder cause one commit, and a plan exceeds its limit by at most one key per worker.
+#[derive(Default)]
+pub(super) struct Enrollment {
+    turn: Mutex<()>,
+    waiting: AtomicUsize,
+}
+
+/// A token holder at a stage.
+#[derive(Clone, Copy)]
+pub(crate) struct Holder<'a> {
+    pub(crate) value: &'a HolderValue,
+    pub(crate) api: &'a ApiId,
+    pub(crate) stage: &'a StageName,
+}
+
+/// Why a token holder has no access to a stage. The messages contain no claim values.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NotEnrolled {
+    #[error("the token holder's API key {0} is disabled")]
+    Disabled(ApiKeyId),
+    #[error(
+        "the token holder has no API key in a usage plan of the stage, and none of these plans has \
+         the tag token-holders"
+    )]
+    NoPlan,
+    #[error("usage plans {0} and {1} both have the tag token-holders; remove it from one of them")]
+    Ambiguous(UsagePlanId, UsagePlanId),
+    #[error(
+        "usage plan {0} has reached its limit of {1} keys; raise its tag token-holders, or delete \
+         unused keys"
+    )]
+    Full(UsagePlanId, u64),
+    #[error(
+        "the token holder's API key {0} cannot join usage plan {1}: it is in another plan for one \
+         of that plan's stages, or in too many plans"
+    )]
+    OtherPlans(ApiKeyId, UsagePlanId),
+    #[error("timed out while enrolling the token holder; the cluster is busy or unavailable")]
+    Busy,
+    #[error("failed to enroll the token holder: {0}")]
+    Catalog(#[from] Error),
+}
+
+/// An enrollment that remains to be committed.
+struct Pending {
+    plan: UsagePlanId,
+    /// The holder's key, if it exists, and the plans that it is in.
+    key: Option<(Stored<ApiKey>, Vec<UsagePlanId>)>,
+    /// The conditions under which the decision holds.
+    edit: Edit,
+}
+
+impl Enrollment {
+    /// Ensures that the holder has an enabled key in a usage plan of the stage.
+    pub(super) async fn enroll(
+        &self,
+        store: &ClusterStore,
+        holder: Holder<'_>,
+    ) -> Result<(), NotEnrolled> {
+        let catalog = &store.catalog;
+        let index = keys::api_key_by_value(&catalog.fingerprint(holder.value.stored().as_bytes()));
+        let decide = || catalog.read(|documents| decide(documents, &index, holder));
+        // Rejected holders do not wait, so they cannot delay others.
+        decide()?;
+        let _waiter = Waiter::join(&self.waiting, MAX_WAITING).ok_or(NotEnrolled::Busy)?;
+        let attempts = async {
+            let _turn = self.turn.lock().await;
+            while let Some(pending) = decide()? {
+                match catalog.commit(pending.into_edit(store, &index, holder.value)).await {
+                    Ok(_) => break,
+                    Err(Error::Conflict { .. } | Error::Unknown(_)) => catalog.fresh().await?,
+                    Err(error) => return Err(error.into()),
+                }
+            }
+            Ok(())
+        };
+        let within = TIMEOUT + 2 * catalog.allowance();
+        tokio::time::timeout(within, attempts).await.map_err(|_| NotEnrolled::Busy)?
+    }
+}
+
+/// Decides on an enrollment. Returns `None` if the holder is already in a plan of the stage.
+fn decide(
+    documents: &Documents<'_>,
+    index: &Key<ApiKeyId>,
+    holder: Holder<'_>,
+) -> Result<Option<Pending>, NotEnrolled> {
+    let id = documents.get(index)?.map(|found| found.value);
+    let key = id.map(|id| documents.get(&keys::api_key(&id))).transpose()?.flatten();
+    let mut joined = Vec::new();
+    if let Some(ApiKey { id, enabled, plans, .. }) = key.as_ref().map(|key| &key.value) {
+        if !enabled {
+            return Err(NotEnrolled::Disabled(id.clone()));
+        }
+        for plan in plans.iter().filter(|plan| documents.exists(&keys::usage_plan_key(plan, id))) {
+            joined.extend(documents.get(&keys::usage_plan(plan))?);
+        }
+    }
+    let mut stages = joined.iter().flat_map(|plan| &plan.value.api_stages);
+    if stages.any(|one| one.api == *holder.api && one.stage == *holder.stage) {
+        return Ok(None);
+    }
+    let plan = open_plan(documents, holder)?;
+    if let Some(key) = &key
+        && (joined.len() >= ApiKey::MAX_PLANS
+            || joined.iter().any(|other| plan.value.shared_stage(&other.value).is_some()))
+    {
+        return Err(NotEnrolled::OtherPlans(key.value.id.clone(), plan.value.id));
+    }
+    let rely_on =
+        |edit: Edit, it: &Stored<UsagePlan>| edit.rely_on(&keys::usage_plan(&it.value.id), it);
+    let edit = joined.iter().chain([&plan]).fold(Edit::new(), rely_on);
+    let key = key.map(|key| (key, joined.into_iter().map(|plan| plan.value.id).collect()));
+    Ok(Some(Pending { plan: plan.value.id, key, edit }))
+}
+
+/// The stage's plan that enrolls token holders, if it has room for another key.
+fn open_plan(
+    documents: &Documents<'_>,
+    holder: Holder<'_>,
+) -> Result<Stored<UsagePlan>, NotEnrolled> {
+    let mut open: Option<(Stored<UsagePlan>, u64)> = None;
+    for id in documents.list(&keys::plans_of_stage(holder.api, holder.stage))? {
+        let Some(plan) = documents.get(&keys::usage_plan(&id.value))? else { continue };
+        let Ok(Some(limit)) = holder_limit(&plan.value.tags) else { continue };
+        if let Some((other, _)) = open.replace((plan, limit)) {
+            return Err(NotEnrolled::Ambiguous(other.value.id, id.value));
+        }
+    }
+    let (plan, limit) = open.ok_or(NotEnrolled::NoPlan)?;
+    if documents.count(&keys::usage_plan_keys(&plan.value.id)) >= limit {
+        return Err(NotEnrolled::Full(plan.value.id, limit));
+    }
+    Ok(plan)
+}
+
+impl Pending {
+    /// Encrypts a new key's value, which is not possible while the catalog is being read.
+    fn into_edit(self, store: &ClusterStore, index: &Key<ApiKeyId>, value: &HolderValue) -> Edit {
+        let Self { plan, key, edit } = self;
+        let (id, edit) = match key {
+            Some((found, mut plans)) => {
+                plans.push(plan.clone());
+                let key = ApiKey { plans, ..found.value.clone() };
+                (key.id.clone(), edit.update(&keys::api_key(&key.id), &found, &key))
+            }
+            None => {
+                let key = new_key(store, value, &plan);
+                (key.id.clone(), edit.create(&keys::api_key(&key.id), &key).create(index, &key.id))
+            }
+        };
+        edit.put(&keys::usage_plan_joined(&plan), &Some(id.clone()))
+            .create(&keys::usage_plan_key(&plan, &id), &UsagePlanKey { key: id })
+    }
+}
+
+fn new_key(store: &ClusterStore, value: &HolderValue, plan: &UsagePlanId) -> ApiKey {
+    let now = Duration::from_nanos(store.calendar.now()).as_secs().cast_signed();
+    ApiKey {
+        id: ApiKeyId::random(),
+        name: Some(value.name().to_owned()),
+        description: Some(format!("Token holder, enrolled by usage plan {plan}")),
+        customer_id: None,
+        enabled: true,
+        created: now,
+        updated: now,
+        stage_keys: Vec::new(),
+        labels: Vec::new(),
+        tags: Strings::new(),
+        plans: vec![plan.clone()],
+        value: store.catalog.seal_value(value.stored()),
+    }
+}
