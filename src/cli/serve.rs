@@ -226,6 +226,7 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
         backends: arguments.backends.settings(),
         connections,
         control_bodies: memory_for_control_bodies(arguments.control_bodies_mib),
+        shed_delay: Duration::from_millis(arguments.shed_delay_ms),
         longest_integration: Duration::from_millis(arguments.max_integration_timeout_ms),
         settle_within: Duration::from_secs(arguments.settle_seconds),
         cluster_delay: arguments.cluster_delay_ms.map(Duration::from_millis),

@@ -19,7 +19,7 @@ use super::websocket;
 use turnpike_aws::client::issuers::StandIn;
 use turnpike_control::PublicUrl;
 use turnpike_functions::{CredentialsOf, Settings, User};
-use turnpike_http::server::ProxyNetwork;
+use turnpike_http::server::{ProxyNetwork, Shedder};
 use turnpike_traffic::execute::PrivateNetwork;
 
 /// Run a cluster node.
@@ -240,6 +240,13 @@ pub(super) struct Arguments {
     #[arg(long, help_heading = LIMITS, env = "TURNPIKE_CONTROL_BODIES_MIB", value_name = "MIB",
         value_parser = clap::value_parser!(u64).range(16..1 << 20))]
     pub(super) control_bodies_mib: Option<u64>,
+    /// Queueing delay above which the node sheds load, in milliseconds.
+    ///
+    /// If a worker thread's backlog exceeds this time for ten times as long, the thread rejects the
+    /// excess API requests with 503. Pass 0 to turn load shedding off.
+    #[arg(long, help_heading = LIMITS, env = "TURNPIKE_SHED_DELAY_MS", value_name = "MS",
+        default_value_t = Shedder::DELAY_MS, value_parser = shed_delay)]
+    pub(super) shed_delay_ms: u64,
     /// Disk space to keep free for the data directory.
     ///
     /// While less space is free, the node rejects changes.
@@ -326,6 +333,12 @@ pub(super) struct Arguments {
 /// Parses the address of a listener.
 fn address(text: &str) -> Result<SocketAddr, &'static str> {
     text.parse().map_err(|_| "expected an IP address and a port, such as 127.0.0.1:8080")
+}
+
+/// Parses `--shed-delay-ms`. The kernel reports CPU time in steps of 10 ms, which sets the minimum.
+fn shed_delay(text: &str) -> Result<u64, &'static str> {
+    let millis = text.parse().ok().filter(|millis| matches!(millis, 0 | 20..=10_000));
+    millis.ok_or("expected 20 to 10000 milliseconds, or 0 to turn load shedding off")
 }
 
 #[cfg(test)]

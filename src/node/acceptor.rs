@@ -11,7 +11,7 @@ use actix_web::dev::{Server, ServerHandle};
 use actix_web::rt::spawn;
 use tokio::net::TcpStream;
 
-use super::config::Proxies;
+use super::config::{Config, Proxies};
 use super::control_threads::ControlThreads;
 use super::files::Reserve;
 use super::handlers::Role;
@@ -52,6 +52,7 @@ pub(super) struct Acceptor {
     role: Role,
     tls: Option<Arc<tls::Settings>>,
     proxies: Proxies,
+    shed_delay: Duration,
     shared: Shared,
     threads: ControlThreads,
     reserve: Arc<Reserve>,
@@ -61,13 +62,14 @@ impl Acceptor {
     pub(super) fn new(
         role: Role,
         tls: Option<Arc<tls::Settings>>,
-        proxies: Proxies,
+        config: &Config,
         shared: Shared,
         threads: ControlThreads,
     ) -> Self {
         let reserve =
             if role.serves_apis() { Reserve::of_callers() } else { Reserve::of_operators() };
-        Self { role, tls, proxies, shared, threads, reserve: Arc::new(reserve) }
+        let (proxies, shed_delay) = (config.proxies.clone(), config.shed_delay);
+        Self { role, tls, proxies, shed_delay, shared, threads, reserve: Arc::new(reserve) }
     }
 
     /// Serves a socket with this number of threads. When they stop, requests have `drain` to end.
@@ -103,12 +105,13 @@ impl Acceptor {
     }
 
     async fn worker(self, port: u16) -> Result<Worker, ()> {
-        let Self { role, tls, proxies, shared, threads, reserve } = self;
+        let Self { role, tls, proxies, shed_delay, shared, threads, reserve } = self;
         if role.serves_apis() {
             usage::count_this_thread();
         }
         let read = if role.serves_apis() { CALLERS } else { OPERATORS };
-        let listener = Rc::new(role.listener(&shared, threads, port, tls.is_some()).await?);
+        let listener =
+            Rc::new(role.listener(&shared, threads, port, tls.is_some(), shed_delay).await?);
         let timeouts = Timeouts { read, idle: KEEP_ALIVE };
         let server = server::Server::new(timeouts, shared.clock.clone());
         let proxies = ProxyCheck::new(proxies, role.serves_apis());

@@ -74,6 +74,8 @@ pub struct Config {
     pub workers: usize,
     /// The most of what a request may be.
     pub limits: Limits,
+    /// The queueing delay above which a worker sheds load; zero turns shedding off.
+    pub shed_delay: Duration,
     /// How backends are called.
     pub backends: turnpike_http::client::pool::Settings,
     /// The most of what WebSocket connections may do.

@@ -210,13 +210,7 @@ pub(super) fn serve(
     ] {
         let Some(socket) = socket else { continue };
         let workers = if role == Role::Gateway { config.workers } else { 1 };
-        let acceptor = Acceptor::new(
-            role,
-            tls.cloned(),
-            config.proxies.clone(),
-            shared.clone(),
-            threads.clone(),
-        );
+        let acceptor = Acceptor::new(role, tls.cloned(), config, shared.clone(), threads.clone());
         let server = acceptor.start(socket, workers, config.drain).map_err(failed(name))?;
         if role.serves_apis() { traffic.push(server) } else { others.push(server) }
     }

@@ -110,6 +110,9 @@ metrics! {
         "Requests whose integration failed, by API, stage and reason: timeout, connect, dns, tls, \
          reset, malformed_response, response_too_large, no_target, overloaded, denied, \
          function_error, or backend_5xx for a backend's own 5xx response.";
+    REQUESTS_SHED: Counter "turnpike_shed_requests_total", &[],
+        "Requests rejected with 503 before routing because the node was overloaded \
+         (--shed-delay-ms).";
     HTTP_CONNECTIONS: Gauge "turnpike_http_connections", &[],
         "Open connections on the listeners that serve APIs, excluding WebSocket connections.";
     HTTP_RECEIVED: Counter "turnpike_http_received_bytes_total", &[],

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use super::metrics;
 
@@ -28,6 +29,12 @@ static START_TIME: LazyLock<Option<f64>> = LazyLock::new(|| {
 /// Seconds of processor time that the process had used when its values were last recorded.
 pub fn cpu_seconds() -> f64 {
     CPU_TICKS.load(Ordering::Relaxed) as f64 / TICKS_PER_SECOND
+}
+
+/// Processor time that the current thread has used, in steps of one tick.
+pub fn thread_cpu_time() -> Option<Duration> {
+    let (ticks, ..) = parse(&fs::read_to_string("/proc/thread-self/stat").ok()?)?;
+    Some(Duration::from_secs_f64(ticks as f64 / TICKS_PER_SECOND))
 }
 
 /// Reads the values and records them as metrics.

@@ -14,8 +14,8 @@ use crate::message::{Head, Peer, Request, TlsClient, Via};
 use crate::websocket::{self, Management, Upgrader};
 use turnpike_http::client_stream::ClientStream;
 use turnpike_http::server::{
-    Answer, Application, Client, InvalidForwardedFor, Proxied, Received, Server, Service,
-    bad_request, whole,
+    Admission, Answer, Application, Client, InvalidForwardedFor, Proxied, Received, Server,
+    Service, Shedder, bad_request, whole,
 };
 use turnpike_http::{Body, FieldValue, Headers, Known, Reply, RequestUri};
 
@@ -45,6 +45,8 @@ type Choice = Box<dyn Fn(&str, &str) -> Destination>;
 pub struct Apis {
     /// Says by a request's host and path who answers it. A host that is not valid is empty.
     pub destination: Choice,
+    /// Rejects requests to APIs while the thread is overloaded.
+    pub shedder: Shedder,
     /// Runs requests.
     pub execute: Rc<Execute>,
     /// Opens WebSocket connections.
@@ -99,6 +101,12 @@ impl Service for Connection {
                 return Box::pin(self.listener.application.answer(received, client)).await;
             }
         };
+        let admission = apis.shedder.admit();
+        if admission != Admission::Admit {
+            // A rejection that is delayed must not hold the request's memory.
+            drop(received);
+            return Answer::Reply(Box::pin(admission.rejection()).await);
+        }
         let (Some(host), Some(())) = (host, accept_target(&mut received)) else {
             return Answer::Last(bad_request());
         };

@@ -5,6 +5,7 @@ mod http2;
 
 mod application;
 
+mod overload;
 mod proxies;
 mod service;
 mod timeouts;
@@ -19,6 +20,7 @@ use crate::event_loop::outbox;
 use turnpike_observe::clock::Clock;
 
 pub use application::Application;
+pub use overload::{Admission, Shedder};
 pub use proxies::{
     Caller, InvalidForwardedFor, Proxied, ProxyNetwork, ProxyProtocol, TrustedProxies, Via,
 };
