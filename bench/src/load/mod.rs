@@ -155,6 +155,17 @@ impl Load {
         found(&printed(output)?).context("the load generator's JSON lacks a figure")
     }
 
+    /// Runs a load in which requests may fail. Returns the responses per second with a 2xx status,
+    /// and with any other status.
+    pub(crate) async fn rates(self, call: &Call, cores: &str) -> anyhow::Result<(f64, f64)> {
+        let document = printed(self.command(call, cores)?.stdin(Stdio::null()).output().await)?;
+        let number = |name: &str| {
+            document[name].as_f64().with_context(|| format!("the load generator omitted {name}"))
+        };
+        let (all, others, seconds) = (number("answers")?, number("not_2xx")?, number("seconds")?);
+        Ok(((all - others) / seconds, others / seconds))
+    }
+
     /// Starts a load generator that watches the CPU time of some processes, and waits until its
     /// connections are open and warm.
     pub(crate) async fn prepare(

@@ -5,9 +5,9 @@ use serde::Serialize;
 use super::commands::names;
 use super::job::Job;
 use super::peers::Peer;
-use super::results::{OPEN, OURS, Results};
+use super::results::{OPEN, OURS, Results, SHEDDING};
 use crate::values::Spread;
-use Source::{Added, Figure, OverPlain, P99, Ratio};
+use Source::{Added, Figure, OverPlain, P99, Ratio, Successful};
 use Target::{AtLeast, AtMost};
 
 const GOALS: &[(Source, Target)] = &[
@@ -15,6 +15,8 @@ const GOALS: &[(Source, Target)] = &[
     (Ratio(Job::Keyed, Peer::Nginx), AtMost(1.1)),
     (Figure(names::PLAIN_INSTRUCTIONS), AtMost(15_000.0)),
     (P99(90), AtMost(1.0)),
+    (Successful(OURS), AtLeast(85.0)),
+    (Successful(SHEDDING), AtLeast(85.0)),
     (OverPlain(Job::Full), AtMost(1.6)),
     (Figure(names::TEMPLATE), AtMost(5.0)),
     (Ratio(Job::Tls, Peer::Nginx), AtMost(1.0)),
@@ -44,6 +46,8 @@ enum Source {
     Added(Job),
     /// The 99th percentile divided by nginx's, at this percentage of its capacity.
     P99(u32),
+    /// This gateway's successful responses under overload, in percent of its capacity.
+    Successful(&'static str),
     /// A figure by its name.
     Figure(&'static str),
 }
@@ -107,6 +111,11 @@ fn find(source: Source, results: &Results) -> (String, Option<Spread>) {
                 Spread::of([ours.min / nginx.max, ours.median / nginx.median, ours.max / nginx.min])
             });
             (format!("p99 / nginx's, at {percent} % of its capacity"), ratio)
+        }
+        Successful(gateway) => {
+            let found = results.overloads.iter().find(|one| one.gateway == gateway);
+            let name = format!("{gateway}: successful % of capacity, at twice the capacity");
+            (name, found.map(|one| one.successful_percent))
         }
         Figure(name) => {
             let figure = results.figures.iter().find(|figure| figure.name == name);

@@ -36,6 +36,8 @@ pub(super) enum Job {
     Crowd,
     /// Latency at half and nine tenths of nginx's capacity
     Latency,
+    /// Twice each gateway's capacity
+    Overload,
     /// Idle and echoing WebSocket connections
     Websocket,
     /// Messages to WebSocket connections

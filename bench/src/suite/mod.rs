@@ -4,6 +4,7 @@ mod commands;
 mod duels;
 mod growth;
 mod latency;
+mod overload;
 
 mod answers;
 mod arena;
@@ -120,6 +121,7 @@ async fn measure(
     }
     match job {
         Job::Latency => Box::pin(latency::run(arena, results)).await,
+        Job::Overload => Box::pin(overload::run(arena, results)).await,
         Job::Steps => commands::steps(options.steps.as_deref(), results),
         Job::Apis | Job::Routes | Job::Keys | Job::Connections | Job::Nodes => {
             Box::pin(growth::run(arena, job, results)).await

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::arena::CONNECTIONS;
 use super::chart;
 use super::goals::{self, Goal, Target};
-use super::results::{Duel, Figure, Latency, OURS, Results};
+use super::results::{Duel, Figure, Latency, OURS, Overload, Results};
 use super::slope::{self, Series};
 use crate::values::{Spread, short};
 use crate::{options, output, table};
@@ -66,6 +66,13 @@ pub(super) fn page(results: &Results) -> String {
         results.latencies.iter().map(latency).collect(),
     );
     section(
+        "Overload",
+        "Twice each gateway's capacity is offered. Responses are in percent of that capacity. If \
+         they total less than 200, the other requests waited in the load generator or failed.",
+        &["gateway", "capacity, requests/s", "successful %", "rejected %", "peak MiB", "elections"],
+        results.overloads.iter().map(overload).collect(),
+    );
+    section(
         "Other figures",
         "Each figure is for Turnpike, unless its row names other software.",
         &["job", "figure", "measured"],
@@ -119,6 +126,17 @@ fn latency(one: &Latency) -> Vec<String> {
         short(one.p50_ms.median),
         range(one.p99_ms),
         short(one.cpu_us.median),
+    ]
+}
+
+fn overload(one: &Overload) -> Vec<String> {
+    vec![
+        one.gateway.to_owned(),
+        short(one.capacity.median),
+        range(one.successful_percent),
+        range(one.rejected_percent),
+        one.peak_mib.to_string(),
+        one.elections.map(|count| count.to_string()).unwrap_or_default(),
     ]
 }
 

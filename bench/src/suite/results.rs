@@ -10,6 +10,8 @@ use crate::values::Spread;
 
 /// The name of Turnpike in reports.
 pub(super) const OURS: &str = "Turnpike";
+/// Turnpike with the lowest `--shed-delay-ms`.
+pub(super) const SHEDDING: &str = "Turnpike, shedding at 20 ms";
 /// The peer of jobs that no proxy can do: a second node that only forwards the request.
 pub(super) const OPEN: &str = "Turnpike, plain";
 
@@ -23,6 +25,7 @@ pub(super) struct Results {
     pub(super) peers: BTreeMap<&'static str, String>,
     pub(super) duels: Vec<Duel>,
     pub(super) latencies: Vec<Latency>,
+    pub(super) overloads: Vec<Overload>,
     pub(super) figures: Vec<Figure>,
     pub(super) growth: Vec<Series>,
     /// Peers and jobs that could not be had, each with the reason.
@@ -90,6 +93,21 @@ pub(super) struct Latency {
     pub(super) p50_ms: Spread,
     pub(super) p99_ms: Spread,
     pub(super) cpu_us: Spread,
+}
+
+/// One gateway alone, to which twice its capacity is offered.
+#[derive(Serialize)]
+pub(super) struct Overload {
+    pub(super) gateway: &'static str,
+    /// Responses per second in a closed loop.
+    pub(super) capacity: Spread,
+    /// Responses with a 2xx status, in percent of the capacity.
+    pub(super) successful_percent: Spread,
+    /// Other responses, in percent of the capacity.
+    pub(super) rejected_percent: Spread,
+    pub(super) peak_mib: u64,
+    /// Number of Raft elections; peers have none.
+    pub(super) elections: Option<u64>,
 }
 
 /// A figure that stands by itself.
