@@ -35,6 +35,7 @@ use turnpike_model::rest::{
 };
 use turnpike_model::sampling::SamplingRule;
 use turnpike_model::throttling::Throttling;
+use turnpike_model::waf;
 
 /// Maximum size of a decompressed document, in bytes; a larger one is treated as damaged.
 const MAX_DECOMPRESSED: u64 = 256 * 1024 * 1024;
@@ -124,6 +125,8 @@ impl Document for portal::Portal {}
 impl Document for portal::Product {}
 impl Document for portal::ProductPage {}
 impl Document for portal::EndpointPage {}
+impl Document for waf::Resource {}
+impl Document for waf::Association {}
 
 impl Document for RestApi {
     fn guarded(&self) -> Vec<Guarded> {

@@ -22,4 +22,5 @@ pub mod portal;
 pub mod rest;
 pub mod sampling;
 pub mod throttling;
+pub mod waf;
 pub mod work;

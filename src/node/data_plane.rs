@@ -26,6 +26,7 @@ use turnpike_traffic::websocket::{
     ConnectionLimiter, ConnectionRouter, DisconnectCoordinator, FailureDetector, Management,
     OrphanedConnections, Registry,
 };
+use turnpike_waf::Activity;
 
 use super::figures::Figures;
 use super::listeners::Sockets;
@@ -43,6 +44,7 @@ pub(super) struct DataPlane {
     pub(super) balancers: Balancers,
     pub(super) plans: PlanRegistry,
     pub(super) throttles: Throttles,
+    pub(super) waf: Activity,
     pub(super) rollouts: Rollouts,
     pub(super) connections: Registry,
     detector: FailureDetector,
@@ -95,7 +97,7 @@ impl DataPlane {
             Box::new(iam.clone()),
             Box::new(telemetry.sampler.clone()),
         ];
-        let throttles = Throttles::start(catalog);
+        let (throttles, waf) = (Throttles::start(catalog), Activity::default());
         stages::wait_until_served(catalog, &directory, &tls, &stages, &throttles, listeners).await;
         Conductor::new(rollouts.clone()).start();
         Ok(Self {
@@ -105,6 +107,7 @@ impl DataPlane {
             balancers,
             plans,
             throttles,
+            waf,
             rollouts,
             connections,
             detector,

@@ -117,6 +117,8 @@
 //! | `buckets/{name}/uploads/{id}`, `buckets/{name}/uploads/{id}/{number}` | a multipart upload; a part |
 //! | `parameters/{hash}` | a parameter, by the hash of its name |
 //! | `parameters/{hash}/versions/{number}` | a version with its value, sealed |
+//! | `waf/resources/{kind}/{id}` | a web ACL, rule group, IP set or regex pattern set |
+//! | `waf/stages/{api}:{stage}` | the association of a stage with a web ACL |
 //! | `cluster/…` | reserved for the store itself |
 //!
 //! A backup is restored in the order of keys, and, if it is large, by several commits. Documents
@@ -152,6 +154,7 @@ mod secrets;
 mod stacks;
 mod telemetry;
 mod usage;
+mod waf;
 
 pub use assets::*;
 pub use balancers::*;
@@ -173,6 +176,7 @@ pub use secrets::*;
 pub use stacks::*;
 pub use telemetry::*;
 pub use usage::*;
+pub use waf::*;
 
 use super::Sealed;
 use key::{keys, named, part};
