@@ -194,7 +194,6 @@ fn config(arguments: &Arguments, console: Console) -> anyhow::Result<Config> {
         limits: Limits { bodies: serve::memory_for_bodies(), ..Limits::default() },
         connections: Connections::default(),
         control_bodies: serve::memory_for_control_bodies(None),
-        shed_delay: Duration::from_millis(turnpike_http::server::Shedder::DELAY_MS),
         longest_integration: Duration::from_secs(29),
         settle_within: Duration::from_secs(10),
         cluster_delay: None,

@@ -10,7 +10,7 @@ use turnpike_cluster::Start;
 use super::secrets::Secrets;
 use super::settings_file::SettingsFile;
 use super::{log, output};
-use crate::node::{Config, Limits, Node, Proxies, Tls};
+use crate::node::{Config, Limits, Node, Options, Proxies, Tls};
 use turnpike_console::Console;
 use turnpike_functions::Settings;
 use turnpike_http::server::TrustedProxies;
@@ -45,14 +45,14 @@ pub(super) fn run(arguments: Arguments, file: Option<&SettingsFile>) -> anyhow::
     if let Some(warning) = file.and_then(SettingsFile::warning) {
         tracing::warn!("{warning}");
     }
-    let secrets = arguments.secrets(file);
+    let (secrets, options) = (arguments.secrets(file), arguments.options());
     let config = config(arguments, &secrets)?;
     let data = config.data.clone();
     in_system(async move {
         if let Some(url) = config.aws_endpoint.clone() {
             tokio::spawn(super::emulator::check(url));
         }
-        let node = Node::start(config).await?;
+        let node = Node::start_with(config, options).await?;
         if node.root.made {
             tracing::info!(
                 access_key_id = node.root.credentials.access_key_id,
@@ -167,6 +167,24 @@ impl Arguments {
         }))
     }
 
+    /// The size limits of requests, responses and messages.
+    fn limits(&self) -> Limits {
+        let wire = self.websocket.limits().wire;
+        Limits {
+            body: self.max_request_mib << 20,
+            answer: self.max_answer_mib << 20,
+            bodies: self.bodies_mib.map_or_else(memory_for_bodies, |mib| mib << 20),
+            message: wire.message as u64,
+            sends_binary: wire.takes_binary,
+            ..Limits::default()
+        }
+    }
+
+    /// The settings that are not part of [`Config`].
+    fn options(&self) -> Options {
+        Options { shed_delay: Duration::from_millis(self.shed_delay_ms) }
+    }
+
     /// The proxies in front of the listeners.
     fn proxies(&self) -> Proxies {
         let trusted = TrustedProxies::new(self.trusted_proxies.clone());
@@ -186,13 +204,13 @@ impl Arguments {
 /// The settings of the node; an error if they can't be.
 pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<Config> {
     arguments.check_strict()?;
-    let connections = arguments.websocket.limits();
     let config = Config {
         ephemeral: arguments.ephemeral()?,
         start: arguments.start()?,
         tls: arguments.tls(),
         functions: arguments.functions(secrets)?,
         proxies: arguments.proxies(),
+        limits: arguments.limits(),
         data: arguments.data,
         node_id: arguments.node_id,
         gateway: arguments.gateway,
@@ -215,18 +233,9 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
         follows_regions: arguments.follow_regions,
         aws_endpoint: arguments.aws_endpoint,
         workers: arguments.workers.unwrap_or_else(processors),
-        limits: Limits {
-            body: arguments.max_request_mib << 20,
-            answer: arguments.max_answer_mib << 20,
-            bodies: arguments.bodies_mib.map_or_else(memory_for_bodies, |mib| mib << 20),
-            message: connections.wire.message as u64,
-            sends_binary: connections.wire.takes_binary,
-            ..Limits::default()
-        },
         backends: arguments.backends.settings(),
-        connections,
+        connections: arguments.websocket.limits(),
         control_bodies: memory_for_control_bodies(arguments.control_bodies_mib),
-        shed_delay: Duration::from_millis(arguments.shed_delay_ms),
         longest_integration: Duration::from_millis(arguments.max_integration_timeout_ms),
         settle_within: Duration::from_secs(arguments.settle_seconds),
         cluster_delay: arguments.cluster_delay_ms.map(Duration::from_millis),

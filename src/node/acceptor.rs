@@ -11,7 +11,7 @@ use actix_web::dev::{Server, ServerHandle};
 use actix_web::rt::spawn;
 use tokio::net::TcpStream;
 
-use super::config::{Config, Proxies};
+use super::config::{Config, Options, Proxies};
 use super::control_threads::ControlThreads;
 use super::files::Reserve;
 use super::handlers::Role;
@@ -63,12 +63,13 @@ impl Acceptor {
         role: Role,
         tls: Option<Arc<tls::Settings>>,
         config: &Config,
+        options: &Options,
         shared: Shared,
         threads: ControlThreads,
     ) -> Self {
         let reserve =
             if role.serves_apis() { Reserve::of_callers() } else { Reserve::of_operators() };
-        let (proxies, shed_delay) = (config.proxies.clone(), config.shed_delay);
+        let (proxies, shed_delay) = (config.proxies.clone(), options.shed_delay);
         Self { role, tls, proxies, shed_delay, shared, threads, reserve: Arc::new(reserve) }
     }
 

@@ -12,7 +12,7 @@ use turnpike_control::{AwsCallers, PublicUrl};
 use turnpike_exporters::{LogDestination, OtelEnvironment, TraceDestination};
 use turnpike_functions::isolation;
 use turnpike_http::client::Destinations;
-use turnpike_http::server::TrustedProxies;
+use turnpike_http::server::{Shedder, TrustedProxies};
 use turnpike_identity::sigv4::Credentials;
 use turnpike_traffic::execute::{Limits, PrivateNetwork};
 use turnpike_traffic::websocket;
@@ -74,8 +74,6 @@ pub struct Config {
     pub workers: usize,
     /// The most of what a request may be.
     pub limits: Limits,
-    /// The queueing delay above which a worker sheds load; zero turns shedding off.
-    pub shed_delay: Duration,
     /// How backends are called.
     pub backends: turnpike_http::client::pool::Settings,
     /// The most of what WebSocket connections may do.
@@ -112,6 +110,21 @@ pub struct Config {
     pub aws_callers: Option<AwsCallers>,
     /// The web console, with the ways of signing in to it.
     pub console: turnpike_console::Console,
+}
+
+/// Further settings of a node. New settings belong here, because programs construct [`Config`]
+/// with all its fields.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Options {
+    /// The queueing delay above which a worker sheds load; zero turns shedding off.
+    pub shed_delay: Duration,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { shed_delay: Duration::from_millis(Shedder::DELAY_MS) }
+    }
 }
 
 /// The proxies in front of a node's listeners.

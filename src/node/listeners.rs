@@ -13,7 +13,7 @@ use super::feeds::Feeds;
 use super::handlers::{self, Role};
 use super::service_proxy::Local;
 use super::shared::Shared;
-use super::{Config, Error, acme, outbound, tls};
+use super::{Config, Error, Options, acme, outbound, tls};
 
 /// Where a node listens.
 #[derive(Clone, Copy, Debug)]
@@ -189,6 +189,7 @@ pub(super) fn serve(
     sockets: Sockets,
     shared: Shared,
     config: &Config,
+    options: &Options,
 ) -> Result<(Servers, Addresses), Error> {
     let addresses = sockets.addresses(shared.cluster.address())?;
     let mut internal = addresses.internal();
@@ -210,7 +211,8 @@ pub(super) fn serve(
     ] {
         let Some(socket) = socket else { continue };
         let workers = if role == Role::Gateway { config.workers } else { 1 };
-        let acceptor = Acceptor::new(role, tls.cloned(), config, shared.clone(), threads.clone());
+        let acceptor =
+            Acceptor::new(role, tls.cloned(), config, options, shared.clone(), threads.clone());
         let server = acceptor.start(socket, workers, config.drain).map_err(failed(name))?;
         if role.serves_apis() { traffic.push(server) } else { others.push(server) }
     }

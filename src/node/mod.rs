@@ -72,7 +72,7 @@ use shutdown::Signals;
 use telemetry::Telemetry;
 
 pub use acme::{Authority, ExternalAccount};
-pub use config::{Config, Error as ConfigError, Proxies, TelemetryConfig, Tls};
+pub use config::{Config, Error as ConfigError, Options, Proxies, TelemetryConfig, Tls};
 pub use credentials::Root;
 pub use encryption::{KeyCommand, KeySource};
 pub use listeners::Addresses;
@@ -156,9 +156,14 @@ pub enum Error {
 }
 
 impl Node {
+    /// Starts a node with the default [`Options`].
+    pub async fn start(config: Config) -> Result<Self, Error> {
+        Self::start_with(config, Options::default()).await
+    }
+
     /// Starts a node. Runs in an actix system, and returns when the node serves. Ports come first:
     /// one that is taken is found before anything is made.
-    pub async fn start(config: Config) -> Result<Self, Error> {
+    pub async fn start_with(config: Config, options: Options) -> Result<Self, Error> {
         let (recorder, sockets) = (Recorder::install()?, listeners::bind(&config)?);
         let (clock, admin) = (Clock::system(), sockets.admin_address()?);
         let (cluster, catalog, _reports) = join(&config).await?;
@@ -198,7 +203,7 @@ impl Node {
             console: config.console.clone(),
             admin_port: admin.port(),
         };
-        let (servers, addresses, events) = serve(sockets, shared, &config, plane.orphans)?;
+        let (servers, addresses, events) = serve(sockets, shared, &config, options, plane.orphans)?;
         Ok(Self {
             cluster,
             servers,
@@ -315,11 +320,12 @@ fn serve(
     sockets: listeners::Sockets,
     shared: Shared,
     config: &Config,
+    options: Options,
     orphans: OrphanedConnections,
 ) -> Result<(listeners::Servers, Addresses, events::Events), Error> {
     start_tasks(&shared, config, orphans);
     let (service, control) = (shared.service.clone(), shared.control.clone());
-    let (servers, addresses) = listeners::serve(sockets, shared, config)?;
+    let (servers, addresses) = listeners::serve(sockets, shared, config, &options)?;
     service.begin();
     Ok((servers, addresses, events::Events::start(&control)))
 }
