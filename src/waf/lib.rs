@@ -1,12 +1,35 @@
 //! Compiles and evaluates web ACLs. This crate does no I/O.
 
+mod action;
+mod addresses;
+mod aggregation;
+mod check;
+mod definition;
+mod field;
+mod json_body;
+mod labels;
 mod rates;
+mod request;
+mod rules;
 mod samples;
+mod statement;
+mod text_test;
+mod transform;
+mod web_acl;
+
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 
+pub use action::{Action, CustomResponse, HeaderList};
+pub use check::{Report, address_rate_rule, check};
+pub use definition::Invalid;
 pub use rates::{RateKey, RateReport, RateRule, Rates};
+pub use request::Request;
+pub use rules::{Rule, Unenforced, Visibility};
 pub use samples::{Sample, Samples};
+pub use web_acl::{Inspection, WebAcl};
 
 /// What a node has seen of the requests that web ACLs inspect. Clones share their state.
 #[derive(Clone, Default)]

@@ -1,0 +1,108 @@
+//! A compiled web ACL, and the inspection of a request.
+
+use turnpike_http::Name;
+use turnpike_model::waf::{Referenced, Resource};
+
+use crate::action::Action;
+use crate::definition::{Invalid, one_of};
+use crate::rates::Rates;
+use crate::request::Request;
+use crate::rules::{Rule, Rules, Unenforced, member};
+use crate::statement::Subject;
+
+/// The number of bytes of a body that rules inspect, unless `AssociationConfig` sets it.
+const DEFAULT_BODY_LIMIT: usize = 16 * 1024;
+
+/// A compiled web ACL.
+pub struct WebAcl {
+    /// The rules in the order in which they run. The last one applies the default action.
+    pub rules: Vec<Rule>,
+    /// The rules that are skipped.
+    pub unenforced: Vec<Unenforced>,
+    /// The number of bytes of a body that rules inspect.
+    pub body_limit: usize,
+    /// The names of all headers that rules may insert.
+    pub inserted_names: Vec<Name<'static>>,
+    pub(crate) capacity: u64,
+    /// The number of rules before the first one that reads the body.
+    head_rules: usize,
+}
+
+/// The progress of one request through the rules.
+#[derive(Default)]
+pub struct Inspection {
+    next: usize,
+    /// The indices of the `Count` rules that have matched.
+    pub counted: Vec<usize>,
+}
+
+impl WebAcl {
+    /// Compiles a web ACL with the resources that it references.
+    pub fn compile(resource: &Resource, referenced: &Referenced) -> Result<Self, Invalid> {
+        let mut rules = Rules::compile(resource, referenced)?;
+        rules.add_default()?;
+        let Rules { compiler, enforced: rules, unenforced, .. } = rules;
+        let mut inserted_names: Vec<Name<'static>> = Vec::new();
+        for (name, _) in rules.iter().flat_map(|rule| rule.action.inserted()) {
+            if !inserted_names.iter().any(|known| known.is(name)) {
+                inserted_names.push(name.clone());
+            }
+        }
+        Ok(Self {
+            head_rules: rules.iter().take_while(|rule| !rule.statement.reads_body()).count(),
+            rules,
+            unenforced,
+            body_limit: body_limit(resource)?,
+            inserted_names,
+            capacity: compiler.capacity(),
+        })
+    }
+
+    /// Runs the rules that precede the first use of the body, so that they can block a request
+    /// before its body is read. Returns the index of the rule that decided, if one did.
+    #[inline]
+    pub fn inspect_head(
+        &self,
+        inspection: &mut Inspection,
+        request: &Request<'_>,
+        rates: &Rates,
+    ) -> Option<usize> {
+        run(&self.rules[..self.head_rules], inspection, request, rates)
+    }
+
+    /// Runs the remaining rules. Returns the index of the rule that decided.
+    pub fn inspect_rest(
+        &self,
+        inspection: &mut Inspection,
+        request: &Request<'_>,
+        rates: &Rates,
+    ) -> usize {
+        run(&self.rules, inspection, request, rates).unwrap_or(self.rules.len() - 1)
+    }
+}
+
+fn run(
+    rules: &[Rule],
+    Inspection { next, counted }: &mut Inspection,
+    request: &Request<'_>,
+    rates: &Rates,
+) -> Option<usize> {
+    while let Some(rule) = rules.get(*next) {
+        if rule.statement.matches(&Subject { request, rates, matched: counted }) {
+            let Action::Count(_) = rule.action else { return Some(*next) };
+            counted.push(*next);
+            *next += rule.skips;
+        }
+        *next += 1;
+    }
+    None
+}
+
+fn body_limit(resource: &Resource) -> Result<usize, Invalid> {
+    let config = &member(resource, "AssociationConfig")["RequestBody"]["API_GATEWAY"];
+    if config.is_null() {
+        return Ok(DEFAULT_BODY_LIMIT);
+    }
+    let sizes = [("KB_8", 8), ("KB_16", 16), ("KB_32", 32), ("KB_48", 48), ("KB_64", 64)];
+    Ok(one_of(config, "DefaultSizeInspectionLimit", &sizes)? * 1024)
+}
