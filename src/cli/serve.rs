@@ -182,7 +182,10 @@ impl Arguments {
 
     /// The settings that are not part of [`Config`].
     fn options(&self) -> Options {
-        Options { shed_delay: Duration::from_millis(self.shed_delay_ms) }
+        Options {
+            shed_delay: Duration::from_millis(self.shed_delay_ms),
+            stores_unenforced_rules: self.web_acl_unsupported == "store",
+        }
     }
 
     /// The proxies in front of the listeners.

@@ -268,6 +268,13 @@ pub(super) struct Arguments {
     #[arg(long, help_heading = AUTHORIZATION, env = "TURNPIKE_USER_POOL",
         value_name = "ARN=ISSUER", value_delimiter = ',')]
     pub(super) user_pool: Vec<StandIn>,
+    /// Reject or store web ACL rules that Turnpike cannot evaluate.
+    ///
+    /// Examples are managed rule groups, geo match and CAPTCHA. With `store`, such rules are
+    /// accepted but not enforced, and `turnpike doctor` lists them. Use the same value on all nodes.
+    #[arg(long, help_heading = AUTHORIZATION, env = "TURNPIKE_WEB_ACL_UNSUPPORTED",
+        value_name = "ACTION", default_value = "reject", value_parser = ["reject", "store"])]
+    pub(super) web_acl_unsupported: String,
     /// Network whose callers can reach private APIs.
     ///
     /// VPCE and VPC are the VPC endpoint ID and the VPC ID that resource policies see for these

@@ -119,11 +119,16 @@ pub struct Config {
 pub struct Options {
     /// The queueing delay above which a worker sheds load; zero turns shedding off.
     pub shed_delay: Duration,
+    /// Whether web ACL rules that cannot be enforced are stored instead of rejected.
+    pub stores_unenforced_rules: bool,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { shed_delay: Duration::from_millis(Shedder::DELAY_MS) }
+        Self {
+            shed_delay: Duration::from_millis(Shedder::DELAY_MS),
+            stores_unenforced_rules: false,
+        }
     }
 }
 

@@ -176,7 +176,7 @@ impl Node {
         let (stores, departure) = (plane.telemetry.stores.clone(), Departure::default());
         let service = service(&config, &cluster, &plane.connections, &clock);
         let control = Control::new(catalog, clock.clone(), iam, clients, stores, settings, runtime);
-        let (control, stacks) = services::add(control, invoker, plane.balancers.clone(), admin);
+        let (control, stacks) = services::add(control, invoker, &plane, &options, admin);
         let shared = Shared {
             management: plane.management(&config, &owner),
             connection_limiter: plane.connection_limiter(&config),

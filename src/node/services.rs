@@ -7,20 +7,26 @@ use turnpike_cloudformation::Stacks;
 use turnpike_control::{Control, Review};
 use turnpike_services::{
     acm, apigateway, apigatewayv2, cloudtrail, cloudwatch, ecr, elbv2, events, iam, lambda, logs,
-    s3, ssm, sts, xray,
+    s3, ssm, sts, wafv2, xray,
 };
-use turnpike_traffic::balancers::Balancers;
 use turnpike_traffic::execute::invoke::Invoker;
 use turnpike_traffic::stage::{review_methods, review_routes};
+
+use super::Options;
+use super::data_plane::DataPlane;
 
 /// Adds all services to the control plane. A service takes precedence over those above it.
 pub(super) fn add(
     mut control: Control,
     invoker: Invoker,
-    balancers: Balancers,
+    plane: &DataPlane,
+    options: &Options,
     admin: SocketAddr,
 ) -> (Control, Arc<Stacks>) {
     control.review = Review { methods: review_methods, routes: review_routes };
+    let balancers = plane.balancers.clone();
+    let waf =
+        wafv2::State::start(&control.catalog, plane.waf.clone(), options.stores_unenforced_rules);
     let control = control
         .with(&apigateway::SERVICE, invoker)
         .with(&apigatewayv2::SERVICE, ())
@@ -35,6 +41,7 @@ pub(super) fn add(
         .with(&events::SERVICE, ())
         .with(&logs::SERVICE, ())
         .with(&ssm::SERVICE, ())
+        .with(&wafv2::SERVICE, waf)
         .with(&xray::SERVICE, ())
         // The keys of objects may look like the paths of other services.
         .with(&s3::SERVICE, ());

@@ -29,4 +29,5 @@ mod sdk;
 pub mod ssm;
 pub mod sts;
 pub mod undeployed;
+pub mod wafv2;
 pub mod xray;

@@ -12,7 +12,7 @@ pub struct ClusterService {
 }
 
 /// The services of the admin listener.
-pub const CLUSTER_SERVICES: [ClusterService; 14] = [
+pub const CLUSTER_SERVICES: [ClusterService; 15] = [
     row("acm", "ACM", "acm"),
     row("apigateway", "API_GATEWAY", "apigateway"),
     row("apigateway", "APIGATEWAYV2", "apigatewayv2"),
@@ -26,6 +26,7 @@ pub const CLUSTER_SERVICES: [ClusterService; 14] = [
     row("logs", "CLOUDWATCH_LOGS", "logs"),
     row("ssm", "SSM", "ssm"),
     row("sts", "STS", "sts"),
+    row("wafv2", "WAFV2", "wafv2"),
     row("xray", "XRAY", "xray"),
 ];
 

@@ -10,6 +10,7 @@ mod files;
 mod names;
 mod peers;
 mod ports;
+mod web_acls;
 
 use std::process::ExitCode;
 

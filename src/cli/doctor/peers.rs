@@ -7,7 +7,7 @@ use serde_json::Value;
 use turnpike_cluster::RELEASE_LEVEL;
 use turnpike_identity::sigv4::Credentials;
 
-use super::Finding;
+use super::{Finding, web_acls};
 use crate::cli::remote::{Remote, STATUS};
 use crate::cli::{cluster_status, secret_rotation, throttles};
 use crate::node::Config;
@@ -24,11 +24,12 @@ pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
         return vec![Finding::ok("clock", message)];
     }
     match ask(config).await {
-        Ok((status, clocks, throttling)) => {
+        Ok([status, clocks, throttling, web_acls]) => {
             let mut findings = commits(&status);
             findings.extend(members(&status));
             findings.extend(secret(&status["secret"]));
             findings.extend(throttle_scope(&throttling));
+            findings.extend(web_acls::check(&web_acls));
             findings.extend(clocks["clocks"].as_array().into_iter().flatten().filter_map(clock));
             findings
         }
@@ -40,7 +41,7 @@ pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
     }
 }
 
-async fn ask(config: &Config) -> anyhow::Result<(Value, Value, Value)> {
+async fn ask(config: &Config) -> anyhow::Result<[Value; 4]> {
     // Where signatures are off, any are taken.
     let credentials = config.root.clone().unwrap_or_else(|| Credentials {
         access_key_id: "none".to_owned(),
@@ -51,9 +52,10 @@ async fn ask(config: &Config) -> anyhow::Result<(Value, Value, Value)> {
     let status = remote.call("GET", STATUS, None).await?;
     // A node of release e5a54ed does not compare clocks.
     let clocks = remote.call("GET", "/_turnpike/cluster/clocks", None).await.unwrap_or_default();
-    // A node of 0.2.0 has no throttle settings.
+    // A node of 0.2.0 has neither throttle settings nor web ACLs.
     let throttling = remote.call("GET", throttles::PATH, None).await.unwrap_or_default();
-    Ok((status, clocks, throttling))
+    let web_acls = remote.call("GET", web_acls::PATH, None).await.unwrap_or_default();
+    Ok([status, clocks, throttling, web_acls])
 }
 
 /// An address that a node listens on, as this machine reaches it.

@@ -41,6 +41,10 @@ const TYPES: &[(&str, &str)] = &[
     ("usageplans", "ApiGateway::UsagePlan"),
     ("vpclinks", "ApiGateway::VpcLink"),
     ("vpclinksv2", "ApiGatewayV2::VpcLink"),
+    ("waf/resources/ipset", "WAFv2::IPSet"),
+    ("waf/resources/regexpatternset", "WAFv2::RegexPatternSet"),
+    ("waf/resources/rulegroup", "WAFv2::RuleGroup"),
+    ("waf/resources/webacl", "WAFv2::WebACL"),
 ];
 
 /// The first resources that an edit changes, or changes something in.

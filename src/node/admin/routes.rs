@@ -20,7 +20,7 @@ use Route::{Public, Signed};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_services::conversion::conversion;
 use turnpike_services::lambda::supplied_layers;
-use turnpike_services::{apigateway, lambda};
+use turnpike_services::{apigateway, lambda, wafv2};
 
 /// A route. One that is not explicitly public has a permission.
 pub(super) enum Route {
@@ -124,6 +124,8 @@ pub(super) const ROUTES: &[Route] = &[
 
     Signed(Get, "/_turnpike/activity", Status("GetActivity"),
         Live(|it| Box::pin(async { Ok(activity::answer(&it.shared.control.metrics).await) }))),
+    Signed(Get, "/_turnpike/web-acls", Service("wafv2:GetWebACL"),
+        Buffered(|it| Box::pin(async { wafv2::status(&it.shared.control.catalog).await }))),
     Signed(Get, "/_turnpike/backends", Service("elasticloadbalancing:DescribeTargetHealth"),
         Buffered(|it| Box::pin(async {
             let Shared { cluster, reach, .. } = it.shared.get_ref();

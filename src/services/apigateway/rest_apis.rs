@@ -160,6 +160,7 @@ impl Target<'_> {
             let found = self.find_api(documents, api)?;
             let edit = mappings::refuse_mapped_api(documents, api, "RestApi")?;
             let edit = edit.delete(&key, &found).discard_below(&key);
+            let edit = edit.discard_all(&keys::waf_associations_of_api(api));
             let edit = plan_stages::release_api(documents, api, edit)?;
             Ok((documents.count(&keys::stages(api)), edit))
         })?;

@@ -53,13 +53,13 @@ impl Target<'_> {
         let edit =
             edit.and(rely_on_certificate(self.control, stage.client_certificate_id.as_deref())?);
         self.publish(edit.create(&key, &stage)).await?;
-        Ok(Answer::json(201, members(&stage)))
+        Ok(Answer::json(201, self.shown_stage(api, &stage)?))
     }
 
     /// An unknown API is reported before an unknown stage.
     pub(super) fn get_stage(&self, api: &ApiId, name: &StageName) -> Result<Answer, Error> {
         let found = self.read(|documents| self.find_stage(documents, api, name))?;
-        Ok(Answer::json(200, members(&found.value)))
+        Ok(Answer::json(200, self.shown_stage(api, &found.value)?))
     }
 
     /// The list is one page. `deploymentId` filters by what the stage serves, not by its canary.
@@ -70,7 +70,8 @@ impl Target<'_> {
         let stages = stages.filter(|stage| {
             wanted.as_ref().is_none_or(|wanted| stage.deployment.as_str() == wanted)
         });
-        Ok(Answer::list(stages.map(|stage| members(&stage).into()).collect(), None))
+        let shown = stages.map(|stage| Ok(self.shown_stage(api, &stage)?.into()));
+        Ok(Answer::list(shown.collect::<Result<_, Error>>()?, None))
     }
 
     /// Applies all operations or none. Every node serves the change when the call is answered.
@@ -111,7 +112,7 @@ impl Target<'_> {
             let edit = edit.update(&keys::stage(api, name), &found, &changed);
             self.publish(edit).await?;
         }
-        Ok(Answer::json(200, members(&changed)))
+        Ok(Answer::json(200, self.shown_stage(api, &changed)?))
     }
 
     /// Refuses while a base path mapping leads to the stage; usage plans lose it. No node serves it
@@ -127,10 +128,18 @@ impl Target<'_> {
             let edit = edit.and(canary::release(documents, api, &found.value, None)?);
             let edit =
                 edit.delete(&keys::stage(api, name), &found).discard(&keys::flushes(api, name));
+            let edit = edit.discard(&keys::waf_association(api, name));
             plan_stages::release_stage(documents, api, name, edit)
         })?;
         self.publish(edit).await?;
         Ok(Answer::empty(202))
+    }
+
+    /// A stage's members, with its web ACL, which is in a document of its own.
+    fn shown_stage(&self, api: &ApiId, stage: &Stage) -> Result<Members, Error> {
+        let key = keys::waf_association(api, &stage.name);
+        let association = self.read(|documents| Ok(documents.get(&key)?))?;
+        Ok(members(stage).some("webAclArn", association.map(|found| found.value.web_acl)))
     }
 
     /// The stage of a name; an unknown API is reported first.

@@ -128,7 +128,8 @@ impl Target<'_> {
             let edit = edit.and(release(documents, api, &found.value, None)?);
             let edit = edit
                 .delete(&keys::api_stage(api, name), &found)
-                .discard(&keys::api_flushes(api, name));
+                .discard(&keys::api_flushes(api, name))
+                .discard(&keys::waf_association(api, name));
             plan_stages::release_stage(documents, api, name, edit)
         })?;
         self.publish(edit).await?;

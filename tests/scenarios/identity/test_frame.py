@@ -21,7 +21,7 @@ OPEN = {"GetCallerIdentity", "GetSessionToken", "AssumeRoleWithSAML", "AssumeRol
 #: The names of operations that are not recorded, as in CloudTrail's management events.
 UNRECORDED = re.compile(
     "(?!GetSessionToken|GetFederationToken)"
-    "(Decode|Describe|Export|Filter|Get|Head|Invoke|List|Lookup|Simulate|Test|Validate)"
+    "(CheckCapacity|Decode|Describe|Export|Filter|Get|Head|Invoke|List|Lookup|Simulate|Test|Validate)"
     "|PutEvents|PutLogEvents|PutMetricData"
 )
 #: CloudTrail's names of S3's operations differ from the model's in a few cases.

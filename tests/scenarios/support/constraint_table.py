@@ -21,6 +21,7 @@ PREFIXES = {
     **{name: name for name in ("acm", "apigateway", "cloudformation", "cloudtrail", "cloudwatch")},
     **{name: name for name in ("ecr", "events", "iam", "lambda", "logs", "ssm", "sts")},
     "elbv2": "elasticloadbalancing",
+    "wafv2": "wafv2",
     "xray": "xray",
 }
 ROW = re.compile(r'^ +(\w+): (?:Read|Write|Data)\b(?: [A-Z]+ "([^"]*)")?', re.MULTILINE)

@@ -1,0 +1,45 @@
+//! The table of WAFv2's operations.
+
+use super::Target;
+use turnpike_control::operations;
+
+operations! {
+    CreateWebACL: Write, new_resource() => create().await;
+    CreateRuleGroup: Write, new_resource() => create().await;
+    CreateIPSet: Write, new_resource() => create().await;
+    CreateRegexPatternSet: Write, new_resource() => create().await;
+    UpdateWebACL: Write, changed_resource() => update().await;
+    UpdateRuleGroup: Write, changed_resource() => update().await;
+    UpdateIPSet: Write, changed_resource() => update().await;
+    UpdateRegexPatternSet: Write, changed_resource() => update().await;
+    DeleteWebACL: Write, named_resource() => delete_resource().await;
+    DeleteRuleGroup: Write, named_resource() => delete_resource().await;
+    DeleteIPSet: Write, named_resource() => delete_resource().await;
+    DeleteRegexPatternSet: Write, named_resource() => delete_resource().await;
+    GetWebACL: Read, named_resource() => get_resource();
+    GetRuleGroup: Read, named_resource() => get_resource();
+    GetIPSet: Read, named_resource() => get_resource();
+    GetRegexPatternSet: Read, named_resource() => get_resource();
+    ListWebACLs: Read, all_of_kind() => list_resources();
+    ListRuleGroups: Read, all_of_kind() => list_resources();
+    ListIPSets: Read, all_of_kind() => list_resources();
+    ListRegexPatternSets: Read, all_of_kind() => list_resources();
+    CheckCapacity: Read, all_of_kind() => check_capacity();
+
+    TagResource: Write, resource("ResourceARN") => change_tags().await;
+    UntagResource: Write, resource("ResourceARN") => change_tags().await;
+    ListTagsForResource: Read, resource("ResourceARN") => list_tags();
+
+    AssociateWebACL: Write, new_association() => associate().await;
+    DisassociateWebACL: Write, removed_association() => disassociate().await;
+    GetWebACLForResource: Read, some_web_acl() => get_web_acl_for_resource();
+    ListResourcesForWebACL: Read, resource("WebACLArn") => list_resources_for_web_acl();
+
+    GetSampledRequests: Read, resource("WebAclArn") => get_sampled_requests().await;
+    GetRateBasedStatementManagedKeys: Read, rate_web_acl() => get_managed_keys().await;
+
+    GetLoggingConfiguration: Read, resource("ResourceArn") => get_nothing();
+    GetPermissionPolicy: Read, resource("ResourceArn") => get_nothing();
+    ListLoggingConfigurations: Read, all_of_kind() => list_nothing();
+    ListAvailableManagedRuleGroups: Read, all_of_kind() => list_nothing();
+}

@@ -1,0 +1,128 @@
+//! Decides whether a definition may be stored. `turnpike_waf::check` validates its rules.
+
+use serde_json::{Map, Value, json};
+
+use super::documents::{self, in_rules};
+use super::errors::{invalid, over_limit, rejected};
+use super::kinds::noun;
+use super::{Output, Target, show};
+use turnpike_catalog::Document;
+use turnpike_control::wire::Error;
+use turnpike_model::waf::{Kind, Resource};
+use turnpike_waf::{Report, Unenforced, check};
+
+/// Maximum size of a stored resource, in bytes. An IP set of 10,000 IPv6 blocks takes half of it.
+const MAX_SIZE: usize = 1 << 20;
+/// Maximum number of unenforced rules that an error names.
+const MAX_NAMED: usize = 10;
+
+/// Checks the JSON types of members, including the members that the engine does not read.
+fn check_types(resource: &Resource) -> Result<(), Error> {
+    for (name, value) in &resource.definition {
+        let (is_valid, expected) = match name.as_str() {
+            "Description" | "IPAddressVersion" => (value.is_string(), "a string"),
+            "Capacity" => (value.is_u64(), "an integer"),
+            "Rules" | "TokenDomains" | "Addresses" | "RegularExpressionList" => {
+                (value.is_array(), "a list")
+            }
+            _ => (value.is_object(), "an object"),
+        };
+        if !is_valid {
+            return Err(invalid(format!("Invalid {name}: expected {expected}.")));
+        }
+    }
+    Ok(())
+}
+
+/// Rejects a resource that is too large to store, or too deeply nested to be read again.
+fn check_size(resource: &Resource) -> Result<(), Error> {
+    let stored = resource.encode().map_err(|_| Error::internal())?;
+    if stored.len() > MAX_SIZE || Resource::decode(&stored).is_err() {
+        return Err(over_limit(format!(
+            "The {} is too large or too deeply nested: the limit is {MAX_SIZE} bytes of JSON.",
+            noun(resource.kind)
+        )));
+    }
+    Ok(())
+}
+
+impl Target<'_> {
+    /// Validates a resource against the current state of the resources that it references.
+    pub(super) fn validate(&self, resource: &Resource) -> Result<(), Error> {
+        check_types(resource)?;
+        check_size(resource)?;
+        self.check_enforced(resource, &self.report(resource)?.unenforced)
+    }
+
+    pub(super) fn report(&self, resource: &Resource) -> Result<Report, Error> {
+        let referenced = documents::referenced(self.catalog, resource)?;
+        check(resource, &referenced).map_err(|why| rejected("", &why))
+    }
+
+    /// Rejects a change that invalidates a resource that references the changed one, or that adds to
+    /// its unenforced rules.
+    pub(super) fn validate_dependents(&self, changed: &Resource) -> Result<(), Error> {
+        for user in documents::dependents(self.catalog, changed)? {
+            let before = check(&user, &documents::referenced(self.catalog, &user)?);
+            let before = before.map(|report| report.unenforced).unwrap_or_default();
+            let referenced =
+                user.gather(|kind, id| match kind == changed.kind && id == changed.id {
+                    true => Ok::<_, Error>(Some(changed.clone())),
+                    false => Ok(documents::by_id(self.catalog, kind, id)?.map(|found| found.value)),
+                })?;
+            let context = format!("The change would break the {} {}: ", noun(user.kind), user.name);
+            let mut added =
+                check(&user, &referenced).map_err(|it| rejected(&context, &it))?.unenforced;
+            added.retain(|new| {
+                !before.iter().any(|it| it.rule == new.rule && it.feature == new.feature)
+            });
+            self.check_enforced(&user, &added)?;
+        }
+        Ok(())
+    }
+
+    /// Rejects unenforced rules, unless the operator has allowed them.
+    pub(super) fn check_enforced(
+        &self,
+        owner: &Resource,
+        rules: &[Unenforced],
+    ) -> Result<(), Error> {
+        if rules.is_empty() || self.state.stores_unenforced {
+            return Ok(());
+        }
+        let named =
+            rules.iter().take(MAX_NAMED).map(|it| format!("{} uses {}", it.rule, it.feature));
+        let more =
+            (rules.len() > MAX_NAMED).then(|| format!("and {} more", rules.len() - MAX_NAMED));
+        Err(invalid(format!(
+            "Turnpike cannot enforce these rules of the {} {}: {}. Remove them, or start the nodes \
+             with `--web-acl-unsupported store` to store them without enforcing them.",
+            noun(owner.kind),
+            owner.name,
+            named.chain(more).collect::<Vec<_>>().join(", ")
+        )))
+    }
+
+    /// The engine validates whole resources, so the rules are put in a web ACL that has every
+    /// response body that they name.
+    pub(super) fn check_capacity(&self) -> Output {
+        let mut web_acl = Resource { definition: Map::new(), ..self.draft(Kind::WebAcl) };
+        web_acl.definition.insert("Rules".into(), self.input.list::<Value>("Rules")?.into());
+        let body = json!({"ContentType": "TEXT_PLAIN", "Content": "-"});
+        let keys = in_rules(&web_acl, "CustomResponseBodyKey").into_iter();
+        let bodies: Value = keys.filter_map(Value::as_str).map(|key| (key, body.clone())).collect();
+        let visibility = json!({
+            "MetricName": "capacity",
+            "SampledRequestsEnabled": false,
+            "CloudWatchMetricsEnabled": false,
+        });
+        web_acl.definition.extend([
+            ("DefaultAction".into(), json!({"Allow": {}})),
+            ("VisibilityConfig".into(), visibility),
+            ("CustomResponseBodies".into(), bodies),
+        ]);
+        check_size(&web_acl)?;
+        let report = self.report(&web_acl)?;
+        Ok(show::with_unenforced(json!({"Capacity": report.capacity}), &report.unenforced))
+    }
+}
