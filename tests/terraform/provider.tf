@@ -21,6 +21,7 @@ provider "aws" {
     lambda       = var.endpoint
     logs         = var.endpoint
     sts          = var.endpoint
+    wafv2        = var.endpoint
     xray         = var.endpoint
   }
   default_tags {

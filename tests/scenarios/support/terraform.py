@@ -62,17 +62,20 @@ def attachment(program):
     atexit.register(process.kill)
     for line in process.stdout:
         if said := re.search(r"TF_REATTACH_PROVIDERS='(.*)'", line):
-            return relayed(json.loads(said[1]))
+            return said[1]
     raise AssertionError("the provider ended before it could be used")
 
 
-def relayed(providers: dict) -> str:
+@functools.cache
+def relayed(attached: str, *types: str) -> str:
     """Puts `terraform_relay` before the provider, in a process of its own: gRPC dislikes forks."""
+    providers = json.loads(attached)
     address = providers[PROVIDER]["Addr"]
     words = [
         sys.executable,
         pathlib.Path(__file__).with_name("terraform_relay.py"),
         address["String"],
+        *types,
     ]
     relay = subprocess.Popen(words, stdout=subprocess.PIPE, text=True)
     atexit.register(relay.kill)
@@ -129,13 +132,17 @@ class Terraform:
         assert plan.returncode == 0, plan.stdout
 
 
-def settings() -> dict[str, str]:
-    """The variables that make Terraform use the shared provider, and no network."""
+def settings(*types: str) -> dict[str, str]:
+    """The variables that make Terraform use the shared provider, and no network.
+
+    `types` are prefixes of resource types in addition to `terraform_relay.KEPT`. Their schemas are
+    too large for every scenario to load.
+    """
     plugin = provider()
     if not shutil.which("terraform") or not plugin:
         pytest.skip("Terraform or its AWS provider is missing; run tests/fetch-tools")
     return {
-        "TF_REATTACH_PROVIDERS": attachment(plugin),
+        "TF_REATTACH_PROVIDERS": relayed(attachment(plugin), *types),
         "TF_IN_AUTOMATION": "1",
         "CHECKPOINT_DISABLE": "1",
         "GOGC": ENVIRONMENT["GOGC"],
@@ -143,11 +150,11 @@ def settings() -> dict[str, str]:
     }
 
 
-def configurations(tmp_path, node, backend):
+def configurations(tmp_path, node, backend, *types):
     """Makes folders with configurations, for the provider to apply at a node."""
     environment = {
         **os.environ,
-        **settings(),
+        **settings(*types),
         **ENVIRONMENT,
         "TF_VAR_endpoint": node.admin,
         "TF_VAR_backend": backend,

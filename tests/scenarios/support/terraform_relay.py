@@ -45,20 +45,20 @@ def varint(number: int) -> bytes:
     return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
 
-def shortened(schemas: bytes) -> bytes:
+def shortened(schemas: bytes, kept: tuple[str, ...]) -> bytes:
     return b"".join(
         varint(number << 3 | 2) + varint(len(value)) + value
         for number, value in fields(schemas)
         if number not in MAPS
-        or dict(fields(value))[1].decode().removeprefix("aws_").startswith(KEPT)
+        or dict(fields(value))[1].decode().removeprefix("aws_").startswith(kept)
     )
 
 
 class Relay(grpc.GenericRpcHandler):
     """Serves at the Unix socket `address` for the provider at another."""
 
-    def __init__(self, provider: str) -> None:
-        self.address = f"{provider}-relay"
+    def __init__(self, provider: str, *types: str) -> None:
+        self.address, self.kept = f"{provider}-relay{''.join(types)}", KEPT + types
         self.channel = grpc.insecure_channel(f"unix:{provider}", UNLIMITED)
         self.validate = functools.cache(self.channel.unary_unary(VALIDATE))
         self.server = grpc.server(
@@ -69,7 +69,7 @@ class Relay(grpc.GenericRpcHandler):
 
     @functools.cached_property
     def schemas(self) -> bytes:
-        return shortened(self.channel.unary_unary(f"{PROVIDER}GetSchema")(b""))
+        return shortened(self.channel.unary_unary(f"{PROVIDER}GetSchema")(b""), self.kept)
 
     def service(self, details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler | None:
         method = details.method
@@ -82,6 +82,6 @@ class Relay(grpc.GenericRpcHandler):
 
 
 if __name__ == "__main__":
-    relay = Relay(sys.argv[1])
+    relay = Relay(*sys.argv[1:])
     print(relay.address, flush=True)
     relay.server.wait_for_termination()

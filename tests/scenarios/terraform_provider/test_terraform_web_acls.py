@@ -1,0 +1,17 @@
+"""Web ACLs in Terraform: they apply, plan empty, change in place, and destroy."""
+
+from conftest import fetch
+from terraform import configurations
+
+
+def test_a_web_acl_applies_plans_empty_changes_in_place_and_destroys(tmp_path, one, backend):
+    shop = configurations(tmp_path, one, backend, "wafv2_")("web_acl.tf")
+    shop.apply()
+    url = one.url(shop.outputs()["api"], "live", "/items")
+    assert (fetch(url).status, fetch(url, headers={"User-Agent": "Scanner/1"}).status) == (200, 403)
+    shop.plans_nothing()
+    changed = ("-var", "blocked=127.0.0.1/32")
+    assert "0 added, 4 changed, 0 destroyed" in shop.apply(*changed)
+    assert fetch(url).status == 403
+    shop.destroy(*changed)
+    assert "/shop/" not in str(one.client("wafv2").list_web_acls(Scope="REGIONAL"))
