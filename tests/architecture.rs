@@ -43,7 +43,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "access",
             "integration_request",
             "integration",
-            "cors endpoint gateway_response integration_response method_request method_response route",
+            "cors endpoint gateway_response integration_response method_request method_response route web_acl",
             // Helpers of the phases.
             "backends monitoring rendering",
             "transform validation",

@@ -20,7 +20,7 @@ use turnpike_traffic::execute::invoke::Invoker;
 use turnpike_traffic::execute::{BodyMemory, Monitor, Owner, Reach};
 use turnpike_traffic::integration::ClusterServices;
 use turnpike_traffic::integration::lambda::{Lambda, Roles};
-use turnpike_traffic::stage::{Directory, Throttles};
+use turnpike_traffic::stage::{Directory, Throttles, WebAcls};
 use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings};
 use turnpike_traffic::websocket::{
     ConnectionLimiter, ConnectionRouter, DisconnectCoordinator, FailureDetector, Management,
@@ -45,6 +45,7 @@ pub(super) struct DataPlane {
     pub(super) plans: PlanRegistry,
     pub(super) throttles: Throttles,
     pub(super) waf: Activity,
+    web_acls: WebAcls,
     pub(super) rollouts: Rollouts,
     pub(super) connections: Registry,
     detector: FailureDetector,
@@ -98,7 +99,9 @@ impl DataPlane {
             Box::new(telemetry.sampler.clone()),
         ];
         let (throttles, waf) = (Throttles::start(catalog), Activity::default());
-        stages::wait_until_served(catalog, &directory, &tls, &stages, &throttles, listeners).await;
+        let web_acls = WebAcls::new(waf.clone());
+        let limits = (throttles.clone(), web_acls.clone());
+        stages::wait_until_served(catalog, &directory, &tls, &stages, limits, listeners).await;
         Conductor::new(rollouts.clone()).start();
         Ok(Self {
             directory,
@@ -108,6 +111,7 @@ impl DataPlane {
             plans,
             throttles,
             waf,
+            web_acls,
             rollouts,
             connections,
             detector,
@@ -138,6 +142,7 @@ impl DataPlane {
             directory: self.directory.clone(),
             connections: self.connections.clone(),
             pools: self.balancers.pools().clone(),
+            web_acls: self.web_acls.clone(),
         }
     }
 

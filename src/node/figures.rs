@@ -22,7 +22,7 @@ use turnpike_observe::clock::Clock;
 use turnpike_observe::log_event::is_control;
 use turnpike_observe::recorder::{Format, Recorder, Subject};
 use turnpike_observe::{metrics, process};
-use turnpike_traffic::stage::Directory;
+use turnpike_traffic::stage::{Directory, WebAcls};
 use turnpike_traffic::websocket::Registry;
 
 /// Interval between refreshes of figures that are looked up.
@@ -40,6 +40,7 @@ pub(super) struct Figures {
     pub(super) directory: Directory,
     pub(super) connections: Registry,
     pub(super) pools: Pools,
+    pub(super) web_acls: WebAcls,
 }
 
 impl Figures {
@@ -69,6 +70,7 @@ impl Figures {
         process::record();
         record_node();
         self.record_api_names();
+        self.recorder.set_info(metrics::WEB_ACL_UNENFORCED, self.web_acls.unenforced());
         self.directory.register_counters();
         backend_metrics::record(&self.pools);
         record(&self.cluster);

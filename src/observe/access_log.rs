@@ -17,7 +17,7 @@ const NO_VALUE: u8 = b'-';
 /// Prefix of variables; nothing else is replaced.
 const VARIABLE: &str = "$context.";
 /// Prefixes of the variables that need measurements which requests otherwise skip.
-const DETAILS: [&str; 10] = [
+const DETAILS: [&str; 11] = [
     "authenticate.latency",
     "authorize.latency",
     "authorizer.integration",
@@ -28,6 +28,7 @@ const DETAILS: [&str; 10] = [
     "integration.timeToFirstContent",
     "requestOverride.",
     "responseOverride.",
+    "waf.latency",
 ];
 /// Room in a new line for each variable, in bytes.
 const USUAL_VALUE: usize = 16;

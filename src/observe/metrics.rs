@@ -110,6 +110,14 @@ metrics! {
         "Requests whose integration failed, by API, stage and reason: timeout, connect, dns, tls, \
          reset, malformed_response, response_too_large, no_target, overloaded, denied, \
          function_error, or backend_5xx for a backend's own 5xx response.";
+    WEB_ACL_REQUESTS: Counter "turnpike_web_acl_requests_total",
+        &["api", "stage", "web_acl", "rule", "action"],
+        "Requests that matched a rule of a web ACL, by action: ALLOW, BLOCK or COUNT. The rule \
+         Default_Action counts requests that no rule allowed or blocked.";
+    WEB_ACL_UNENFORCED: Gauge "turnpike_web_acl_unenforced_rule_info",
+        &["web_acl", "rule", "feature"],
+        "1 for each stored rule of a web ACL that is skipped because it uses an unsupported \
+         feature.";
     REQUESTS_SHED: Counter "turnpike_shed_requests_total", &[],
         "Requests rejected with 503 before routing because the node was overloaded \
          (--shed-delay-ms).";

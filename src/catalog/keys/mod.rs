@@ -117,8 +117,8 @@
 //! | `buckets/{name}/uploads/{id}`, `buckets/{name}/uploads/{id}/{number}` | a multipart upload; a part |
 //! | `parameters/{hash}` | a parameter, by the hash of its name |
 //! | `parameters/{hash}/versions/{number}` | a version with its value, sealed |
-//! | `waf/resources/{kind}/{id}` | a web ACL, rule group, IP set or regex pattern set |
-//! | `waf/stages/{api}:{stage}` | the association of a stage with a web ACL |
+//! | `acls/resources/{kind}/{id}` | a web ACL, rule group, IP set or regex pattern set |
+//! | `acls/stages/{api}:{stage}` | the association of a stage with a web ACL |
 //! | `cluster/…` | reserved for the store itself |
 //!
 //! A backup is restored in the order of keys, and, if it is large, by several commits. Documents

@@ -49,6 +49,10 @@ pub(super) fn reword(refusal: Refusal, context: &Context) -> Refusal {
 /// The response to a refused request, customized if the API does so. A REST API always refuses a
 /// request that is too large in plain text, as at AWS.
 pub(super) fn render(refusal: &Refusal, context: &Context) -> Reply {
+    if let Some(custom) = refusal.custom_response() {
+        let body = Body::Whole(custom.body.clone());
+        return Reply { status: custom.status, headers: custom.headers(), body };
+    }
     if context.kind.is_http() {
         let mut headers = Headers::default();
         headers.append(Known::ContentType, FieldValue::JSON);

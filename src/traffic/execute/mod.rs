@@ -7,6 +7,8 @@
 
 mod endpoint;
 
+mod web_acl;
+
 mod caller_side;
 
 mod cors;
@@ -183,11 +185,16 @@ impl Execute {
     ) -> Result<Reply, Refusal> {
         let Backends { memory, limits, .. } = &self.backends;
         endpoint::of_methods(&located)?;
+        self.monitor.begin(outcome);
+        if located.stage.web_acl.is_some()
+            && let Some(rest) = web_acl::inspect_head(&mut located, outcome)?
+        {
+            Box::pin(web_acl::inspect_body(&mut located, rest, &self.backends, outcome)).await?;
+        }
         compression::inflate(&mut located, memory, limits.body).await?;
         if located.stage.canary.is_some() {
             self.mirror(&mut located, outcome);
         }
-        self.monitor.begin(outcome);
         if located.stage.needs_caller() {
             located = Box::pin(caller_side::choose(located, &self.backends, outcome)).await?;
         }

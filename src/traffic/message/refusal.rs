@@ -3,12 +3,14 @@
 use std::borrow::Cow;
 use std::fmt;
 use std::ops::Deref;
+use std::sync::Arc;
 
 use http::StatusCode;
 
 use turnpike_http::BodyError;
 use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::failures::{Cause, ResponseType};
+use turnpike_waf::CustomResponse;
 
 /// Why a request ends early. It is a box, so that each phase's result is as small as its success.
 #[derive(Debug)]
@@ -21,6 +23,7 @@ struct Origin {
     backend: Option<String>,
     stage: Option<[String; 2]>,
     logged: Option<String>,
+    custom: Option<Arc<CustomResponse>>,
 }
 
 /// What a refusal says: the response for the caller, and the reason for logs.
@@ -157,6 +160,20 @@ impl Refusal {
             reason: reason.into(),
             validation: None,
         })
+    }
+
+    /// A request that a web ACL has blocked: 403 `Forbidden`, unless the rule has its own response.
+    pub(crate) fn filtered(reason: String, custom: Option<Arc<CustomResponse>>) -> Self {
+        let mut refusal = Self::forbidden(reason);
+        refusal.0.0.response = Some(GatewayResponseType::WafFiltered);
+        refusal.0.0.status = custom.as_ref().map_or(StatusCode::FORBIDDEN, |it| it.status);
+        refusal.0.1.custom = custom;
+        refusal
+    }
+
+    /// The response of the web ACL's rule that blocked the request, if that has one.
+    pub(crate) fn custom_response(&self) -> Option<&CustomResponse> {
+        self.0.1.custom.as_deref()
     }
 
     /// An unknown stage or route of an HTTP API: 404.

@@ -13,6 +13,7 @@ use super::compiled::CarriedOver;
 use super::compiled::{CompiledStage, Sources};
 use super::directory::Slot;
 use super::throttles::Throttles;
+use super::web_acls::WebAcls;
 use turnpike_catalog::{Catalog, Documents, EncodedIdentity, keys};
 use turnpike_http::client::{Identity, Upstream};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
@@ -23,6 +24,7 @@ pub(super) struct StageActor {
     catalog: Catalog,
     slot: Slot,
     upstream: Upstream,
+    web_acls: WebAcls,
     carried_over: CarriedOver,
     observed: Observed,
 }
@@ -72,11 +74,12 @@ impl StageActor {
         stage: StageName,
         slot: Slot,
         throttles: Throttles,
+        web_acls: WebAcls,
     ) -> Self {
         let carried_over = CarriedOver::new(throttles, &api, &stage);
         let observed =
             Observed { api, stage, deployment: None, index: 0, compilations: 0, failure: None };
-        Self { catalog, slot, upstream, carried_over, observed }
+        Self { catalog, slot, upstream, web_acls, carried_over, observed }
     }
 
     /// Compiles the stage of an API of either version. None if the stage was deleted meanwhile, or
@@ -201,7 +204,8 @@ impl Handler<Compile> for StageActor {
 
     fn handle(&mut self, _: Compile, context: &mut Self::Context) {
         match self.compile() {
-            Ok(Some((index, compiled))) => {
+            Ok(Some((index, mut compiled))) => {
+                compiled.web_acl = self.web_acls.of_stage(&compiled.api, &compiled.name);
                 self.observed.deployment = Some(compiled.base.deployment.to_string());
                 self.observed.index = index;
                 self.observed.compilations += 1;

@@ -15,9 +15,11 @@ mod path_start;
 mod private_access;
 mod router;
 mod routing_rules;
+mod stage_acl;
 mod supervisor;
 mod throttle;
 mod throttles;
+mod web_acls;
 
 #[cfg(test)]
 mod fuzz;
@@ -46,8 +48,10 @@ pub use measurement::{CompiledTrial, Measured, MirroredResponse, RouteRecorder};
 pub use path_start::first_segment;
 pub use private_access::PrivateAccess;
 pub use router::{Found, PathParameters, Router};
+pub(crate) use stage_acl::StageAcl;
 pub use supervisor::StageSupervisor;
 pub use throttles::Throttles;
+pub use web_acls::WebAcls;
 
 /// A table whose keys come from operators. Callers only look things up in it, so it can use a fast
 /// hash that does not resist collisions made on purpose.

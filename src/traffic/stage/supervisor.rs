@@ -18,6 +18,7 @@ use super::directory::Directory;
 use super::domain_names::BasePaths;
 use super::private_access::PrivateAccess;
 use super::throttles::Throttles;
+use super::web_acls::WebAcls;
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_http::client::Upstream;
 use turnpike_model::http::Protocol;
@@ -40,6 +41,7 @@ pub struct StageSupervisor {
     /// Others that follow the catalog's changes. A commit is processed when they have seen it.
     listeners: Vec<Box<dyn ChangeListener>>,
     throttles: Throttles,
+    web_acls: WebAcls,
 }
 
 impl StageSupervisor {
@@ -65,6 +67,7 @@ impl StageSupervisor {
                 reached,
                 listeners,
                 throttles: Throttles::default(),
+                web_acls: WebAcls::default(),
             },
             receiver,
         )
@@ -74,6 +77,12 @@ impl StageSupervisor {
     #[must_use]
     pub fn with_throttles(self, throttles: Throttles) -> Self {
         Self { throttles, ..self }
+    }
+
+    /// Compiles stages with these web ACLs, and keeps them up to date.
+    #[must_use]
+    pub fn with_web_acls(self, web_acls: WebAcls) -> Self {
+        Self { web_acls, ..self }
     }
 
     /// Follows the catalog until the cluster stops. Must run in an actix arbiter.
@@ -95,6 +104,9 @@ impl StageSupervisor {
 
     /// Brings everything up to date that a commit has changed.
     async fn follow(&mut self, changed: &Changed) {
+        if changed.keys.iter().any(|key| keys::is_waf(&key.key)) {
+            self.compile_all(self.web_acls.reload(&self.catalog)).await;
+        }
         let throttling = keys::throttling();
         for key in changed.keys.iter() {
             let stage = keys::parse_stage(&key.key).or_else(|| keys::parse_api_stage(&key.key));
@@ -140,6 +152,7 @@ impl StageSupervisor {
         let (index, wanted) =
             self.catalog.read(|documents| (documents.index(), documents.all_stage_keys()));
         self.throttles.reload(&self.catalog);
+        self.web_acls.reload(&self.catalog);
         let gone: Vec<_> =
             self.actors.keys().filter(|stage| !wanted.contains(stage)).cloned().collect();
         for (api, stage) in gone {
@@ -266,6 +279,7 @@ impl StageSupervisor {
                 stage.clone(),
                 slot,
                 self.throttles.clone(),
+                self.web_acls.clone(),
             );
             let thread = &self.threads[self.actors.len() % self.threads.len()];
             let actor = StageActor::start_in_arbiter(thread, |_| actor);

@@ -152,7 +152,6 @@ ABSENT = [
 ]
 # Variables that never have a value, by the feature that Turnpike lacks.
 UNAVAILABLE = {
-    "AWS WAF": ["waf.error", "waf.latency", "waf.status", "wafResponseCode", "webaclArn"],
     "Amazon Cognito identity pools": [
         "identity.cognitoAuthenticationProvider",
         "identity.cognitoAuthenticationType",
@@ -161,7 +160,9 @@ UNAVAILABLE = {
     ],
     "AWS Organizations": ["identity.principalOrgId"],
 }
-NEVER = [name for group in UNAVAILABLE.values() for name in group]
+# These stages have no web ACL. test_web_acl_requests.py has the values.
+NEVER = ["waf.error", "waf.latency", "waf.status", "wafResponseCode", "webaclArn"]
+NEVER += [name for group in UNAVAILABLE.values() for name in group]
 AUTHORIZED = ("allowed", "denied", "failed", "unknown")
 REQUIRED = {"type": "object", "required": ["name"]}
 OVERRIDES = "".join(

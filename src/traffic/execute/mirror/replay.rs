@@ -62,8 +62,7 @@ impl Original {
     /// Keeps a request. Its body is copied while the base reads it.
     pub(super) fn of(located: &mut Located, context: &Context) -> Self {
         let Located { request, stage, path, form, .. } = located;
-        let mut context = context.clone();
-        context.compared = None;
+        let context = context.unobserved();
         Self {
             is_safe: matches!(trial::verb(stage, request), "GET" | "HEAD" | "OPTIONS"),
             head: Rc::clone(request.head()),

@@ -7,6 +7,7 @@ pub mod explain;
 pub(super) mod log_lines;
 pub(super) mod monitor;
 mod redaction;
+pub(super) mod sampled_request;
 pub(super) mod sampler;
 pub(super) mod samples;
 pub(super) mod tracer;

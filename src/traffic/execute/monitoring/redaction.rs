@@ -30,7 +30,8 @@ pub(super) fn short(text: &str) -> String {
     truncated(text, MAX_NAME)
 }
 
-fn truncated(text: &str, limit: usize) -> String {
+/// A text of at most `limit` bytes, with an ellipsis if it was longer.
+pub(super) fn truncated(text: &str, limit: usize) -> String {
     let kept = &text[..text.floor_char_boundary(limit)];
     if kept.len() < text.len() { [kept, "…"].concat() } else { kept.to_owned() }
 }
@@ -52,7 +53,11 @@ pub(super) fn reason(refusal: &Refusal, context: &Context) -> Cow<'static, str> 
     let text = match (&refusal.reason, refusal.response, refusal.backend()) {
         (Cow::Borrowed(fixed), _, None) => return Cow::Borrowed(fixed),
         // These are the types of floods, and their reasons quote only the API's configuration.
-        (text, Some(Type::Throttled | Type::QuotaExceeded | Type::Unauthorized), _) => {
+        (
+            text,
+            Some(Type::Throttled | Type::QuotaExceeded | Type::Unauthorized | Type::WafFiltered),
+            _,
+        ) => {
             return truncated(text, MAX_REASON).into();
         }
         (_, Some(Type::BadRequestBody), _) => return invalid_body(refusal.validation.as_deref()),

@@ -15,7 +15,7 @@ use crate::execute::monitoring::log_lines;
 use crate::execute::state::{
     Admitted, ApiKind, Connection, EventKind, Located, Outcome, Routed, SocketEvent,
 };
-use crate::execute::{Execute, gateway_response, method_response};
+use crate::execute::{Execute, gateway_response, method_response, web_acl};
 use crate::message::{Refusal, Request};
 use crate::stage::CONNECT;
 use turnpike_http::{Headers, Known, Name, Reply};
@@ -98,11 +98,14 @@ impl Execute {
     /// Checks the request, and calls the integration of `$connect`.
     async fn decide(
         &self,
-        located: Located,
+        mut located: Located,
         id: ConnectionId,
         outcome: &mut Outcome,
     ) -> Result<Decision, Refusal> {
         check_address(&located)?;
+        if let Some(rest) = web_acl::inspect_head(&mut located, outcome)? {
+            Box::pin(web_acl::inspect_body(&mut located, rest, &self.backends, outcome)).await?;
+        }
         let Located { request, stage, side, .. } = located;
         let head = Rc::clone(request.head());
         let connected = |outcome: &Outcome, headers: Headers, groups| {

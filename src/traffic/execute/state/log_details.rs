@@ -12,6 +12,8 @@ use turnpike_http::{Headers, Known};
 /// The measurements of one request.
 #[derive(Default)]
 pub(crate) struct LogDetails {
+    /// The time that the web ACL's rules took.
+    pub(crate) web_acl_latency: Duration,
     /// When access control started.
     pub(crate) access_started: Option<Instant>,
     /// When the signature was verified, or the authorizer accepted the caller.

@@ -61,6 +61,8 @@ pub(crate) async fn inflate(
         Some(name) if name.eq_ignore_ascii_case("identity") => return Ok(()),
         // HTTP APIs pass bodies on as they are.
         Some(_) if located.stage.base.http.is_some() => return Ok(()),
+        // A web ACL has already needed the body.
+        Some(_) if located.request.is_inflated => return Ok(()),
         Some(name) => Coding::named(name),
     };
     let body = memory.whole(located.request.take_body(), limit, Refusal::body).await?;

@@ -44,6 +44,8 @@ pub struct Deployed {
     pub key_source: ApiKeySource,
     /// Whether a method requires both a token and an API key, so that a usage identifier applies.
     pub(super) has_token_holders: bool,
+    /// The names of the headers and query arguments by which authorizers identify callers.
+    pub(crate) identity_sources: Vec<String>,
     /// Media types that are binary.
     pub binary: BinaryTypes,
     /// Size in bytes from which responses are compressed. None if neither requests nor responses
@@ -97,6 +99,7 @@ impl Deployed {
                 .iter()
                 .flat_map(|resource| &resource.methods)
                 .any(|it| it.api_key_required && takes_tokens(it.authorization_type)),
+            identity_sources: names(snapshot.authorizers.iter().flat_map(|it| &it.identity_source)),
             binary: BinaryTypes::new(&snapshot.api.binary_media_types),
             minimum_compression: snapshot.api.minimum_compression_size,
             gateway_responses: GatewayResponses::new(&snapshot.gateway_responses, variables),
@@ -151,6 +154,7 @@ impl Deployed {
             has_token_holders: snapshot.routes.iter().any(|it| {
                 it.route.api_key_required && it.route.authorization == http::AuthorizationType::Jwt
             }),
+            identity_sources: names(snapshot.authorizers.iter().flat_map(|it| &it.identity_source)),
             binary: BinaryTypes::default(),
             minimum_compression: None,
             gateway_responses: GatewayResponses::default(),
@@ -164,4 +168,13 @@ impl Deployed {
 
 fn takes_tokens(authorization: AuthorizationType) -> bool {
     matches!(authorization, AuthorizationType::Jwt | AuthorizationType::CognitoUserPools)
+}
+
+/// The names in identity sources such as `method.request.header.A,$request.querystring.b`.
+fn names<'s>(sources: impl Iterator<Item = &'s String>) -> Vec<String> {
+    let name = |source: &'s str| {
+        let parts = source.split_once("header.").or_else(|| source.split_once("querystring."));
+        parts.map_or(source, |(_, name)| name).trim().trim_end_matches('}').to_owned()
+    };
+    sources.flat_map(|list| list.split(',')).map(name).collect()
 }

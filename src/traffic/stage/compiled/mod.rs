@@ -30,6 +30,7 @@ use std::sync::Arc;
 
 use super::canary::Side;
 use super::measurement::CompiledTrial;
+use super::stage_acl::StageAcl;
 use crate::authorizer::Permission;
 use crate::message::Head;
 use carried_over::SideContext;
@@ -87,6 +88,8 @@ pub struct CompiledStage {
     pub canary: Option<CompiledCanary>,
     /// The claims that identify the API keys of token holders, if the stage's tag names any.
     pub(crate) usage_identifier: Option<UsageIdentifier>,
+    /// The web ACL, if one is associated.
+    pub(crate) web_acl: Option<Box<StageAcl>>,
     /// The metrics of requests to the stage's own deployment.
     metrics: SideMetrics,
 }
@@ -253,6 +256,7 @@ impl CompiledStage {
             needs_details,
             canary,
             usage_identifier,
+            web_acl: None,
         }
     }
 
@@ -278,6 +282,7 @@ impl CompiledStage {
             needs_details: false,
             canary: None,
             usage_identifier: None,
+            web_acl: None,
         }
     }
 

@@ -145,6 +145,11 @@ pub(super) fn value<'v>(
         | "authorizer.latency"
         | "authorizer.requestId"
         | "authorizer.status" => access_variables::authorizer(outcome, ending, member())?,
+        "waf.error" => {
+            Cow::Borrowed(context.stage()?.web_acl.as_ref()?.shared.compiled.as_ref().err()?)
+        }
+        "waf.latency" => millis(context.is_allowed_by_acl.and(outcome.details())?.web_acl_latency),
+        "waf.status" => Cow::Borrowed(if context.is_allowed_by_acl? { "200" } else { "403" }),
         "dataProcessed" if context.kind.is_http() => {
             Cow::Owned(context.data_processed(ending.length).to_string())
         }

@@ -59,6 +59,8 @@ pub(crate) struct Context {
     pub(crate) secrets: Option<Secrets>,
     /// Set if a rollout measures the request.
     pub(crate) compared: Option<Rc<Compared>>,
+    /// The decision of the stage's web ACL, once it has inspected the request.
+    pub(crate) is_allowed_by_acl: Option<bool>,
 }
 
 impl Context {
@@ -82,6 +84,7 @@ impl Context {
             trace: None,
             secrets: None,
             compared: None,
+            is_allowed_by_acl: None,
         }
     }
 
@@ -153,6 +156,16 @@ impl Context {
     ) {
         self.head = Rc::clone(request.head());
         self.method = Some((Arc::clone(method), path));
+    }
+
+    /// Notes that the request's head has changed.
+    pub(crate) fn changed_head(&mut self, request: &Request) {
+        self.head = Rc::clone(request.head());
+    }
+
+    /// A copy that is no part of the request's traces and measurements.
+    pub(crate) fn unobserved(&self) -> Self {
+        Self { trace: None, secrets: None, compared: None, ..self.clone() }
     }
 
     /// Notes the route of a connection's event.

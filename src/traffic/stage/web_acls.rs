@@ -1,0 +1,124 @@
+//! Keeps a node's compiled web ACLs up to date, and knows the web ACL of each stage.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::stage_acl::{SharedAcl, StageAcl};
+use turnpike_catalog::{Catalog, Error, keys};
+use turnpike_model::id::{ApiId, StageName};
+use turnpike_model::waf::{Kind, Resource, parse_arn};
+use turnpike_waf::{Activity, WebAcl};
+
+type Stage = (ApiId, StageName);
+/// The documents that a web ACL was compiled from, with their revisions if they existed.
+type Sources = Vec<(Kind, String, Option<u64>)>;
+
+/// The web ACLs of a node. Clones share their state. Requests do not use this type: they find
+/// their web ACL in the compiled stage.
+#[derive(Clone, Default)]
+pub struct WebAcls {
+    activity: Activity,
+    state: Arc<Mutex<Arc<State>>>,
+}
+
+#[derive(Default)]
+struct State {
+    by_id: HashMap<String, (Arc<SharedAcl>, Sources)>,
+    by_stage: HashMap<Stage, Arc<SharedAcl>>,
+}
+
+impl WebAcls {
+    /// Creates an empty set whose rules count and sample requests in `activity`.
+    pub fn new(activity: Activity) -> Self {
+        Self { activity, state: Arc::default() }
+    }
+
+    /// The name of the web ACL, the rule and the unsupported feature of each unenforced rule.
+    pub fn unenforced(&self) -> Vec<Vec<String>> {
+        let mut all = Vec::new();
+        for (shared, _) in self.state().by_id.values() {
+            let rules = shared.compiled.iter().flat_map(|acl| &acl.unenforced);
+            all.extend(
+                rules.map(|it| [&shared.name, &it.rule, &it.feature].map(Into::into).into()),
+            );
+        }
+        all
+    }
+
+    /// The web ACL of a stage.
+    pub(super) fn of_stage(&self, api: &ApiId, stage: &StageName) -> Option<Box<StageAcl>> {
+        let shared = Arc::clone(self.state().by_stage.get(&(api.clone(), stage.clone()))?);
+        Some(Box::new(StageAcl::new(shared)))
+    }
+
+    /// Compiles the web ACLs that have changed. Returns the stages that must be compiled again.
+    pub(super) fn reload(&self, catalog: &Catalog) -> BTreeSet<Stage> {
+        let (acls, associations) = catalog.read(|documents| {
+            let acls = keys::waf_resources(Kind::WebAcl.as_str());
+            let associations = documents.piece(&keys::waf_associations(), None, usize::MAX);
+            (documents.piece(&acls, None, usize::MAX), associations)
+        });
+        let (old, mut new) = (self.state(), State::default());
+        let mut load = |id: &str| {
+            let (shared, _) = new.by_id.entry(id.to_owned()).or_insert_with(|| {
+                let kept = old.by_id.get(id).filter(|(_, sources)| are_current(sources, catalog));
+                kept.cloned().unwrap_or_else(|| self.compile(id, catalog))
+            });
+            Arc::clone(shared)
+        };
+        acls.iter().for_each(|acl| drop(load(acl.name())));
+        for document in &associations {
+            let Some((api, stage)) = document.name().split_once(':') else { continue };
+            // An unreadable association leads to no web ACL, so its stage rejects all requests.
+            let arn = document.read().map(|association| association.web_acl).unwrap_or_default();
+            let shared = load(parse_arn(&arn).map_or("", |(_, id)| id));
+            new.by_stage.insert((ApiId::new(api), StageName::new(stage)), shared);
+        }
+        let acl = |state: &State, stage| state.by_stage.get(stage).map(Arc::as_ptr);
+        let stages = old.by_stage.keys().chain(new.by_stage.keys());
+        let changed =
+            stages.filter(|stage| acl(&old, stage) != acl(&new, stage)).cloned().collect();
+        *self.state.lock() = Arc::new(new);
+        changed
+    }
+
+    fn state(&self) -> Arc<State> {
+        Arc::clone(&self.state.lock())
+    }
+
+    fn compile(&self, id: &str, catalog: &Catalog) -> (Arc<SharedAcl>, Sources) {
+        let mut sources = Sources::new();
+        let mut read = |kind: Kind, id: &str| -> Result<Option<Resource>, Error> {
+            let document = catalog.read(|it| it.pick(&keys::waf_resource(kind.as_str(), id)));
+            sources.push((kind, id.to_owned(), document.as_ref().map(|it| it.revision())));
+            document.map(|document| document.read()).transpose()
+        };
+        let resource = read(Kind::WebAcl, id).map_err(|error| error.to_string());
+        let resource = resource.and_then(|it| it.ok_or_else(|| "it does not exist".to_owned()));
+        let compiled = resource.as_ref().map_err(String::clone).and_then(|resource| {
+            let referenced = resource.gather(read).map_err(|error| error.to_string())?;
+            WebAcl::compile(resource, &referenced).map_err(|error| error.to_string())
+        });
+        if let Err(error) = &compiled {
+            tracing::error!(
+                web_acl = id, %error,
+                "failed to compile a web ACL; its stages reject all requests until it is updated \
+                 or disassociated"
+            );
+        }
+        let (arn, name) =
+            resource.map_or_else(|_| (String::new(), id.into()), |it| (it.arn, it.name));
+        (Arc::new(SharedAcl::new(arn, name, compiled, self.activity.clone())), sources)
+    }
+}
+
+fn are_current(sources: &Sources, catalog: &Catalog) -> bool {
+    catalog.read(|documents| {
+        sources.iter().all(|(kind, id, revision)| {
+            let document = documents.pick(&keys::waf_resource(kind.as_str(), id));
+            document.map(|document| document.revision()) == *revision
+        })
+    })
+}
