@@ -59,24 +59,16 @@ impl Target<'_> {
         check(resource, &referenced).map_err(|why| rejected("", &why))
     }
 
-    /// Rejects a change that invalidates a resource that references the changed one, or that adds to
-    /// its unenforced rules.
+    /// Rejects a change that invalidates a resource that references the changed one.
     pub(super) fn validate_dependents(&self, changed: &Resource) -> Result<(), Error> {
         for user in documents::dependents(self.catalog, changed)? {
-            let before = check(&user, &documents::referenced(self.catalog, &user)?);
-            let before = before.map(|report| report.unenforced).unwrap_or_default();
             let referenced =
                 user.gather(|kind, id| match kind == changed.kind && id == changed.id {
                     true => Ok::<_, Error>(Some(changed.clone())),
                     false => Ok(documents::by_id(self.catalog, kind, id)?.map(|found| found.value)),
                 })?;
             let context = format!("The change would break the {} {}: ", noun(user.kind), user.name);
-            let mut added =
-                check(&user, &referenced).map_err(|it| rejected(&context, &it))?.unenforced;
-            added.retain(|new| {
-                !before.iter().any(|it| it.rule == new.rule && it.feature == new.feature)
-            });
-            self.check_enforced(&user, &added)?;
+            check(&user, &referenced).map_err(|why| rejected(&context, &why))?;
         }
         Ok(())
     }

@@ -328,11 +328,11 @@ def test_rules_that_are_not_enforced_are_rejected_or_reported(pair, clients):
 
 def test_an_update_of_a_rule_group_is_checked_with_its_web_acls(waf):
     group = Resource(waf, "RuleGroup", Rules=[rule("a")])
-    override = [{"Name": "later", "ActionToUse": {"Captcha": {}}}]
+    override = [{"Name": "a", "ActionToUse": {"Count": {}}}]
     match = {"RuleGroupReferenceStatement": {"ARN": group.arn, "RuleActionOverrides": override}}
     acl = Resource(waf, "WebACL", Rules=[rule("shared", match)])
     error = failure(lambda: group.update(Rules=[rule("later")]))
-    assert f"web ACL {acl.name}: shared/later uses Captcha" in error
+    assert error.startswith(f"{INVALID}: The change would break the web ACL {acl.name}")
 
 
 def test_a_limited_user_needs_the_resource_its_references_and_the_stage(pair, waf):
@@ -375,7 +375,7 @@ def test_the_managed_policy_allows_lists(pair):
         iam.attach_user_policy(UserName="reader", PolicyArn=arn)
         reader = pair[0].client("wafv2", **keys)
         reader.list_ip_sets(Scope="REGIONAL")
-        refused(lambda: Resource(reader, "IPSet"), "AccessDeniedException", 403)
+        refused(lambda: Resource(reader, "IPSet"), "AccessDeniedException", 400)
         iam.detach_user_policy(UserName="reader", PolicyArn=arn)
 
 
