@@ -12,7 +12,8 @@ pub(super) const PATH: &str = "/_turnpike/cluster/throttles";
 #[derive(Args)]
 #[group(skip)]
 pub(super) struct Arguments {
-    /// Apply each limit to all nodes together (cluster), or to each node separately (node).
+    /// Apply throttles and reserved concurrency to all nodes together (cluster), or to each node
+    /// separately (node).
     #[arg(long, value_parser = ["cluster", "node"])]
     scope: Option<String>,
     /// Limit the requests per second to all APIs together.

@@ -42,6 +42,7 @@ mod queue;
 mod reconcile;
 mod reference;
 mod report;
+mod reserved;
 mod resolve;
 mod response;
 mod runtime_api;
@@ -88,13 +89,15 @@ use isolation::Sandbox;
 use layers::{Trees, WRAPPER};
 use log::Logs;
 use packages::Packages;
-use pool::Pool;
+use pool::{ConcurrencyPermit, Pool};
 use queue::Queue;
+use reserved::Reservations;
 use resolve::Target;
 use runtimes::Runtimes;
 use spec::EnvironmentSpec;
 use turnpike_catalog::{Catalog, keys};
 use turnpike_model::function::FunctionName;
+use turnpike_model::throttling::ThrottleScope;
 use turnpike_observe::clock::Clock;
 
 /// Number of threads that handle processes.
@@ -127,6 +130,7 @@ struct Inner {
     runtimes: Runtimes,
     logs: Logs,
     pool: Arc<Pool>,
+    reservations: Arc<Reservations>,
     policies: policy::Policies,
     queue: Queue,
     /// Locks the directory against other nodes.
@@ -168,6 +172,7 @@ impl Functions {
             let logs = Logs::new(clock.clone());
             let (pool, queue) = (Pool::new(settings.processes), Queue::new(settings.processes));
             let inner = Inner {
+                reservations: Reservations::start(&pool, catalog.cluster()),
                 catalog,
                 clock,
                 arn_scope,
@@ -341,10 +346,22 @@ impl Inner {
         }
     }
 
+    /// Applies the function's reserved concurrency, in the scope of the cluster's throttles.
+    async fn admit(&self, target: &Target) -> Result<ConcurrencyPermit, InvokeError> {
+        let is_shared = || {
+            let settings = self.catalog.read(|it| it.get(&keys::throttling())).ok().flatten();
+            settings.is_some_and(|it| it.value.scope == Some(ThrottleScope::Cluster))
+        };
+        match target.reserved {
+            Some(reserved) if is_shared() => self.reservations.admit(&target.name, reserved).await,
+            reserved => self.pool.admit(&target.name, reserved),
+        }
+    }
+
     /// Runs an invocation in an idle or a new environment.
     async fn run(&self, target: &Target, job: Job) -> Result<Invoked, InvokeError> {
         let on_error = |_: &InvokeError| metrics::record_throttle(&target.name, &target.arn);
-        let permit = self.pool.admit(&target.name, target.reserved).inspect_err(on_error)?;
+        let permit = self.admit(target).await.inspect_err(on_error)?;
         let key = target.key();
         loop {
             let (environment, is_new) = match self.pool.take_idle(&key) {

@@ -51,12 +51,22 @@ pub(super) struct ConcurrencyPermit {
     pub(super) concurrency: (usize, usize),
 }
 
+/// The error of an invocation that exceeds its function's reserved concurrency.
+pub(super) fn reservation_exceeded() -> InvokeError {
+    InvokeError::throttled("ReservedFunctionConcurrentInvocationLimitExceeded")
+}
+
 impl Pool {
     pub(super) fn new(limit: usize) -> Arc<Self> {
         Arc::new(Self { state: Mutex::default(), limit, slots: Arc::default() })
     }
 
-    /// Admits an invocation, unless the function's reserved concurrency is used up.
+    /// The number of a function's invocations on this node.
+    pub(super) fn running(&self, name: &FunctionName) -> u32 {
+        self.state.lock().busy.get(name).map_or(0, |busy| *busy as u32)
+    }
+
+    /// Admits an invocation, unless this node already runs `reserved` invocations of the function.
     pub(super) fn admit(
         self: &Arc<Self>,
         name: &FunctionName,
@@ -68,9 +78,7 @@ impl Pool {
             if *busy == 0 {
                 state.busy.remove(name);
             }
-            return Err(InvokeError::throttled(
-                "ReservedFunctionConcurrentInvocationLimitExceeded",
-            ));
+            return Err(reservation_exceeded());
         }
         *busy += 1;
         let own = *busy;

@@ -22,7 +22,10 @@ pub(super) async fn run(inner: Arc<Inner>) {
     loop {
         tokio::select! {
             _ = idle_check.tick() => inner.pool.end_idle(),
-            _ = package_cleanup.tick() => remove_unused_packages(&inner).await,
+            _ = package_cleanup.tick() => {
+                forget_deleted(&inner);
+                remove_unused_packages(&inner).await;
+            }
             changed = changes.next() => match changed {
                 Ok(changed) => {
                     if changed.keys.iter().any(|key| keys::parse_function(&key.key).is_some()) {
@@ -49,6 +52,11 @@ fn end_outdated(inner: &Inner) {
     let outdated: Vec<_> =
         inner.pool.keys().into_iter().filter(|key| !inner.is_current(key)).collect();
     inner.pool.end(&outdated);
+}
+
+/// Drops the reservations of deleted functions.
+fn forget_deleted(inner: &Inner) {
+    inner.catalog.read(|it| inner.reservations.retain(|name| it.exists(&keys::function(name))));
 }
 
 async fn remove_unused_packages(inner: &Arc<Inner>) {
