@@ -13,4 +13,6 @@ paths:
         tlsConfig: true
         requestParameters: [a]
         requestTemplates: {application/json: {statusCode: 200}}
-        responses: {default: {statusCode: 200, responseTemplates: none}}
+        responses:
+          default: {statusCode: 200, responseTemplates: none}
+          "404": {statusCode: 404, responseTemplates: {application/json: {found: false}}}

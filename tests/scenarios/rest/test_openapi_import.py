@@ -349,3 +349,13 @@ def test_mistakes_that_deployed_documents_have_are_warnings(one, backend):
     client.create_request_validator(restApiId=api["id"], name="both")
     with pytest.raises(client.exceptions.BadRequestException, match="must also define 'both'"):
         put_api(one, api["id"], described)
+
+
+@pytest.mark.parametrize("kind", ["http", "HTTP"])
+def test_a_response_template_of_a_backend_must_be_a_string(one, backend, kind):
+    described = document(backend, ["/a"])
+    response = {"statusCode": "200", "responseTemplates": {"application/json": {"id": "$id"}}}
+    integration = described["paths"]["/a"]["get"]["x-amazon-apigateway-integration"]
+    integration |= {"type": kind, "responses": {"default": response}}
+    with pytest.raises(Exception, match=r"responseTemplates\S+: a template must be a string"):
+        import_api(one, described)

@@ -36,7 +36,9 @@ impl<'a> Reader<'a> {
             self.report.refuse(place.unable("integration"), "the integration must be an object");
             return None;
         }
-        let input = self.input(place, extension);
+        let kind = extension.get("type").and_then(|it| it.spelled()).unwrap_or_default();
+        let is_mapped = ["aws", "http"].iter().any(|it| kind.eq_ignore_ascii_case(it));
+        let input = self.input(place, extension, is_mapped);
         let mut integration = match integrations::read(&input, "") {
             Ok(integration) => integration,
             Err(error) => {
@@ -48,7 +50,7 @@ impl<'a> Reader<'a> {
         let too_many = format!("expected at most {MAX_RESPONSES} responses");
         self.expect(extension, responses.len() <= MAX_RESPONSES, &too_many);
         for (pattern, node) in responses.into_iter().take(MAX_RESPONSES) {
-            let input = self.input(place, &node);
+            let input = self.input(place, &node, is_mapped);
             match integration_response(pattern, &node, &input) {
                 Ok((status, response)) => {
                     if integration.responses.insert(status.clone(), response).is_some() {
@@ -67,9 +69,7 @@ impl<'a> Reader<'a> {
 
     /// The members of an integration or of its response, as the operations take them. What is of
     /// another type is told with its place.
-    fn input(&mut self, place: Place<'_>, node: &Node<'a>) -> Input {
-        let kind = node.get("type").and_then(|it| it.spelled()).unwrap_or_default();
-        let is_mapped = ["aws", "http"].iter().any(|it| kind.eq_ignore_ascii_case(it));
+    fn input(&mut self, place: Place<'_>, node: &Node<'a>, is_mapped: bool) -> Input {
         let mut members = Map::new();
         for (name, node) in node.members() {
             if node.value.is_null() {
@@ -127,7 +127,7 @@ impl<'a> Reader<'a> {
     }
 
     /// A map of templates, without those that are objects or lists. Such a template is an error if
-    /// it `is_mapped` to a backend's request: without it, the backend would get the caller's body.
+    /// the integration `is_mapped`: without it, a body would pass between caller and backend as it is.
     fn templates(
         &mut self,
         place: Place<'_>,
