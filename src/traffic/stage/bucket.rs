@@ -84,6 +84,11 @@ impl Bucket {
         self.burst
     }
 
+    /// The seconds within which an empty bucket gains a token; 0 if it never does.
+    pub(crate) fn seconds_per_token(&self) -> u32 {
+        if self.rate > 0.0 && self.burst > 0 { self.rate.recip().ceil() as u32 } else { 0 }
+    }
+
     /// Whether this is the account's bucket.
     pub(crate) fn is_account(&self) -> bool {
         self.is_account

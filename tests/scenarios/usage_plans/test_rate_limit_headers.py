@@ -150,6 +150,10 @@ def test_a_rate_limit_reports_its_next_token(one):
     client.update_stage(restApiId=api, stageName="prod", patchOperations=closed)
     answer = ask(url("/pets/1"), value)
     assert (answer.status, answer.headers["Retry-After"]) == (503, "1")
+    slow = replace("/*/*/throttling/rateLimit", f"{SLOW:.10f}")
+    slow += replace("/*/*/throttling/burstLimit", "1")
+    client.update_stage(restApiId=api, stageName="prod", patchOperations=slow)
+    assert [ask(url("/pets/1"), value).headers["Retry-After"] for _ in range(2)] == [None, "1024"]
 
 
 def test_cached_responses_have_the_values_of_their_own_caller(one):

@@ -58,6 +58,7 @@ pub(crate) async fn pass_stage(
         });
         return Ok(());
     };
+    outcome.throttle_wait = empty.seconds_per_token();
     let (rate, burst) = (empty.rate(), empty.burst());
     let reason = match empty.is_account() {
         true => format!("Account throttle limit exceeded. Limit: {rate:.2} Burst: {burst}"),

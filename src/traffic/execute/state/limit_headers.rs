@@ -20,6 +20,7 @@ pub(super) fn set(
     key: &KeyAccess,
     context: &Context,
     rejection: Option<GatewayResponseType>,
+    throttle_wait: u32,
 ) {
     let mut quota = key.quota_allowance();
     let rate =
@@ -31,7 +32,8 @@ pub(super) fn set(
         }
         // If the key's bucket has tokens, the stage's throttle or a quota timeout was the cause.
         (Some(GatewayResponseType::QuotaExceeded | GatewayResponseType::Throttled), _) => {
-            Some(rate.filter(|rate| rate.remaining == 0).map_or(1, |rate| rate.wait))
+            let wait = rate.filter(|rate| rate.remaining == 0).map_or(1, |rate| rate.wait);
+            Some(wait.max(throttle_wait.into()))
         }
         _ => None,
     };

@@ -71,6 +71,8 @@ pub(crate) struct Outcome {
     reason: Option<String>,
     /// The type of the gateway response, if the request was rejected.
     rejection: Option<GatewayResponseType>,
+    /// If a throttle of the stage or the account rejected the request: its seconds per token.
+    pub(crate) throttle_wait: u32,
     /// The execution log, if somebody reads it.
     log: Option<Box<ExecutionLog>>,
     /// If the request is traced: what each phase decided, and the time of the last decision.
@@ -106,6 +108,7 @@ impl Outcome {
             challenge: None,
             reason: None,
             rejection: None,
+            throttle_wait: 0,
             log: None,
             phases: None,
             is_watched: false,
@@ -320,7 +323,7 @@ impl Outcome {
     #[inline]
     pub(crate) fn report_limits(&self, headers: &mut Headers) {
         if let Some(key) = self.context.key.as_ref().filter(|key| key.reports_limits()) {
-            limit_headers::set(headers, key, &self.context, self.rejection);
+            limit_headers::set(headers, key, &self.context, self.rejection, self.throttle_wait);
         }
     }
 
