@@ -2,8 +2,15 @@
 
 import itertools
 import json
+import time
+from concurrent.futures import ThreadPoolExecutor
 
-from conftest import eventually, fetch, replace, serve
+import pytest
+
+import sockets
+from conftest import eventually, fetch, nodes, replace, serve
+from http_apis import HttpApi
+from http_apis import url as http_proxy
 from integrations import mock
 from signatures import signed
 
@@ -68,6 +75,29 @@ def throttles(node, *flags):
     return json.loads(done.stdout)
 
 
+def test_three_nodes_share_the_throttles_of_routes(three, backend):
+    api, rates = HttpApi(three), (number / 1e6 for number in itertools.count(1))
+    api.route("GET /a", http_proxy(f"http://{backend}/a"))
+    socket = sockets.make(three[0], {"$default": sockets.mock("served")})
+
+    def limit(api_id, stage):
+        settings = {"ThrottlingBurstLimit": 4, "ThrottlingRateLimit": next(rates)}
+        api.client.update_stage(ApiId=api_id, StageName=stage, DefaultRouteSettings=settings)
+
+    def requests():
+        limit(api.id, "$default")
+        return [api.ask("GET /a").status for _ in range(15)].count(200)
+
+    def messages(connections):
+        limit(socket, "prod")
+        return [it.say("hello") or it.hear() for it in connections * 5].count("served")
+
+    # A node that is starved of CPU falls back to its share. Each attempt has new buckets.
+    eventually(lambda: requests() == 4, what="one burst of requests")
+    with sockets.sockets(*[(node, socket) for node in three]) as connections:
+        eventually(lambda: messages(connections) == 4, what="one burst of messages")
+
+
 def test_three_nodes_share_throttles_until_the_scope_changes(three):
     paths = {path: {"GET": (mock(), {})} for path in ("/limited", "/a", "/b")}
     api = serve(three[0], paths)("").split("/")[-2]
@@ -96,6 +126,35 @@ def test_three_nodes_share_throttles_until_the_scope_changes(three):
     assert changed == {"scope": "node", "scopeChosen": True, "account": None}
     eventually(lambda: passed_by_stage() == 12, what="one burst for each node")
     assert passed("/a") == 15
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("count", [3, 5])
+def test_a_throttle_holds_while_load_moves(tmp_path, count):
+    seconds = 5
+    with nodes(tmp_path, count) as started, ThreadPoolExecutor(16) as pool:
+        api = serve(started[0], {"/a": {"GET": (mock(), {})}})("").split("/")[-2]
+        urls = [node.url(api, "prod", "/a") for node in started]
+        for rate, burst, offered in [(30, 30, 90), (100, 50, 80), (100, 20, 300)]:
+            limit = replace("/*/*/throttling/burstLimit", str(burst))
+            limit += replace("/*/*/throttling/rateLimit", str(rate))
+            started[0].client().update_stage(restApiId=api, stageName="prod", patchOperations=limit)
+            start = time.monotonic()
+
+            def send(number, start=start, offered=offered):
+                time.sleep(max(0, start + number / offered - time.monotonic()))
+                return time.monotonic(), fetch(urls[number // offered % count]).status
+
+            sent = sorted(pool.map(send, range(seconds * offered)))
+            # The reference is one bucket that sees the same requests.
+            level, last, expected = burst, start, 0
+            for moment, _ in sent:
+                level, last = min(burst, level + (moment - last) * rate), moment
+                if level >= 1:
+                    level, expected = level - 1, expected + 1
+            passed = sum(status == 200 for _, status in sent)
+            print(f"{count} nodes, rate {rate}, offered {offered}: {passed} of {expected}")
+            assert passed == pytest.approx(expected, rel=0.05)
 
 
 def test_invalid_throttle_settings_are_rejected(one):
