@@ -13,7 +13,10 @@ use turnpike_catalog::{Documents, Edit, Prefix, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::http::RestFeature;
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
-use turnpike_model::rest::{ApiKey, ApiStage, UsagePlan, UsagePlanKey, holder_limit};
+use turnpike_model::rest::{
+    ApiKey, ApiStage, TOKEN_HOLDERS_TAG, USAGE_IDENTIFIER_TAG, UsagePlan, UsagePlanKey,
+    holder_limit,
+};
 
 /// Keys of a plan that are read at a time.
 const PIECE: usize = 1000;
@@ -77,6 +80,28 @@ pub(super) fn unknown(stage: &ApiStage, plan: &UsagePlanId) -> Error {
 }
 
 impl Target<'_> {
+    /// Logs a warning if a plan is set to enroll token holders, but none of its stages identifies
+    /// any. This is not an error, because the stages may get their tag later.
+    pub(super) fn warn_of_unused_enrollment(&self, id: &UsagePlanId) {
+        let is_unused = self.control.catalog.read(|documents| {
+            let plan = documents.get(&keys::usage_plan(id)).ok()??.value;
+            plan.tags.get(TOKEN_HOLDERS_TAG)?;
+            let tags = |ApiStage { api, stage, .. }: &ApiStage| {
+                let rest = documents.get(&keys::stage(api, stage)).ok()?.map(|it| it.value.tags);
+                rest.or_else(|| Some(documents.get(&keys::api_stage(api, stage)).ok()??.value.tags))
+            };
+            let mut all = plan.api_stages.iter().filter_map(tags);
+            Some(!all.any(|tags| tags.contains_key(USAGE_IDENTIFIER_TAG)))
+        });
+        if is_unused == Some(true) {
+            tracing::warn!(
+                plan = %id,
+                "the tag {TOKEN_HOLDERS_TAG} has no effect; set the tag {USAGE_IDENTIFIER_TAG} on \
+                 a stage of the usage plan"
+            );
+        }
+    }
+
     /// No key of a plan is in one of its rivals.
     pub(super) async fn keep_apart(
         &self,

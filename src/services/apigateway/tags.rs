@@ -89,6 +89,9 @@ impl Target<'_> {
             if is_stage || is_plan {
                 self.control.settle(index).await?;
             }
+            if let Taggable::UsagePlan(plan) = &thing {
+                self.warn_of_unused_enrollment(plan);
+            }
         }
         Ok(Answer::empty(204))
     }

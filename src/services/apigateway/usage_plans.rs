@@ -44,6 +44,7 @@ impl Target<'_> {
             self.read(|documents| plan_stages::associate(documents, &[], &plan, Edit::new()))?;
         let edit = edit.create(&key, &plan).create(&keys::usage_plan_joined(&plan.id), &None);
         self.commit(edit).await?;
+        self.warn_of_unused_enrollment(&plan.id);
         Ok(Answer::json(201, members(&plan, Shown::UnlessEmpty)))
     }
 
@@ -108,6 +109,7 @@ impl Target<'_> {
         if changed != found.value {
             self.keep_apart(&id, &rivals).await?;
             self.publish(edit.update(&keys::usage_plan(&id), &found, &changed)).await?;
+            self.warn_of_unused_enrollment(&id);
         }
         Ok(Answer::json(200, members(&changed, Shown::Always)))
     }

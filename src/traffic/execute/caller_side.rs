@@ -25,7 +25,9 @@ pub(super) async fn choose(
     let routed = Routed { request, stage, method, path };
     let caller = access::identify(&routed, backends, outcome).await;
     let Routed { request, stage, path, .. } = routed;
-    let side = stage.side_of_caller(caller.as_deref());
+    let (caller, key_source) = (caller.as_deref(), stage.base.key_source);
+    let side = stage.canary.as_ref().and_then(|it| it.side_of_holder(caller, &request, key_source));
+    let side = side.unwrap_or_else(|| stage.side_of_caller(caller));
     on_side(Located { request, stage, side, path, form }, side, outcome)
 }
 

@@ -18,9 +18,12 @@ use turnpike_model::rest::{ApiKey, HolderValue, Strings, UsagePlan, UsagePlanKey
 const MAX_WAITING: usize = 1000;
 /// Maximum time that a request waits for its enrollment, on a local network.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// Number of a plan's last places that are filled one at a time in the whole cluster, so that its
+/// limit is exact. Until then, workers enroll holders concurrently.
+const LAST_PLACES: u64 = 1000;
 
 /// One worker's queue of enrollments. A worker commits one at a time, so concurrent first requests
-/// of a holder cause one commit, and a plan exceeds its limit by at most one key per worker.
+/// of a holder cause one commit.
 #[derive(Default)]
 pub(super) struct Enrollment {
     turn: Mutex<()>,
@@ -122,7 +125,7 @@ fn decide(
     if stages.any(|one| one.api == *holder.api && one.stage == *holder.stage) {
         return Ok(None);
     }
-    let plan = open_plan(documents, holder)?;
+    let (plan, edit) = open_plan(documents, holder)?;
     if let Some(key) = &key
         && (joined.len() >= ApiKey::MAX_PLANS
             || joined.iter().any(|other| plan.value.shared_stage(&other.value).is_some()))
@@ -131,16 +134,17 @@ fn decide(
     }
     let rely_on =
         |edit: Edit, it: &Stored<UsagePlan>| edit.rely_on(&keys::usage_plan(&it.value.id), it);
-    let edit = joined.iter().chain([&plan]).fold(Edit::new(), rely_on);
+    let edit = joined.iter().chain([&plan]).fold(edit, rely_on);
     let key = key.map(|key| (key, joined.into_iter().map(|plan| plan.value.id).collect()));
     Ok(Some(Pending { plan: plan.value.id, key, edit }))
 }
 
-/// The stage's plan that enrolls token holders, if it has room for another key.
+/// The stage's plan that enrolls token holders, if it has room for another key. The edit has the
+/// condition under which that room remains.
 fn open_plan(
     documents: &Documents<'_>,
     holder: Holder<'_>,
-) -> Result<Stored<UsagePlan>, NotEnrolled> {
+) -> Result<(Stored<UsagePlan>, Edit), NotEnrolled> {
     let mut open: Option<(Stored<UsagePlan>, u64)> = None;
     for id in documents.list(&keys::plans_of_stage(holder.api, holder.stage))? {
         let Some(plan) = documents.get(&keys::usage_plan(&id.value))? else { continue };
@@ -150,10 +154,16 @@ fn open_plan(
         }
     }
     let (plan, limit) = open.ok_or(NotEnrolled::NoPlan)?;
-    if documents.count(&keys::usage_plan_keys(&plan.value.id)) >= limit {
+    let room = limit.saturating_sub(documents.count(&keys::usage_plan_keys(&plan.value.id)));
+    if room == 0 {
         return Err(NotEnrolled::Full(plan.value.id, limit));
     }
-    Ok(plan)
+    let joined = keys::usage_plan_joined(&plan.value.id);
+    let edit = match documents.get(&joined)? {
+        Some(last) if room <= LAST_PLACES => Edit::new().rely_on(&joined, &last),
+        _ => Edit::new(),
+    };
+    Ok((plan, edit))
 }
 
 impl Pending {

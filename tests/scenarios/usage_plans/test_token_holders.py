@@ -130,6 +130,43 @@ def test_new_holders_get_one_key_each_and_an_exact_quota(three, client, issuer):
     assert shop.ask(tenant=late).status == 200
 
 
+def test_concurrent_enrollments_stop_at_the_limit(three, client, issuer):
+    shop = Shop(three, issuer)
+    plan, names = shop.plan(holders=2), [tenant() for _ in range(12)]
+    with ThreadPoolExecutor(len(names)) as pool:
+        statuses = list(pool.map(lambda name: shop.ask(tenant=name).status, names))
+    assert statuses.count(200) <= len(members(client, plan)) == 2
+
+
+def test_a_sticky_canary_keeps_a_holder_on_one_side(three, client, issuer):
+    shop = Shop(three, issuer)
+    _, secret = make_key(client, shop.plan(holders=10))
+    client.tag_resource(resourceArn=shop.arn, tags={"canary-sticky": "api-key"})
+    # Only the canary responds with this text.
+    for resource in client.get_resources(restApiId=shop.id)["items"]:
+        if resource["path"] in ("/pool", "/key"):
+            client.update_integration_response(
+                restApiId=shop.id,
+                resourceId=resource["id"],
+                httpMethod="GET",
+                statusCode="200",
+                patchOperations=replace("/responseTemplates/application~1json", "canary"),
+            )
+    half = {"percentTraffic": 50}
+    client.create_deployment(restApiId=shop.id, stageName="prod", canarySettings=half)
+    for request in [{"tenant": tenant()}, {"path": "/key", "headers": {"x-api-key": secret}}]:
+        answers = [shop.ask(**request, sub=f"user-{user}") for user in range(12)]
+        assert {(it.status, it.text) for it in answers} == {(200, answers[0].text)}
+
+
+def test_a_plan_that_can_enroll_no_holders_is_reported(three, client):
+    api, _ = keyed_api(three[0])
+    plan = make_plan(client, api, tags={"token-holders": "5"})
+    lines = lambda: open(f"{three[0].data}.log", encoding="utf-8").read().splitlines()
+    warning = "the tag token-holders has no effect"
+    eventually(lambda: any(warning in line and plan in line for line in lines()))
+
+
 def test_operators_manage_holders_like_other_keys(three, client, issuer):
     shop, name = Shop(three, issuer), tenant()
     gold, value = shop.plan(quota=day(100)), f"{TAG} tenant={name}"

@@ -11,7 +11,7 @@ use crate::stage::canary::{Side, Split};
 use crate::stage::measurement::CompiledTrial;
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::id::{ApiId, StageName};
-use turnpike_model::rest::{ApiKeySource, Canary, STICKY_TAG, Sticky, Strings};
+use turnpike_model::rest::{ApiKeySource, Canary, STICKY_TAG, Sticky, Strings, UsageIdentifier};
 
 /// The header with the API key, in lower case.
 pub const KEY_HEADER: &str = "x-api-key";
@@ -27,6 +27,8 @@ pub struct CompiledCanary {
     split: Split,
     /// What keeps callers on one side. None if each request is drawn by itself.
     sticky: Option<Sticky>,
+    /// The claims that identify API keys, if API keys keep callers on one side.
+    holders: Option<UsageIdentifier>,
 }
 
 impl CompiledCanary {
@@ -55,7 +57,9 @@ impl CompiledCanary {
         if let Some(trial) = trial.as_mut().filter(|_| canary.percent_traffic > 0.0) {
             trial.mirror = None;
         }
+        let holders = UsageIdentifier::of_tags(tags).ok().flatten();
         Self {
+            holders: holders.filter(|_| sticky == Some(Sticky::ApiKey)),
             metrics: SideMetrics::new(&deployed),
             deployed,
             trial,
@@ -90,7 +94,9 @@ impl CompiledCanary {
         self.split.is_mixed()
             && match &self.sticky {
                 Some(Sticky::Principal) => true,
-                Some(Sticky::ApiKey) => key_source == ApiKeySource::Authorizer,
+                Some(Sticky::ApiKey) => {
+                    key_source == ApiKeySource::Authorizer || self.holders.is_some()
+                }
                 Some(Sticky::SourceIp | Sticky::Header(_)) | None => false,
             }
     }
@@ -101,6 +107,21 @@ impl CompiledCanary {
             Some(Sticky::ApiKey) => caller.usage_key.as_deref().map(str::as_bytes),
             _ => Some(caller.principal.as_bytes()),
         }))
+    }
+
+    /// The side of a request by its token holder's key, or else by the key in its head. Returns
+    /// `None` if neither applies.
+    pub(crate) fn side_of_holder(
+        &self,
+        caller: Option<&Permission>,
+        head: &Head,
+        key_source: ApiKeySource,
+    ) -> Option<Side> {
+        let holders = self.holders.as_ref()?;
+        match holders.value(|name| caller?.claims.identifier(name)) {
+            Ok(value) => Some(self.split.side_of(value.stored().as_bytes())),
+            Err(_) => (key_source == ApiKeySource::Header).then(|| self.side_of(head)),
+        }
     }
 
     fn side_of_value(&self, value: Option<&[u8]>) -> Side {
