@@ -7,6 +7,8 @@ use turnpike_cluster::{Cluster, Message, NodeId};
 
 /// Timeout for a node's reply, on a local network.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
+/// Timeout for the reply of a silent node. It suffices to learn that the node's process has ended.
+const SILENT_TIMEOUT: Duration = Duration::from_millis(20);
 /// Silence after which a node does not count toward a majority. Nodes are probed twice a second.
 const SILENT_AFTER: Duration = Duration::from_millis(1500);
 /// Silence after which a node's slots are used by the other nodes.
@@ -94,7 +96,9 @@ impl Peers for Cluster {
     }
 
     async fn ask(&self, node: NodeId, claim: Claim) -> Result<Usage, NoUsage> {
-        self.send(node, claim, REPLY_TIMEOUT).await.map_err(|error| match error {
+        let is_live = self.silence(node).is_some_and(|it| it < SILENT_AFTER + self.allowance());
+        let within = if is_live { REPLY_TIMEOUT } else { SILENT_TIMEOUT };
+        self.send(node, claim, within).await.map_err(|error| match error {
             _ if error.is_unknown_message() => NoUsage::Absent,
             _ if error.is_gone() => NoUsage::Ended,
             _ => NoUsage::Unknown,
