@@ -33,8 +33,8 @@ pub(crate) fn find(name: &str) -> Option<&'static ResourceType> {
         .or_else(|| all().find(covers).filter(|_| !services::is_of_no_service(name)))
 }
 
-/// Asks the services outside whether they can create the new resources that have no handler of
-/// their own. `declared` is the template's `Resources`. Returns the warnings of skipped resources.
+/// Asks the services outside whether they can create the new resources that the cluster cannot
+/// create. `declared` is the template's `Resources`. Returns the warnings of skipped resources.
 pub(crate) fn examine<'a>(
     stacks: &'a Stacks,
     region: &'a str,
@@ -44,7 +44,10 @@ pub(crate) fn examine<'a>(
     let added = changes.iter().filter(|change| change.action == Action::Add);
     let added: Vec<_> = added
         .map(|change| (change.logical_resource_id.as_str(), change.resource_type.as_str()))
-        .filter(|(_, kind)| find(kind).is_some_and(|row| row.name == "AWS::*"))
+        .filter(|(name, kind)| {
+            find(kind).is_some_and(|row| row.name == "AWS::*")
+                || services::needs_cloud_control(kind, &declared[name]["Properties"])
+        })
         .collect();
     Box::pin(async move { services::examine(stacks, region, &added, declared).await })
 }

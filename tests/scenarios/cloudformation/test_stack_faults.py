@@ -11,7 +11,7 @@ from botocore.exceptions import ClientError
 
 from cloud_control import CloudControl
 from conftest import Node, nodes
-from stacks import Stack, ref, resource
+from stacks import Stack, ref, resource, web_acl
 from strict_services import StrictServices
 
 KEYED = {
@@ -194,6 +194,23 @@ def test_without_a_schema_unreadable_properties_are_added_again(
 def test_a_type_that_cloud_control_lacks_is_rejected_beforehand(node: Node, kind: str) -> None:
     with pytest.raises(ClientError, match=f"It of type AWS::{kind}.*does not support this type"):
         Stack(node).send("create_stack", one(kind, Name="a"))
+
+
+def test_only_web_acls_for_cloudfront_are_outside(node: Node, cloud: CloudControl) -> None:
+    def template(description: str) -> dict:
+        return {
+            "Resources": {
+                "Edge": web_acl(Name="edge", Scope="CLOUDFRONT", Description=description),
+                "Own": web_acl(Name="own"),
+                "Logging": resource("WAFv2::LoggingConfiguration", ResourceArn=ref("Own.Arn")),
+            }
+        }
+
+    stack = Stack(node).create(template("one")).update(template("two"))
+    assert cloud.resources["edge"]["Description"] == "two" and "own" not in cloud.resources
+    assert list(stack.warnings()) == ["Logging"]
+    stack.delete()
+    assert "edge" not in cloud.resources
 
 
 def test_only_what_cloud_control_cannot_create_is_skipped(node: Node, cloud: CloudControl) -> None:

@@ -9,7 +9,7 @@ from botocore.exceptions import ClientError
 
 from conftest import Node, fetch, nodes
 from consoles import Visitor, words
-from stacks import Stack, failing, mock_api, pool, ref, resource, stored, upload
+from stacks import Stack, failing, mock_api, pool, ref, resource, rule, stored, upload, web_acl
 
 ROOT = pathlib.Path(__file__).parents[3]
 TABLE = ROOT / "src/cloudformation/resources/services/skipped/types.txt"
@@ -23,6 +23,7 @@ def node(moto: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     """A node with plain moto, which does not implement Cloud Control."""
     environment = {
         "TURNPIKE_FUNCTIONS": "on",
+        "TURNPIKE_WEB_ACL_UNSUPPORTED": "store",
         "AWS_ENDPOINT_URL": moto,
         "AWS_ACCESS_KEY_ID": "A",
         "AWS_SECRET_ACCESS_KEY": "S",
@@ -168,8 +169,7 @@ def test_a_placeholder_does_not_repeat_a_secret(one: Node) -> None:
 @pytest.mark.parametrize(
     "declared",
     [
-        resource("WAFv2::WebACL"),
-        resource("WAFv2::WebACLAssociation"),
+        resource("WAFv2::WebACL", **web_acl()["Properties"] | {"Scope": "CLOUDFRONT"}),
         resource("CloudFront::Distribution", DistributionConfig={"WebACLId": "a"}),
         resource("EC2::NetworkAclEntry"),
         resource("EC2::VPCEndpoint", PolicyDocument={"Statement": []}),
@@ -185,6 +185,22 @@ def test_protections_are_rejected_beforehand_with_the_remedy(
         stack.send("create_stack", {"Resources": {"First": stored("a"), "It": declared}})
     with pytest.raises(ClientError, match="does not exist"):
         stack.describe()
+
+
+def test_unenforced_rules_fail_or_are_a_warning(one: Node, node: Node) -> None:
+    geo = lambda country: web_acl(rule("far", 1, GeoMatchStatement={"CountryCodes": [country]}))
+    failed = Stack(one).create({"Resources": {"Acl": geo("AQ")}}, "ROLLBACK_COMPLETE")
+    assert "far uses GeoMatchStatement" in failed.failures()["Acl"]
+    logging = resource("WAFv2::LoggingConfiguration", ResourceArn=ref("Acl.Arn"))
+    template = {
+        "Parameters": {"Secret": {"Type": "String", "NoEcho": True, "Default": "AQ"}},
+        "Resources": {"Acl": geo("AQ"), "Hidden": geo(ref("Secret")), "Logging": logging},
+    }
+    stack = Stack(node).create(template)
+    warnings = stack.warnings()
+    assert "not enforce these rules: [far (GeoMatchStatement)]" in warnings["Acl"]
+    assert "not enforce some rules" in warnings["Hidden"] and "no logs" in warnings["Logging"]
+    assert stack.update({"Resources": {"Acl": web_acl()}}).warnings() == {}
 
 
 def test_without_cloud_control_a_pool_with_a_network_is_in_the_cluster(node: Node) -> None:

@@ -111,6 +111,24 @@ def pool(balancer: dict, group: dict) -> dict:
     }
 
 
+def visibility(name: str) -> dict:
+    """Booleans may be strings in a template."""
+    return {"MetricName": name, "SampledRequestsEnabled": "true", "CloudWatchMetricsEnabled": False}
+
+
+def rule(name: str, priority: int, **statement: dict) -> dict:
+    """A rule of a web ACL or a rule group that blocks, or that runs a group."""
+    is_group = "RuleGroupReferenceStatement" in statement
+    action = {"OverrideAction": {"None": {}}} if is_group else {"Action": {"Block": {}}}
+    made = {"Name": name, "Priority": str(priority), "VisibilityConfig": visibility(name)}
+    return made | action | {"Statement": statement}
+
+
+def web_acl(*rules: dict, **more: Any) -> dict:
+    usual = {"Scope": "REGIONAL", "DefaultAction": {"Allow": {}}, "Rules": rules}
+    return resource("WAFv2::WebACL", VisibilityConfig=visibility("all"), **usual | more)
+
+
 def upload(node: Node, content: dict | bytes) -> str:
     """Puts a template into a new bucket; gives the URL that it would have at AWS."""
     s3, bucket = client_of(node, "s3"), uuid.uuid4().hex

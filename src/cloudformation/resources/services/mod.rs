@@ -14,6 +14,7 @@ mod elbv2;
 mod iam;
 mod lambda;
 mod logs;
+mod placement;
 mod properties;
 mod queries;
 mod s3;
@@ -22,6 +23,7 @@ mod skipped;
 mod sns;
 mod sqs;
 mod ssm;
+mod wafv2;
 
 use crate::handler::{ResourceType, row};
 use skipped::OrSkipped;
@@ -30,6 +32,7 @@ pub(super) use cloud_control::{examine, is_of_no_service};
 pub(crate) use direct::secret_value;
 pub(super) use direct::types as direct_types;
 pub(crate) use queries::{ask_outside, check_outside};
+pub(super) use wafv2::needs_cloud_control;
 
 pub(super) const TYPES: &[ResourceType] = &[
     row::<acm::Certificate>(),
@@ -76,5 +79,11 @@ pub(super) const TYPES: &[ResourceType] = &[
     row::<sns::Topic>(),
     row::<sqs::Queue>(),
     row::<ssm::Parameter>(),
+    wafv2::ASSOCIATION,
+    wafv2::IP_SET,
+    wafv2::LOGGING_CONFIGURATION,
+    wafv2::REGEX_PATTERN_SET,
+    wafv2::RULE_GROUP,
+    wafv2::WEB_ACL,
     row::<cloud_control::Any>(),
 ];

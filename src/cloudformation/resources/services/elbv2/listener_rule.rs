@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::super::calls::{Part, update};
+use super::super::placement::Local;
 use super::super::properties::{merged, pick, shown, written};
 use super::calls::{self, call, describe, find, is_in_cluster, is_same_number, read_tags, tags};
-use super::placement::Local;
 use crate::handler::{Handler, Step};
 use turnpike_control::wire::Error;
 

@@ -16,11 +16,10 @@ mod calls;
 mod listener;
 mod listener_rule;
 mod load_balancer;
-mod placement;
 mod target_group;
 
+use super::placement::Placed;
 use crate::handler::{ResourceType, row};
-use placement::Placed;
 
 pub(super) const LISTENER: ResourceType = row::<Placed<listener::Listener>>();
 pub(super) const LISTENER_RULE: ResourceType = row::<Placed<listener_rule::ListenerRule>>();

@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 
 use super::super::calls::{Part, converge, update};
+use super::super::placement::Local;
 use super::super::properties::{merged, name, or_defaults, pick, set_attributes, shown};
 use super::attributes;
 use super::calls::{self, call, describe, find, get, number, read_tags, tags};
-use super::placement::Local;
 use crate::handler::{Handler, Step};
 use crate::template::{items, text};
 use turnpike_control::wire::Error;

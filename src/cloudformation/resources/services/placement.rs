@@ -1,14 +1,15 @@
 //! Decides whether a resource is in the cluster, or outside it and managed by Cloud Control.
 //!
 //! The decision is made at creation and never changes. A resource is created outside only if the
-//! node has a working Cloud Control endpoint and the resource [can exist there](Local::fits_outside).
+//! node has a working Cloud Control endpoint and the resource
+//! [can exist there](Local::fits_outside).
 
 use std::marker::PhantomData;
 
 use serde_json::Value;
 
-use super::super::cloud_control::{self, Any};
-use super::super::properties::refuse;
+use super::cloud_control::{self, Any};
+use super::properties::refuse;
 use crate::Stacks;
 use crate::handler::{Declared, Handler, Shape, Step};
 use turnpike_control::wire::Error;
@@ -22,7 +23,7 @@ pub(crate) trait Local: Handler {
     /// The properties that the cluster rejects, in the notation of [`refuse`].
     const UNSUPPORTED: &str = "";
 
-    /// Returns `true` if the resource names a network, or has a parent outside the cluster.
+    /// Returns `true` if the resource names a network, or belongs to something outside the cluster.
     fn fits_outside(step: &Step<'_>) -> Result<bool, Error>;
 }
 
@@ -33,9 +34,10 @@ impl<H: Local> Handler for Placed<H> {
     const NAME: &str = H::NAME;
     const PROPERTIES: &str = H::ANY_PROPERTIES;
     const ATTRIBUTES: &str = H::ATTRIBUTES;
+    const IS_SETTING: bool = H::IS_SETTING;
 
     fn check(stacks: &Stacks, declared: &Declared<'_>) -> Result<(), Error> {
-        if cloud_control::is_configured(stacks) { Ok(()) } else { validate::<H>(declared) }
+        if cloud_control::is_configured(stacks) { Ok(()) } else { validate::<H>(stacks, declared) }
     }
 
     async fn create(step: &Step<'_>) -> Result<(), Error> {
@@ -46,7 +48,7 @@ impl<H: Local> Handler for Placed<H> {
         {
             return Any::create(step).await;
         }
-        validate::<H>(&step.declared())?;
+        validate::<H>(step.context.stacks, &step.declared())?;
         H::create(step).await
     }
 
@@ -54,7 +56,7 @@ impl<H: Local> Handler for Placed<H> {
         if cloud_control::manages(step) {
             return Any::update(step, old).await;
         }
-        validate::<H>(&step.declared())?;
+        validate::<H>(step.context.stacks, &step.declared())?;
         H::update(step, old).await
     }
 
@@ -73,8 +75,9 @@ impl<H: Local> Handler for Placed<H> {
     }
 }
 
-fn validate<H: Local>(declared: &Declared<'_>) -> Result<(), Error> {
+fn validate<H: Local>(stacks: &Stacks, declared: &Declared<'_>) -> Result<(), Error> {
     let shape = Shape::parse(H::PROPERTIES).ok_or_else(Error::internal)?;
     shape.conform_resource(declared.properties, declared.name)?;
-    refuse(declared, H::UNSUPPORTED)
+    refuse(declared, H::UNSUPPORTED)?;
+    H::check(stacks, declared)
 }
