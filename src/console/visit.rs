@@ -137,6 +137,7 @@ impl Visit {
             "apigatewayv2" => (json!({"maxResults": 500}), "nextToken", "nextToken"),
             "iam" => (json!({"MaxItems": 1000}), "Marker", "Marker"),
             "lambda" | "elbv2" => (json!({}), "NextMarker", "Marker"),
+            "wafv2" => (json!({"Scope": "REGIONAL", "Limit": 100}), "NextMarker", "NextMarker"),
             _ => (json!({}), "NextToken", "NextToken"),
         };
         extend(&mut input, &call.input);

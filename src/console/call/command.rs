@@ -71,7 +71,9 @@ fn in_v2(name: &str, value: &Value) -> Value {
 /// `ClientIDList` as `client-id-list`.
 fn kebab(name: &str) -> String {
     let mut out = String::new();
-    for char in name.replace("ARN", "Arn").replace("ID", "Id").replace("OK", "Ok").chars() {
+    let acronyms = ["ACL", "ARN", "ID", "IP", "OK"].iter();
+    let word = |name: String, it: &&str| name.replace(it, &capitalized(&it.to_lowercase()));
+    for char in acronyms.fold(name.to_owned(), word).chars() {
         if char.is_ascii_uppercase() && !out.is_empty() {
             out.push('-');
         }

@@ -32,6 +32,7 @@ impl Call {
             "cloudtrail" => ("cloudtrail", json("CloudTrail_20131101")),
             "cloudwatch" => ("monitoring", json("GraniteServiceVersion20100801")),
             "logs" => ("logs", json("Logs_20140328")),
+            "wafv2" => ("wafv2", json("AWSWAF_20190729")),
             "lambda" => ("lambda", self.with_path()?),
             "apigatewaymanagementapi" => ("execute-api", self.with_path()?),
             _ => ("apigateway", self.with_path()?),

@@ -25,8 +25,9 @@ type Plan = Box<dyn Fn(Call) -> Result<Vec<Call>>>;
 type Show = fn(&Call, &Value) -> Markup;
 
 /// The verbs that start form titles, each with the participle that reports success.
-const PARTICIPLES: &str = "Add=added|Attach=attached|Build=created|Change=changed|Close=closed|\
-    Create=created|Delete=deleted|Deploy=deployed|Detach=detached|Disable=disabled|Drain=drained|\
+const PARTICIPLES: &str = "Add=added|Associate=associated|Attach=attached|Build=created|\
+    Change=changed|Close=closed|Create=created|Delete=deleted|Deploy=deployed|Detach=detached|\
+    Disable=disabled|Disassociate=disassociated|Drain=drained|\
     Edit=updated|Enable=enabled|Flush=flushed|Generate=generated|Import=imported|Pause=paused|\
     Promote=promoted|Publish=published|Reimport=reimported|Remove=removed|Replace=replaced|\
     Request=requested|Reset=reset|Resume=resumed|Roll=rolled|Send=sent|Set=set|Start=started|\

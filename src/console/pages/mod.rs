@@ -30,6 +30,7 @@ mod tags;
 mod templates;
 mod v2;
 mod vpc_links;
+mod web_acls;
 
 use futures_util::future::LocalBoxFuture;
 
@@ -50,6 +51,7 @@ pub(crate) const MENU: &[(&str, &[(&str, &str)])] = &[
             ("Certificates", "/certificates"),
             ("Usage plans", "/plans"),
             ("API keys", "/keys"),
+            ("Web ACLs", "/web-acls"),
             ("Functions", "/functions"),
             ("Backends", "/backends"),
             ("Stacks", "/stacks"),
@@ -124,6 +126,9 @@ routes! {
     "/keys/{id?}" => keys::show,
     "/plans/{id?}" => plans::show,
     "/plans/{usagePlanId}/usage" => plans::usage,
+    "/web-acls/{kind?}" => web_acls::list,
+    "/web-acls/{kind}/{Name}/{Id}" => web_acls::show,
+    "/web-acls/{kind}/{Name}/{Id}/samples" => web_acls::samples,
     "/functions" => functions::list,
     "/functions/{FunctionName}/{part?}" => functions::show,
     "/stacks" => stacks::list,

@@ -11,10 +11,12 @@ const MAX_OF_KIND: usize = 8;
 const KEYS_WITHIN: Duration = Duration::from_millis(100);
 
 /// What is listed whole: its kind, its operation, the member with its name, and its address.
-const LISTS: [[&str; 4]; 9] = [
+const LISTS: [[&str; 4]; 11] = [
     ["Stack", stacks::LIST, "StackName", "/stacks/{StackName}"],
     ["Function", backend::FUNCTIONS, "FunctionName", "/functions/{FunctionName}"],
     ["Usage plan", keys::PLANS, "name", "/plans/{id}"],
+    ["Web ACL", "wafv2 ListWebACLs", "Name", "/web-acls/webacl/{Name}/{Id}"],
+    ["IP set", "wafv2 ListIPSets", "Name", "/web-acls/ipset/{Name}/{Id}"],
     ["Domain name", domains::LIST, "domainName", "/domains/{domainName}"],
     ["Alarm", "cloudwatch DescribeAlarms", "AlarmName", "/alarms/{AlarmName}"],
     ["User", "iam ListUsers", "UserName", "/access/users/{UserName}"],

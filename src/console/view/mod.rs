@@ -66,6 +66,9 @@ pub(crate) fn badge(word: &str) -> Markup {
         _ if is_among("healthy") => "good",
         _ if is_among("degraded draining unknown") => "warn",
         _ if is_among("unhealthy ejected") => "bad",
+        _ if is_among("allow") => "good",
+        _ if is_among("count") => "warn",
+        _ if is_among("block") => "bad",
         _ => "plain",
     };
     html! { @if !word.is_empty() { span.badge.(tone) { (clipped(word, SHORT)) } } }

@@ -78,7 +78,8 @@ class World:
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    place = lambda _: {"environment": {"TURNPIKE_FUNCTIONS": "on"}}
+    environment = {"TURNPIKE_FUNCTIONS": "on", "TURNPIKE_WEB_ACL_UNSUPPORTED": "store"}
+    place = lambda _: {"environment": environment}
     with nodes(tmp_path_factory.mktemp("console"), 1, place) as (started,):
         yield started
 
@@ -108,7 +109,8 @@ def world(node: Node, backend: str, tmp_path_factory: pytest.TempPathFactory) ->
     assert added.returncode == 0, added.stderr
     key = node.client().get_api_key(apiKey=made.names["key.id"], includeValue=True)["value"]
     for path in ["/pets/1"] * 12 + ["/pets"] * 3:
-        answer = fetch(node.url(made.names["rest.id"], "prod", path), headers={"x-api-key": key})
+        headers = {"x-api-key": key, "user-agent": "<img src=x>"}
+        answer = fetch(node.url(made.names["rest.id"], "prod", path), headers=headers)
     made.names["request"] = answer.headers["x-amzn-RequestId"]
     for path, text in [("/metrics?all=true", "4XXError"), ("/functions/guard/logs", "gnp.exe")]:
         eventually(lambda path=path, text=text: text in made.visitor.page(path), what=path)
@@ -168,6 +170,8 @@ def test_what_forms_have_built_answers(node: Node, world: World) -> None:
     world.play("/requests?id=<request>", None, "BAD_REQUEST_PARAMETERS")
     world.play("/audit?q=CreateUsagePlan", None, "turnpike-console")
     world.play("/search?q=pets&api=<rest.id>", None, "/pets/{id} Resource")
+    world.play("<acl>/samples", None, "user-agent: <img src=x>")
+    assert key not in world.visitor.page(world.named("<acl>/samples"))
     world.play("/search?q=Mobile", None, "API key")
     world.play("<prod>/export/documentation", None, "Sells")
     world.play("/audit?q=PutRestApi", None, "dry run")
@@ -300,6 +304,7 @@ def test_no_page_has_a_fault(tab: Tab, world: World, pages: dict[str, str]) -> N
         "<top>/GET/integration-response",
         "<top>/GET/integration-response?do=edit-200",
         "<odd>/settings",
+        "<patterns>",
         "/keys",
         "<guard>",
         "<guard>/logs",
@@ -480,6 +485,14 @@ def test_backends_show_what_a_user_may_see(node: Node, world: World, backend: st
             assert "orders" in shown(visitor, "/backends")
             page = shown(visitor, "/backends/orders")
             assert {it for it in (health, settings, uri, "Access denied") if it in page} == expected
+
+
+def test_a_stage_page_needs_no_permission_for_web_acls(node: Node, world: World) -> None:
+    with user(node.client("iam"), "stages", statement("apigateway:GET")) as keys:
+        visitor = Visitor(node)
+        visitor.sign_in(key=keys["key"], secret=keys["secret"])
+        page = words(visitor.page(world.names["prod"]))
+    assert "Invoke URL" in page and "permission wafv2:GetWebACLForResource" in page
 
 
 def test_long_lists_have_pages_and_filters(node: Node) -> None:

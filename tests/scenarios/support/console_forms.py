@@ -22,6 +22,7 @@ GUARD = """def handler(event, context):
 """
 PAGE = "method.request.querystring.page"
 ETAG = "method.response.header.ETag"
+VISIBLE = {"MetricName": "front", "SampledRequestsEnabled": True, "CloudWatchMetricsEnabled": True}
 
 FUNCTIONS = [
     ("/functions?do=create", {"FunctionName": "hello"}, "def handler"),
@@ -260,6 +261,46 @@ ACCOUNT = [
     ("/access/providers?do=create", {"Url": "https://id.test", "ClientIDList": "a"}, "id.test"),
 ]
 
+DEFINITION = {
+    "DefaultAction": {
+        "Allow": {"CustomRequestHandling": {"InsertHeaders": [{"Name": "a", "Value": "b"}]}}
+    },
+    "VisibilityConfig": VISIBLE,
+    "Rules": [
+        {
+            "Name": "far",
+            "Priority": 1,
+            "Statement": {"GeoMatchStatement": {"CountryCodes": ["AQ"]}},
+            "Action": {"Block": {}},
+            "VisibilityConfig": VISIBLE | {"MetricName": "far"},
+        }
+    ],
+}
+WEB_ACLS = [
+    ("/web-acls/ipset?do=create", {"Name": "abusers", "Description": "Bad"}, "IPv4", "addresses"),
+    ("<addresses>?do=edit", {"Addresses": "127.0.0.0/8\n10.0.0.0/8", "Description": ""}, "/8, 10."),
+    (
+        "/web-acls/regexpatternset?do=create",
+        {"Name": "bots", "RegularExpressionList": "<img src=x>\n^curl"},
+        "<img src=x>, ^curl",
+        "patterns",
+    ),
+    ("/web-acls/rulegroup?do=create", {"Name": "shared"}, "(WCUs) 100", "group"),
+    ("<group>?do=addresses", {"Name": "listed"}, "10 listed IP set abusers Block"),
+    ("/web-acls?do=create", {"Name": "front"}, "No rules", "acl"),
+    ("<acl>?do=json", {"Definition": json.dumps(DEFINITION)}, "GeoMatchStatement Not enforced"),
+    ("<acl>?do=rate", {"Name": "flood", "Window": "60"}, "1000 requests in 60 s, by IP Block"),
+    ("<acl>?do=addresses", {"Name": "listed", "Priority": "0"}, "IP set abusers Block"),
+    ("<acl>?do=action&on=listed", {"Action": "Count"}, "IP set abusers Count"),
+    ("<acl>?do=edit", {"Description": "For all"}, "For all"),
+    ("<acl>?do=json", None, "InsertHeaders"),
+    ("<group>?do=remove&on=listed", {}, "No rules"),
+    *((f"<{it}>?do=associate", {}, "far uses GeoMatch") for it in ("prod", "default", "room")),
+    ("<acl>", None, "$default Orders"),
+    ("<room>?do=disassociate", {}, "No web ACL"),
+    ("/web-acls", None, "far uses GeoMatchStatement"),
+]
+
 BAD_INPUT = [
     ("/apis/new?do=rest", {"name": LONG[:1000], "description": LONG[:1000]}, "<img src=x", "odd"),
     ("<odd>/resources", None, "", "top"),
@@ -273,7 +314,7 @@ BAD_INPUT = [
     ),
 ]
 
-BUILT = FUNCTIONS + REST + STAGES + VERSION_2 + ACCOUNT + BAD_INPUT
+BUILT = FUNCTIONS + REST + STAGES + VERSION_2 + ACCOUNT + WEB_ACLS + BAD_INPUT
 
 # The pages whose form `delete` takes them away, in a possible order.
 DELETED = [
@@ -283,6 +324,8 @@ DELETED = [
     "/access/roles/worker",
     "/alarms/slow",
     "<link>",
+    "<group>",
+    "<patterns>",
     "<domain>",
     "<tls>",
     "<key>",

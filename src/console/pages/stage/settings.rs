@@ -3,7 +3,7 @@
 use super::{BASE, UPDATE, methods};
 use crate::pages::api::Api;
 use crate::pages::prelude::*;
-use crate::pages::tags;
+use crate::pages::{tags, web_acls};
 
 /// The format of a new access log.
 const FORMAT: &str = "$context.requestId $context.identity.sourceIp $context.httpMethod \
@@ -40,6 +40,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let advice = "No stage variables. Use them to give each stage its own backend or settings.";
     page.card("Stage variables", vec![variables], view::pairs_or(&stage[member], advice));
     page.settings("Throttling, logs and metrics", methods::form(&api, &stage, None));
+    web_acls::add_to_stage(&mut page).await;
     if api.is_rest() {
         let fields = vec![
             Flag.of("cacheClusterEnabled", "Provision a cache")
