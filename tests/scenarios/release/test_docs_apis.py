@@ -65,6 +65,15 @@ def test_the_policy_of_a_private_api_admits_its_network(configured, backend):
     assert fetch(configured.url(api, "live", "/pets")).status == 200
 
 
+def test_an_api_is_protected_as_the_guide_shows(tmp_path, ports, backend):
+    script = block("protect_api") + block("protect_throttle") + block("protect_count")
+    script += block("protect_samples") + block("protect_block")
+    with quickstart(tmp_path, ports):
+        output = run(replaced(script, ports | {"7002": backend.split(":")[1]}), tmp_path)
+    assert re.search(r"COUNT\s+127.0.0.1\s+/", output), output
+    assert re.findall(r"HTTP/1.1 (\d{3})", output) == re.findall(r"# (\d{3})$", script, re.M)
+
+
 def test_an_http_api_as_the_docs_make_it(tmp_path, ports, backend):
     with quickstart(tmp_path, ports):
         script = replaced(
