@@ -89,9 +89,15 @@ pub(crate) async fn accepted(response: HttpResponse) -> Result<HttpResponse> {
     }
     let code = response.headers().get("x-amzn-errortype");
     let code = code.and_then(|code| Some(code.to_str().ok()?.to_owned()));
-    let message = ServiceError::parse(status.as_u16(), None, &whole(response).await?).message;
-    let message = if message.is_empty() { status.to_string() } else { message };
-    Err(Failure { status: status.as_u16(), code, message })
+    let error = ServiceError::parse(status.as_u16(), None, &whole(response).await?);
+    let message = if error.message.is_empty() { status.to_string() } else { error.message };
+    // The JSON protocol has the status 400 for all of a caller's errors.
+    let status = match error.code.as_str() {
+        "AccessDeniedException" => 403,
+        "WAFNonexistentItemException" => 404,
+        _ => status.as_u16(),
+    };
+    Err(Failure { status, code, message })
 }
 
 /// The body of a response.

@@ -455,7 +455,7 @@ def test_a_reader_sees_pages_and_changes_nothing(node: Node, tab: Tab, pages: di
     closed = {
         route for route, path in pages.items() if "Access denied" in reader.ask(ROOT + path).text
     }
-    assert closed - {"/requests"} == {"/keys/{id?}"}
+    assert closed - {"/requests"} == {"/keys/{id?}", "/web-acls/{kind}/{Name}/{Id}/samples"}
     for path, values in [("/apis/new?do=rest", {"name": "no"}), ("/nodes?do=backup", {})]:
         assert "user/reader is not authorized" in reader.submit(path, **values).text
     tab.follow("Sign out")

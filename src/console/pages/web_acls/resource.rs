@@ -97,11 +97,7 @@ impl Resource {
     /// Reads the resource with the `Name` and the `Id` in `named`.
     pub(super) async fn read(visit: &Visit, kind: &'static Type, named: &Value) -> Result<Self> {
         let input = json!({"Name": named["Name"], "Id": named["Id"], "Scope": SCOPE});
-        let found = visit.call(&kind.operation("Get"), input).await.map_err(|failure| {
-            let is_missing = failure.code.as_ref().is_some_and(|it| it.contains("Nonexistent"));
-            if is_missing { Failure { status: 404, ..failure } } else { failure }
-        })?;
-        Ok(Self::of(kind, found))
+        Ok(Self::of(kind, visit.call(&kind.operation("Get"), input).await?))
     }
 
     /// The resource in a response.
@@ -150,7 +146,7 @@ impl Resource {
         let href = visit.href_of(&self.kind.href(), &self.shown);
         (!self.unenforced.is_empty()).then(|| html! {
             div.note.bad {
-                strong { "Not enforced. " }
+                strong { "Unenforced rules. " }
                 "Turnpike skips these rules of the " (self.kind.noun) " "
                 a href=(href) { (short(self.shown.str("Name"))) } ", so they protect nothing:"
                 ul { @for it in &self.unenforced {
