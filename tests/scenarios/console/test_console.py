@@ -170,7 +170,7 @@ def test_what_forms_have_built_answers(node: Node, world: World) -> None:
     world.play("/requests?id=<request>", None, "BAD_REQUEST_PARAMETERS")
     world.play("/audit?q=CreateUsagePlan", None, "turnpike-console")
     world.play("/search?q=pets&api=<rest.id>", None, "/pets/{id} Resource")
-    world.play("<acl>/samples", None, "user-agent: <img src=x>")
+    world.play("<acl>/samples", None, "User-Agent: <img src=x>")
     assert key not in world.visitor.page(world.named("<acl>/samples"))
     world.play("/search?q=Mobile", None, "API key")
     world.play("<prod>/export/documentation", None, "Sells")
