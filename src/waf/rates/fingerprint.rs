@@ -4,7 +4,7 @@
 //! not promise. Without the secret, a caller can choose neither a fingerprint nor a table position.
 
 /// Hashes `prefix`, in little-endian order, followed by `bytes`.
-#[inline]
+#[inline(always)]
 pub(super) fn fingerprint(secret: [u64; 2], prefix: u64, bytes: &[u8]) -> u64 {
     let mut state = State([
         secret[0] ^ u64::from_be_bytes(*b"somepseu"),

@@ -55,9 +55,9 @@ impl Rates {
     /// rule allows, across the cluster.
     pub fn count(&self, rule: &RateRule, key: RateKey<'_>, now: Duration) -> bool {
         let secret = [self.secret[0].load(Relaxed), self.secret[1].load(Relaxed)];
-        let subject = Subject::new(secret, rule, key);
-        let queue = |is_near| self.queue(&subject, is_near);
-        self.shard(&subject).count(&subject, self.situation(now), queue)
+        let fingerprint = key.fingerprint(secret, rule);
+        let queue = |is_near| self.queue(&Subject::new(fingerprint, rule, &key), is_near);
+        self.shard(fingerprint).count(fingerprint, rule, &key, self.situation(now), queue)
     }
 
     /// The addresses that currently exceed the rule's limit, in order.
@@ -91,13 +91,15 @@ impl Rates {
     /// Takes up to `most` due reports. Every other node should receive each of them once.
     pub fn take_reports(&self, most: usize, now: Duration) -> Vec<RateReport> {
         let (due, now) = (self.due.lock().take(most), self.situation(now).now);
-        due.into_iter().filter_map(|subject| self.shard(&subject).report(subject, now)).collect()
+        due.into_iter()
+            .filter_map(|subject| self.shard(subject.fingerprint).report(subject, now))
+            .collect()
     }
 
     /// Adds the requests that another node has reported.
     pub fn merge(&self, report: &RateReport, now: Duration) {
         let queue = |is_near| self.queue(&report.subject, is_near);
-        self.shard(&report.subject).merge(report, self.situation(now), queue);
+        self.shard(report.subject.fingerprint).merge(report, self.situation(now), queue);
     }
 
     /// Releases the expired keys of the next few shards. Call it about once a second.
@@ -118,11 +120,11 @@ impl Rates {
     }
 
     #[inline]
-    fn shard(&self, subject: &Subject) -> MutexGuard<'_, Shard> {
+    fn shard(&self, fingerprint: u64) -> MutexGuard<'_, Shard> {
         let shards =
             self.shards.get_or_init(|| Box::new(std::array::from_fn(|_| Mutex::default())));
         // Tables use the lowest and the highest bits of a fingerprint.
-        shards[(subject.fingerprint >> 24) as u32 as usize % SHARDS].lock()
+        shards[(fingerprint >> 24) as u32 as usize % SHARDS].lock()
     }
 
     #[inline]

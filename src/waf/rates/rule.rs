@@ -37,6 +37,20 @@ pub enum RateKey<'a> {
     Bytes(&'a [u8]),
 }
 
+impl RateKey<'_> {
+    #[inline]
+    pub(super) fn fingerprint(&self, secret: [u64; 2], rule: &RateRule) -> u64 {
+        match self {
+            Self::Address(IpAddr::V4(address)) => fingerprint(secret, rule.id, &address.octets()),
+            Self::Address(IpAddr::V6(address)) => match address.to_ipv4_mapped() {
+                Some(address) => fingerprint(secret, rule.id, &address.octets()),
+                None => fingerprint(secret, rule.id, &address.octets()),
+            },
+            Self::Bytes(bytes) => fingerprint(secret, rule.id, bytes),
+        }
+    }
+}
+
 /// One key of one rule.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Subject {
@@ -46,17 +60,10 @@ pub(super) struct Subject {
 }
 
 impl Subject {
-    #[inline]
-    pub(super) fn new(secret: [u64; 2], rule: &RateRule, key: RateKey<'_>) -> Self {
-        let (fingerprint, address) = match key {
-            RateKey::Bytes(bytes) => (fingerprint(secret, rule.id, bytes), None),
-            RateKey::Address(address) => {
-                let octets = match address {
-                    IpAddr::V4(address) => address.to_ipv6_mapped().octets(),
-                    IpAddr::V6(address) => address.octets(),
-                };
-                (fingerprint(secret, rule.id, &octets), Some(address))
-            }
+    pub(super) fn new(fingerprint: u64, rule: &RateRule, key: &RateKey<'_>) -> Self {
+        let address = match key {
+            RateKey::Address(address) => Some(address.to_canonical()),
+            RateKey::Bytes(_) => None,
         };
         Self { fingerprint, rule: *rule, address }
     }

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use super::rule::{RateReport, RateRule, Subject};
+use super::rule::{RateKey, RateReport, RateRule, Subject};
 use super::table::Table;
 use super::window::Window;
 
@@ -64,12 +64,15 @@ impl Local {
         at: Situation,
         queue: impl FnOnce(bool) -> bool,
     ) {
+        if at.nodes <= 1 || self.queued == Some(true) {
+            return;
+        }
         let here = self.window.total(at.now);
         self.unreported = self.unreported.min(here);
         let (unreported, limit) = (u64::from(self.unreported), u64::from(rule.limit));
         let is_near = (u64::from(here) + u64::from(elsewhere)) * 3 >= limit;
         let is_much = unreported > 1 && unreported * u64::from(at.nodes) >= limit / 2;
-        let is_due = at.nodes > 1 && unreported > 0 && (is_near || is_much);
+        let is_due = unreported > 0 && (is_near || is_much);
         if is_due && self.queued < Some(is_near) && queue(is_near) {
             self.queued = Some(is_near);
         }
@@ -82,26 +85,27 @@ impl Shard {
     #[inline]
     pub(super) fn count(
         &mut self,
-        subject: &Subject,
+        fingerprint: u64,
+        rule: &RateRule,
+        key: &RateKey<'_>,
         at: Situation,
         queue: impl FnOnce(bool) -> bool,
     ) -> bool {
-        let Subject { fingerprint, rule, .. } = subject;
-        let elsewhere = self.shared.get(*fingerprint).map(|it| it.window.total(at.now));
-        let local = match self.local.get(*fingerprint) {
+        let elsewhere = self.shared.get(fingerprint).map(|it| it.window.total(at.now));
+        let local = match self.local.get(fingerprint) {
             Some(local) => local,
             None => {
                 let window = Window::new(rule.slot_seconds, at.now);
                 let local = Local { window, unreported: 0, queued: None };
-                self.local.insert(*fingerprint, local, |_, it| it.window.rank(at.now))
+                self.local.insert(fingerprint, local, |_, it| it.window.rank(at.now))
             }
         };
         local.unreported = local.unreported.saturating_add(1);
         let here = local.window.count(at.now);
         local.queue_if_due(rule, elsewhere.unwrap_or(0), at, queue);
         let is_limited = at.limits(rule, here, elsewhere.unwrap_or(0));
-        if is_limited && elsewhere.is_none() && subject.address.is_some() {
-            self.share(subject, at.now);
+        if is_limited && elsewhere.is_none() && matches!(key, RateKey::Address(_)) {
+            self.share(&Subject::new(fingerprint, rule, key), at.now);
         }
         is_limited
     }
@@ -152,7 +156,7 @@ impl Shard {
             let here = self.local.get(key).map_or(0, |local| local.window.total(at.now));
             shared.address.filter(|_| at.limits(rule, here, shared.window.total(at.now)))
         });
-        limited.map(|address| address.to_canonical()).collect()
+        limited.collect()
     }
 
     /// Removes the keys without requests in their windows.

@@ -92,7 +92,8 @@ fn a_flood_of_addresses_is_bounded_and_changes_no_other_count() {
     assert!((0..1_000_000).all(|number| !rates.count(&rule, numbered(number), at(10))));
     assert!(rates.take_reports(usize::MAX, at(10)).is_empty());
     for number in 1_000_000..1_100_000 {
-        let subject = Subject::new([0, 0], &rule, numbered(number));
+        let key = numbered(number);
+        let subject = Subject::new(key.fingerprint([0, 0], &rule), &rule, &key);
         rates.merge(&RateReport { subject, requests: vec![(0, 2)] }, at(10));
     }
     assert!((80 << 20..85 << 20).contains(&bytes(&rates)), "{}", bytes(&rates));
