@@ -21,7 +21,7 @@ use turnpike_traffic::execute::{BodyMemory, Monitor, Owner, Reach};
 use turnpike_traffic::integration::ClusterServices;
 use turnpike_traffic::integration::lambda::{Lambda, Roles};
 use turnpike_traffic::stage::{Directory, Throttles, WebAcls};
-use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings};
+use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings, exchange_rule_counts};
 use turnpike_traffic::websocket::{
     ConnectionLimiter, ConnectionRouter, DisconnectCoordinator, FailureDetector, Management,
     OrphanedConnections, Registry,
@@ -80,14 +80,9 @@ impl DataPlane {
         let detector = FailureDetector::start(catalog.clone(), cluster.clone());
         let (disconnects, orphans) =
             DisconnectCoordinator::start(catalog.clone(), detector.clone(), connections.clone());
-        let count = stages::count(&directory);
-        let rollouts = Rollouts::new(
-            catalog.clone(),
-            cluster.clone(),
-            clock.clone(),
-            count,
-            config.destinations.clone(),
-        );
+        let (count, destinations) = (stages::count(&directory), config.destinations.clone());
+        let rollouts =
+            Rollouts::new(catalog.clone(), cluster.clone(), clock.clone(), count, destinations);
         let balancers = balancers(config, catalog, clock, &tls);
         backends::serve(cluster, &balancers);
         let listeners: Vec<Box<dyn ChangeListener>> = vec![
@@ -99,6 +94,7 @@ impl DataPlane {
             Box::new(telemetry.sampler.clone()),
         ];
         let (throttles, waf) = (Throttles::start(catalog), Activity::default());
+        exchange_rule_counts(&waf.rates, cluster, clock);
         let web_acls = WebAcls::new(waf.clone());
         let limits = (throttles.clone(), web_acls.clone());
         stages::wait_until_served(catalog, &directory, &tls, &stages, limits, listeners).await;

@@ -17,6 +17,9 @@
 //! Each rate of a key has one token bucket for the whole cluster ([`shared_bucket`]). The node that
 //! owns it gives tokens to all nodes, a few at a time ([`rate_limiter`]). The throttles of
 //! stages use the same kind of bucket ([`shared_throttle`]).
+//!
+//! The rate-based rules of web ACLs count requests instead, and nodes report their counts to each
+//! other ([`rule_counts`]).
 
 mod actor;
 mod allowance;
@@ -48,6 +51,7 @@ mod refill_time;
 mod registry;
 mod renewal;
 mod round;
+mod rule_counts;
 mod shared_bucket;
 mod shared_throttle;
 #[cfg(test)]
@@ -62,5 +66,6 @@ pub use key_access::{Denied, Exceeded, KeyAccess};
 pub use key_cache::KeyCache;
 pub(crate) use refill_time::RefillTime;
 pub use registry::{PlanRegistry, Settings};
+pub use rule_counts::exchange_rule_counts;
 pub(crate) use shared_throttle::SharedThrottle;
 pub(crate) use throttle_counter::ThrottleCounter;

@@ -11,6 +11,7 @@
 //! lease is taken of another day than the open one.
 
 mod node;
+mod rate_rules;
 mod throttles;
 mod world;
 
