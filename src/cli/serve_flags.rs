@@ -242,7 +242,7 @@ pub(super) struct Arguments {
     pub(super) control_bodies_mib: Option<u64>,
     /// Queueing delay above which the node sheds load, in milliseconds.
     ///
-    /// If a worker thread's backlog exceeds this time for ten times as long, the thread rejects the
+    /// If a worker thread's backlog exceeds this time for five times as long, the thread rejects the
     /// excess API requests with 503. Pass 0 to turn load shedding off.
     #[arg(long, help_heading = LIMITS, env = "TURNPIKE_SHED_DELAY_MS", value_name = "MS",
         default_value_t = Shedder::DELAY_MS, value_parser = shed_delay)]

@@ -19,7 +19,7 @@ use super::proxies::ProxyCheck;
 use super::shared::Shared;
 use super::tls::{self, Handshakes};
 use turnpike_http::client_stream::ClientStream;
-use turnpike_http::server::{self, Proxied, ReadTimeouts, Timeouts};
+use turnpike_http::server::{self, Proxied, ReadTimeouts, Shedder, Timeouts};
 use turnpike_http::usage::{self, OpenConnection};
 use turnpike_traffic::ingress::Listener;
 
@@ -109,10 +109,10 @@ impl Acceptor {
         let Self { role, tls, proxies, shed_delay, shared, threads, reserve } = self;
         if role.serves_apis() {
             usage::count_this_thread();
+            Shedder::start(shed_delay);
         }
         let read = if role.serves_apis() { CALLERS } else { OPERATORS };
-        let listener =
-            Rc::new(role.listener(&shared, threads, port, tls.is_some(), shed_delay).await?);
+        let listener = Rc::new(role.listener(&shared, threads, port, tls.is_some()).await?);
         let timeouts = Timeouts { read, idle: KEEP_ALIVE };
         let server = server::Server::new(timeouts, shared.clock.clone());
         let proxies = ProxyCheck::new(proxies, role.serves_apis());

@@ -1,7 +1,6 @@
 //! What each kind of listener answers.
 
 use std::rc::Rc;
-use std::time::Duration;
 
 use actix_web::web::{self, Data, Payload};
 use actix_web::{HttpMessage, HttpRequest, HttpResponse};
@@ -12,7 +11,7 @@ use super::shared::Shared;
 use super::{acme, console};
 use turnpike_control::{Authentication, listener as control};
 use turnpike_http::Known;
-use turnpike_http::server::{Application, Caller, Shedder};
+use turnpike_http::server::{Application, Caller};
 use turnpike_traffic::execute::address;
 use turnpike_traffic::ingress::{Apis, Destination, Listener};
 use turnpike_traffic::message::names_gateway;
@@ -44,16 +43,15 @@ impl Role {
         threads: ControlThreads,
         port: u16,
         is_secure: bool,
-        shed_delay: Duration,
     ) -> Result<Listener, ()> {
         let application = self.application(shared.clone(), threads, is_secure).await?;
         Ok(Listener {
-            apis: self.serves_apis().then(|| self.apis(shared.clone(), port, shed_delay)),
+            apis: self.serves_apis().then(|| self.apis(shared.clone(), port)),
             application,
         })
     }
 
-    fn apis(self, shared: Shared, port: u16, shed_delay: Duration) -> Apis {
+    fn apis(self, shared: Shared, port: u16) -> Apis {
         let execute = Rc::new(shared.execute());
         // Ids of connections have room for numbers of nodes up to this; nobody gives larger ones.
         let node = u32::try_from(shared.cluster.id()).unwrap_or(u32::MAX);
@@ -61,7 +59,6 @@ impl Role {
         let upgrader =
             Upgrader::new(Rc::clone(&execute), registry, limiter, shared.connections, node);
         let management = shared.management.clone();
-        let shedder = Shedder::start(shed_delay);
         let destination = Box::new(move |host: &str, path: &str| {
             if self == Self::Edge && !names_api(host, path, &shared) {
                 return Destination::Application;
@@ -72,7 +69,7 @@ impl Role {
             let proof = acme::answer(host, path, &shared.control.catalog);
             proof.map_or(Destination::Apis, |proof| Destination::File(proof.into()))
         });
-        Apis { destination, shedder, execute, upgrader, management, port }
+        Apis { destination, execute, upgrader, management, port }
     }
 
     /// The application on the listener's own thread. It does no work that could take long.

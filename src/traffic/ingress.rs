@@ -45,8 +45,6 @@ type Choice = Box<dyn Fn(&str, &str) -> Destination>;
 pub struct Apis {
     /// Says by a request's host and path who answers it. A host that is not valid is empty.
     pub destination: Choice,
-    /// Rejects requests to APIs while the thread is overloaded.
-    pub shedder: Shedder,
     /// Runs requests.
     pub execute: Rc<Execute>,
     /// Opens WebSocket connections.
@@ -101,7 +99,7 @@ impl Service for Connection {
                 return Box::pin(self.listener.application.answer(received, client)).await;
             }
         };
-        let admission = apis.shedder.admit();
+        let admission = Shedder::admit();
         if admission != Admission::Admit {
             // A rejection that is delayed must not hold the request's memory.
             drop(received);

@@ -178,6 +178,8 @@ class Node:
             "TURNPIKE_ROOT_ACCESS_KEY_ID": KEY,
             "TURNPIKE_ROOT_SECRET_ACCESS_KEY": SECRET,
             "TURNPIKE_CLUSTER_SECRET": CLUSTER_SECRET,
+            # A scenario with many clients can overload a debug build.
+            "TURNPIKE_SHED_DELAY_MS": "0",
             **(environment or {}),
         }
         self.process = None

@@ -6,7 +6,7 @@
 
 mod controller;
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
@@ -32,13 +32,15 @@ const WARN_EVERY: Duration = Duration::from_secs(10);
 /// When the last warning was logged.
 static WARNED: Mutex<Option<Instant>> = Mutex::new(None);
 
-/// Decides which new requests one worker thread serves.
-pub struct Shedder {
+thread_local! {
     /// Number of requests that pass before the controller is consulted.
-    unchecked: Cell<u32>,
-    /// `None` if shedding is off.
-    probe: Option<Rc<Probe>>,
+    static UNCHECKED: Cell<u32> = const { Cell::new(SAMPLE_EVERY) };
+    /// Empty if shedding is off.
+    static PROBE: OnceCell<Rc<Probe>> = const { OnceCell::new() };
 }
+
+/// Decides which new requests the current thread serves.
+pub struct Shedder;
 
 struct Probe {
     controller: RefCell<Controller>,
@@ -54,49 +56,53 @@ impl Shedder {
 
     /// Starts shedding whenever the current thread's turns stay longer than `delay`; never, if that
     /// is zero. It needs a `LocalSet`.
-    pub fn start(delay: Duration) -> Self {
-        let probe = (!delay.is_zero()).then(|| {
-            let probe = Rc::new(Probe {
-                controller: RefCell::new(Controller::new(delay, Instant::now())),
-                is_measuring: Cell::new(false),
-                rejected: Cell::new(0),
-                wake: Notify::new(),
-            });
-            spawn_local(Rc::clone(&probe).run());
-            probe
+    pub fn start(delay: Duration) {
+        if delay.is_zero() {
+            return;
+        }
+        let probe = Rc::new(Probe {
+            controller: RefCell::new(Controller::new(delay, Instant::now())),
+            is_measuring: Cell::new(false),
+            rejected: Cell::new(0),
+            wake: Notify::new(),
         });
-        Self { unchecked: Cell::new(SAMPLE_EVERY), probe }
+        if PROBE.with(|slot| slot.set(Rc::clone(&probe))).is_ok() {
+            spawn_local(probe.run());
+        }
     }
 
     /// Decides about a new request.
     #[inline]
-    pub fn admit(&self) -> Admission {
-        let Some(left) = self.unchecked.get().checked_sub(1) else { return self.check() };
-        self.unchecked.set(left);
+    pub fn admit() -> Admission {
+        let Some(left) = UNCHECKED.get().checked_sub(1) else { return Self::check() };
+        UNCHECKED.set(left);
         Admission::Admit
     }
 
     #[cold]
-    fn check(&self) -> Admission {
-        let Some(probe) = &self.probe else {
-            self.unchecked.set(u32::MAX);
-            return Admission::Admit;
-        };
-        let mut controller = probe.controller.borrow_mut();
-        if controller.is_calm() {
-            self.unchecked.set(SAMPLE_EVERY);
-            if !probe.is_measuring.replace(true) {
-                controller.start_turn(Instant::now());
-                probe.wake.notify_one();
-            }
-        }
-        let admission = controller.admit(Instant::now);
-        probe.rejected.set(probe.rejected.get() + u64::from(admission != Admission::Admit));
-        admission
+    fn check() -> Admission {
+        PROBE.with(|probe| probe.get().map(|probe| probe.admit())).unwrap_or_else(|| {
+            UNCHECKED.set(u32::MAX);
+            Admission::Admit
+        })
     }
 }
 
 impl Probe {
+    fn admit(&self) -> Admission {
+        let mut controller = self.controller.borrow_mut();
+        if controller.is_calm() {
+            UNCHECKED.set(SAMPLE_EVERY);
+            if !self.is_measuring.replace(true) {
+                controller.start_turn(Instant::now());
+                self.wake.notify_one();
+            }
+        }
+        let admission = controller.admit(Instant::now);
+        self.rejected.set(self.rejected.get() + u64::from(admission != Admission::Admit));
+        admission
+    }
+
     async fn run(self: Rc<Self>) {
         // Registered now, so that the first rejections are an increase from zero.
         let counter = metrics::counter_of(metrics::REQUESTS_SHED);
@@ -112,6 +118,7 @@ impl Probe {
                 if self.controller.borrow().is_calm() {
                     break;
                 }
+                UNCHECKED.set(0);
                 // Either way, the probe resumes after all tasks that are ready by then.
                 if had_requests { yield_now().await } else { sleep(IDLE_PAUSE).await }
             }
