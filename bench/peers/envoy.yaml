@@ -23,7 +23,21 @@ static_resources:
                               "@type": type.googleapis.com/envoy.config.route.v3.FilterConfig
                               config: {}
                             limit: *enabled
+                        - match: { path: /text }
+                          route: { cluster: upstream }
+                          typed_per_filter_config: { gzip: *enabled }
                 http_filters:
+                  - name: gzip
+                    disabled: true
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.compressor.v3.Compressor
+                      compressor_library:
+                        name: gzip
+                        typed_config:
+                          "@type": type.googleapis.com/envoy.extensions.compression.gzip.compressor.v3.Gzip
+                          compression_level: COMPRESSION_LEVEL_6
+                          memory_level: 8
+                          window_bits: 15
                   - name: keys
                     disabled: true
                     typed_config:

@@ -26,6 +26,15 @@ pub(crate) const LARGE_PATH: &str = "/large";
 const LARGE_BODY: usize = 1024 * 1024;
 static LARGE: LazyLock<Vec<u8>> = LazyLock::new(|| answer(LARGE_PATH));
 
+/// The path whose response is expensive to compress: [`TEXT_BODY`] bytes of varied JSON.
+pub(crate) const TEXT_PATH: &str = "/text";
+/// Approximate size of that response's body, in bytes.
+pub(crate) const TEXT_BODY: usize = 60_000;
+static TEXT: LazyLock<Vec<u8>> = LazyLock::new(|| {
+    let item = |at: usize| format!("{{\"id\":1{:09}}}", at.pow(5) % 999_999_937);
+    response(&format!("[{}]", (0..TEXT_BODY / 18).map(item).collect::<Vec<_>>().join(",")))
+});
+
 /// Length of the queue of new connections: a gateway may open thousands at once.
 const BACKLOG: u32 = 4096;
 
@@ -110,6 +119,8 @@ async fn serve(mut stream: TcpStream) -> anyhow::Result<()> {
                 stream.write_all(&usual).await?;
             } else if request.path == LARGE_PATH {
                 stream.write_all(&LARGE).await?;
+            } else if request.path == TEXT_PATH {
+                stream.write_all(&TEXT).await?;
             } else {
                 stream.write_all(&answer(request.path)).await?;
             }
@@ -159,7 +170,10 @@ fn answer(path: &str) -> Vec<u8> {
     let start = format!("{{\"path\":{},\"fill\":\"", serde_json::Value::from(path));
     let size = if path == LARGE_PATH { LARGE_BODY } else { BODY };
     let fill = "x".repeat(size.saturating_sub(start.len() + 2));
-    let body = format!("{start}{fill}\"}}");
+    response(&format!("{start}{fill}\"}}"))
+}
+
+fn response(body: &str) -> Vec<u8> {
     format!(
         "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()

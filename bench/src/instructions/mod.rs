@@ -18,7 +18,7 @@ use serde_json::json;
 use tokio::net::TcpStream;
 
 use crate::gateway::admin::Api;
-use crate::jobs::{Fixture, Kind, Site};
+use crate::jobs::{Fixture, Kind, Site, web_acl};
 use crate::load::{Client, Clients};
 use crate::options::{self, Common};
 use crate::output::{self, Format};
@@ -83,6 +83,10 @@ enum Job {
     Logged,
     /// With 5 % of requests traced by OTLP
     Traced,
+    /// Plain, with a query and a User-Agent header
+    NoWebAcl,
+    /// The same request through a web ACL with 10 rules and an IP set of 10,000 blocks
+    WebAcl,
     /// Over TLS, without the handshake
     Tls,
     /// In HTTP/2 over TLS
@@ -205,6 +209,11 @@ impl Callers {
             Job::HttpApiJwt => call(Kind::HttpApiJwt)?,
             Job::Logged => call(Kind::Logged)?,
             Job::Traced => call(Kind::Traced)?,
+            Job::NoWebAcl => web_acl::call(&site.api, node),
+            Job::WebAcl => {
+                let (admin, upstream) = (site.node.addresses.admin, fixture.upstream.address);
+                web_acl::call(&web_acl::deploy(admin, node, upstream).await?, node)
+            }
             Job::Tls => call(Kind::Tls)?,
             Job::Http2 => call(Kind::Http2)?,
             Job::Push => {

@@ -14,6 +14,7 @@ const PARTS: &[(&str, &str)] = &[
     ("client", "turnpike_http::client:: turnpike_aws:: turnpike_traffic::integration::"),
     ("WebSocket", "turnpike_traffic::websocket turnpike_http::websocket"),
     ("keys and limits", "turnpike_traffic::usage"),
+    ("web ACLs", "turnpike_waf:: regex aho_corasick::"),
     ("identity", "turnpike_identity:: turnpike_iam:: turnpike_traffic::authorizer"),
     ("templates and JSON", "turnpike_mapping:: serde jsonschema:: corosensei::"),
     ("metrics and logs", "turnpike_observe:: metrics tracing"),

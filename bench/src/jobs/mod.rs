@@ -5,6 +5,7 @@ mod http_api;
 mod issuer;
 pub(crate) mod monitored;
 pub(crate) mod signature;
+pub(crate) mod web_acl;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

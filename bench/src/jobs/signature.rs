@@ -79,13 +79,18 @@ pub(crate) async fn query(
     let common = [("Action", action), ("Version", version)];
     let form = Url::parse_with_params(&url, common.iter().chain(more))?;
     let call = Call { body: form.query().map(str::to_owned), ..Call::get(url) };
+    post(call, service, "application/x-www-form-urlencoded").await.context(action.to_owned())
+}
+
+/// Posts a call as the root user; returns the body of the response.
+pub(super) async fn post(call: Call, service: &str, content_type: &str) -> anyhow::Result<String> {
     let call = Signer::root().sign(call, service)?;
     let mut request = admin::client()?.post(call.url).body(call.body.unwrap_or_default());
     for (name, value) in call.header.iter().filter_map(|header| header.split_once(": ")) {
         request = request.header(name, value);
     }
-    let answer = request.header("Content-Type", "application/x-www-form-urlencoded").send().await?;
+    let answer = request.header("Content-Type", content_type).send().await?;
     let (status, text) = (answer.status(), answer.text().await?);
-    anyhow::ensure!(status.is_success(), "{action} was answered with {status}: {text}");
+    anyhow::ensure!(status.is_success(), "the call was answered with {status}: {text}");
     Ok(text)
 }

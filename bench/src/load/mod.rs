@@ -10,6 +10,7 @@ mod connection;
 pub(crate) mod histogram;
 mod http1;
 mod http2;
+mod impatient;
 mod pace;
 mod target;
 mod tls;
@@ -36,6 +37,7 @@ use pace::Pace;
 
 pub(crate) use call::{Call, EACH};
 pub(crate) use client::{Client, Clients};
+pub(crate) use impatient::{DEADLINE, Second};
 pub(crate) use tls::SERVER_NAME;
 
 /// Timeout for outstanding responses after the end of the measurement.
@@ -66,11 +68,19 @@ pub(crate) struct Options {
     /// First open and use all connections, print `ready`, and wait for the end of standard input
     #[arg(long)]
     on_cue: bool,
+    /// Give up on a request after two seconds, and print the outcomes of each second
+    #[arg(long, conflicts_with = "on_cue")]
+    impatient: bool,
 }
 
 /// Generates the load and prints the results as one JSON document.
 pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     let mut clients = Clients::of(&options.call)?.make(options.connections)?;
+    if options.impatient {
+        let seconds = impatient::run(clients, options.seconds, options.rate, &options.watch);
+        output::print(&serde_json::to_string(&seconds.await?)?);
+        return Ok(());
+    }
     if options.on_cue {
         let warming = try_join_all(clients.iter_mut().map(|client| client.repeat(WARM_UP)));
         timeout(WARM_UP_TIMEOUT, warming).await.context("no answer to the first requests")??;
@@ -155,15 +165,16 @@ impl Load {
         found(&printed(output)?).context("the load generator's JSON lacks a figure")
     }
 
-    /// Runs a load in which requests may fail. Returns the responses per second with a 2xx status,
-    /// and with any other status.
-    pub(crate) async fn rates(self, call: &Call, cores: &str) -> anyhow::Result<(f64, f64)> {
-        let document = printed(self.command(call, cores)?.stdin(Stdio::null()).output().await)?;
-        let number = |name: &str| {
-            document[name].as_f64().with_context(|| format!("the load generator omitted {name}"))
-        };
-        let (all, others, seconds) = (number("answers")?, number("not_2xx")?, number("seconds")?);
-        Ok(((all - others) / seconds, others / seconds))
+    /// Runs a load that the gateway may not keep up with, and watches the CPU time of `pids`.
+    pub(crate) async fn flood(
+        self,
+        call: &Call,
+        pids: &[u32],
+        cores: &str,
+    ) -> anyhow::Result<Vec<Second>> {
+        let mut command = self.command(call, cores)?;
+        command.arg("--impatient").args(pids.iter().map(|pid| format!("--watch={pid}")));
+        Ok(serde_json::from_value(printed(command.stdin(Stdio::null()).output().await)?)?)
     }
 
     /// Starts a load generator that watches the CPU time of some processes, and waits until its

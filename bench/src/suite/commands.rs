@@ -21,6 +21,8 @@ pub(super) mod names {
     pub(crate) const PUSH: &str = "Push on the owning node, CPU µs";
     pub(crate) const COMMITS: &str = "Commits a second / etcd's, 64 clients";
     pub(crate) const PLAIN_INSTRUCTIONS: &str = "Instructions of a plain request";
+    pub(crate) const NO_WEB_ACL: &str = "Instructions of a request with a query";
+    pub(crate) const WEB_ACL: &str = "Instructions of the same request with a web ACL";
     pub(crate) const TEMPLATE: &str = "The typical template, µs";
     pub(crate) const POLICY: &str = "A policy of ten statements, µs";
 }
@@ -69,6 +71,8 @@ fn figures(job: Job) -> &'static [(&'static str, &'static str)] {
         Job::Instructions => &[
             (names::PLAIN_INSTRUCTIONS, "jobs.plain.total"),
             ("Instructions of a request with a key", "jobs.keyed.total"),
+            (names::NO_WEB_ACL, "jobs.no-web-acl.total"),
+            (names::WEB_ACL, "jobs.web-acl.total"),
         ],
         _ => &[],
     }
@@ -103,7 +107,8 @@ fn command(arena: &Arena, job: Job) -> anyhow::Result<Command> {
         Job::Deploys => format!("deploys --rotate --count {}", 40 * rounds),
         Job::Start => format!("idle --apis 100 --starts {rounds} --seconds {}", seconds - 1),
         Job::Instructions => {
-            "instructions --jobs plain,keyed --requests 320 --accept --accepted".to_owned()
+            let jobs = "plain,keyed,no-web-acl,web-acl";
+            format!("instructions --jobs {jobs} --requests 320 --accept --accepted")
         }
         _ => anyhow::bail!("no command measures {job:?}"),
     };

@@ -5,18 +5,18 @@ use serde::Serialize;
 use super::commands::names;
 use super::job::Job;
 use super::peers::Peer;
-use super::results::{OPEN, OURS, Results, SHEDDING};
+use super::results::{COMPRESSED, OPEN, OURS, Results};
 use crate::values::Spread;
-use Source::{Added, Figure, OverPlain, P99, Ratio, Successful};
+use Source::{Added, Figure, OverPlain, P99, Ratio, Successful, WebAcl};
 use Target::{AtLeast, AtMost};
 
 const GOALS: &[(Source, Target)] = &[
     (Ratio(Job::Plain, Peer::Nginx), AtMost(1.0)),
     (Ratio(Job::Keyed, Peer::Nginx), AtMost(1.1)),
     (Figure(names::PLAIN_INSTRUCTIONS), AtMost(15_000.0)),
+    (WebAcl, AtMost(2500.0)),
     (P99(90), AtMost(1.0)),
-    (Successful(OURS), AtLeast(85.0)),
-    (Successful(SHEDDING), AtLeast(85.0)),
+    (Successful, AtLeast(85.0)),
     (OverPlain(Job::Full), AtMost(1.6)),
     (Figure(names::TEMPLATE), AtMost(5.0)),
     (Ratio(Job::Tls, Peer::Nginx), AtMost(1.0)),
@@ -46,8 +46,10 @@ enum Source {
     Added(Job),
     /// The 99th percentile divided by nginx's, at this percentage of its capacity.
     P99(u32),
-    /// This gateway's successful responses under overload, in percent of its capacity.
-    Successful(&'static str),
+    /// Successful responses under overload, in percent of the capacity.
+    Successful,
+    /// The instructions that a web ACL adds to a request.
+    WebAcl,
     /// A figure by its name.
     Figure(&'static str),
 }
@@ -91,6 +93,7 @@ pub(super) fn judge(results: &Results) -> Vec<Goal> {
 fn find(source: Source, results: &Results) -> (String, Option<Spread>) {
     let duel = |job, peer| results.duels.iter().find(|duel| (duel.job, duel.peer) == (job, peer));
     let ratio = |job, peer| duel(job, peer).map(|duel| duel.costs.ratio);
+    let figure = |name| results.figures.iter().find(|it| it.name == name).map(|it| it.value);
     match source {
         Ratio(job, peer) => {
             (format!("{}: CPU time / {}'s", job.title(), peer.name()), ratio(job, peer.name()))
@@ -112,15 +115,18 @@ fn find(source: Source, results: &Results) -> (String, Option<Spread>) {
             });
             (format!("p99 / nginx's, at {percent} % of its capacity"), ratio)
         }
-        Successful(gateway) => {
-            let found = results.overloads.iter().find(|one| one.gateway == gateway);
-            let name = format!("{gateway}: successful % of capacity, at twice the capacity");
+        Successful => {
+            let mut rows = results.overloads.iter();
+            let found = rows.find(|one| (one.workload, one.gateway) == (COMPRESSED, OURS));
+            let name = "Successful responses at twice the capacity, % of it".to_owned();
             (name, found.map(|one| one.successful_percent))
         }
-        Figure(name) => {
-            let figure = results.figures.iter().find(|figure| figure.name == name);
-            (name.to_owned(), figure.map(|figure| figure.value))
+        WebAcl => {
+            let both = figure(names::WEB_ACL).zip(figure(names::NO_WEB_ACL));
+            let added = both.map(|(with, without)| Spread::of([with.median - without.median]));
+            ("Instructions that a web ACL with 10 rules adds".to_owned(), added)
         }
+        Figure(name) => (name.to_owned(), figure(name)),
     }
 }
 

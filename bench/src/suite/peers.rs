@@ -48,11 +48,14 @@ impl Peer {
 
     /// Whether it is a proxy that can do this job. Caddy and http-proxy have no rate limits. The
     /// latter has no HTTP/2, and Node renews no TLS tickets, which our client uses only once.
-    /// The routes of Envoy and Caddy here are lists, unfair for many APIs.
+    /// The routes of Envoy and Caddy here are lists, unfair for many APIs. Only nginx and Envoy
+    /// are configured to compress.
     pub(super) fn does(self, job: Job) -> bool {
         match self {
-            Peer::Nginx | Peer::Haproxy => true,
+            Peer::Nginx => true,
             Peer::Envoy => job != Job::Apis,
+            _ if job == Job::Overload => false,
+            Peer::Haproxy => true,
             Peer::Caddy => ![Job::Keyed, Job::Apis].contains(&job),
             Peer::Node => ![Job::Keyed, Job::Http2, Job::Resumed].contains(&job),
             Peer::Etcd | Peer::Fastwebsockets => false,

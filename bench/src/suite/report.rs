@@ -67,9 +67,9 @@ pub(super) fn page(results: &Results) -> String {
     );
     section(
         "Overload",
-        "Twice each gateway's capacity is offered. Responses are in percent of that capacity. If \
-         they total less than 200, the other requests waited in the load generator or failed.",
-        &["gateway", "capacity, requests/s", "successful %", "rejected %", "peak MiB", "elections"],
+        "Clients give up after two seconds. Outcomes are in percent of the gateway's capacity, and \
+         exclude the onset of the overload unless stated otherwise.",
+        &OVERLOAD_COLUMNS,
         results.overloads.iter().map(overload).collect(),
     );
     section(
@@ -129,12 +129,29 @@ fn latency(one: &Latency) -> Vec<String> {
     ]
 }
 
+const OVERLOAD_COLUMNS: [&str; 10] = [
+    "workload",
+    "gateway",
+    "capacity, requests/s",
+    "successful %",
+    "per CPU second",
+    "with the onset",
+    "rejected %",
+    "timed out %",
+    "peak MiB",
+    "elections",
+];
+
 fn overload(one: &Overload) -> Vec<String> {
     vec![
+        one.workload.to_owned(),
         one.gateway.to_owned(),
         short(one.capacity.median),
         range(one.successful_percent),
+        range(one.per_cpu_percent),
+        range(one.with_onset_percent),
         range(one.rejected_percent),
+        range(one.lost_percent),
         one.peak_mib.to_string(),
         one.elections.map(|count| count.to_string()).unwrap_or_default(),
     ]

@@ -10,8 +10,8 @@ use crate::values::Spread;
 
 /// The name of Turnpike in reports.
 pub(super) const OURS: &str = "Turnpike";
-/// Turnpike with the lowest `--shed-delay-ms`.
-pub(super) const SHEDDING: &str = "Turnpike, shedding at 20 ms";
+/// The overload workload that has a target.
+pub(super) const COMPRESSED: &str = "gzip, twice the capacity";
 /// The peer of jobs that no proxy can do: a second node that only forwards the request.
 pub(super) const OPEN: &str = "Turnpike, plain";
 
@@ -95,16 +95,23 @@ pub(super) struct Latency {
     pub(super) cpu_us: Spread,
 }
 
-/// One gateway alone, to which twice its capacity is offered.
+/// One gateway alone, to which more than its capacity is offered.
 #[derive(Serialize)]
 pub(super) struct Overload {
+    pub(super) workload: &'static str,
     pub(super) gateway: &'static str,
     /// Responses per second in a closed loop.
     pub(super) capacity: Spread,
-    /// Responses with a 2xx status, in percent of the capacity.
+    /// Timely responses with a 2xx status after the onset, in percent of the capacity.
     pub(super) successful_percent: Spread,
-    /// Other responses, in percent of the capacity.
+    /// The same ratio per second of the gateway's CPU time, which other processes disturb less.
+    pub(super) per_cpu_percent: Spread,
+    /// Successful responses from the start of the overload, in percent of the capacity.
+    pub(super) with_onset_percent: Spread,
+    /// Responses with another status, in percent of the capacity.
     pub(super) rejected_percent: Spread,
+    /// Requests without a timely response, in percent of the capacity.
+    pub(super) lost_percent: Spread,
     pub(super) peak_mib: u64,
     /// Number of Raft elections; peers have none.
     pub(super) elections: Option<u64>,
