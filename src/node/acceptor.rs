@@ -134,6 +134,7 @@ struct Worker {
 impl Worker {
     /// Accepts a connection, and serves it to its end.
     fn accept(self: Rc<Self>, socket: TcpStream) -> impl Future<Output = io::Result<()>> {
+        Shedder::count_connection();
         // What is refused is closed at once.
         let admitted = self.reserve.admits(&socket).then_some(socket).ok_or_else(no_files);
         async move {

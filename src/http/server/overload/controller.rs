@@ -15,6 +15,8 @@ const INTERVAL: u32 = 5;
 const MIN_TURNS: u32 = 3;
 /// The time without a rejection after which shedding ends, as a multiple of the target.
 const RECOVERY: u32 = 10;
+/// Maximum duration of a turn that drains waiting connections, as a multiple of the target.
+const MAX_DRAIN: u32 = 3;
 /// Maximum number of rejections per [`RETRY_AFTER`] that are sent immediately. A rejection costs the
 /// same system calls as any response, so clients that retry at once could otherwise use up the worker.
 const MAX_IMMEDIATE: u32 = 2000;
@@ -97,6 +99,16 @@ impl Controller {
     /// Returns `true` if the current turn has had a request.
     pub(super) fn has_requests(&self) -> bool {
         self.requests > 0
+    }
+
+    /// Returns `true` if the turn should also cover the connections that wait to be accepted.
+    ///
+    /// Clients that time out return on new connections. Unless that backlog is rejected too, it
+    /// delays each of their requests until it times out again.
+    pub(super) fn drains_connections(&self, now: Instant) -> bool {
+        matches!(self.state, State::Shedding(_))
+            && now - self.turn_start < self.target * MAX_DRAIN
+            && (self.rejections < MAX_IMMEDIATE || now - self.period_start >= RETRY_AFTER)
     }
 
     pub(super) fn start_turn(&mut self, now: Instant) {
@@ -236,6 +248,22 @@ mod tests {
     #[test]
     fn elapsed_time_replaces_unknown_cpu_time() {
         assert_eq!(run(&[(5, 400, 0, 400)], false), [200, 0]);
+    }
+
+    #[test]
+    fn connections_are_drained_only_while_shedding_and_within_limits() {
+        let mut now = Instant::now();
+        let mut controller = Controller::new(TARGET, now);
+        for _ in 0..4 {
+            assert!(!controller.drains_connections(now));
+            assert!((0..400).all(|_| controller.admit(|| now) == Admission::Admit));
+            now += TARGET * 2;
+            controller.end_turn(now, || None);
+        }
+        assert!(controller.drains_connections(now));
+        assert!(!controller.drains_connections(now + TARGET * MAX_DRAIN));
+        while controller.admit(|| now) != Admission::RejectLater {}
+        assert!(!controller.drains_connections(now));
     }
 
     /// Offers a multiple of the capacity for a minute. Of the 1,000 µs that a request takes,

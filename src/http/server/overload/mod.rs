@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use http::StatusCode;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use tokio::task::{spawn_local, yield_now};
+use tokio::task::{coop, spawn_local, yield_now};
 use tokio::time::sleep;
 
 use super::service::whole;
@@ -47,6 +47,8 @@ struct Probe {
     is_measuring: Cell<bool>,
     /// Number of rejections that the metric does not include yet.
     rejected: Cell<u64>,
+    /// Number of the probe's next runs in which connections are assumed to wait.
+    connections_wait: Cell<u8>,
     wake: Notify,
 }
 
@@ -64,10 +66,20 @@ impl Shedder {
             controller: RefCell::new(Controller::new(delay, Instant::now())),
             is_measuring: Cell::new(false),
             rejected: Cell::new(0),
+            connections_wait: Cell::new(0),
             wake: Notify::new(),
         });
         if PROBE.with(|slot| slot.set(Rc::clone(&probe))).is_ok() {
             spawn_local(probe.run());
+        }
+    }
+
+    /// Reports a new connection, from the task that receives it. If that task has used up its
+    /// budget for this turn, more connections are waiting.
+    pub fn count_connection() {
+        if !coop::has_budget_remaining() {
+            // The two tasks may change places in the run queue, so the probe can run twice in a row.
+            PROBE.with(|probe| probe.get().map(|probe| probe.connections_wait.set(2)));
         }
     }
 
@@ -103,12 +115,21 @@ impl Probe {
         admission
     }
 
+    fn drains_connections(&self) -> bool {
+        let runs = self.connections_wait.get();
+        self.connections_wait.set(runs.saturating_sub(1));
+        runs > 0 && self.controller.borrow().drains_connections(Instant::now())
+    }
+
     async fn run(self: Rc<Self>) {
         // Registered now, so that the first rejections are an increase from zero.
         let counter = metrics::counter_of(metrics::REQUESTS_SHED);
         loop {
             self.wake.notified().await;
             loop {
+                while self.drains_connections() {
+                    yield_now().await;
+                }
                 let had_requests = self.controller.borrow().has_requests();
                 self.controller.borrow_mut().end_turn(Instant::now(), process::thread_cpu_time);
                 if let rejected @ 1.. = self.rejected.take() {
