@@ -13,9 +13,10 @@ use crate::rates::RateKey;
 use crate::request::Request;
 use crate::transform::Transformations;
 
-/// Maximum number of keys that one request counts for. Requests with more share one count.
+/// Maximum number of keys that one request counts for. A request with more matches the rule,
+/// so that additional keys cannot hide a limited one.
 const MAX_KEYS: usize = 8;
-/// The key of constant rules, malformed forwarded addresses and requests with too many keys.
+/// The key of constant rules, and of malformed forwarded addresses.
 const SHARED: RateKey<'static> = RateKey::Bytes(&[]);
 
 pub(crate) enum Aggregation {
@@ -98,7 +99,7 @@ impl Aggregation {
             }),
             Self::Custom(parts) => match custom_keys(parts, request, matched) {
                 Some(keys) => keys.iter().filter(|key| count(RateKey::Bytes(key))).count() > 0,
-                None => count(SHARED),
+                None => true,
             },
         }
     }

@@ -2,7 +2,9 @@
 //! keys and the start of a truncated body are inspected too.
 
 use std::fmt::{self, Write};
+use std::sync::LazyLock;
 
+use regex::{Captures, Regex};
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 /// Whether names, values or both are inspected.
@@ -22,10 +24,32 @@ pub(crate) fn search(
 ) -> (bool, serde_json::Result<()>) {
     let mut search = Search { paths, scope, test, at: String::new(), has_matched: false };
     // Many backends skip a byte order mark and replace invalid UTF-8, so neither may end the search.
-    let body = String::from_utf8_lossy(body);
+    let body = parsable(&String::from_utf8_lossy(body));
     let mut parser = serde_json::Deserializer::from_str(body.trim_start_matches('\u{feff}'));
     let result = (&mut search).deserialize(&mut parser).and_then(|()| parser.end());
     (search.has_matched, result)
+}
+
+/// Rewrites the valid JSON that the parser would reject. A number, which may be out of range,
+/// becomes a string with the same text. A lone surrogate becomes U+FFFD.
+fn parsable(body: &str) -> String {
+    static PATTERNS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
+        let token = r#"(?s)"(?:[^"\\]|\\.)*"?|-?[0-9][0-9eE.+-]*"#;
+        let hex = "[0-9a-fA-F]{2}";
+        let escape =
+            format!(r"\\u[dD][89abAB]{hex}\\u[dD][c-fC-F]{hex}|\\u[dD][89a-fA-F]{hex}|\\.");
+        [token, &escape].map(|pattern| Regex::new(pattern).expect("a valid pattern"))
+    });
+    let [token, escape] = &*PATTERNS;
+    let repaired = |found: &Captures<'_>| match &found[0] {
+        lone if lone.len() == r"\ud800".len() => "\u{fffd}".to_owned(),
+        other => other.to_owned(),
+    };
+    let rewritten = |found: &Captures<'_>| match &found[0] {
+        string if string.starts_with('"') => escape.replace_all(string, repaired).into_owned(),
+        number => format!("\"{number}\""),
+    };
+    token.replace_all(body, rewritten).into_owned()
 }
 
 struct Search<'s> {
@@ -85,18 +109,6 @@ impl<'de> Visitor<'de> for &mut Search<'_> {
 
     fn visit_bool<E>(self, value: bool) -> Result<(), E> {
         self.value(value)
-    }
-
-    fn visit_i64<E>(self, value: i64) -> Result<(), E> {
-        self.value(value)
-    }
-
-    fn visit_u64<E>(self, value: u64) -> Result<(), E> {
-        self.value(value)
-    }
-
-    fn visit_f64<E>(self, value: f64) -> Result<(), E> {
-        self.value(format_args!("{value:?}"))
     }
 
     fn visit_str<E>(self, value: &str) -> Result<(), E> {

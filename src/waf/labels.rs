@@ -7,6 +7,8 @@ use crate::definition::{Invalid, Problem, invalid, items, one_of, text, unsuppor
 
 /// Maximum number of labels that one rule adds, as at AWS.
 const MAX_PER_RULE: usize = 100;
+/// The namespaces of managed rule groups and of geo matches.
+const OF_AWS: [&str; 3] = ["awswaf:managed:", "awswaf:clientip:", "awswaf:forwardedip:"];
 
 /// The labels of the rules that have been compiled so far.
 #[derive(Default)]
@@ -51,6 +53,9 @@ impl Labels {
     /// A match that depends on an unenforced rule is unsupported too. Otherwise, its negation
     /// would match every request.
     pub(crate) fn matching(&self, key: &str) -> Result<Vec<(usize, String)>, Problem> {
+        if OF_AWS.iter().any(|prefix| key.starts_with(prefix)) {
+            return unsupported(format!("the label {key}, which only AWS adds"));
+        }
         let part = format!(":{key}");
         let fits = |label: &str| match key.ends_with(':') {
             true => label.starts_with(key) || label.contains(&part),

@@ -142,8 +142,10 @@ impl<'c> Compiler<'c> {
     }
 
     fn rate(&mut self, statement: &Value, identity: &str) -> Result<Rate, Problem> {
-        let window = statement["EvaluationWindowSec"].as_i64().map(|it| it.try_into().unwrap_or(0));
-        let window = window.unwrap_or(DEFAULT_WINDOW);
+        let window = match &statement["EvaluationWindowSec"] {
+            Value::Null => DEFAULT_WINDOW,
+            window => window.as_u64().unwrap_or(0),
+        };
         if !WINDOWS.contains(&window) {
             return invalid(format!("EvaluationWindowSec must be one of {WINDOWS:?}"));
         }

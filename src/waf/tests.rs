@@ -174,6 +174,7 @@ fn text_statements_match() {
         (on_path("CONTAINS_WORD", "bot", &["NONE"]), &["/bots/bot", "/a-bot;"], &["/a_bot"]),
         (regex("^/a.b$", &["URL_DECODE"]), &["/a-b", "/a%ffb"], &["/ab"]),
         (regex("(?i)^/[äö]$", &["URL_DECODE"]), &["/%C3%84"], &["/a"]),
+        (regex(r"\<a\>", &["URL_DECODE"]), &["/%3Ca%3E"], &["/a"]),
         (set, &["/a", "/abbc"], &["/ac"]),
         (size("EQ"), &["/?ab", "/?%41b"], &["/?a", "/?abc"]),
         (size("NE"), &["/?a", "/?abc"], &["/?ab", "/"]),
@@ -212,7 +213,7 @@ fn fields_select_their_part_of_the_head() {
         ),
         (has_x(json!({"AllQueryArguments": {}})), &["/?a=1&b=x"], &["/?x=1"]),
         (many("Headers", all.clone(), "KEY", "CONTINUE"), &["/|x:1"], &["/|a:x", &long]),
-        (many("Headers", all.clone(), "VALUE", "MATCH"), &["/|a:x", &long], &["/|x:1"]),
+        (many("Headers", all, "VALUE", "MATCH"), &["/|a:x", &long], &["/|x:1"]),
         (
             many("Headers", json!({"IncludedHeaders": ["a"]}), "ALL", "MATCH"),
             &["/|A:x"],
@@ -254,6 +255,11 @@ fn bodies_are_inspected_up_to_their_limit() {
     assert_matches(&[
         (body("CONTINUE"), &["/|=axa", &early], &["/", "/|=a", &late]),
         (body("MATCH"), &[&late], &[&format!("/|={padding}")]),
+        (
+            json(all.clone(), "VALUE", Value::Null),
+            &[r#"/|=[1e999,"x"]"#, r#"/|={"\udc00":"\ud800\\ud83d\ude00","a":"x"}"#],
+            &[r#"/|=[-1.5E+999,"\ud83d\ude00"]"#],
+        ),
         (body("NO_MATCH"), &["/|=x"], &[&early]),
         (
             json(all.clone(), "VALUE", Value::Null),
@@ -393,7 +399,7 @@ fn rate_rules_count_by_their_keys() {
             "/|cookie:k=b",
         ),
         (keys(json!([{"QueryArgument": named}])), "/?k=a&k=a", Some("/?k=a&K=b"), "/?k=b"),
-        (keys(json!([{"QueryArgument": named}])), stuffed, Some(&format!("{stuffed}0")), "/?k=1"),
+        (keys(json!([{"QueryArgument": named}])), "/?k=a", Some(stuffed), "/?k=1"),
         (keys(json!([{"IP": {}}, {"HTTPMethod": {}}, path_key])), "/a", Some("/a?b"), "/a|@::1"),
         (keys(json!([path_key, {"Header": named}])), "/a|k:bc", Some("/a|k:bc"), "/ab|k:c"),
     ] {
@@ -431,7 +437,7 @@ fn unsupported_features_are_named_and_their_rules_are_skipped() {
         "TextTransformation MD5",
         "FieldToMatch JA3Fingerprint",
         "the label abroad, which depends on an unenforced rule",
-        "the label awswaf:managed:, which depends on an unenforced rule",
+        "the label awswaf:managed:, which only AWS adds",
     ];
     assert_eq!(features, expected);
     assert_eq!(["/", "/a"].map(|it| matches(&acl, &Rates::default(), it)), ["", "r8"]);

@@ -107,8 +107,11 @@ pub(crate) fn pattern_set(resource: &Resource) -> Result<Vec<Regex>, Invalid> {
 /// Patterns match bytes, so that invalid UTF-8 in a request cannot evade `.` or a negated class.
 fn regex(holder: &Value) -> Result<Regex, Invalid> {
     let pattern = text(holder, "RegexString")?;
+    // AWS reads `\<` and `\>` as the characters, but this library reads them as word boundaries.
+    let parts = pattern.split(r"\\").map(|part| part.replace(r"\<", "<").replace(r"\>", ">"));
+    let translated = parts.collect::<Vec<_>>().join(r"\\");
     let build = |is_unicode| {
-        let mut builder = RegexBuilder::new(pattern);
+        let mut builder = RegexBuilder::new(&translated);
         builder.unicode(is_unicode).size_limit(MAX_REGEX_BYTES).dfa_size_limit(MAX_REGEX_BYTES);
         builder.build()
     };

@@ -137,14 +137,32 @@ fn view<'r>(located: &'r Located, path: &'r str, start: &'r [u8], limit: usize) 
     }
 }
 
-/// The path that rules see. It is the same for every form of the stage's default address, and for
-/// every spelling that an HTTP API decodes to the same route.
+/// The path that rules see: the stage or the base path, one slash, and the path that is routed.
+/// Routing ignores further slashes there, and a base path may end within a segment.
 fn path(located: &Located) -> Cow<'_, str> {
-    let (sent, is_http) = (located.request.uri.path(), located.stage.base.http.is_some());
-    match located.form {
-        Form::ExecuteApi | Form::DomainName if !is_http => Cow::Borrowed(sent),
-        Form::DomainName => normalized(sent).map_or(Cow::Borrowed(sent), Cow::Owned),
-        Form::ExecuteApi | Form::Other => Cow::Owned(located.stage.path_of(&located.path)),
+    let Located { request, stage, path, form, .. } = located;
+    let (sent, is_http) = (request.uri.path(), stage.base.http.is_some());
+    let rest = path.trim_start_matches('/');
+    let slash = if path.is_empty() || stage.base.routes.is_some() { "" } else { "/" };
+    let within = match path.len() == slash.len() + rest.len() {
+        true => Cow::Borrowed(&**path),
+        false => Cow::Owned([slash, rest].concat()),
+    };
+    match form {
+        Form::DomainName => {
+            let decoded = is_http.then(|| normalized(sent)).flatten();
+            let sent = decoded.as_deref().unwrap_or(sent);
+            Cow::Owned(match sent.strip_suffix(rest).unwrap_or_default().trim_matches('/') {
+                "" => ["/", rest].concat(),
+                base => ["/", base, &within].concat(),
+            })
+        }
+        Form::ExecuteApi
+            if !is_http && sent.len() == 1 + stage.name.as_str().len() + within.len() =>
+        {
+            Cow::Borrowed(sent)
+        }
+        Form::ExecuteApi | Form::Other => Cow::Owned(stage.path_of(&within)),
     }
 }
 

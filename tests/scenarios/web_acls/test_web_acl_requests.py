@@ -197,7 +197,18 @@ def test_responses_headers_and_bodies_of_a_rest_api(one, backend):
     protect(one, stage, rules)
     ask = lambda path, *more, **named: fetch(one.url(api, "prod", path), *more, **named)
     host = {"Host": f"{api}.execute-api.us-east-1.amazonaws.com"}
-    for tea in (ask("/tea"), fetch(f"http://{one.address('gateway')}/prod/tea", headers=host)):
+    client, domain = one.client(), {"Host": f"{api}.example.com"}
+    client.create_domain_name(
+        domainName=domain["Host"], endpointConfiguration={"types": ["REGIONAL"]}
+    )
+    for base in ("prod", "a/b"):
+        one.client("apigatewayv2").create_api_mapping(
+            DomainName=domain["Host"], ApiId=api, Stage="prod", ApiMappingKey=base
+        )
+    spellings = [(host, path) for path in ("/prod/tea", "/prod//tea", "//prod/tea")]
+    spellings += [(domain, path) for path in ("/prod/tea", "/prod//tea", "/prodtea")]
+    others = [fetch(f"http://{one.address('gateway')}{path}", headers=it) for it, path in spellings]
+    for tea in (ask("/tea"), ask("//tea"), *others):
         assert result(tea) == (418, "No coffee")
         assert (tea.headers["Retry-After"], tea.headers["Content-Type"]) == ("60", "text/plain")
     forged = {"X-Amzn-Waf-Tag": "forged"}
@@ -230,7 +241,7 @@ def test_an_http_api_inspects_the_path_that_it_routes(one, backend):
         "tea": (has("Body", "tea", OversizeHandling="MATCH"), TEAPOT),
     }
     protect(one, f"/apis/{api.id}/stages/$default", rules)
-    for path in ("/admin", "/%61dmin", "/$default/admin"):
+    for path in ("/admin", "/%61dmin", "/$default/admin", "/%2Fadmin", "/$default//admin"):
         assert result(api.ask(f"GET {path}")) == FORBIDDEN, path
     assert result(fetch(one.url(api.id, "$default", "/admin"))) == FORBIDDEN
     for body in (b"tea", b"a" * 20_000):
