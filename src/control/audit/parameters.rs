@@ -17,6 +17,9 @@ const MAX_TEXT: usize = 512;
 const MAX_SHOWN: usize = 8192;
 /// Maximum number of parameters.
 const MAX_PARAMETERS: usize = 200;
+/// Maximum nesting of a parameter. A record adds levels of its own, and JSON with more than 128
+/// levels cannot be read again.
+const MAX_DEPTH: usize = 100;
 /// Maximum size of a body that is read, in bytes.
 const MAX_READ: usize = 1 << 20;
 /// Parts of the lowercase names of members whose values may be secrets.
@@ -142,7 +145,8 @@ impl Hiding {
         let (mut shown, mut total) = (Map::new(), 0);
         for (length, name, value) in members {
             total += length;
-            match total <= self.max_shown && shown.len() < MAX_PARAMETERS {
+            let has_room = total <= self.max_shown && shown.len() < MAX_PARAMETERS;
+            match has_room && depth(&value) <= MAX_DEPTH {
                 true => shown.insert(in_camel_case(&name), value),
                 false => shown.insert("omitted".to_owned(), true.into()),
             };
@@ -194,6 +198,15 @@ impl Hiding {
             }
             other => other,
         }
+    }
+}
+
+/// The number of levels of objects and lists in a value.
+fn depth(value: &Value) -> usize {
+    match value {
+        Value::Object(members) => 1 + members.values().map(depth).max().unwrap_or(0),
+        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
+        _ => 0,
     }
 }
 

@@ -247,6 +247,14 @@ def test_an_invalid_call_is_rejected(pair, operation, members, code, words):
     assert error["__type"] == code and words in str(error), error
 
 
+def test_a_definition_that_is_too_deep_is_rejected_and_its_audit_event_is_readable(pair):
+    deep = json.loads('{"a":' * 125 + "{}" + "}" * 125)
+    error = raw(pair[0], "CreateWebACL", NEW_ACL | {"Name": "too-deep", "CaptchaConfig": deep})
+    assert error["__type"] == LIMIT
+    trail = pair[0].client("cloudtrail")
+    eventually(lambda: "too-deep" in str(trail.lookup_events()["Events"]))
+
+
 def test_features_that_are_missing_have_empty_lists(waf):
     assert plain(waf.list_logging_configurations(Scope="REGIONAL")) == {"LoggingConfigurations": []}
     assert waf.list_available_managed_rule_groups(Scope="REGIONAL")["ManagedRuleGroups"] == []
