@@ -109,7 +109,7 @@ impl Acceptor {
         let Self { role, tls, proxies, shed_delay, shared, threads, reserve } = self;
         if role.serves_apis() {
             usage::count_this_thread();
-            Shedder::start(shed_delay);
+            Shedder::start(shed_delay, turnpike_observe::process::thread_cpu_time, count_shed);
         }
         let read = if role.serves_apis() { CALLERS } else { OPERATORS };
         let listener = Rc::new(role.listener(&shared, threads, port, tls.is_some()).await?);
@@ -180,4 +180,9 @@ impl Worker {
 /// Why a connection is refused while few files are left.
 fn no_files() -> io::Error {
     io::Error::other("the node has too many files open")
+}
+
+fn count_shed(requests: u64) {
+    use turnpike_observe::metrics::{REQUESTS_SHED, counter_of};
+    counter_of(REQUESTS_SHED).increment(requests);
 }

@@ -20,7 +20,6 @@ use super::service::whole;
 use crate::{Name, Reply};
 pub use controller::Admission;
 use controller::{Controller, RETRY_AFTER};
-use turnpike_observe::{metrics, process};
 
 /// Number of requests after which a calm worker measures a turn.
 const SAMPLE_EVERY: u32 = 128;
@@ -57,8 +56,9 @@ impl Shedder {
     pub const DELAY_MS: u64 = 200;
 
     /// Starts shedding whenever the current thread's turns stay longer than `delay`; never, if that
-    /// is zero. It needs a `LocalSet`.
-    pub fn start(delay: Duration) {
+    /// is zero. It needs a `LocalSet`. `cpu_time` reads the thread's CPU time, and `count` records
+    /// a number of rejections.
+    pub fn start(delay: Duration, cpu_time: fn() -> Option<Duration>, count: fn(u64)) {
         if delay.is_zero() {
             return;
         }
@@ -70,7 +70,7 @@ impl Shedder {
             wake: Notify::new(),
         });
         if PROBE.with(|slot| slot.set(Rc::clone(&probe))).is_ok() {
-            spawn_local(probe.run());
+            spawn_local(probe.run(cpu_time, count));
         }
     }
 
@@ -121,9 +121,9 @@ impl Probe {
         runs > 0 && self.controller.borrow().drains_connections(Instant::now())
     }
 
-    async fn run(self: Rc<Self>) {
+    async fn run(self: Rc<Self>, cpu_time: fn() -> Option<Duration>, count: fn(u64)) {
         // Registered now, so that the first rejections are an increase from zero.
-        let counter = metrics::counter_of(metrics::REQUESTS_SHED);
+        count(0);
         loop {
             self.wake.notified().await;
             loop {
@@ -131,9 +131,9 @@ impl Probe {
                     yield_now().await;
                 }
                 let had_requests = self.controller.borrow().has_requests();
-                self.controller.borrow_mut().end_turn(Instant::now(), process::thread_cpu_time);
+                self.controller.borrow_mut().end_turn(Instant::now(), cpu_time);
                 if let rejected @ 1.. = self.rejected.take() {
-                    counter.increment(rejected);
+                    count(rejected);
                     warn();
                 }
                 if self.controller.borrow().is_calm() {

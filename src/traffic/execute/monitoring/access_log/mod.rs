@@ -145,11 +145,7 @@ pub(super) fn value<'v>(
         | "authorizer.latency"
         | "authorizer.requestId"
         | "authorizer.status" => access_variables::authorizer(outcome, ending, member())?,
-        "waf.error" => {
-            Cow::Borrowed(context.stage()?.web_acl.as_ref()?.shared.compiled.as_ref().err()?)
-        }
-        "waf.latency" => millis(context.is_allowed_by_acl.and(outcome.details())?.web_acl_latency),
-        "waf.status" => Cow::Borrowed(if context.is_allowed_by_acl? { "200" } else { "403" }),
+        "waf.error" | "waf.latency" | "waf.status" => of_web_acl(outcome, member())?,
         "dataProcessed" if context.kind.is_http() => {
             Cow::Owned(context.data_processed(ending.length).to_string())
         }
@@ -158,6 +154,18 @@ pub(super) fn value<'v>(
         "cipherSuite" => Cow::Owned(context.received().client.as_ref()?.cipher_suite()?),
         "xrayTraceId" => trace_id(outcome)?,
         name => return context.variable(name).or_else(|| overridden(outcome, name)),
+    })
+}
+
+/// A member of `$context.waf`.
+fn of_web_acl<'v>(outcome: &'v Outcome, member: &str) -> Option<Cow<'v, str>> {
+    let context = outcome.context();
+    Some(match member {
+        "error" => {
+            Cow::Borrowed(context.stage()?.web_acl.as_ref()?.shared.compiled.as_ref().err()?)
+        }
+        "latency" => millis(context.is_allowed_by_acl.and(outcome.details())?.web_acl_latency),
+        _ => Cow::Borrowed(if context.is_allowed_by_acl? { "200" } else { "403" }),
     })
 }
 

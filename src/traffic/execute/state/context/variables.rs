@@ -139,12 +139,19 @@ impl Context {
             "identity.apiKey" => self.given(name).or(self.key.as_ref().map(|k| k.value()))?.into(),
             "identity.apiKeyId" => Cow::Borrowed(self.key.as_ref()?.id()),
             "identity.userAgent" => Cow::Borrowed(head.headers.last_text("user-agent")?),
-            "webaclArn" => Cow::Borrowed(&self.stage()?.web_acl.as_ref()?.shared.arn),
-            "wafResponseCode" => {
-                Cow::Borrowed(if self.is_allowed_by_acl? { "WAF_ALLOW" } else { "WAF_BLOCK" })
-            }
-            _ => Cow::Borrowed(self.of_domain(name).or_else(|| self.given(name))?),
+            _ => Cow::Borrowed(self.of_entrance(name).or_else(|| self.given(name))?),
         })
+    }
+
+    /// The value of a variable about the web ACL or the domain name.
+    fn of_entrance(&self, name: &str) -> Option<&str> {
+        match name {
+            "webaclArn" => Some(&self.stage()?.web_acl.as_ref()?.shared.arn),
+            "wafResponseCode" => {
+                Some(if self.is_allowed_by_acl? { "WAF_ALLOW" } else { "WAF_BLOCK" })
+            }
+            _ => self.of_domain(name),
+        }
     }
 
     /// The value of a variable below `customDomain`.
