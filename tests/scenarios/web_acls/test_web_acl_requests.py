@@ -198,8 +198,11 @@ def test_responses_headers_and_bodies_of_a_rest_api(one, backend):
     ask = lambda path, *more, **named: fetch(one.url(api, "prod", path), *more, **named)
     host = {"Host": f"{api}.execute-api.us-east-1.amazonaws.com"}
     client, domain = one.client(), {"Host": f"{api}.example.com"}
+    certificate = "arn:aws:acm:us-east-1:000000000000:certificate/elsewhere"
     client.create_domain_name(
-        domainName=domain["Host"], endpointConfiguration={"types": ["REGIONAL"]}
+        domainName=domain["Host"],
+        endpointConfiguration={"types": ["REGIONAL"]},
+        regionalCertificateArn=certificate,
     )
     for base in ("prod", "a/b"):
         one.client("apigatewayv2").create_api_mapping(
