@@ -36,8 +36,6 @@ pub(super) enum LimitExceeded {
     Pending,
     /// Connections of the node.
     Connections,
-    /// Requests for connections per second.
-    Rate,
 }
 
 impl ConnectionLimiter {
@@ -52,12 +50,15 @@ impl ConnectionLimiter {
         Self(Arc::new(Counts { rate: limits.connects_per_second.map(bucket), ..Counts::default() }))
     }
 
-    /// Permits a connection to be opened, if no limit is reached.
-    pub(super) async fn acquire(&self, limits: &Limits) -> Result<Permit, LimitExceeded> {
-        let Counts { all, pending, rate } = &*self.0;
-        if let Some(rate) = rate {
-            rate.admit().await.map_err(|_| LimitExceeded::Rate)?;
-        }
+    /// Counts a request for a connection. Returns `false` if it exceeds the rate.
+    pub(super) async fn is_within_rate(&self) -> bool {
+        let Some(rate) = &self.0.rate else { return true };
+        rate.admit().await.is_ok()
+    }
+
+    /// Permits a connection to be opened, if the node has room for it.
+    pub(super) fn acquire(&self, limits: &Limits) -> Result<Permit, LimitExceeded> {
+        let Counts { all, pending, .. } = &*self.0;
         // From here on the permit exists, and counts itself back when it is dropped.
         all.fetch_add(1, Ordering::Relaxed);
         let is_over = pending.fetch_add(1, Ordering::Relaxed) >= limits.pending;
@@ -95,9 +96,7 @@ mod tests {
     fn each_limit_is_enforced_and_permits_are_returned() {
         let limiter = ConnectionLimiter::default();
         let limits = Limits { connections: 3, pending: 2, ..Limits::default() };
-        let acquire_at =
-            |limiter: &ConnectionLimiter| limiter.acquire(&limits).now_or_never().expect("no wait");
-        let acquire = || acquire_at(&limiter);
+        let acquire = || limiter.acquire(&limits);
         let (mut first, second) = (acquire().expect("a permit"), acquire().expect("a permit"));
         assert_eq!(acquire().err(), Some(LimitExceeded::Pending));
         first.opened();
@@ -109,8 +108,8 @@ mod tests {
         drop((third, fourth));
         let rate = Limits { connects_per_second: Some(2), ..Limits::default() };
         let slow = ConnectionLimiter::new(&rate);
-        let _both = [acquire_at(&slow), acquire_at(&slow)].map(|one| one.expect("a permit"));
-        assert_eq!(acquire_at(&slow).err(), Some(LimitExceeded::Rate));
+        let passed = [(); 3].map(|()| slow.is_within_rate().now_or_never().expect("no wait"));
+        assert_eq!(passed, [true, true, false]);
         let left = [&limiter.0.all, &limiter.0.pending].map(|count| count.load(Ordering::Relaxed));
         assert_eq!(left, [0, 0]);
     }

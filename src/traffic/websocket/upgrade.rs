@@ -60,11 +60,15 @@ impl Upgrader {
     pub async fn upgrade(&self, request: Request) -> Result<Opening, Reply> {
         let id = ConnectionId::random(self.node);
         let arrived = request.arrived;
-        let (checked, handshake) = match self.check(&request).await {
+        let (checked, handshake) = match self.check(&request) {
             Ok(checked) => (Some(checked), Ok(())),
             Err(refusal) => (None, Err(refusal)),
         };
-        let connected = self.context.execute.connect(request, id, handshake).await?;
+        let rate = async {
+            let exceeded = || too_many("the limit of new connections per second was exceeded");
+            self.limiter.is_within_rate().await.then_some(()).ok_or_else(exceeded)
+        };
+        let connected = self.context.execute.connect_within(request, id, handshake, rate).await?;
         let (accept, permit) = checked.expect("`connect` fails if the handshake did");
         let response = handshake::response(&accept, arrived, &connected.headers);
         let (context, registry) = (Rc::clone(&self.context), self.registry.clone());
@@ -73,20 +77,14 @@ impl Upgrader {
 
     /// Checks the limits and the handshake. Returns the value of `Sec-WebSocket-Accept` and the
     /// connection's permit.
-    async fn check(&self, request: &Request) -> Result<(String, Permit), Refusal> {
+    fn check(&self, request: &Request) -> Result<(String, Permit), Refusal> {
         if self.registry.is_draining() {
             return Err(unavailable("the node is draining or stopping"));
         }
-        let permit =
-            self.limiter.acquire(&self.context.limits).await.map_err(|limit| match limit {
-                LimitExceeded::Connections => {
-                    unavailable("the node has reached its connection limit")
-                }
-                LimitExceeded::Pending => too_many("too many connections are being opened"),
-                LimitExceeded::Rate => {
-                    too_many("the limit of new connections per second was exceeded")
-                }
-            })?;
+        let permit = self.limiter.acquire(&self.context.limits).map_err(|limit| match limit {
+            LimitExceeded::Connections => unavailable("the node has reached its connection limit"),
+            LimitExceeded::Pending => too_many("too many connections are being opened"),
+        })?;
         Ok((handshake::check(request)?, permit))
     }
 }

@@ -1,10 +1,13 @@
 """What a web ACL does to the requests of each kind of API."""
 
+import contextlib
 import datetime
 import gzip
 import itertools
+import time
 
 import pytest
+from websockets.exceptions import InvalidStatus
 
 import http_apis
 import sockets
@@ -261,6 +264,20 @@ def test_a_websocket_api_inspects_handshakes(one):
         assert (status, body) == expected
     with sockets.Socket(one, api, query="?good") as socket:
         assert "me" in socket.ask({"action": "me", "bad": "x"})
+
+
+def test_blocked_handshakes_do_not_use_the_shared_connection_rate(tmp_path):
+    place = lambda _: {"environment": {"TURNPIKE_WEBSOCKET_CONNECTS_PER_SECOND": "1"}}
+    with nodes(tmp_path, 3, place) as up:
+        api = sockets.make(up[0], {"me": sockets.ME})
+        protect(up[0], f"/apis/{api}/stages/prod", {"bad": (has("QueryString", "bad"), BLOCK)})
+        assert {sockets.refused(node, api, "?bad")[0] for node in up * 3} == {403}
+        start, opened = time.monotonic(), 0
+        for node in up * 2:
+            with contextlib.suppress(InvalidStatus), sockets.Socket(node, api):
+                opened += 1
+        # Separate buckets would allow one connection on each node.
+        assert 1 <= opened <= 2 + time.monotonic() - start
 
 
 @pytest.fixture

@@ -52,6 +52,18 @@ impl Execute {
         id: ConnectionId,
         handshake: Result<(), Refusal>,
     ) -> Result<Connected, Reply> {
+        self.connect_within(request, id, handshake, async { Ok(()) }).await
+    }
+
+    /// Like [`Self::connect`], with a limit on new connections. `rate` runs after the web ACL, so
+    /// that blocked callers cannot use up a rate that the whole cluster shares.
+    pub(crate) async fn connect_within(
+        self: &Rc<Self>,
+        request: Request,
+        id: ConnectionId,
+        handshake: Result<(), Refusal>,
+        rate: impl Future<Output = Result<(), Refusal>>,
+    ) -> Result<Connected, Reply> {
         let mut outcome = Outcome::new(&self.owner, &request, Instant::now());
         let limits = &self.backends.limits;
         let located =
@@ -69,7 +81,7 @@ impl Execute {
         outcome.context_mut().kind = ApiKind::WebSocket(event);
         self.monitor.begin(&mut outcome);
         let result = match handshake {
-            Ok(()) => Box::pin(self.decide(located, id, &mut outcome)).await,
+            Ok(()) => Box::pin(self.decide(located, id, rate, &mut outcome)).await,
             Err(refusal) => Err(refusal),
         };
         let (decided, refusal) = match result {
@@ -100,12 +112,14 @@ impl Execute {
         &self,
         mut located: Located,
         id: ConnectionId,
+        rate: impl Future<Output = Result<(), Refusal>>,
         outcome: &mut Outcome,
     ) -> Result<Decision, Refusal> {
         check_address(&located)?;
         if let Some(rest) = web_acl::inspect_head(&mut located, outcome)? {
             Box::pin(web_acl::inspect_body(&mut located, rest, &self.backends, outcome)).await?;
         }
+        rate.await?;
         let Located { request, stage, side, .. } = located;
         let head = Rc::clone(request.head());
         let connected = |outcome: &Outcome, headers: Headers, groups| {
