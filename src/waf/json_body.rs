@@ -33,21 +33,24 @@ pub(crate) fn search(
 /// Rewrites the valid JSON that the parser would reject. A number, which may be out of range,
 /// becomes a string with the same text. A lone surrogate becomes U+FFFD.
 fn parsable(body: &str) -> String {
-    static PATTERNS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
-        let token = r#"(?s)"(?:[^"\\]|\\.)*"?|-?[0-9][0-9eE.+-]*"#;
+    static PATTERNS: LazyLock<[Regex; 3]> = LazyLock::new(|| {
+        let token = r#"(?s)"(?:[^"\\]|\\.)*"?|-?[0-9][0-9eE.+-]*(?:\s*:)?"#;
+        let number = r"^-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?$";
         let hex = "[0-9a-fA-F]{2}";
         let escape =
             format!(r"\\u[dD][89abAB]{hex}\\u[dD][c-fC-F]{hex}|\\u[dD][89a-fA-F]{hex}|\\.");
-        [token, &escape].map(|pattern| Regex::new(pattern).expect("a valid pattern"))
+        [token, number, &escape].map(|pattern| Regex::new(pattern).expect("a valid pattern"))
     });
-    let [token, escape] = &*PATTERNS;
+    let [token, number, escape] = &*PATTERNS;
     let repaired = |found: &Captures<'_>| match &found[0] {
         lone if lone.len() == r"\ud800".len() => "\u{fffd}".to_owned(),
         other => other.to_owned(),
     };
     let rewritten = |found: &Captures<'_>| match &found[0] {
         string if string.starts_with('"') => escape.replace_all(string, repaired).into_owned(),
-        number => format!("\"{number}\""),
+        valid if number.is_match(valid) => format!("\"{valid}\""),
+        // A malformed number, or one in the place of a key, must stay invalid.
+        invalid => invalid.to_owned(),
     };
     token.replace_all(body, rewritten).into_owned()
 }

@@ -279,7 +279,7 @@ fn bodies_are_inspected_up_to_their_limit() {
         ),
         (
             json(all.clone(), "ALL", "MATCH".into()),
-            &["/|={", "/|={} 1"],
+            &["/|={", "/|={} 1", "/|={1 :2}", "/|=[1.2.3]", "/|=[007]", "/|=[1-e+]"],
             &["/", "/|={}", &format!("/|=[\"{padding}\"]")],
         ),
         (json(all.clone(), "ALL", "NO_MATCH".into()), &[r#"/|=["x"]"#], &[r#"/|=["x",oops"#]),
