@@ -287,6 +287,11 @@ impl KeyAccess {
         self.reports_limits
     }
 
+    /// Whether this node has found the quota exhausted today.
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.plan_key.quota.is_exhausted(self.plan_key.calendar.open_day())
+    }
+
     /// The state of the quota, if the plan has one. Tokens that other nodes hold count as used.
     pub(crate) fn quota_allowance(&self) -> Option<Allowance> {
         let PlanKey { quota: local, calendar, catalog, .. } = &*self.plan_key;

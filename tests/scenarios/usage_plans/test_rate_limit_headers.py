@@ -156,6 +156,17 @@ def test_a_rate_limit_reports_its_next_token(one):
     assert [ask(url("/pets/1"), value).headers["Retry-After"] for _ in range(2)] == [None, "1024"]
 
 
+def test_a_throttled_caller_with_an_exhausted_quota_waits_for_the_quota(one):
+    client, (api, url) = one.client(), keyed_api(one)
+    plan = make_plan(
+        client, api, quota=day(1), throttle={"rateLimit": SLOW, "burstLimit": 2}, tags=ON
+    )
+    _, value = make_key(client, plan)
+    last = [ask(url("/pets"), value) for _ in range(3)][-1]
+    assert last.json() == {"message": "Too Many Requests"}
+    assert int(last.headers["Retry-After"]) == max(t for _, t in states(last.headers).values())
+
+
 def test_cached_responses_have_the_values_of_their_own_caller(one):
     client = one.client()
     integration = mock(response="$context.requestId")

@@ -31,9 +31,11 @@ pub(super) fn set(
             Some(quota.wait)
         }
         // If the key's bucket has tokens, the stage's throttle or a quota timeout was the cause.
-        (Some(GatewayResponseType::QuotaExceeded | GatewayResponseType::Throttled), _) => {
+        (Some(GatewayResponseType::QuotaExceeded | GatewayResponseType::Throttled), quota) => {
             let wait = rate.filter(|rate| rate.remaining == 0).map_or(1, |rate| rate.wait);
-            Some(wait.max(throttle_wait.into()))
+            // `remaining` is no evidence: it is also 0 while other nodes hold the last tokens.
+            let reset = quota.filter(|_| key.is_exhausted()).map_or(0, |quota| quota.wait);
+            Some(wait.max(throttle_wait.into()).max(reset))
         }
         _ => None,
     };
