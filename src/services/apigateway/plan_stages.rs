@@ -209,11 +209,26 @@ pub(super) fn leave_enrolling(
         let Some(other) = documents.get(&keys::usage_plan(id))? else { continue };
         let enrolls = matches!(holder_limit(&other.value.tags), Ok(Some(_)));
         if enrolls && plan.shared_stage(&other.value).is_some() {
+            check_covered(&key.id, &other.value, plan)?;
             key.plans.retain(|joined| joined != id);
             edit = edit.discard(&keys::usage_plan_key(id, &key.id));
         }
     }
     Ok(edit)
+}
+
+/// Rejects a move that would lock a holder out of a stage: it could not enroll in `from` again.
+fn check_covered(key: &ApiKeyId, from: &UsagePlan, to: &UsagePlan) -> Result<(), Error> {
+    let is_lost = |stage: &&ApiStage| !to.api_stages.iter().any(|kept| kept.is_same(stage));
+    let Some(ApiStage { api, stage, .. }) = from.api_stages.iter().find(is_lost) else {
+        return Ok(());
+    };
+    Err(Error::conflict(format!(
+        "API Key {key} would lose access to API Stage {api}:{stage}, which Usage Plan {} includes \
+         and Usage Plan {} does not. Add the stage to the new plan, or remove the key from the old \
+         plan first",
+        from.id, to.id
+    )))
 }
 
 /// Adds to an edit that a key has joined a plan.

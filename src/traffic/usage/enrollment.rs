@@ -57,9 +57,15 @@ pub(crate) enum NotEnrolled {
     Full(UsagePlanId, u64),
     #[error(
         "the token holder's API key {0} cannot join usage plan {1}: it is in another plan for one \
-         of that plan's stages, or in too many plans"
+         of that plan's stages; add this stage to the other plan"
     )]
     OtherPlans(ApiKeyId, UsagePlanId),
+    #[error(
+        "the token holder's API key {0} is already in {max} usage plans, which is the maximum; \
+         let one plan include several stages",
+        max = ApiKey::MAX_PLANS
+    )]
+    TooManyPlans(ApiKeyId),
     #[error("timed out while enrolling the token holder; the cluster is busy or unavailable")]
     Busy,
     #[error("failed to enroll the token holder: {0}")]
@@ -126,11 +132,13 @@ fn decide(
         return Ok(None);
     }
     let (plan, edit) = open_plan(documents, holder)?;
-    if let Some(key) = &key
-        && (joined.len() >= ApiKey::MAX_PLANS
-            || joined.iter().any(|other| plan.value.shared_stage(&other.value).is_some()))
-    {
-        return Err(NotEnrolled::OtherPlans(key.value.id.clone(), plan.value.id));
+    if let Some(id) = key.as_ref().map(|key| &key.value.id) {
+        if joined.iter().any(|other| plan.value.shared_stage(&other.value).is_some()) {
+            return Err(NotEnrolled::OtherPlans(id.clone(), plan.value.id));
+        }
+        if joined.len() >= ApiKey::MAX_PLANS {
+            return Err(NotEnrolled::TooManyPlans(id.clone()));
+        }
     }
     let rely_on =
         |edit: Edit, it: &Stored<UsagePlan>| edit.rely_on(&keys::usage_plan(&it.value.id), it);

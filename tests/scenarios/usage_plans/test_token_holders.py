@@ -191,6 +191,18 @@ def test_operators_manage_holders_like_other_keys(three, client, issuer):
     assert make_key(client, gold, value=value)[0] != key and shop.ask(tenant=name).status == 200
 
 
+def test_a_move_cannot_lock_a_holder_out_of_a_stage(three, client, issuer):
+    kept, lost, name = Shop(three, issuer), Shop(three, issuer), tenant()
+    stages = [{"apiId": shop.id, "stage": "prod"} for shop in (kept, lost)]
+    free = client.create_usage_plan(name="free", apiStages=stages, tags={"token-holders": "9"})
+    eventually(lambda: kept.ask(tenant=name).status == 200)
+    (key,), gold = members(client, free["id"]).values(), kept.plan()
+    move = lambda: client.create_usage_plan_key(usagePlanId=gold, keyId=key, keyType="API_KEY")
+    with pytest.raises(client.exceptions.ConflictException, match=f"{lost.id}:prod"):
+        move()
+    eventually(lambda: lost.ask(tenant=name).status == 200)
+
+
 def test_claims_and_secret_values_never_select_each_other(three, client, issuer, functions):
     shop, name = Shop(three, issuer), tenant()
     plan, value = shop.plan(), f"{TAG} tenant={name}"
