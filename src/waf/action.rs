@@ -16,13 +16,21 @@ const MAX_HEADERS: usize = 10;
 const MAX_BODY: usize = 10_240;
 /// The prefix of the headers that rules insert into requests.
 const INSERTED_PREFIX: &str = "x-amzn-waf-";
-/// Headers that describe the body or the connection, which the server sets itself.
-const RESERVED: [Known; 5] = [
-    Known::ContentType,
-    Known::ContentLength,
-    Known::TransferEncoding,
-    Known::Connection,
-    Known::Upgrade,
+/// The headers that describe the body or the connection, or that the gateway adds to responses.
+const RESERVED: [&str; 13] = [
+    "Content-Type",
+    "Content-Length",
+    "Transfer-Encoding",
+    "Trailer",
+    "TE",
+    "Connection",
+    "Proxy-Connection",
+    "Keep-Alive",
+    "Upgrade",
+    "Date",
+    "x-amzn-RequestId",
+    "x-amz-apigw-id",
+    "apigw-requestid",
 ];
 
 /// Names and values of headers, which are known to be valid.
@@ -92,10 +100,8 @@ impl CustomResponse {
             return invalid("ResponseCode must be between 200 and 599");
         };
         let mut headers = headers(&response["ResponseHeaders"], "")?;
-        if let Some((name, _)) = headers.iter().find(|it| RESERVED.iter().any(|one| it.0.is(*one)))
-        {
-            return invalid(format!("a custom response cannot set the header {name}; remove it"));
-        }
+        // The control plane rejects these headers, but a stored definition must stay in force.
+        headers.retain(|(name, _)| !RESERVED.iter().any(|reserved| name.is(reserved)));
         let Some(key) = response["CustomResponseBodyKey"].as_str() else {
             return Ok(Self { status, headers, body: Bytes::new() });
         };
@@ -108,11 +114,16 @@ impl CustomResponse {
             ("TEXT_HTML", "text/html"),
             ("APPLICATION_JSON", "application/json"),
         ];
-        headers.push((Known::ContentType.into(), one_of(body, "ContentType", &types)?.to_owned()));
+        let content_type = one_of(body, "ContentType", &types)?;
         let content = text(body, "Content")?;
         if content.len() > MAX_BODY {
             return Err(Invalid::Limit(format!("the body {key:?} exceeds {MAX_BODY} bytes")));
         }
+        // HTTP forbids a body with these statuses (RFC 9110, 15.3.5, 15.3.6 and 15.4.5).
+        if matches!(status.as_u16(), 204 | 205 | 304) {
+            return Ok(Self { status, headers, body: Bytes::new() });
+        }
+        headers.push((Known::ContentType.into(), content_type.to_owned()));
         Ok(Self { status, headers, body: Bytes::copy_from_slice(content.as_bytes()) })
     }
 
@@ -122,6 +133,20 @@ impl CustomResponse {
         self.headers.iter().for_each(|(name, value)| headers.append_text(name, value));
         headers
     }
+}
+
+/// Returns `true` if a custom response cannot set this header.
+pub fn is_reserved_header(name: &str) -> bool {
+    RESERVED.iter().any(|reserved| reserved.eq_ignore_ascii_case(name))
+}
+
+/// Returns `true` if a backend could take this header for one that a rule has inserted. Backends
+/// that follow CGI do not distinguish underscores from hyphens.
+#[inline]
+pub fn has_inserted_prefix(name: &Name<'_>) -> bool {
+    let fold = |byte: &u8| if *byte == b'_' { b'-' } else { byte.to_ascii_lowercase() };
+    let start = name.as_bytes().get(..INSERTED_PREFIX.len());
+    start.is_some_and(|start| start.iter().map(fold).eq(INSERTED_PREFIX.bytes()))
 }
 
 fn inserted(settings: &Value) -> Result<HeaderList, Invalid> {

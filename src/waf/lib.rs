@@ -22,7 +22,7 @@ mod tests;
 
 use std::sync::Arc;
 
-pub use action::{Action, CustomResponse, HeaderList};
+pub use action::{Action, CustomResponse, HeaderList, has_inserted_prefix, is_reserved_header};
 pub use check::{Report, address_rate_rule, check};
 pub use definition::Invalid;
 pub use rates::{RateKey, RateReport, RateRule, Rates};

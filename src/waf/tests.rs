@@ -444,6 +444,17 @@ fn unsupported_features_are_named_and_their_rules_are_skipped() {
 }
 
 #[test]
+fn a_stored_definition_that_the_control_plane_rejects_stays_in_force() {
+    let headers = ["date", "Content-Length", "X-Amzn-Requestid", "Retry-After"]
+        .map(|name| json!({"Name": name, "Value": "1"}));
+    let response = json!({"ResponseCode": 429, "ResponseHeaders": headers, "Unknown": 1});
+    let more = json!({"Action": {"Block": {"CustomResponse": response}}, "RuleLabels": 7});
+    let acl = WebAcl::compile(&web_acl(&[(path("/"), more)]), &referenced()).expect("a web ACL");
+    let crate::Action::Block(Some(response)) = &acl.rules[0].action else { panic!("no response") };
+    assert_eq!(response.headers().texts(), Some(vec![("Retry-After", "1")]));
+}
+
+#[test]
 fn invalid_definitions_are_rejected_with_their_cause() {
     let one = |statement: Value| web_acl(&[(statement, Value::Null)]);
     let respond = |response: Value| {
@@ -478,7 +489,6 @@ fn invalid_definitions_are_rejected_with_their_cause() {
             "names must differ",
         ),
         (respond(json!({"ResponseCode": 429, "CustomResponseBodyKey": "a"})), "has no body"),
-        (respond(header("content-length", "1")), "cannot set the header"),
         (respond(header("a", "1\r\nb: 2")), "control character"),
         (
             resource(

@@ -1,6 +1,5 @@
 //! A compiled web ACL, and the inspection of a request.
 
-use turnpike_http::Name;
 use turnpike_model::waf::{Referenced, Resource};
 
 use crate::action::Action;
@@ -21,8 +20,6 @@ pub struct WebAcl {
     pub unenforced: Vec<Unenforced>,
     /// The number of bytes of a body that rules inspect.
     pub body_limit: usize,
-    /// The names of all headers that rules may insert.
-    pub inserted_names: Vec<Name<'static>>,
     pub(crate) capacity: u64,
     /// The number of rules before the first one that reads the body.
     head_rules: usize,
@@ -42,18 +39,11 @@ impl WebAcl {
         let mut rules = Rules::compile(resource, referenced)?;
         rules.add_default()?;
         let Rules { compiler, enforced: rules, unenforced, .. } = rules;
-        let mut inserted_names: Vec<Name<'static>> = Vec::new();
-        for (name, _) in rules.iter().flat_map(|rule| rule.action.inserted()) {
-            if !inserted_names.iter().any(|known| known.is(name)) {
-                inserted_names.push(name.clone());
-            }
-        }
         Ok(Self {
             head_rules: rules.iter().take_while(|rule| !rule.statement.reads_body()).count(),
             rules,
             unenforced,
             body_limit: body_limit(resource)?,
-            inserted_names,
             capacity: compiler.capacity(),
         })
     }

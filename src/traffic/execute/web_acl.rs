@@ -15,7 +15,7 @@ use crate::message::{Peer, Refusal};
 use crate::stage::StageAcl;
 use turnpike_http::{Body, BodyError};
 use turnpike_mapping::path::normalized;
-use turnpike_waf::{Action, Inspection, Request, Rule, WebAcl};
+use turnpike_waf::{Action, Inspection, Request, Rule, WebAcl, has_inserted_prefix};
 
 /// Runs the rules that do not need the body. Returns the inspection if it must go on with
 /// [`inspect_body`].
@@ -102,10 +102,13 @@ fn inspect(
         let reason = format!("rule {name} of the web ACL {} blocked the request", shared.name);
         return Err(Refusal::filtered(reason, response.clone()));
     }
-    if !acl.inserted_names.is_empty() {
-        // Backends trust these headers, so callers must not be able to send them.
+    // Backends trust these headers, so callers must not be able to send them.
+    let is_forged = located.request.headers.iter().any(|(name, _)| has_inserted_prefix(&name));
+    if is_forged || matched().any(|index| !acl.rules[index].action.inserted().is_empty()) {
         let headers = &mut located.request.head_mut().headers;
-        acl.inserted_names.iter().for_each(|name| headers.remove(name));
+        if is_forged {
+            headers.retain(|name| !has_inserted_prefix(name));
+        }
         for (name, value) in matched().flat_map(|index| acl.rules[index].action.inserted()) {
             headers.remove(name);
             headers.append_text(name, value);

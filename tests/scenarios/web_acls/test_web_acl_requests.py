@@ -217,7 +217,7 @@ def test_responses_headers_and_bodies_of_a_rest_api(one, backend):
     for tea in (ask("/tea"), ask("//tea"), *others):
         assert result(tea) == (418, "No coffee")
         assert (tea.headers["Retry-After"], tea.headers["Content-Type"]) == ("60", "text/plain")
-    forged = {"X-Amzn-Waf-Tag": "forged"}
+    forged = dict.fromkeys(["X-Amzn-Waf-Tag", "x-amzn-waf-other", "x_amzn_waf_tag"], "forged")
     for path, expected in [("/a?tag", [["seen"]]), ("/a", [])]:
         received = ask(path, headers=forged).json()["headers"].items()
         assert [values for name, values in received if "waf" in name.lower()] == expected
@@ -237,6 +237,26 @@ def test_responses_headers_and_bodies_of_a_rest_api(one, backend):
         (packed, gzip.compress(long)),
     ]:
         assert ask("/a", "POST", headers, body).json()["body"].encode() == long
+
+
+def test_a_web_acl_that_inserts_no_headers_still_removes_forged_ones(one, backend):
+    api = http_apis.HttpApi([one])
+    api.route("$default", http_apis.url(f"http://{backend}/echo"))
+    sent = {"x-amzn-waf-tag": "forged", "x-amzn-wafer": "kept"}
+    received = lambda: sent.keys() & api.ask("GET /a", sent).json()["headers"]
+    assert received() == set(sent)
+    protect(one, f"/apis/{api.id}/stages/$default", {})
+    assert received() == {"x-amzn-wafer"}
+
+
+def test_a_custom_response_has_no_body_if_its_status_forbids_one(one, backend):
+    api, stage = rest_api(one, backend)
+    bodies = {200: "No coffee", 204: "", 205: "", 304: ""}
+    respond = lambda it: {"CustomResponse": {"ResponseCode": it, "CustomResponseBodyKey": "tea"}}
+    rules = {f"r{it}": (has("QueryString", str(it)), {"Block": respond(it)}) for it in bodies}
+    protect(one, stage, rules)
+    for status, body in bodies.items():
+        assert result(fetch(one.url(api, "prod", f"/a?{status}"))) == (status, body)
 
 
 def test_an_http_api_inspects_the_path_that_it_routes(one, backend):
