@@ -23,4 +23,5 @@ pub mod rest;
 pub mod sampling;
 pub mod throttling;
 pub mod waf;
+pub mod waf_shapes;
 pub mod work;

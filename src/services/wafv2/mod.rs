@@ -9,6 +9,7 @@ mod associations;
 mod documents;
 mod errors;
 mod kinds;
+mod members;
 mod operations;
 mod resources;
 mod show;

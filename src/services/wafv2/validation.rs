@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use super::documents::{self, in_rules};
 use super::errors::{invalid, over_limit, rejected};
 use super::kinds::noun;
-use super::{Output, Target, show};
+use super::{Output, Target, members, show};
 use turnpike_catalog::Document;
 use turnpike_control::wire::Error;
 use turnpike_model::waf::{Kind, Resource};
@@ -15,24 +15,6 @@ use turnpike_waf::{Report, Unenforced, check};
 const MAX_SIZE: usize = 1 << 20;
 /// Maximum number of unenforced rules that an error names.
 const MAX_NAMED: usize = 10;
-
-/// Checks the JSON types of members, including the members that the engine does not read.
-fn check_types(resource: &Resource) -> Result<(), Error> {
-    for (name, value) in &resource.definition {
-        let (is_valid, expected) = match name.as_str() {
-            "Description" | "IPAddressVersion" => (value.is_string(), "a string"),
-            "Capacity" => (value.is_u64(), "an integer"),
-            "Rules" | "TokenDomains" | "Addresses" | "RegularExpressionList" => {
-                (value.is_array(), "a list")
-            }
-            _ => (value.is_object(), "an object"),
-        };
-        if !is_valid {
-            return Err(invalid(format!("Invalid {name}: expected {expected}.")));
-        }
-    }
-    Ok(())
-}
 
 /// Rejects a resource that is too large to store, or too deeply nested to be read again.
 fn check_size(resource: &Resource) -> Result<(), Error> {
@@ -49,9 +31,13 @@ fn check_size(resource: &Resource) -> Result<(), Error> {
 impl Target<'_> {
     /// Validates a resource against the current state of the resources that it references.
     pub(super) fn validate(&self, resource: &Resource) -> Result<(), Error> {
-        check_types(resource)?;
         check_size(resource)?;
+        self.check_members()?;
         self.check_enforced(resource, &self.report(resource)?.unenforced)
+    }
+
+    fn check_members(&self) -> Result<(), Error> {
+        members::check(self.context.operation(), &self.input.0)
     }
 
     pub(super) fn report(&self, resource: &Resource) -> Result<Report, Error> {
@@ -114,6 +100,7 @@ impl Target<'_> {
             ("CustomResponseBodies".into(), bodies),
         ]);
         check_size(&web_acl)?;
+        self.check_members()?;
         let report = self.report(&web_acl)?;
         Ok(show::with_unenforced(json!({"Capacity": report.capacity}), &report.unenforced))
     }

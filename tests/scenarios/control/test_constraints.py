@@ -102,6 +102,7 @@ def violations(node, at):
 
 def test_the_table_is_up_to_date(inputs):
     is_current = constraint_table.TABLE.read_text() == constraint_table.text(inputs)
+    is_current &= constraint_table.WAF_SHAPES.read_text() == constraint_table.waf_shapes()
     assert is_current, "run `python tests/scenarios/support/constraint_table.py`"
 
 

@@ -2,7 +2,7 @@
 
 `python tests/scenarios/support/constraint_table.py` writes src/control/constraints/table.json.
 `table.rs` in that folder describes the format, and `exceptions.toml` lists where the table differs
-from the models.
+from the models. The script also writes src/model/waf_shapes.json for `waf_shapes.rs`.
 """
 
 import json
@@ -15,6 +15,11 @@ import botocore.loaders
 
 SOURCE = pathlib.Path(__file__).parents[3] / "src"
 TABLE = SOURCE / "control/constraints/table.json"
+WAF_SHAPES = SOURCE / "model/waf_shapes.json"
+#: The WAFv2 operations whose inputs contain a definition.
+WAF_DEFINITIONS = re.compile(
+    "(Create|Update)(WebACL|RuleGroup|IPSet|RegexPatternSet)|CheckCapacity"
+)
 #: The action prefix of each service in the table, by botocore's name. API Gateway V2 and S3 are
 #: missing because they report every invalid input in their own words.
 PREFIXES = {
@@ -187,5 +192,29 @@ def text(trees):
     return f'{{"source":"{source}",\n"inputs":{{\n{operations}\n}},\n"shapes":{{\n{rows}\n}}}}\n'
 
 
+def waf_shapes():
+    """The structures of WAFv2's definitions as they are in the file, one per line."""
+    shapes = botocore.loaders.Loader().load_service_model("wafv2", "service-2")["shapes"]
+    structures = {}
+
+    def describe(name):
+        shape, kind = shapes[name], shapes[name]["type"]
+        if kind in ("list", "map"):
+            return {kind: describe(shape["member" if kind == "list" else "value"]["shape"])}
+        if kind != "structure":
+            return "integer" if kind == "long" else kind
+        if name not in structures:
+            structures[name] = {}  # Ends the recursion of nested statements.
+            structures[name] = {key: describe(it["shape"]) for key, it in shape["members"].items()}
+        return {kind: name}
+
+    for operation, _ in served("wafv2"):
+        if WAF_DEFINITIONS.fullmatch(operation):
+            describe(f"{operation}Request")
+    rows = (f'"{name}":{json.dumps(it)}' for name, it in structures.items())
+    return "{\n" + ",\n".join(sorted(rows)) + "\n}\n"
+
+
 if __name__ == "__main__":
     TABLE.write_text(text(inputs()))
+    WAF_SHAPES.write_text(waf_shapes())

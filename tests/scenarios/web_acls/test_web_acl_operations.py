@@ -226,6 +226,9 @@ ERRORS = [
     ("CreateWebACL", NEW_ACL | {"Rules": [rule("a", NO_SET)]}, MISSING, ABSENT),
     ("CreateWebACL", NEW_ACL | {"Rules": [rule("a"), rule("b")]}, INVALID, "riority"),
     ("CreateWebACL", NEW_ACL | {"CaptchaConfig": 1}, INVALID, "CaptchaConfig"),
+    ("CreateWebACL", NEW_ACL | {"Rule": [rule("a")]}, INVALID, "Unknown member Rule:"),
+    ("CreateWebACL", NEW_ACL | {"CustomResponseBodies": {"a": 1}}, INVALID, "Bodies.a: expected"),
+    ("CreateIPSet", NEW_SET | {"Addresses": [1]}, INVALID, "Addresses[0]: expected a string"),
     ("CreateWebACL", NEW_ACL | {"AnalyticsConfig": {}}, "ValidationException", "not"),
     ("CreateWebACL", NEW_ACL | {"CaptchaConfig": {"a": "b" * 2**20}}, LIMIT, "too large"),
     ("CreateIPSet", NEW_SET | {"Addresses": ["::1/128"]}, INVALID, "::1/128"),
@@ -245,6 +248,68 @@ ERRORS = [
 def test_an_invalid_call_is_rejected(pair, operation, members, code, words):
     error = raw(pair[0], operation, members)
     assert error["__type"] == code and words in str(error), error
+
+
+def rate(**members):
+    return {"RateBasedStatement": {"Limit": 10, "AggregateKeyType": "IP", **members}}
+
+
+def responding(name):
+    response = {"ResponseCode": 429, "ResponseHeaders": [{"Name": name, "Value": "1"}]}
+    return rule("a", Action={"Block": {"CustomResponse": response}})
+
+
+RATE = "Statement.RateBasedStatement"
+NESTED = f"{RATE}.ScopeDownStatement.NotStatement.Statement"
+RESERVED = ("date", "Keep-Alive", "X-Amzn-Requestid", "apigw-requestid", "Content-Length")
+nested = lambda it: rule("a", rate(ScopeDownStatement={"NotStatement": {"Statement": it}}))
+#: Rules, each with the error's words after the rule's own path.
+MALFORMED = [
+    (rule("a", rate(ScopedownStatement=EVERYONE)), f"{RATE}.ScopedownStatement: expected one of A"),
+    (rule("a", rate(), ScopeDownStatement=EVERYONE), "ScopeDownStatement: expected one of Action"),
+    (rule("a", rate(EvaluationWindowSec=60.5)), f"{RATE}.EvaluationWindowSec: expected an integer"),
+    (rule("a", Action={"Block": {"Limit": 1}}), "Action.Block.Limit: expected one of Custom"),
+    (rule("a", Action={"Block": True}), "Action.Block: expected an object"),
+    (rule("a", RuleLabels={"Name": "a"}), "RuleLabels: expected a list"),
+    (rule("a", RuleLabels=[None]), "RuleLabels[0]: expected an object"),
+    (
+        rule("a", VisibilityConfig=SEEN | {"MetricName": "a", "SampledRequestsEnabled": "true"}),
+        "VisibilityConfig.SampledRequestsEnabled: expected true or false",
+    ),
+    (
+        nested({"GeoMatchStatement": {"CountryCodes": ["AQ", 7]}}),
+        f"{NESTED}.GeoMatchStatement.CountryCodes[1]: expected a string",
+    ),
+    (
+        nested({"ByteMatchStatement": {"SearchString": "a"}}),
+        f"{NESTED}.ByteMatchStatement.SearchString: expected a Base64 string",
+    ),
+    (
+        nested({"XssMatchStatement": {"FieldToMatch": {"UriPath": {"Name": "a"}}}}),
+        f"{NESTED}.XssMatchStatement.FieldToMatch.UriPath.Name: expected an empty object",
+    ),
+    *[
+        (responding(it), "Action.Block.CustomResponse.ResponseHeaders: a custom response cannot")
+        for it in RESERVED
+    ],
+]
+
+
+@pytest.mark.parametrize("kind", ["WebACL", "RuleGroup"])
+def test_a_malformed_rule_is_rejected_with_its_path(pair, waf, kind):
+    made = Resource(waf, kind)
+    new = DEFAULTS[kind] | {"Name": "rejected", "Scope": "REGIONAL"}
+    changed = new | {"Name": made.name, "Id": made.summary["Id"], "LockToken": made.token}
+    calls = {
+        f"Create{kind}": new,
+        f"Update{kind}": changed | {"Capacity": None},
+        "CheckCapacity": {"Scope": "REGIONAL"},
+    }
+    for operation, members in calls.items():
+        for malformed, words in MALFORMED:
+            error = raw(pair[1], operation, members | {"Rules": [malformed]})
+            assert error.get("__type") == INVALID and f"Rules[0].{words}" in str(error), error
+    made.delete()
 
 
 def test_a_definition_that_is_too_deep_is_rejected_and_its_audit_event_is_readable(pair):
@@ -388,8 +453,7 @@ def test_the_managed_policy_allows_lists(pair):
 
 
 def test_samples_and_limited_addresses_come_from_all_nodes(pair, waf):
-    rate = {"RateBasedStatement": {"Limit": 10, "AggregateKeyType": "IP"}}
-    acl, stage = Resource(waf, "WebACL", Rules=[rule("rate", rate)]), Stage(pair[0])
+    acl, stage = Resource(waf, "WebACL", Rules=[rule("rate", rate())]), Stage(pair[0])
     stage.protect(acl)
     eventually(lambda: fetch(pair[1].url(stage.api, "live", "/")).status == 403)
     window = {"StartTime": time.time() - 600, "EndTime": time.time() + 600}

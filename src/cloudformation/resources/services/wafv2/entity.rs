@@ -8,7 +8,7 @@ use super::super::calls::retag;
 use super::super::placement::Local;
 use super::super::properties::{merged, name, refusal, set_attributes};
 use super::calls::{call, change, read};
-use super::members::{to_call, to_property};
+use super::members::{DERIVED, to_call, to_property};
 use crate::Stacks;
 use crate::handler::{Declared, Handler, Step};
 use crate::resources::tags;
@@ -24,8 +24,6 @@ pub(super) const CLOUDFRONT: &str = "CLOUDFRONT";
 const MAX_NAME: usize = 128;
 /// The properties that no update call has, although a change does not replace the resource.
 const FIXED: [&str; 2] = ["Capacity", "IPAddressVersion"];
-/// The properties of a rule group that only repeat what follows from its rules.
-const DERIVED: [&str; 2] = ["AvailableLabels", "ConsumedLabels"];
 
 /// One of the four types. The constants are those of [`Handler`].
 pub(crate) trait Type: 'static {

@@ -3,25 +3,16 @@
 //! Statements nest without limit, which a `Shape` cannot describe. In WAFv2's model a member's name
 //! determines its type, so the conversion goes by name. The service validates the result.
 
-use std::collections::BTreeSet;
-use std::sync::LazyLock;
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 
 use crate::template::{members, scalar, text};
 use turnpike_control::wire::Error;
+use turnpike_model::waf_shapes::{self, Shape};
 
-/// The names of all members in CloudFormation's schemas. The service ignores other members, as
-/// AWS's does, so a misspelled optional member would silently change a rule.
-const MEMBERS: &str = include_str!("members.txt");
-/// The members that are maps, whose keys are not in [`MEMBERS`].
-const MAPS: [&str; 2] = ["CustomResponseBodies", "RequestBody"];
-/// The members that are numbers, booleans or lists of numbers. All other scalars are strings.
-const LITERALS: &str = "AsnList Capacity CloudWatchMetricsEnabled EnableMachineLearning \
-    EnableRegexInPath EvaluationWindowSec ExcludeRateBasedDetails ExcludeRuleMatchDetails \
-    FailureCodes ImmunityTime Limit Priority ResponseCode SampledRequestsEnabled Size SuccessCodes";
+/// The properties of a rule group that only repeat information from its rules.
+pub(super) const DERIVED: [&str; 2] = ["AvailableLabels", "ConsumedLabels"];
 
 /// Converts the value of the property or member `name` for a call.
 pub(super) fn to_call(name: &str, value: &Value) -> Result<Value, Error> {
@@ -32,16 +23,27 @@ pub(super) fn to_call(name: &str, value: &Value) -> Result<Value, Error> {
         Value::Null => Value::Null,
         _ if name == "RegularExpressionList" => json!({"RegexString": string}),
         _ if name == "SearchString" => STANDARD.encode(string).into(),
-        _ if LITERALS.split(' ').any(|it| it == name) => {
+        _ if waf_shapes::of_member(name).any(is_literal) => {
             string.to_ascii_lowercase().parse().unwrap_or_else(|_| value.clone())
         }
         _ => string.into(),
     })
 }
 
-fn is_member(name: &str) -> bool {
-    static ALL: LazyLock<BTreeSet<&str>> = LazyLock::new(|| MEMBERS.split_whitespace().collect());
-    ALL.contains(name)
+/// Returns `true` for numbers, booleans and lists of them. All other scalars are strings.
+fn is_literal(shape: &Shape) -> bool {
+    match shape {
+        Shape::List(item) => is_literal(item),
+        other => matches!(other, Shape::Integer | Shape::Boolean),
+    }
+}
+
+/// Returns `true` if `name` is a member of any structure, or a key of the map `parent`. This finds
+/// misspellings before a stack creates anything.
+fn is_known(parent: &str, name: &str) -> bool {
+    waf_shapes::of_member(name).next().is_some()
+        || waf_shapes::of_member(parent).any(|shape| matches!(shape, Shape::Map(_)))
+        || (parent.is_empty() && DERIVED.contains(&name))
 }
 
 fn object_to_call(parent: &str, object: &Value) -> Result<Map<String, Value>, Error> {
@@ -52,7 +54,7 @@ fn object_to_call(parent: &str, object: &Value) -> Result<Map<String, Value>, Er
             // The CDK leaves these objects as its users write them.
             ("SingleHeader" | "SingleQueryArgument", "name") => "Name",
             (_, "Arn") if parent.ends_with("ReferenceStatement") => "ARN",
-            (_, known) if MAPS.contains(&parent) || is_member(known) => known,
+            (_, known) if is_known(parent, known) => known,
             (_, other) => {
                 return Err(Error::validation(format!(
                     "{parent}: extraneous key [{other}] is not permitted. Check its spelling."
