@@ -26,6 +26,7 @@ import pytest
 import clocks as clocks_module
 from lambda_api import Lambda
 from networks import Network, mounts
+from user_pools import Issuer
 
 BINARY = os.environ.get("TURNPIKE_BINARY", "target/debug/turnpike")
 # Filled by tests/fetch-tools. A program that is installed takes precedence.
@@ -504,15 +505,33 @@ def functions():
     lambda_.close()
 
 
-@pytest.fixture(scope="module")
-def calling(functions, tmp_path_factory):
-    """Three nodes that call `functions`, shared by scenarios that don't hurt them."""
-    environment = {
+def lambda_environment(functions):
+    """The environment of a node that calls `functions`."""
+    return {
         "AWS_ENDPOINT_URL_LAMBDA": functions.url,
         "AWS_ACCESS_KEY_ID": "AKIDEXAMPLE",
         "AWS_SECRET_ACCESS_KEY": "not-told",
     }
-    place = lambda number: {"environment": environment}
+
+
+@pytest.fixture(scope="module")
+def issuer():
+    """An issuer of tokens, which stands in for user pools."""
+    issuer = Issuer()
+    yield issuer
+    issuer.shutdown()
+
+
+@pytest.fixture(scope="module")
+def pool_environment(issuer, functions):
+    """The environment of a node that trusts the pools of `issuer` and calls `functions`."""
+    return lambda_environment(functions) | {"TURNPIKE_USER_POOL": issuer.stands_in()}
+
+
+@pytest.fixture(scope="module")
+def calling(functions, tmp_path_factory):
+    """Three nodes that call `functions`, shared by scenarios that don't hurt them."""
+    place = lambda number: {"environment": lambda_environment(functions)}
     with nodes(tmp_path_factory.mktemp("calling"), 3, place) as started:
         yield started
 

@@ -10,7 +10,7 @@ from authorizers import FAILED, UNAUTHORIZED, asked
 from conftest import fetch, nodes, replace
 from invocations import told
 from lambda_api import proxy
-from user_pools import Issuer, Key, arn, encoded
+from user_pools import Key, arn, encoded
 
 EXPIRED = (401, '{"message":"The incoming token has expired"}', "UnauthorizedException")
 TEMPLATE = (
@@ -20,25 +20,13 @@ TEMPLATE = (
 
 
 @pytest.fixture(scope="module")
-def issuer():
-    issuer = Issuer()
-    yield issuer
-    issuer.shutdown()
-
-
-@pytest.fixture(scope="module")
-def node(issuer, functions, tmp_path_factory):
+def node(pool_environment, functions, tmp_path_factory):
     """A node for which no pool is Cognito's own."""
-    environment = {
-        "AWS_ENDPOINT_URL_LAMBDA": functions.url,
-        "AWS_ACCESS_KEY_ID": "AKIDEXAMPLE",
-        "AWS_SECRET_ACCESS_KEY": "not-told",
-        "TURNPIKE_USER_POOL": issuer.stands_in(),
-    }
     functions.functions["claims"] = lambda event: {
         "body": json.dumps(event["requestContext"]["authorizer"])
     }
-    with nodes(tmp_path_factory.mktemp("pools"), 1, lambda _: {"environment": environment}) as all_:
+    place = lambda _: {"environment": pool_environment}
+    with nodes(tmp_path_factory.mktemp("pools"), 1, place) as all_:
         yield all_[0]
 
 

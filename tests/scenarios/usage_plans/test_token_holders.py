@@ -13,7 +13,7 @@ from http_apis import HttpApi, function, played
 from integrations import mock
 from lambda_api import arn as function_arn
 from plans import COMPONENTS, WORDS, day, keyed_api, make_key, make_plan, used
-from user_pools import Issuer, Key, arn
+from user_pools import Key, arn
 
 ARN = "arn:aws:apigateway:us-east-1::"
 TAG = "usage-identifier"
@@ -21,21 +21,9 @@ numbers = itertools.count()
 
 
 @pytest.fixture(scope="module")
-def issuer():
-    issuer = Issuer()
-    yield issuer
-    issuer.shutdown()
-
-
-@pytest.fixture(scope="module")
-def three(issuer, functions, tmp_path_factory):
-    environment = {
-        "AWS_ENDPOINT_URL_LAMBDA": functions.url,
-        "AWS_ACCESS_KEY_ID": "AKIDEXAMPLE",
-        "AWS_SECRET_ACCESS_KEY": "not-told",
-        "TURNPIKE_USER_POOL": issuer.stands_in(),
-    }
-    with nodes(tmp_path_factory.mktemp("holders"), 3, lambda _: {"environment": environment}) as up:
+def three(pool_environment, tmp_path_factory):
+    place = lambda _: {"environment": pool_environment}
+    with nodes(tmp_path_factory.mktemp("holders"), 3, place) as up:
         yield up
 
 
