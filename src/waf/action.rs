@@ -1,4 +1,4 @@
-//! What a rule does to a request that it matches.
+//! The actions that rules apply to matching requests.
 
 use std::sync::Arc;
 
@@ -74,7 +74,7 @@ impl Action {
         Ok(Self::Count(inserted(settings)?))
     }
 
-    /// `ALLOW`, `COUNT` or `BLOCK`.
+    /// Returns the action's name: `ALLOW`, `COUNT` or `BLOCK`.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Allow(_) => "ALLOW",

@@ -108,7 +108,7 @@ impl Forwarded {
         Ok(Self { header: header_name(text(config, "HeaderName")?)?, position, fallback })
     }
 
-    /// Whether `test` holds for an entry at the position. A malformed entry is passed as `None`.
+    /// Returns `true` if `test` accepts an entry at the position. A malformed entry is `None`.
     pub(crate) fn any(
         &self,
         request: &Request<'_>,

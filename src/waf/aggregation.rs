@@ -13,7 +13,7 @@ use crate::rates::RateKey;
 use crate::request::Request;
 use crate::transform::Transformations;
 
-/// Maximum number of keys that one request counts for. A request with more matches the rule,
+/// Maximum number of keys that one request counts for. A request with more keys matches,
 /// so that additional keys cannot hide a limited one.
 const MAX_KEYS: usize = 8;
 /// The key of constant rules, and of malformed forwarded addresses.
@@ -26,7 +26,7 @@ pub(crate) enum Aggregation {
     Custom(Vec<Part>),
 }
 
-/// One of the `CustomKeys`.
+/// An entry of `CustomKeys`.
 pub(crate) enum Part {
     Address,
     Forwarded(Forwarded),
@@ -82,7 +82,7 @@ impl Aggregation {
     }
 
     /// Calls `count` for each of the request's keys, and returns whether any call returned `true`.
-    /// `matched` are the earlier rules that have matched.
+    /// `matched` lists the earlier rules that have matched.
     #[inline]
     pub(crate) fn count(
         &self,
@@ -116,7 +116,7 @@ fn custom_keys(parts: &[Part], request: &Request<'_>, matched: &[usize]) -> Opti
     }
     Some(values.iter().fold(vec![Vec::new()], |keys, values| {
         let pairs = keys.iter().flat_map(|key| values.iter().map(move |value| (key, value)));
-        // The length keeps ("a", "bc") apart from ("ab", "c").
+        // The length distinguishes ("a", "bc") from ("ab", "c").
         let joined = |(key, value): (&Vec<u8>, &Vec<u8>)| {
             [key, &(value.len() as u64).to_le_bytes()[..], value].concat()
         };

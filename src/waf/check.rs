@@ -1,4 +1,4 @@
-//! What the control plane needs to know about a definition.
+//! Validates definitions for the control plane, and reports their properties.
 
 use turnpike_model::waf::{Kind, Referenced, Resource};
 

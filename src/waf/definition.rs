@@ -1,8 +1,8 @@
-//! Reads definitions in WAFv2's wire format, and describes what is wrong with them.
+//! Reads definitions in WAFv2's wire format, and describes their errors.
 
 use serde_json::Value;
 
-/// Why a definition is rejected.
+/// The reason for rejecting a definition.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Invalid {
     /// A member has an invalid value.
@@ -16,7 +16,7 @@ pub enum Invalid {
     Limit(String),
 }
 
-/// Why a part of a rule was not compiled.
+/// The reason why a part of a rule was not compiled.
 #[derive(Debug)]
 pub(crate) enum Problem {
     Invalid(Invalid),
@@ -40,22 +40,22 @@ pub(crate) fn unsupported<T>(feature: impl Into<String>) -> Result<T, Problem> {
     Err(Problem::Unsupported(feature.into()))
 }
 
-/// A required string.
+/// Reads a required string.
 pub(crate) fn text<'v>(object: &'v Value, name: &str) -> Result<&'v str, Invalid> {
     object[name].as_str().map_or_else(|| invalid(format!("{name} must be a string")), Ok)
 }
 
-/// A required number that is not negative.
+/// Reads a required non-negative integer.
 pub(crate) fn number(object: &Value, name: &str) -> Result<u64, Invalid> {
     object[name].as_u64().map_or_else(|| invalid(format!("{name} must be a whole number")), Ok)
 }
 
-/// The items of an optional list.
+/// Returns the items of an optional list.
 pub(crate) fn items(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// The name and value of the only member of an object, such as a statement or an action.
+/// Returns the name and value of an object's only member, such as a statement's type.
 pub(crate) fn choice<'v>(object: &'v Value, what: &str) -> Result<(&'v str, &'v Value), Invalid> {
     let mut members = object.as_object().into_iter().flatten().filter(|(_, it)| !it.is_null());
     match (members.next(), members.next()) {
@@ -64,7 +64,7 @@ pub(crate) fn choice<'v>(object: &'v Value, what: &str) -> Result<(&'v str, &'v 
     }
 }
 
-/// The value that a table has for a required string.
+/// Looks up a required string in `table`.
 pub(crate) fn one_of<T: Copy>(
     object: &Value,
     name: &str,
@@ -77,7 +77,7 @@ pub(crate) fn one_of<T: Copy>(
     })
 }
 
-/// The items of a list in the order of their priorities, which must differ.
+/// Sorts the items of a list by their priorities, which must be unique.
 pub(crate) fn by_priority<'v>(list: &'v Value, what: &str) -> Result<Vec<&'v Value>, Invalid> {
     let keyed = items(list).iter().map(|item| Ok((number(item, "Priority")?, item)));
     let mut keyed = keyed.collect::<Result<Vec<_>, Invalid>>()?;

@@ -31,10 +31,10 @@ pub(crate) enum Field {
     Json(JsonBody),
 }
 
-/// Some of the headers or cookies.
+/// A selection of headers or cookies.
 pub(crate) struct Selection {
     names: Vec<String>,
-    /// Whether `names` are selected, or all others.
+    /// Whether `names` lists the included or the excluded entries.
     is_included: bool,
     scope: MatchScope,
     oversize: Forced,
@@ -49,7 +49,7 @@ pub(crate) struct JsonBody {
 
 #[derive(Clone, Copy)]
 enum Malformed {
-    /// The elements before the error decide.
+    /// The elements before the error determine the result.
     Partial,
     AsText,
     Result(bool),
@@ -88,7 +88,7 @@ impl Field {
         Ok(Self::Cookies(Selection { names, is_included: true, scope, oversize: None }))
     }
 
-    /// Whether `test` holds for one of the field's values. A request without the field has none.
+    /// Returns `true` if `test` accepts one of the field's values. An absent field has no values.
     #[inline]
     pub(crate) fn any(&self, request: &Request<'_>, test: &dyn Fn(&[u8]) -> bool) -> bool {
         match self {

@@ -14,7 +14,7 @@ pub(crate) struct MatchScope {
     pub(crate) values: bool,
 }
 
-/// Returns whether `test` holds for an element below one of `paths`, and the parser's result.
+/// Returns whether `test` accepts an element below one of `paths`, and the parser's result.
 /// `paths` are JSON Pointers; an empty list includes everything.
 pub(crate) fn search(
     body: &[u8],

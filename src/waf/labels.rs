@@ -13,9 +13,9 @@ const OF_AWS: [&str; 3] = ["awswaf:managed:", "awswaf:clientip:", "awswaf:forwar
 /// The labels of the rules that have been compiled so far.
 #[derive(Default)]
 pub(crate) struct Labels {
-    /// Each fully qualified label with the index of its rule, or `None` if that is not enforced.
+    /// Each fully qualified label with the index of its rule, or `None` for an unenforced rule.
     added: Vec<(String, Option<usize>)>,
-    /// Whether a rule is not enforced. Managed rules and geo matches add labels of their own.
+    /// Whether any rule is unenforced. Managed rules and geo matches add labels of their own.
     has_unknown: bool,
 }
 

@@ -31,7 +31,7 @@ pub use rules::{Rule, Unenforced, Visibility};
 pub use samples::{Sample, Samples};
 pub use web_acl::{Inspection, WebAcl};
 
-/// What a node has seen of the requests that web ACLs inspect. Clones share their state.
+/// A node's samples and counts of inspected requests. Clones share their state.
 #[derive(Clone, Default)]
 pub struct Activity {
     /// Recent requests that matched a rule.

@@ -1,4 +1,4 @@
-//! A request as rules see it.
+//! The parts of a request that are available to rules.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -46,7 +46,7 @@ impl<'r> Request<'r> {
         self.arguments().filter(move |(given, _)| is_named(given)).map(|(_, value)| value)
     }
 
-    /// The names and values of the cookies.
+    /// Returns the names and values of the cookies.
     pub(crate) fn cookies(&self) -> impl Iterator<Item = (&'r [u8], &'r [u8])> + use<'r> {
         let lines = self.headers.all(Known::Cookie);
         let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));

@@ -22,7 +22,7 @@ pub struct Unenforced {
     pub feature: String,
 }
 
-/// A `VisibilityConfig`.
+/// The metric and sampling settings of a `VisibilityConfig`.
 #[derive(Clone)]
 pub struct Visibility {
     /// The name under which matches are counted and sampled.
@@ -37,9 +37,9 @@ pub struct Visibility {
 pub struct Rule {
     /// The rule's name; `{rule}/{rule in the group}` for a rule of a rule group.
     pub name: String,
-    /// `{group}#{rule}` for a rule of a rule group.
+    /// The name `{group}#{rule}`, for a rule of a rule group.
     pub name_within_group: Option<String>,
-    /// What the rule does to a matching request.
+    /// The action for a matching request.
     pub action: Action,
     /// The fully qualified labels that the rule adds.
     pub labels: Vec<String>,
@@ -66,7 +66,7 @@ struct Reference<'r> {
     statement: &'r Value,
 }
 
-/// A member of a resource's definition, or null.
+/// Returns a member of a resource's definition, or null.
 pub(crate) fn member<'r>(resource: &'r Resource, name: &str) -> &'r Value {
     resource.definition.get(name).unwrap_or(&Value::Null)
 }
@@ -186,7 +186,7 @@ impl<'c> Rules<'c> {
         Ok(())
     }
 
-    /// A rule's action, or the action by which the web ACL overrides it.
+    /// Returns a rule's action, or the web ACL's override of it.
     fn action(
         &self,
         rule: &Value,
@@ -209,7 +209,7 @@ impl<'c> Rules<'c> {
     }
 }
 
-/// A resource's rules by priority.
+/// Returns a resource's rules in priority order.
 fn sorted(resource: &Resource) -> Result<Vec<&Value>, Invalid> {
     let rules = by_priority(member(resource, "Rules"), "rules")?;
     let mut names = HashSet::new();

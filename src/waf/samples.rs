@@ -11,17 +11,17 @@ const MAX_PER_METRIC: usize = 100;
 /// Maximum number of samples on a node.
 const MAX_SAMPLES: usize = 5_000;
 
-/// A request that matched a rule, or that got the default action. It contains no secrets.
+/// A request that matched a rule, or the default action. Samples contain no secrets.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Sample {
     /// The time of the request, in milliseconds since 1970.
     pub millis: u64,
-    /// The number of requests that this sample stands for.
+    /// The number of requests that this sample represents.
     pub weight: u64,
-    /// `ALLOW`, `BLOCK` or `COUNT`.
+    /// The action's name: `ALLOW`, `BLOCK` or `COUNT`.
     pub action: String,
-    /// `{group}#{rule}`, if the rule belongs to a rule group.
+    /// The name `{group}#{rule}`, if the rule belongs to a rule group.
     pub rule_within_group: Option<String>,
     /// The caller's address.
     pub client_ip: String,

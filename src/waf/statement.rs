@@ -44,7 +44,7 @@ pub(crate) struct Rate {
     scope: Statement,
 }
 
-/// What a statement is evaluated against.
+/// The request and the state that a statement is evaluated against.
 pub(crate) struct Subject<'s> {
     pub(crate) request: &'s Request<'s>,
     pub(crate) rates: &'s Rates,

@@ -1,4 +1,4 @@
-//! Rules against requests, as tables.
+//! Table-driven tests that evaluate rules against requests.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -29,7 +29,7 @@ fn ip_set(name: &str, version: &str, blocks: Value) -> Resource {
     resource(Kind::IpSet, name, json!({"IPAddressVersion": version, "Addresses": blocks}))
 }
 
-/// Rules named `r0`, `r1` and so on. Each blocks, unless its extra members say otherwise.
+/// Rules named `r0`, `r1` and so on. Each rule blocks, unless its extra members override that.
 fn rules(all: &[(Value, Value)]) -> Value {
     let rule = |(at, (statement, more)): (usize, &(Value, Value))| {
         let mut rule = json!({

@@ -1,4 +1,4 @@
-//! What a statement requires of a value: a byte match, a regular expression or a size.
+//! The test that a statement applies to a value: a byte match, a regular expression or a size.
 
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
@@ -26,7 +26,7 @@ pub(crate) enum TextTest {
     ContainsWord(Vec<u8>),
     /// One of these patterns matches.
     Patterns(Vec<Regex>),
-    /// The length compares with this size in one of these ways.
+    /// The value's length has one of these orderings relative to this size.
     Size(u64, &'static [Ordering]),
 }
 

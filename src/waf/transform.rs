@@ -99,7 +99,7 @@ impl Transformations {
     }
 }
 
-/// Has no early exit, so that the compiler tests many bytes in one step.
+/// The loop has no early exit, so that the compiler can vectorize it.
 fn has(text: &[u8], is_wanted: impl Fn(u8) -> bool) -> bool {
     text.iter().fold(false, |found, byte| found | is_wanted(*byte))
 }
@@ -164,8 +164,8 @@ fn normalize_path(text: &[u8]) -> Vec<u8> {
     path
 }
 
-/// Replaces each sequence that `sequence` recognizes by one byte. It returns that byte and the
-/// sequence's length.
+/// Replaces each sequence that `sequence` recognizes by one byte. `sequence` returns that byte
+/// and the sequence's length.
 fn decode(mut text: &[u8], sequence: impl Fn(&[u8]) -> Option<(u8, usize)>) -> Vec<u8> {
     let mut decoded = Vec::with_capacity(text.len());
     while let Some(first) = text.first() {
@@ -189,7 +189,7 @@ fn url_escape(text: &[u8]) -> Option<(u8, usize)> {
     }
 }
 
-/// `%uXXXX` gives its low byte. Full-width characters give their ASCII equivalents.
+/// Decodes `%uXXXX` to its low byte, or a full-width character to its ASCII equivalent.
 fn unicode_escape(text: &[u8]) -> Option<(u8, usize)> {
     let [b'%', b'u' | b'U', a, b, c, d, ..] = *text else { return url_escape(text) };
     match (hex_byte(a, b)?, hex_byte(c, d)?) {
@@ -198,13 +198,13 @@ fn unicode_escape(text: &[u8]) -> Option<(u8, usize)> {
     }
 }
 
-/// A C-style comment, which may be unterminated, gives one space.
+/// Replaces a C-style comment, which may be unterminated, with one space.
 fn comment(text: &[u8]) -> Option<(u8, usize)> {
     let rest = text.strip_prefix(b"/*")?;
     Some((b' ', memmem::find(rest, b"*/").map_or(text.len(), |end| end + 4)))
 }
 
-/// A numeric entity gives its low byte. As in browsers, its semicolon is optional.
+/// Decodes a numeric entity to its low byte. As in browsers, the semicolon is optional.
 fn html_entity(text: &[u8]) -> Option<(u8, usize)> {
     const NAMED: &[(&str, u8)] = &[
         ("quot", b'"'),

@@ -50,12 +50,12 @@ impl Target<'_> {
         Ok([self.some_web_acl()?, vec![self.set_web_acl()?]].concat())
     }
 
-    /// The call names a stage. The operation checks the web ACL that it finds there.
+    /// The call names only a stage, so the operation itself authorizes the stage's web ACL.
     pub(super) fn some_web_acl(&self) -> Needs {
         Ok(vec![Need::on_some_resource(self.context.need("").action)])
     }
 
-    /// The operation on a resource that may exist, with its tags and those in the call.
+    /// The permission for the operation on a resource, with the stored and the requested tags.
     pub(super) fn need(&self, arn: &str) -> Result<Need, Error> {
         let present = documents::by_arn(self.catalog, arn)?.map(|found| found.value.tags);
         let (added, removed) = self.tag_changes()?;

@@ -116,7 +116,7 @@ pub(super) async fn outdated_nodes(cluster: &Cluster) -> Vec<NodeId> {
     join_all(sent).await.into_iter().flatten().collect()
 }
 
-/// Seconds since 1970.
+/// Returns the time in seconds since 1970.
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct TimeWindow {

@@ -1,7 +1,7 @@
 //! Associations of stages with web ACLs.
 //!
-//! A node of 0.2.0 deletes a stage without its association, so an association counts only while its
-//! stage exists.
+//! A node of 0.2.0 deletes a stage without its association, so an association applies only while
+//! its stage exists.
 
 use serde_json::{Value, json};
 
@@ -41,7 +41,7 @@ impl Stage {
         format!("arn:{partition}:apigateway:{region}::/{apis}/{}/stages/{}", self.api, self.name)
     }
 
-    /// The tags that policies see: the API's tags, overridden by the stage's.
+    /// The tags for policy conditions: the API's tags, overridden by the stage's.
     pub(super) fn tags(&self, documents: &Documents<'_>) -> Result<Strings, Error> {
         let Self { api, name, .. } = self;
         let both = match self.is_rest {
@@ -57,7 +57,7 @@ impl Stage {
         Ok(both.into_iter().flatten().flatten().collect())
     }
 
-    /// If the stage exists, an edit that requires that it still does.
+    /// Returns an edit that requires the stage to exist, or `None` if the stage is absent.
     fn require(&self, documents: &Documents<'_>) -> Option<Edit> {
         let (rest, v2) =
             (keys::stage(&self.api, &self.name), keys::api_stage(&self.api, &self.name));
@@ -82,7 +82,7 @@ pub(super) fn all(documents: &Documents<'_>) -> Result<Vec<(Association, Option<
 }
 
 impl Target<'_> {
-    /// The stage in `ResourceArn`. It may not exist.
+    /// Returns the stage that `ResourceArn` names, which may not exist.
     pub(super) fn stage(&self) -> Result<Stage, Error> {
         let text: String = self.input.required("ResourceArn")?;
         let is_local = self.context.control.is_local(&self.context.call, &text);
@@ -167,7 +167,7 @@ impl Target<'_> {
         Ok(json!({"ResourceArns": arns}))
     }
 
-    /// The part of a web ACL's deletion that requires that no stage uses it.
+    /// Returns the edit that makes a web ACL's deletion conditional on having no stages.
     pub(super) fn release_associations(&self, web_acl: &Resource) -> Result<Edit, Error> {
         let (mut edit, found) = self.catalog.read(|documents| {
             (Edit::new().unchanged(documents, &keys::waf_associations()), all(documents))

@@ -53,7 +53,7 @@ pub(super) fn dependents(catalog: &Catalog, resource: &Resource) -> Result<Vec<R
     Ok(found)
 }
 
-/// An edit that fails if any resource changes from now on. It protects every decision that is based
+/// Returns an edit that fails if any resource changes later. The edit protects decisions based
 /// on later reads: unique names, quotas and references.
 pub(super) fn unchanged(catalog: &Catalog) -> Edit {
     catalog.read(|documents| {
@@ -92,7 +92,7 @@ impl Target<'_> {
         turnpike_model::arn::in_region(&own, &region).unwrap_or(own)
     }
 
-    /// The ARN of the resource whose name and ID are in these members. It may not exist.
+    /// Returns the ARN for the name and ID in these members. The resource may not exist.
     pub(super) fn arn_by(&self, kind: Kind, [name, id]: [&str; 2]) -> Result<String, Error> {
         let (name, id): (String, String) = (self.input.required(name)?, self.input.required(id)?);
         let found = by_id(self.catalog, kind, &id)?.filter(|found| found.value.name == name);

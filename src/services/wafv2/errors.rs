@@ -33,7 +33,7 @@ pub(super) fn over_limit(message: impl Into<String>) -> Error {
     told("WAFLimitsExceededException", message)
 }
 
-/// `subject` starts the sentence.
+/// The error for a missing resource. The message starts with `subject`.
 pub(super) fn not_found(subject: &str) -> Error {
     let error = told(NONEXISTENT, format!("{subject} does not exist."));
     Error::Classified(ErrorKind::NotFound, error.into())

@@ -33,7 +33,7 @@ use turnpike_waf::Activity;
 
 pub use status::status;
 
-/// Maximum wait for this node's other changes. After it, a change goes ahead and risks a conflict.
+/// Maximum wait for this node's other changes. A change then proceeds and may conflict.
 const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 /// The default and maximum number of items on a page.
 const MAX_PAGE: usize = 100;
@@ -57,7 +57,7 @@ fn operation(call: &Call) -> Option<&str> {
 pub struct State {
     activity: Activity,
     stores_unenforced: bool,
-    /// Held from reading to committing. Terraform changes resources in parallel, and these calls
+    /// A call holds this lock from its reads to its commit. Terraform's parallel calls
     /// would otherwise keep conflicting.
     turn: Mutex<()>,
 }

@@ -1,4 +1,4 @@
-//! Resources as responses show them.
+//! Formats resources for responses.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use super::{Output, Target};
 use turnpike_model::waf::{Kind, Resource};
 use turnpike_waf::Unenforced;
 
-/// A resource in a list, or in the response to its creation.
+/// Returns a resource's summary, for a list or for the response to its creation.
 pub(super) fn summary(resource: &Resource) -> Value {
     json!({
         "Name": resource.name,

@@ -1,4 +1,4 @@
-//! Tags of resources. They do not change a resource's lock token.
+//! The tags of resources. Tagging does not change a resource's lock token.
 
 use serde_json::json;
 

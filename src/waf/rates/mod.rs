@@ -1,6 +1,6 @@
 //! The counters of rate-based rules.
 //!
-//! Every node decides by itself, from its own requests and those that other nodes have reported.
+//! Each node decides independently, from its own requests and those that other nodes have reported.
 //! No node owns a key, so nothing has to move when a node fails. This module decides which
 //! requests to report; the data plane carries the reports.
 //!
@@ -40,9 +40,9 @@ const MAX_LISTED: usize = 10_000;
 /// The request counts of all rate-based rules on one node. All times are durations since 1970.
 #[derive(Default)]
 pub struct Rates {
-    /// Allocated by the first request or report.
+    /// The first request or report allocates the shards.
     shards: OnceLock<Box<[Mutex<Shard>; SHARDS]>>,
-    /// Locked after a shard, never before one.
+    /// This lock is taken after a shard's lock, never before it.
     due: Mutex<Due>,
     secret: [AtomicU64; 2],
     nodes: AtomicU32,
@@ -83,7 +83,7 @@ impl Rates {
         self.is_cut_off.store(is_cut_off, Relaxed);
     }
 
-    /// Is ready when a report is due. Only one task may wait.
+    /// Completes when a report is due. Only one task may wait.
     pub fn poll_due(&self, context: &Context<'_>) -> Poll<()> {
         self.due.lock().poll(context)
     }
@@ -102,7 +102,7 @@ impl Rates {
         self.shard(report.subject.fingerprint).merge(report, self.situation(now), queue);
     }
 
-    /// Releases the expired keys of the next few shards. Call it about once a second.
+    /// Releases the expired keys of the next few shards. Callers run this about once a second.
     pub fn release_expired(&self, now: Duration) {
         let first = self.next_released.fetch_add(RELEASED_SHARDS, Relaxed) % SHARDS;
         for shard in self.allocated().iter().skip(first).take(RELEASED_SHARDS) {

@@ -1,4 +1,4 @@
-//! A rate-based rule as the counters see it, and the reports that nodes exchange about its keys.
+//! The parameters of a rate-based rule, and the reports that nodes exchange about its keys.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::fingerprint::fingerprint;
 use super::window::SLOTS;
 
-/// The limit and the window of a rate-based rule. Nodes send it to each other: keep its fields.
+/// The limit and the window of a rate-based rule. Its fields are part of the cluster protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RateRule {
     pub(super) id: u64,
@@ -69,8 +69,8 @@ impl Subject {
     }
 }
 
-/// Requests of one key that a node has not reported before. Nodes send it to each other: keep its
-/// fields.
+/// Requests of one key that a node has not reported before. The fields are part of the cluster
+/// protocol.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RateReport {
     pub(super) subject: Subject,

@@ -1,4 +1,4 @@
-//! The counts behind one lock.
+//! The counts that one lock protects.
 
 use std::net::IpAddr;
 

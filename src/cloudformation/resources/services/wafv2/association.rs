@@ -14,7 +14,7 @@ use turnpike_model::arn;
 
 /// The note of the web ACL that the stage had before. No property has such a name.
 const PREVIOUS: &str = "#Previous";
-/// How long a stage that the template names without `DependsOn` may be missing, in seconds.
+/// Maximum wait for a stage that the template names without `DependsOn`, in seconds.
 const PATIENCE: i64 = 5;
 
 pub(crate) struct Association;
