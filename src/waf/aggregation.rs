@@ -144,7 +144,7 @@ impl Part {
             Self::Forwarded(header) => header.any(request, |address| {
                 address.map_or_else(|| header.fallback && add(&[]), add_address)
             }),
-            Self::Field(field, steps) => field.any(request, &|value| add(&steps.apply(value))),
+            Self::Field(field, steps) => field.any(request, |value| add(&steps.apply(value))),
             Self::Method => add(request.method),
             Self::Labels(labels) => {
                 labels.iter().any(|(rule, label)| matched.contains(rule) && add(label.as_bytes()))

@@ -90,14 +90,15 @@ impl Field {
 
     /// Returns `true` if `test` accepts one of the field's values. An absent field has no values.
     #[inline]
-    pub(crate) fn any(&self, request: &Request<'_>, test: &dyn Fn(&[u8]) -> bool) -> bool {
-        match self {
-            Self::Method => test(request.method),
-            Self::Path => test(request.path.as_bytes()),
-            Self::Query => !request.query.is_empty() && test(request.query.as_bytes()),
-            Self::Header(name) => request.headers.all(name).any(|value| test(value.as_bytes())),
-            _ => self.any_of_many(request, test),
-        }
+    pub(crate) fn any(&self, request: &Request<'_>, test: impl Fn(&[u8]) -> bool) -> bool {
+        let value = match self {
+            Self::Method => request.method,
+            Self::Path => request.path.as_bytes(),
+            Self::Query if request.query.is_empty() => return false,
+            Self::Query => request.query.as_bytes(),
+            _ => return self.any_of_many(request, &test),
+        };
+        test(value)
     }
 
     #[inline(never)]
@@ -107,7 +108,8 @@ impl Field {
             || headers.wire_size() > MAX_BYTES || headers.iter().count() > MAX_COUNT;
         let forced = |oversize: Forced, is_oversize: bool| oversize.filter(|_| is_oversize);
         match self {
-            Self::Method | Self::Path | Self::Query | Self::Header(_) => false,
+            Self::Method | Self::Path | Self::Query => false,
+            Self::Header(name) => headers.all(name).any(|value| test(value.as_bytes())),
             Self::Argument(name) => request.argument(name).any(test),
             Self::AllArguments => request.arguments().any(|(_, value)| test(value)),
             Self::Headers(it) => forced(it.oversize, are_headers_oversize()).unwrap_or_else(|| {

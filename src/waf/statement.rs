@@ -53,19 +53,31 @@ pub(crate) struct Subject<'s> {
 }
 
 impl Statement {
+    /// The most common statements are evaluated in the caller's loop, without a call.
+    #[inline(always)]
     pub(crate) fn matches(&self, subject: &Subject<'_>) -> bool {
-        let Subject { request, rates, matched } = *subject;
         match self {
             Self::Always => true,
-            Self::Text(field, steps, test) => {
-                field.any(request, &|value| test.holds(&steps.apply(value)))
+            Self::Text(field, steps, test) if steps.is_empty() => {
+                field.any(subject.request, |value| test.holds(value))
             }
+            Self::Text(field, steps, test) => {
+                field.any(subject.request, |value| test.holds(&steps.apply(value)))
+            }
+            _ => self.other_matches(subject),
+        }
+    }
+
+    fn other_matches(&self, subject: &Subject<'_>) -> bool {
+        let Subject { request, rates, matched } = *subject;
+        match self {
+            Self::Always | Self::Text(..) => self.matches(subject),
             Self::Addresses(set, None) => set.contains(request.address),
             Self::Addresses(set, Some(header)) => header
                 .any(request, |address| address.map_or(header.fallback, |it| set.contains(it))),
             Self::Label(rules) => matched.iter().any(|rule| rules.contains(rule)),
             Self::Rate(rate) => {
-                (matches!(rate.scope, Self::Always) || rate.scope.matches(subject))
+                rate.scope.matches(subject)
                     && (rate.aggregation)
                         .count(request, matched, |key| rates.count(&rate.rule, key, request.now))
             }

@@ -82,6 +82,11 @@ impl Transformations {
         Ok(Self(all))
     }
 
+    /// Whether the text stays as it is.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// The number of transformations other than `NONE`.
     pub(crate) fn count(&self) -> u64 {
         self.0.len() as u64
@@ -99,9 +104,14 @@ impl Transformations {
     }
 }
 
-/// The loop has no early exit, so that the compiler can vectorize it.
+/// Tests blocks of a fixed size without an early exit, which the compiler vectorizes. The last block
+/// overlaps the one before it.
 fn has(text: &[u8], is_wanted: impl Fn(u8) -> bool) -> bool {
-    text.iter().fold(false, |found, byte| found | is_wanted(*byte))
+    let in_block = |block: &[u8; 8]| block.iter().fold(false, |found, it| found | is_wanted(*it));
+    match text.last_chunk() {
+        Some(last) => in_block(last) || text.as_chunks().0.iter().any(in_block),
+        None => text.iter().any(|byte| is_wanted(*byte)),
+    }
 }
 
 fn is_space(byte: u8) -> bool {
@@ -168,11 +178,13 @@ fn normalize_path(text: &[u8]) -> Vec<u8> {
 /// and the sequence's length.
 fn decode(mut text: &[u8], sequence: impl Fn(&[u8]) -> Option<(u8, usize)>) -> Vec<u8> {
     let mut decoded = Vec::with_capacity(text.len());
-    while let Some(first) = text.first() {
-        let (byte, length) = sequence(text).unwrap_or((*first, 1));
+    let first = |text: &[u8]| (0..text.len()).find_map(|at| Some((at, sequence(&text[at..])?)));
+    while let Some((at, (byte, length))) = first(text) {
+        decoded.extend_from_slice(&text[..at]);
         decoded.push(byte);
-        text = &text[length..];
+        text = &text[at + length..];
     }
+    decoded.extend_from_slice(text);
     decoded
 }
 
