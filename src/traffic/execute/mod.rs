@@ -62,7 +62,7 @@ use cache::Found;
 use monitoring::access_log::Ending;
 use state::{Admitted, Located, Outcome};
 use transform::compression;
-use turnpike_http::{Body, Presence, Reply};
+use turnpike_http::{Body, Known, Presence, Reply};
 use turnpike_iam::CallerCache;
 use turnpike_observe::clock::Clock;
 
@@ -191,7 +191,9 @@ impl Execute {
         {
             Box::pin(web_acl::inspect_body(&mut located, rest, &self.backends, outcome)).await?;
         }
-        compression::inflate(&mut located, memory, limits.body).await?;
+        if located.request.headers.has(Known::ContentEncoding) {
+            compression::inflate(&mut located, memory, limits.body).await?;
+        }
         if located.stage.canary.is_some() {
             self.mirror(&mut located, outcome);
         }

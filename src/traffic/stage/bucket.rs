@@ -59,6 +59,7 @@ impl Bucket {
 
     /// Takes a token in the scope that the cluster is set to, and then one of the account's. The
     /// error is the bucket that was empty.
+    #[inline]
     pub(crate) async fn admit(&self) -> Result<(), &Self> {
         let mut next = Some(self);
         while let Some(bucket) = next {
