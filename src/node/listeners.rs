@@ -158,10 +158,20 @@ impl Servers {
     }
 }
 
+/// The standard library allows 128 waiting connections. The kernel drops the handshakes of a larger
+/// burst, which delays those clients by a second or more.
+fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+    /// Maximum number of connections that wait to be accepted. Linux caps it at `somaxconn`.
+    const BACKLOG: i32 = 4096;
+    let socket = TcpListener::bind(address)?;
+    rustix::net::listen(&socket, BACKLOG)?;
+    Ok(socket)
+}
+
 /// Takes all ports before anything is served, so that one that is taken is reported at once.
 pub(super) fn bind(config: &Config) -> Result<Sockets, Error> {
     let bind = |(what, flag): Name, address: SocketAddr| {
-        TcpListener::bind(address).map_err(|source| Error::Listen {
+        listen(address).map_err(|source| Error::Listen {
             what,
             flag,
             address: address.to_string(),

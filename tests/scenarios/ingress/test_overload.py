@@ -1,7 +1,9 @@
 """Load shedding. The controller's unit tests have the cases in which nothing may be rejected."""
 
 import concurrent.futures
+import contextlib
 import http.client
+import signal
 import socket
 
 import pytest
@@ -113,3 +115,13 @@ def test_rejected_http2_requests_leave_their_connection_open(secured):
                 break
         assert seen == {SERVED, REJECTED}
         assert client.ask(f"{path}1").status == 200
+
+
+def test_a_burst_of_connections_waits_for_a_busy_node(secured):
+    host, port = secured.node.address("gateway").split(":")
+    with contextlib.ExitStack() as stack:
+        secured.node.process.send_signal(signal.SIGSTOP)
+        stack.callback(secured.node.process.send_signal, signal.SIGCONT)
+        # A handshake that does not fit into the listener's backlog times out.
+        burst = [stack.enter_context(socket.create_connection((host, port), 5)) for _ in range(300)]
+        assert {it.getpeername()[1] for it in burst} == {int(port)}
