@@ -68,6 +68,8 @@ pub(super) async fn run(
 async fn drive(mut client: Client, pace: Arc<Pace>) {
     while let Some(due) = pace.next().await {
         let exchange = async {
+            // Connecting for a request that has already expired would only slow down the generator.
+            anyhow::ensure!(due.elapsed() < DEADLINE, "no connection was idle in time");
             client.connect().await?;
             client.exchange(None).await
         };
