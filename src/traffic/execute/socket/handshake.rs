@@ -107,6 +107,15 @@ impl Execute {
         decided
     }
 
+    /// Checks the URL, and runs the stage's web ACL.
+    async fn inspect(&self, located: &mut Located, outcome: &mut Outcome) -> Result<(), Refusal> {
+        check_address(located)?;
+        if let Some(rest) = web_acl::inspect_head(located, outcome)? {
+            Box::pin(web_acl::inspect_body(located, rest, &self.backends, outcome)).await?;
+        }
+        Ok(())
+    }
+
     /// Checks the request, and calls the integration of `$connect`.
     async fn decide(
         &self,
@@ -115,10 +124,7 @@ impl Execute {
         rate: impl Future<Output = Result<(), Refusal>>,
         outcome: &mut Outcome,
     ) -> Result<Decision, Refusal> {
-        check_address(&located)?;
-        if let Some(rest) = web_acl::inspect_head(&mut located, outcome)? {
-            Box::pin(web_acl::inspect_body(&mut located, rest, &self.backends, outcome)).await?;
-        }
+        self.inspect(&mut located, outcome).await?;
         rate.await?;
         let Located { request, stage, side, .. } = located;
         let head = Rc::clone(request.head());
