@@ -27,7 +27,9 @@ pub use backup_user::BackupKey;
 pub use caller::{Caller, Permissions};
 pub use caller_cache::{CallerCache, KnownCaller};
 pub use credentials::{new_access_key, new_id};
-pub use passwords::{LoginProfile, PasswordError, PasswordHash};
+pub use passwords::{
+    HashQueue, HashSlot, LoginProfile, PasswordError, PasswordHash, limited_address,
+};
 pub use service_role::{UnreadableTrust, Untrusted, trust_policy};
 pub use session::{Issued, Session, SessionOf};
 

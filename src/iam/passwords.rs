@@ -1,4 +1,4 @@
-//! Passwords of users: their hashes, and the limits on guessing them.
+//! Passwords: their hashes, the queue for hashing, and the limits on guessing users' passwords.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -30,10 +30,8 @@ const MAX_WAITING: usize = 32;
 /// Maximum number of those from one address, so that one client can't block all sign-ins.
 const MAX_WAITING_FROM_ADDRESS: usize = 4;
 
-/// The source address of each password that waits for its hash, if it has one.
-static WAITING: Mutex<Vec<Option<IpAddr>>> = Mutex::new(Vec::new());
-/// One hash at a time, so that strangers take one core at most.
-static HASHING: Semaphore = Semaphore::const_new(1);
+/// The queue for the passwords of users.
+static USERS: HashQueue = HashQueue::new();
 
 /// What lets a user sign in to the console.
 #[derive(Clone, Serialize, Deserialize)]
@@ -78,13 +76,7 @@ pub enum PasswordError {
 impl PasswordHash {
     /// Hashes a new password in another thread; fails if too many are waiting.
     pub async fn new(password: &str) -> Result<Self, PasswordError> {
-        let (password, new) = (password.to_owned(), Self::of_nothing());
-        in_turn(Place::take(None)?, move || {
-            let (mut hash, salt) = ([0; 32], new.salt.as_bytes());
-            pbkdf2::derive(PBKDF2_HMAC_SHA256, ITERATIONS, salt, password.as_bytes(), &mut hash);
-            Self { hash: BASE64.encode(hash), ..new }
-        })
-        .await
+        USERS.enter(None)?.hash(password).await
     }
 
     /// One that no password has, and that takes as long to compare as any other.
@@ -101,48 +93,92 @@ impl PasswordHash {
     }
 }
 
-/// A place in the queue for hashes, which is released on drop.
-struct Place(Option<IpAddr>);
+/// A bounded queue of passwords that wait to be hashed. Each group of accounts has its own queue,
+/// so that a flood of sign-ins to one group does not block the others.
+pub struct HashQueue {
+    /// The source address of each waiting password, if it has one.
+    waiting: Mutex<Vec<Option<IpAddr>>>,
+    /// One hash runs at a time, so that strangers take at most one core.
+    hashing: Semaphore,
+}
 
-impl Place {
-    fn take(from: Option<IpAddr>) -> Result<Self, PasswordError> {
-        let mut waiting = WAITING.lock();
+impl HashQueue {
+    /// Creates an empty queue.
+    #[expect(clippy::new_without_default, reason = "a queue is always a static")]
+    pub const fn new() -> Self {
+        Self { waiting: Mutex::new(Vec::new()), hashing: Semaphore::const_new(1) }
+    }
+
+    /// Reserves a slot. Fails if the queue is full, or if the address has too many slots.
+    pub fn enter(&'static self, from: Option<IpAddr>) -> Result<HashSlot, PasswordError> {
+        let from = from.map(limited_address);
+        let mut waiting = self.waiting.lock();
         let own = waiting.iter().filter(|other| from.is_some() && **other == from).count();
         if waiting.len() >= MAX_WAITING || own >= MAX_WAITING_FROM_ADDRESS {
             return Err(PasswordError::Throttled);
         }
         waiting.push(from);
-        Ok(Self(from))
+        Ok(HashSlot { queue: self, from })
     }
 }
 
-impl Drop for Place {
+/// A slot in a [`HashQueue`], which is released on drop.
+pub struct HashSlot {
+    queue: &'static HashQueue,
+    from: Option<IpAddr>,
+}
+
+impl HashSlot {
+    /// Hashes a new password on another thread.
+    pub async fn hash(self, password: &str) -> Result<PasswordHash, PasswordError> {
+        let (password, new) = (password.to_owned(), PasswordHash::of_nothing());
+        self.in_turn(move || {
+            let (mut hash, salt) = ([0; 32], new.salt.as_bytes());
+            pbkdf2::derive(PBKDF2_HMAC_SHA256, ITERATIONS, salt, password.as_bytes(), &mut hash);
+            PasswordHash { hash: BASE64.encode(hash), ..new }
+        })
+        .await
+    }
+
+    /// Verifies a password on another thread. Without a hash, it fails after the same work.
+    pub async fn verify(
+        self,
+        hash: Option<PasswordHash>,
+        password: &str,
+    ) -> Result<(), PasswordError> {
+        let (hash, password) = (hash.unwrap_or_else(PasswordHash::of_nothing), password.to_owned());
+        let is_right = self.in_turn(move || hash.is_of(&password)).await?;
+        is_right.then_some(()).ok_or(PasswordError::Wrong)
+    }
+
+    /// The work has its own task, so a client that disconnects does not release the slot.
+    async fn in_turn<T: Send + 'static>(
+        self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, PasswordError> {
+        let task = tokio::spawn(async move {
+            let _held = (self.queue.hashing.acquire().await, self);
+            tokio::task::spawn_blocking(work).await
+        });
+        task.await.flatten().map_err(|_| PasswordError::Throttled)
+    }
+}
+
+impl Drop for HashSlot {
     fn drop(&mut self) {
-        let mut waiting = WAITING.lock();
-        if let Some(at) = waiting.iter().position(|from| *from == self.0) {
+        let mut waiting = self.queue.waiting.lock();
+        if let Some(at) = waiting.iter().position(|from| *from == self.from) {
             waiting.swap_remove(at);
         }
     }
 }
 
 /// The address that limits apply to. One IPv6 client can use a whole /64 network.
-fn limited_address(address: IpAddr) -> IpAddr {
+pub fn limited_address(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
         address @ IpAddr::V4(_) => address,
     }
-}
-
-/// The work has a task of its own: a caller who goes away does not free its place.
-async fn in_turn<T: Send + 'static>(
-    place: Place,
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, PasswordError> {
-    let task = tokio::spawn(async move {
-        let _held = (place, HASHING.acquire().await);
-        tokio::task::spawn_blocking(work).await
-    });
-    task.await.flatten().map_err(|_| PasswordError::Throttled)
 }
 
 /// Recent attempts by user. Each has cost a hash, which bounds their number.
@@ -187,7 +223,7 @@ impl Iam {
         from: Option<IpAddr>,
     ) -> Result<(User, LoginProfile), PasswordError> {
         let from = from.map(limited_address);
-        let (place, name) = (Place::take(from)?, format!("{name:.MAX_NAME$}").to_ascii_lowercase());
+        let (slot, name) = (USERS.enter(from)?, format!("{name:.MAX_NAME$}").to_ascii_lowercase());
         self.0.attempts.begin(&name, from, self.now())?;
         let found = self.0.catalog.read(|documents| {
             let user = documents.get(&keys::user(&name)).ok()??.value;
@@ -195,9 +231,8 @@ impl Iam {
             Some((user, profile))
         });
         let hash = found.as_ref().map(|(_, profile)| profile.password.clone());
-        let (hash, password) = (hash.unwrap_or_else(PasswordHash::of_nothing), password.to_owned());
-        let is_right = in_turn(place, move || hash.is_of(&password)).await?;
-        let found = found.filter(|_| is_right).ok_or(PasswordError::Wrong)?;
+        slot.verify(hash, password).await?;
+        let found = found.ok_or(PasswordError::Wrong)?;
         self.0.attempts.succeeded(&name, from);
         Ok(found)
     }
@@ -209,7 +244,7 @@ mod tests {
 
     #[test]
     fn one_address_can_not_fill_the_queue() {
-        let take = |address: &str| Place::take(address.parse().ok().map(limited_address));
+        let take = |address: &str| USERS.enter(address.parse().ok());
         for (first, same, other) in [
             ("192.0.2.1", "::ffff:192.0.2.1", "192.0.2.2"),
             ("2001:db8::1", "2001:db8::2", "2001:db8:0:1::1"),
