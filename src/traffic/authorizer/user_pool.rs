@@ -5,6 +5,7 @@
 //! (docs/aws-behaviour/authorization.md#cognito-user-pools).
 
 use super::{Claims, Denied, Expression};
+use turnpike_aws::client::issuers::user_pool_issuer;
 use turnpike_identity::jwt::{MAX_CLOCK_DIFFERENCE, Unverified};
 use turnpike_model::rest::Authorizer;
 
@@ -40,7 +41,7 @@ pub struct Candidate<'t> {
 impl UserPools {
     /// Compiles the pools of an authorizer.
     pub fn new(authorizer: &Authorizer) -> Self {
-        let pools = authorizer.provider_arns.iter().map(|arn| (arn.clone(), issuer(arn)));
+        let pools = authorizer.provider_arns.iter().map(|arn| (arn.clone(), user_pool_issuer(arn)));
         Self { pools: pools.collect(), audience: Expression::of(authorizer) }
     }
 
@@ -107,23 +108,6 @@ fn used_for(token: &Unverified<'_>) -> &'static str {
         (None, "jwt") => "id",
         (Some(_), _) | (None, _) => "other",
     }
-}
-
-/// The issuer in the tokens of a user pool with the ARN
-/// `arn:aws:cognito-idp:{region}:{account}:userpool/{pool}`.
-fn issuer(arn: &str) -> Option<String> {
-    let parts: Vec<&str> = arn.splitn(6, ':').collect();
-    let ["arn", partition, "cognito-idp", region, _, resource] = parts.as_slice() else {
-        return None;
-    };
-    let pool = resource.strip_prefix("userpool/")?;
-    // They become a part of the address that the keys come from.
-    let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-    if !region.bytes().all(legal) || !pool.bytes().all(legal) {
-        return None;
-    }
-    let domain = if *partition == "aws-cn" { "amazonaws.com.cn" } else { "amazonaws.com" };
-    Some(format!("https://cognito-idp.{region}.{domain}/{pool}"))
 }
 
 #[cfg(test)]
@@ -228,25 +212,6 @@ mod tests {
             let found = checked(&header, &changed).ok();
             let expected = is_identity.then(|| (own, Some("id".to_owned())));
             assert_eq!(found, expected, "{header} {claims}");
-        }
-    }
-
-    #[test]
-    fn pools_name_their_issuer() {
-        for (arn, expected) in [
-            (
-                "arn:aws:cognito-idp:us-east-1:1:userpool/p",
-                Some("https://cognito-idp.us-east-1.amazonaws.com/p"),
-            ),
-            (
-                "arn:aws-cn:cognito-idp:cn-north-1:1:userpool/p",
-                Some("https://cognito-idp.cn-north-1.amazonaws.com.cn/p"),
-            ),
-            ("arn:aws:lambda:us-east-1:1:userpool/p", None),
-            ("arn:aws:cognito-idp:us-east-1:1:pool/p", None),
-            ("", None),
-        ] {
-            assert_eq!(issuer(arn).as_deref(), expected, "{arn}");
         }
     }
 }

@@ -4,6 +4,7 @@
 
 mod discovery;
 mod key_cache;
+pub mod open_id;
 mod stand_in;
 mod user_pools;
 
@@ -20,6 +21,7 @@ use turnpike_identity::jwks::KeySet;
 use turnpike_observe::clock::Clock;
 
 pub use stand_in::{StandIn, check_url};
+pub use user_pools::user_pool_issuer;
 
 /// Maximum number of issuers whose keys are kept.
 const MAX_ISSUERS: usize = 1000;
@@ -68,6 +70,11 @@ impl Issuers {
     pub fn with_endpoints(self, aws: &Aws) -> Self {
         self.0.aws.get_or_init(|| aws.clone());
         self
+    }
+
+    /// The addresses that the node may connect to.
+    pub fn destinations(&self) -> &Destinations {
+        &self.0.destinations
     }
 
     /// The URL of the issuer that stands in for the user pool with this ARN.

@@ -1,4 +1,5 @@
-//! The keys of user pools at an emulator of Cognito, whose tokens still name AWS as their issuer.
+//! The issuers of user pools, and their keys at an emulator of Cognito, whose tokens still name AWS
+//! as their issuer.
 
 use crate::client::fetching::answer_once;
 use crate::client::{Aws, is_name_byte};
@@ -21,6 +22,23 @@ pub(super) async fn keys(aws: Option<&Aws>, issuer: &str) -> Option<Result<KeySe
         KeySet::parse(&text).map_err(|error| error.to_string())
     };
     Some(fetch.await.map_err(|why| format!("the node's Cognito endpoint failed: {why}")))
+}
+
+/// The issuer in the tokens of a user pool with the ARN
+/// `arn:aws:cognito-idp:{region}:{account}:userpool/{pool}`.
+pub fn user_pool_issuer(arn: &str) -> Option<String> {
+    let parts: Vec<&str> = arn.splitn(6, ':').collect();
+    let ["arn", partition, "cognito-idp", region, _, resource] = parts.as_slice() else {
+        return None;
+    };
+    let pool = resource.strip_prefix("userpool/")?;
+    // They become a part of the address that the keys come from.
+    let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    if !region.bytes().all(legal) || !pool.bytes().all(legal) {
+        return None;
+    }
+    let domain = if *partition == "aws-cn" { "amazonaws.com.cn" } else { "amazonaws.com" };
+    Some(format!("https://cognito-idp.{region}.{domain}/{pool}"))
 }
 
 /// The region and the pool ID in `https://cognito-idp.{region}.amazonaws.com/{pool}`.
@@ -48,6 +66,25 @@ mod tests {
             ("eu-west-1.amazonaws.com/p?x", None),
         ] {
             assert_eq!(pool_of(&format!("https://cognito-idp.{rest}")), expected, "{rest}");
+        }
+    }
+
+    #[test]
+    fn pools_name_their_issuer() {
+        for (arn, expected) in [
+            (
+                "arn:aws:cognito-idp:us-east-1:1:userpool/p",
+                Some("https://cognito-idp.us-east-1.amazonaws.com/p"),
+            ),
+            (
+                "arn:aws-cn:cognito-idp:cn-north-1:1:userpool/p",
+                Some("https://cognito-idp.cn-north-1.amazonaws.com.cn/p"),
+            ),
+            ("arn:aws:lambda:us-east-1:1:userpool/p", None),
+            ("arn:aws:cognito-idp:us-east-1:1:pool/p", None),
+            ("", None),
+        ] {
+            assert_eq!(user_pool_issuer(arn).as_deref(), expected, "{arn}");
         }
     }
 }
