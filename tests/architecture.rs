@@ -36,7 +36,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "turnpike_traffic::execute",
         &[
             // Entry points.
-            "invoke socket",
+            "invoke socket try_it",
             "self",
             // Phases.
             "cache caller_side mirror recording",

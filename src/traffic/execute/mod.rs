@@ -45,6 +45,7 @@ mod validation;
 
 pub mod invoke;
 pub mod socket;
+pub mod try_it;
 
 use std::rc::{Rc, Weak};
 use std::sync::Arc;

@@ -118,6 +118,28 @@ impl DomainNames {
         hosts.exact.get(&*host).or_else(covered).map(Arc::clone)
     }
 
+    /// The hosts and path prefixes that lead to a stage for every caller. Wildcard names, private
+    /// names and names with mutual TLS are left out.
+    pub(crate) fn entrances(&self, api: &ApiId, stage: &StageName) -> Vec<(String, String)> {
+        let (hosts, mut found) = (self.hosts.load(), Vec::new());
+        for (host, paths) in hosts.exact.iter().filter(|(_, paths)| !paths.needs_certificate) {
+            let mapped = paths.targets.iter().filter_map(|(base_path, target)| {
+                let segment = match target.stage.as_ref() {
+                    _ if target.api != *api => return None,
+                    Some(mapped) => (mapped == stage).then_some("")?,
+                    None => stage.as_str(),
+                };
+                Some([base_path.as_str(), segment])
+            });
+            let ruled = paths.rules.base_paths(api, stage).map(|base_path| [base_path, ""]);
+            for parts in mapped.chain(ruled) {
+                let parts = parts.into_iter().filter(|part| !part.is_empty());
+                found.push((host.clone(), parts.flat_map(|part| ["/", part]).collect()));
+            }
+        }
+        found
+    }
+
     /// Replaces the mappings of the name with this label; none removes it. Only called by the supervisor.
     pub(super) fn publish(&self, name: &str, base_paths: Option<BasePaths>) {
         let mut hosts = Hosts::clone(&self.hosts.load());

@@ -3,6 +3,7 @@
 
 use super::path_start::split_decoded;
 use crate::message::Head;
+use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{HeaderMatch, RoutingRule};
 
 /// Rules in the order of their priorities, with the names of headers in lower case.
@@ -17,6 +18,15 @@ impl RoutingRules {
             header.name.make_ascii_lowercase();
         }
         Self(rules.into())
+    }
+
+    /// The base paths that precede a stage's own paths, for its rules without header conditions.
+    pub(super) fn base_paths(&self, api: &ApiId, stage: &StageName) -> impl Iterator<Item = &str> {
+        let own = self.0.iter().filter(move |rule| rule.api == *api && rule.stage == *stage);
+        own.filter(|rule| rule.conditions.iter().all(|it| it.header.is_none())).map(|rule| {
+            let base_path = rule.conditions.iter().find_map(|it| it.base_path.as_deref());
+            base_path.filter(|_| rule.strips_base_path).unwrap_or_default()
+        })
     }
 
     /// The first rule that matches a request, and the path that its stage gets.

@@ -169,6 +169,20 @@ impl Decoder {
     }
 }
 
+/// Decompresses up to `limit` bytes of a body that may be truncated, and reports whether the result
+/// is complete. Returns `None` if the coding is not supported or the body is not in that coding.
+pub(crate) fn inflate_start(body: &[u8], coding: &str, limit: usize) -> Option<(Bytes, bool)> {
+    let mut decoder = Decoder::new(Coding::named(coding)?, limit as u64);
+    let written = decoder.write(body);
+    let finished = match &mut decoder {
+        Decoder::Gzip(decoder) => decoder.try_finish(),
+        Decoder::Deflate(decoder) => decoder.try_finish(),
+    };
+    let is_complete = written.is_ok() && finished.is_ok();
+    let start = std::mem::take(&mut decoder.taken().bytes);
+    (is_complete || !start.is_empty()).then(|| (start.into(), is_complete))
+}
+
 /// Decompresses a body at once.
 #[cfg(test)]
 pub(crate) fn inflated(body: &[u8], coding: Coding, limit: u64) -> Result<Bytes, Refusal> {
