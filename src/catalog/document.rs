@@ -26,6 +26,7 @@ use turnpike_model::layer;
 use turnpike_model::log_delivery;
 use turnpike_model::logs::{GroupKey, LogGroup, ResourcePolicy, StreamRecord};
 use turnpike_model::portal;
+use turnpike_model::portal_site;
 use turnpike_model::rest::usage::OpenDay;
 use turnpike_model::rest::{
     AccessAssociation, Account, ApiKey, Authorizer, BasePathMapping, ClientCertificate, Deployment,
@@ -125,6 +126,8 @@ impl Document for portal::Portal {}
 impl Document for portal::Product {}
 impl Document for portal::ProductPage {}
 impl Document for portal::EndpointPage {}
+impl Document for portal_site::SiteState {}
+impl Document for portal_site::PortalDomain {}
 impl Document for waf::Resource {}
 impl Document for waf::Association {}
 
@@ -269,6 +272,17 @@ impl Document for http::Snapshot {
 
 /// Compressed, for the same reasons.
 impl Document for DocumentationVersion {
+    fn encode(&self) -> std::io::Result<Vec<u8>> {
+        compress(self)
+    }
+
+    fn decode(bytes: &[u8]) -> std::io::Result<Self> {
+        decompress(bytes)
+    }
+}
+
+/// Compressed, for the same reasons.
+impl Document for portal_site::Publication {
     fn encode(&self) -> std::io::Result<Vec<u8>> {
         compress(self)
     }

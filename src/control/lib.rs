@@ -40,6 +40,7 @@ use turnpike_functions::Functions;
 use turnpike_iam::Iam;
 use turnpike_identity::sigv4::Credentials;
 use turnpike_logs::Logs;
+use turnpike_model::portal_site::{Slot, default_host};
 use turnpike_model::rest::{ROLLOUT_TAG, Strings};
 use turnpike_observe::clock::Clock;
 use turnpike_rollouts::ROLLOUT_LEVEL;
@@ -149,6 +150,20 @@ impl Settings {
     pub fn endpoint(&self, api: &str) -> ApiAddress {
         let at_aws = || ApiAddress::at_aws(api, &self.region);
         self.public_url.as_ref().map_or_else(at_aws, |url| url.endpoint(api))
+    }
+
+    /// The address of a portal's site: at its custom domain name, or else at its default name.
+    pub fn portal_address(&self, id: &str, slot: Slot, domain: Option<&str>) -> ApiAddress {
+        let address = |scheme, host| ApiAddress { scheme, host, path: String::new() };
+        match (&self.public_url, domain) {
+            (Some(url), Some(name)) => url.with_host(name.to_owned()),
+            (Some(url), None) => url.portal(id, slot),
+            (None, Some(name)) => address("https", name.to_owned()),
+            (None, None) => {
+                let local = format!("localhost:{}", self.gateway_port);
+                address("http", default_host(id, slot, &local, false))
+            }
+        }
     }
 }
 

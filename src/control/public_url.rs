@@ -1,9 +1,11 @@
 //! How callers reach APIs: at AWS's address, or at the one that the operator names.
 
 use std::fmt;
+use std::net::IpAddr;
 use std::str::FromStr;
 
 use http::uri::{Authority, PathAndQuery};
+use turnpike_model::portal_site::{Slot, default_host};
 
 /// What stands for an API's ID in a public URL.
 const API: &str = "{api}";
@@ -51,6 +53,21 @@ impl PublicUrl {
     pub fn dns_target(&self, label: &str) -> String {
         let host = self.host.host().trim_matches(['[', ']']);
         if self.is_by_api { format!("{label}.{host}") } else { host.to_owned() }
+    }
+
+    /// The address of a portal's site at its default domain name. An IP address has no names below
+    /// it, so `localhost` takes its place.
+    pub(crate) fn portal(&self, id: &str, slot: Slot) -> ApiAddress {
+        let name = self.host.host();
+        let is_address = name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+        let domain = if is_address { "localhost" } else { name };
+        self.with_host(default_host(id, slot, domain, self.is_by_api))
+    }
+
+    /// The address of another host, with the same scheme and port.
+    pub(crate) fn with_host(&self, name: String) -> ApiAddress {
+        let port = self.host.port().map(|port| format!(":{port}")).unwrap_or_default();
+        ApiAddress { scheme: self.scheme, host: name + &port, path: String::new() }
     }
 
     /// The domain that has a name for each API, if there is one.
@@ -140,6 +157,19 @@ mod tests {
         let endpoint = ApiAddress::at_aws("abc", "us-east-1");
         let expected = "wss://abc.execute-api.us-east-1.amazonaws.com";
         assert_eq!(endpoint.of_websocket().to_string(), expected);
+    }
+
+    #[test]
+    fn a_portal_has_a_name_below_the_public_host() {
+        for (url, expected) in [
+            ("https://example.com/v1", "https://abc.portal.example.com"),
+            ("https://{api}.example.com:81", "https://abc-portal.example.com:81"),
+            ("http://127.0.0.1:81", "http://abc.portal.localhost:81"),
+            ("http://[::1]:81", "http://abc.portal.localhost:81"),
+        ] {
+            let parsed: PublicUrl = url.parse().expect("a public URL");
+            assert_eq!(parsed.portal("abc", Slot::Live).to_string(), expected);
+        }
     }
 
     #[test]

@@ -19,6 +19,7 @@ pub mod log_delivery;
 pub mod logs;
 mod package;
 pub mod portal;
+pub mod portal_site;
 pub mod rest;
 pub mod sampling;
 pub mod throttling;

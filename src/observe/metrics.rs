@@ -121,6 +121,8 @@ metrics! {
     REQUESTS_SHED: Counter "turnpike_shed_requests_total", &[],
         "Requests rejected with 503 before routing because the node was overloaded \
          (--shed-delay-ms).";
+    PORTAL_REQUESTS: Counter "turnpike_portal_requests_total", &["status"],
+        "Requests to the sites of developer portals, by response status.";
     HTTP_CONNECTIONS: Gauge "turnpike_http_connections", &[],
         "Open connections on the listeners that serve APIs, excluding WebSocket connections.";
     HTTP_RECEIVED: Counter "turnpike_http_received_bytes_total", &[],
@@ -284,6 +286,11 @@ pub fn gauge_with_label(metric: Metric, label: String) -> Gauge {
 /// The counter of a metric without labels.
 pub fn counter_of(metric: Metric) -> Counter {
     counter!(metric.name)
+}
+
+/// Counts a request to a portal's site.
+pub fn count_portal_request(status: u16) {
+    counter!(PORTAL_REQUESTS.name, PORTAL_REQUESTS.labels[0] => status.to_string()).increment(1);
 }
 
 /// Records how far this node's clock is behind those of most nodes, in nanoseconds.

@@ -93,6 +93,8 @@
 //! | `vpclinks/{id}` | a VPC link |
 //! | `vpclinksv2/{id}` | a VPC link of V2 |
 //! | `portals/{portal}` | a portal |
+//! | `portalsites/{portal}/{slot}/state`, `…/content` | the state of a portal's site, `live` or `preview`; its snapshot |
+//! | `portaldomains/{name}` | the published portal that has this domain name, a unique index |
 //! | `portalproducts/{product}` | a portal product |
 //! | `portalproducts/{product}/pages/{page}` | a product page |
 //! | `portalproducts/{product}/endpoints/{page}` | a REST endpoint page |

@@ -1,0 +1,137 @@
+//! Finds the site of a host name without a lock, and keeps each site's decoded publication.
+//!
+//! An account has a limited number of portals, each with two sites of limited size. These limits
+//! bound the directory's memory.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use arc_swap::ArcSwap;
+use tokio::sync::OnceCell;
+
+use crate::site::Site;
+use turnpike_catalog::{Catalog, ChangeListener, Documents, Error, keys};
+use turnpike_model::portal_site::{Release, Slot, parse_default_host};
+
+/// The sites that a node serves. Clones share their contents.
+#[derive(Clone)]
+pub struct Directory(Arc<Inner>);
+
+struct Inner {
+    catalog: Catalog,
+    /// Spares API requests the lookup in a cluster without portals.
+    has_portals: AtomicBool,
+    hosts: ArcSwap<Hosts>,
+}
+
+/// There are few portals, so comparing names costs an API request less than hashing its host.
+#[derive(Default)]
+struct Hosts {
+    /// The IDs of all portals, published or not.
+    portals: Vec<String>,
+    sites: Vec<Arc<Served>>,
+}
+
+/// A release that the node serves.
+pub(crate) struct Served {
+    pub(crate) portal: String,
+    pub(crate) slot: Slot,
+    pub(crate) release: Release,
+    site: OnceCell<Option<Site>>,
+}
+
+/// A host name that belongs to a portal. The name may have no site, for example while the portal is
+/// disabled.
+pub struct Address(pub(crate) Option<Arc<Served>>);
+
+impl Directory {
+    /// Reads the portals of a catalog. The directory follows changes as a [`ChangeListener`].
+    pub fn new(catalog: Catalog) -> Self {
+        let inner =
+            Inner { catalog, has_portals: AtomicBool::new(false), hosts: ArcSwap::default() };
+        let directory = Self(Arc::new(inner));
+        directory.reload();
+        directory
+    }
+
+    /// Looks up a host, given without its port. Returns `None` if no portal has the name.
+    #[inline]
+    pub fn find(&self, host: &str) -> Option<Address> {
+        if self.0.has_portals.load(Ordering::Acquire) { self.look_up(host) } else { None }
+    }
+
+    fn look_up(&self, host: &str) -> Option<Address> {
+        let host = host.strip_suffix('.').unwrap_or(host);
+        let host = match host.bytes().any(|byte| byte.is_ascii_uppercase()) {
+            true => Cow::Owned(host.to_ascii_lowercase()),
+            false => Cow::Borrowed(host),
+        };
+        let hosts = self.0.hosts.load();
+        let mut sites = hosts.sites.iter();
+        if let Some(site) = sites.clone().find(|it| it.release.domain.as_deref() == Some(&*host)) {
+            return Some(Address(Some(Arc::clone(site))));
+        }
+        let (portal, slot) = parse_default_host(&host)?;
+        let site = sites.find(|it| it.portal == portal && it.slot == slot);
+        let site = site.filter(|it| it.release.domain.is_none());
+        hosts.portals.iter().any(|id| id == portal).then(|| Address(site.cloned()))
+    }
+
+    /// Reads all sites. A release that has not changed keeps its decoded publication.
+    fn read(&self, documents: &Documents<'_>) -> Result<Hosts, Error> {
+        let previous = self.0.hosts.load();
+        let known: HashMap<_, _> = previous.sites.iter().map(|it| (&it.release.id, it)).collect();
+        let mut hosts = Hosts::default();
+        for portal in documents.list(&keys::portals())?.into_iter().map(|it| it.value) {
+            // A node of an earlier release disables a portal without removing its site.
+            let live = portal.is_published.then_some(Slot::Live);
+            for slot in live.into_iter().chain([Slot::Preview]) {
+                let state = documents.get(&keys::portal_site(&portal.id, slot))?;
+                let Some(release) = state.and_then(|it| it.value.release) else { continue };
+                let kept = known.get(&release.id).map(|served| Arc::clone(served));
+                let (portal, site) = (portal.id.clone(), OnceCell::new());
+                hosts
+                    .sites
+                    .push(kept.unwrap_or_else(|| Arc::new(Served { portal, slot, release, site })));
+            }
+            hosts.portals.push(portal.id);
+        }
+        Ok(hosts)
+    }
+}
+
+impl ChangeListener for Directory {
+    fn changed(&self, key: &str) {
+        if keys::is_of_portal_site(key) {
+            self.reload();
+        }
+    }
+
+    fn reload(&self) {
+        match self.0.catalog.read(|documents| self.read(documents)) {
+            Ok(hosts) => {
+                let has_portals = !hosts.portals.is_empty();
+                self.0.hosts.store(Arc::new(hosts));
+                self.0.has_portals.store(has_portals, Ordering::Release);
+            }
+            Err(error) => tracing::error!(%error, "failed to read the portals"),
+        }
+    }
+}
+
+impl Served {
+    /// The site, which the first request decodes on a helper thread. Returns `None` if the
+    /// publication was removed or is damaged.
+    pub(crate) async fn site(&self, catalog: &Catalog) -> Option<&Site> {
+        let decode = || async {
+            let key = keys::portal_publication(&self.portal, self.slot);
+            let (encoded, portal) = (catalog.read(|it| it.pick(&key))?, self.portal.clone());
+            let decode = move || encoded.read().map(|publication| Site::new(portal, publication));
+            let site = tokio::task::spawn_blocking(decode).await.ok()?;
+            site.inspect_err(|error| tracing::error!(%error, "failed to read a portal's site")).ok()
+        };
+        self.site.get_or_init(decode).await.as_ref()
+    }
+}

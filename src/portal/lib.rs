@@ -1,0 +1,24 @@
+//! The websites of developer portals. Pages are rendered on the server and have no JavaScript.
+//!
+//! The node finds a request's site in the [`Directory`] and passes the request to
+//! [`Portals::serve`]. `router` has the table of paths.
+
+mod assets;
+mod directory;
+mod host;
+mod layout;
+mod preview;
+mod request;
+mod response;
+mod router;
+mod site;
+mod theme;
+mod visit;
+
+pub use directory::{Address, Directory};
+pub use host::Host;
+pub use request::Request;
+pub use response::Response;
+pub use router::Portals;
+pub use site::{Endpoint, Site};
+pub use visit::Visit;

@@ -1,0 +1,80 @@
+//! Passes a request to the page that serves its path.
+
+use futures_util::future::LocalBoxFuture;
+use http::StatusCode;
+
+use crate::directory::Address;
+use crate::host::Host;
+use crate::request::Request;
+use crate::response::Response;
+use crate::visit::Visit;
+use crate::{layout, preview};
+use turnpike_catalog::Catalog;
+use turnpike_mapping::query;
+use turnpike_model::portal_site::Slot;
+use turnpike_observe::clock::Clock;
+
+/// The state that all of a node's portal threads share.
+pub struct Portals {
+    catalog: Catalog,
+    clock: Clock,
+}
+
+impl Portals {
+    /// Creates the state of a node.
+    pub fn new(catalog: Catalog, clock: Clock) -> Self {
+        Self { catalog, clock }
+    }
+
+    /// Serves a request to a portal's host name.
+    pub fn serve<'a>(
+        &'a self,
+        address: &'a Address,
+        request: &'a Request,
+        host: &'a dyn Host,
+    ) -> LocalBoxFuture<'a, Response> {
+        Box::pin(async move {
+            let message = "No portal is published at this address, or its preview has expired.";
+            let response = self.visit(address, request, host).await;
+            response.unwrap_or_else(|| Response::plain(StatusCode::NOT_FOUND, message))
+        })
+    }
+
+    async fn visit(
+        &self,
+        address: &Address,
+        request: &Request,
+        host: &dyn Host,
+    ) -> Option<Response> {
+        let (served, catalog, clock) = (address.0.as_ref()?, &self.catalog, &self.clock);
+        let token = match served.slot {
+            Slot::Live => None,
+            Slot::Preview => {
+                Some(preview::admit(request, &served.release, catalog, clock.seconds())?)
+            }
+        };
+        let site = served.site(catalog).await?;
+        let visit = Visit { request, site, catalog, clock, host, is_preview: token.is_some() };
+        let response = self.route(&visit).await;
+        Some(match token {
+            Some(token) => preview::mark(response, request, &token),
+            None => response,
+        })
+    }
+
+    async fn route(&self, visit: &Visit<'_>) -> Response {
+        let request = visit.request;
+        let segments: Vec<&str> = request.path.split('/').filter(|it| !it.is_empty()).collect();
+        let is_locked = visit.site.publication.user_pool.is_some() && !visit.is_preview;
+        let response = match (request.method.as_str(), segments.as_slice()) {
+            // The sign-in page needs the assets too.
+            ("GET", ["assets", ..]) => visit.site.assets.serve(&request.path),
+            _ if is_locked => {
+                let next = query::encoded(&request.target());
+                Some(Response::redirect(&format!("/sign-in?next={next}")))
+            }
+            _ => None,
+        };
+        response.unwrap_or_else(|| layout::not_found(visit))
+    }
+}
