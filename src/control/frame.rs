@@ -243,6 +243,11 @@ impl Context {
         (error.parts().0 != 403).then(denial).flatten().unwrap_or(error)
     }
 
+    /// Checks that the caller is allowed another call, which has no body. The call does not run.
+    pub fn authorize_call(&self, call: &Call) -> Result<(), Error> {
+        self.control.context(call, Arc::clone(&self.caller))?.authorize().map(drop)
+    }
+
     /// The response to a call that only reads and never waits, without authorization. Condition
     /// keys that describe a resource are read from it.
     pub fn peek(&self, call: &Call) -> Option<Value> {

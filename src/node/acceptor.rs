@@ -15,6 +15,7 @@ use super::config::{Config, Options, Proxies};
 use super::control_threads::ControlThreads;
 use super::files::Reserve;
 use super::handlers::Role;
+use super::portals::Sites;
 use super::proxies::ProxyCheck;
 use super::shared::Shared;
 use super::tls::{self, Handshakes};
@@ -54,7 +55,7 @@ pub(super) struct Acceptor {
     proxies: Proxies,
     shed_delay: Duration,
     shared: Shared,
-    threads: ControlThreads,
+    threads: (ControlThreads, Sites),
     reserve: Arc<Reserve>,
 }
 
@@ -65,7 +66,7 @@ impl Acceptor {
         config: &Config,
         options: &Options,
         shared: Shared,
-        threads: ControlThreads,
+        threads: (ControlThreads, Sites),
     ) -> Self {
         let reserve =
             if role.serves_apis() { Reserve::of_callers() } else { Reserve::of_operators() };

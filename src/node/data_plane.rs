@@ -39,6 +39,7 @@ const MAX_COMPILING: usize = 4;
 /// What follows the catalog and serves what it says.
 pub(super) struct DataPlane {
     pub(super) directory: Directory,
+    pub(super) portals: turnpike_portal::Directory,
     pub(super) stages: Vec<Arbiter>,
     pub(super) tls: Upstream,
     pub(super) balancers: Balancers,
@@ -64,10 +65,7 @@ impl DataPlane {
         iam: &Iam,
         recorder: &Recorder,
     ) -> Result<Self, Error> {
-        let domain = config.public_url.as_ref().and_then(PublicUrl::domain_of_apis);
-        let directory = Directory::with_apis_below(domain);
-        let threads = config.workers.clamp(1, MAX_COMPILING);
-        let stages: Vec<_> = (0..threads).map(|_| Arbiter::new()).collect();
+        let ((directory, portals), stages) = (directories(config, catalog), compilers(config));
         let tls = Upstream::of_this_machine()?;
         let telemetry = Telemetry::start(config, cluster, catalog, clock, &tls, recorder);
         let plans = PlanRegistry::start(UsageSettings {
@@ -86,6 +84,7 @@ impl DataPlane {
         let balancers = balancers(config, catalog, clock, &tls);
         backends::serve(cluster, &balancers);
         let listeners: Vec<Box<dyn ChangeListener>> = vec![
+            Box::new(portals.clone()),
             Box::new(balancers.clone()),
             Box::new(plans.clone()),
             Box::new(disconnects.clone()),
@@ -101,6 +100,7 @@ impl DataPlane {
         Conductor::new(rollouts.clone()).start();
         Ok(Self {
             directory,
+            portals,
             stages,
             tls,
             balancers,
@@ -158,6 +158,17 @@ impl DataPlane {
         )
         .with_throttles(&self.throttles)
     }
+}
+
+/// The directories of APIs and of portals.
+fn directories(config: &Config, catalog: &Catalog) -> (Directory, turnpike_portal::Directory) {
+    let domain = config.public_url.as_ref().and_then(PublicUrl::domain_of_apis);
+    (Directory::with_apis_below(domain), turnpike_portal::Directory::new(catalog.clone()))
+}
+
+/// The threads that compile stages.
+fn compilers(config: &Config) -> Vec<Arbiter> {
+    (0..config.workers.clamp(1, MAX_COMPILING)).map(|_| Arbiter::new()).collect()
 }
 
 /// The pools of backends. Their health checks have a thread of their own, so that other work can't

@@ -7,6 +7,7 @@ use actix_web::{HttpMessage, HttpRequest, HttpResponse};
 
 use super::admin::{self, Place};
 use super::control_threads::ControlThreads;
+use super::portals::Sites;
 use super::shared::Shared;
 use super::{acme, console};
 use turnpike_control::{Authentication, listener as control};
@@ -40,11 +41,15 @@ impl Role {
     pub(super) async fn listener(
         self,
         shared: &Shared,
-        threads: ControlThreads,
+        (threads, sites): (ControlThreads, Sites),
         port: u16,
         is_secure: bool,
     ) -> Result<Listener, ()> {
         let application = self.application(shared.clone(), threads, is_secure).await?;
+        let application = match self.serves_apis() {
+            true => sites.served_before(application, is_secure),
+            false => sites.rejected_before(application),
+        };
         Ok(Listener {
             apis: self.serves_apis().then(|| self.apis(shared.clone(), port)),
             application,
@@ -60,6 +65,10 @@ impl Role {
             Upgrader::new(Rc::clone(&execute), registry, limiter, shared.connections, node);
         let management = shared.management.clone();
         let destination = Box::new(move |host: &str, path: &str| {
+            if shared.portals.find(host).is_some() {
+                let proof = acme::answer(host, path, &shared.control.catalog);
+                return proof.map_or(Destination::Application, |it| Destination::File(it.into()));
+            }
             if self == Self::Edge && !names_api(host, path, &shared) {
                 return Destination::Application;
             }

@@ -11,6 +11,7 @@ use futures_util::future::join_all;
 use super::acceptor::Acceptor;
 use super::feeds::Feeds;
 use super::handlers::{self, Role};
+use super::portals::Sites;
 use super::service_proxy::Local;
 use super::shared::Shared;
 use super::{Config, Error, Options, acme, outbound, tls};
@@ -209,7 +210,8 @@ pub(super) fn serve(
         tls.serve_domains(&shared.control.catalog, shared.directory.names(), &shared.owner);
     }
     let (mut traffic, mut others) = (Vec::new(), Vec::new());
-    let (tls, threads) = (sockets.tls.as_ref(), handlers::control_threads(shared.clone()));
+    let threads = (handlers::control_threads(shared.clone()), Sites::new(&shared));
+    let tls = sockets.tls.as_ref();
     for (name, socket, role, tls) in [
         (GATEWAY, Some(sockets.gateway), Role::Gateway, None),
         (TLS_GATEWAY, sockets.tls_gateway, Role::Gateway, tls),

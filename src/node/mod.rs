@@ -30,6 +30,9 @@ mod health;
 mod listeners;
 pub(crate) mod log_tail;
 mod outbound;
+mod portal_host;
+mod portal_threads;
+mod portals;
 mod proxies;
 mod relay;
 mod request_traces;
@@ -58,7 +61,7 @@ use turnpike_functions::Functions;
 use turnpike_iam::Iam;
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::{self, Recorder};
-use turnpike_traffic::execute::Owner;
+use turnpike_traffic::execute::{Owner, Reach};
 use turnpike_traffic::usage::PlanRegistry;
 use turnpike_traffic::websocket::{DisconnectCoordinator, OrphanedConnections, Registry};
 
@@ -172,10 +175,9 @@ impl Node {
         let (settings, owner) = (settings(&config, &root, &sockets)?, owner(&config));
         let (reach, functions) = reach(&config, &catalog, &clock, &plane, &iam, &sockets)?;
         let invoker = invoker(&config, &plane.tls, &reach, &clock, &owner);
-        let (clients, runtime) = ((reach.aws.clone(), reach.issuers.clone()), functions.clone());
-        let (stores, departure) = (plane.telemetry.stores.clone(), Departure::default());
+        let departure = Departure::default();
         let service = service(&config, &cluster, &plane.connections, &clock);
-        let control = Control::new(catalog, clock.clone(), iam, clients, stores, settings, runtime);
+        let control = control(catalog, &clock, iam, (&reach, &plane), settings, functions.clone());
         let (control, stacks) = services::add(control, invoker, &plane, &options, admin);
         let shared = Shared {
             management: plane.management(&config, &owner),
@@ -186,6 +188,7 @@ impl Node {
             stacks,
             cluster: cluster.clone(),
             directory: plane.directory,
+            portals: plane.portals,
             clock,
             owner,
             limits: config.limits,
@@ -357,6 +360,20 @@ fn service(config: &Config, cluster: &Cluster, connections: &Registry, clock: &C
     drains::obey(cluster, &service);
     clocks::tell(cluster, clock);
     service
+}
+
+/// The control plane, without its services.
+fn control(
+    catalog: Catalog,
+    clock: &Clock,
+    iam: Iam,
+    (reach, plane): (&Reach, &DataPlane),
+    settings: Settings,
+    functions: Option<Functions>,
+) -> Control {
+    let (clients, stores) =
+        ((reach.aws.clone(), reach.issuers.clone()), plane.telemetry.stores.clone());
+    Control::new(catalog, clock.clone(), iam, clients, stores, settings, functions)
 }
 
 /// The control plane's settings.

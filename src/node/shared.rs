@@ -28,6 +28,7 @@ pub(super) struct Shared {
     pub(super) stacks: Arc<Stacks>,
     pub(super) cluster: Cluster,
     pub(super) directory: Directory,
+    pub(super) portals: turnpike_portal::Directory,
     pub(super) clock: Clock,
     /// Whose gateway this is.
     pub(super) owner: Arc<Owner>,

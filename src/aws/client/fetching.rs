@@ -79,16 +79,25 @@ pub(super) async fn answer_once(request: RequestBuilder) -> Result<(StatusCode, 
 }
 
 async fn read(sent: reqwest::Result<Response>) -> Result<(StatusCode, String), String> {
+    let (status, body) = read_bytes(sent, MAX_RESPONSE).await?;
+    Ok((status, String::from_utf8_lossy(&body).into_owned()))
+}
+
+/// Reads a whole response of at most `limit` bytes.
+pub(super) async fn read_bytes(
+    sent: reqwest::Result<Response>,
+    limit: usize,
+) -> Result<(StatusCode, Vec<u8>), String> {
     let failed = |error: reqwest::Error| said(&error.without_url());
     let mut response = sent.map_err(failed)?;
     let mut body = Vec::new();
     while let Some(piece) = response.chunk().await.map_err(failed)? {
-        if body.len() + piece.len() > MAX_RESPONSE {
-            return Err(format!("the response is longer than {MAX_RESPONSE} bytes"));
+        if body.len() + piece.len() > limit {
+            return Err(format!("the response is longer than {limit} bytes"));
         }
         body.extend_from_slice(&piece);
     }
-    Ok((response.status(), String::from_utf8_lossy(&body).into_owned()))
+    Ok((response.status(), body))
 }
 
 /// An error with its causes.

@@ -1,12 +1,12 @@
 //! Reads small objects of S3, with the node's own credentials.
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use reqwest::StatusCode;
+use reqwest::{RequestBuilder, StatusCode};
 
 use super::sts::refusal;
 use super::uri::is_name_byte;
 use super::{Aws, Operation, Style};
-use crate::client::fetching::answer;
+use crate::client::fetching::{answer, read_bytes};
 use turnpike_identity::sigv4::{self, Paths, Signer};
 
 impl Aws {
@@ -17,6 +17,34 @@ impl Aws {
         key: &str,
         version: Option<&str>,
     ) -> Result<String, String> {
+        match answer(self.object_request(bucket, key, version).await?, |_| false).await? {
+            (StatusCode::OK, text) => Ok(text),
+            (status, text) => Err(refusal("S3", status.as_u16(), &text)),
+        }
+    }
+
+    /// The content of an object of at most `limit` bytes.
+    pub async fn object_bytes(
+        &self,
+        bucket: &str,
+        key: &str,
+        limit: usize,
+    ) -> Result<Vec<u8>, String> {
+        let request = self.object_request(bucket, key, None).await?;
+        match read_bytes(request.send().await, limit).await? {
+            (StatusCode::OK, bytes) => Ok(bytes),
+            (status, bytes) => {
+                Err(refusal("S3", status.as_u16(), &String::from_utf8_lossy(&bytes)))
+            }
+        }
+    }
+
+    async fn object_request(
+        &self,
+        bucket: &str,
+        key: &str,
+        version: Option<&str>,
+    ) -> Result<RequestBuilder, String> {
         // The name becomes a part of the host that is called.
         if bucket.is_empty() || !bucket.bytes().all(is_name_byte) {
             return Err(format!("{bucket} is not a valid bucket name"));
@@ -46,9 +74,6 @@ impl Aws {
         for (name, value) in signer.sign(&signed, &sigv4::hex_sha256(b""), now) {
             request = request.header(name, value);
         }
-        match answer(request, |_| false).await? {
-            (StatusCode::OK, text) => Ok(text),
-            (status, text) => Err(refusal("S3", status.as_u16(), &text)),
-        }
+        Ok(request)
     }
 }

@@ -1,5 +1,5 @@
-//! The TLS of custom domain names: their certificates, security policies and trust stores, as the
-//! catalog has them.
+//! The TLS of the custom domain names of APIs and portals: their certificates, security policies and
+//! trust stores, as the catalog has them.
 //!
 //! Each handshake looks the host up in the catalog, so that a change is in force on this node as
 //! soon as it is applied here, which is what the control plane waits for. Only what was made of the
@@ -18,9 +18,10 @@ use super::certificates::Deadlines;
 use super::chosen::Chosen;
 use super::clients::TrustedClients;
 use super::policies::Policy;
-use turnpike_catalog::{Catalog, EncodedDocument, Error, Sealed, keys};
+use turnpike_catalog::{Catalog, Document, EncodedDocument, Error, Sealed, keys};
 use turnpike_identity::certificate::{Facts, read_chain, with_stored_key};
 use turnpike_model::arn;
+use turnpike_model::portal_site::PortalDomain;
 use turnpike_model::rest::{Certificate, DomainName};
 
 /// Maximum number of domain names whose settings are cached. Each takes up to 20 KB.
@@ -46,6 +47,32 @@ struct Settings {
     config: Arc<ServerConfig>,
 }
 
+/// The TLS settings that the document of an API's or a portal's domain name specifies.
+struct Wanted {
+    /// In order of preference.
+    certificates: Vec<Certificate>,
+    policy: String,
+    is_mutual: bool,
+}
+
+impl From<DomainName> for Wanted {
+    fn from(domain: DomainName) -> Self {
+        Self {
+            certificates: vec![domain.regional_certificate, domain.certificate],
+            policy: domain.security_policy,
+            is_mutual: domain.mutual_tls.is_some(),
+        }
+    }
+}
+
+impl From<PortalDomain> for Wanted {
+    fn from(domain: PortalDomain) -> Self {
+        let certificate =
+            Certificate { arn: Some(domain.certificate_arn), ..Certificate::default() };
+        Self { certificates: vec![certificate], policy: "TLS_1_2".to_owned(), is_mutual: false }
+    }
+}
+
 /// A domain name's certificate, ready for use.
 struct Own {
     key: CertifiedKey,
@@ -67,6 +94,9 @@ impl Domains {
     /// The settings for a host, if it is a domain name or covered by one. `general` has what all
     /// have in common.
     pub(super) fn find(&self, host: &str, general: &ServerConfig) -> Option<Arc<ServerConfig>> {
+        if let Some(portal) = self.catalog.read(|all| all.pick(&keys::portal_domain(host))) {
+            return self.settings(host.to_owned(), &portal, general);
+        }
         let (label, document) = self.look_up(host)?;
         self.settings(label, &document, general)
     }
@@ -84,7 +114,7 @@ impl Domains {
     fn settings(
         &self,
         label: String,
-        document: &EncodedDocument<DomainName>,
+        document: &EncodedDocument<impl Document + Into<Wanted>>,
         general: &ServerConfig,
     ) -> Option<Arc<ServerConfig>> {
         let known = self.cache.get(&label);
@@ -113,10 +143,11 @@ impl Domains {
     /// The earliest deadlines of all certificates.
     pub(super) fn first_expiry(&self) -> Option<Deadlines> {
         let all = self.catalog.read(|all| all.piece(&keys::domain_names(), None, usize::MAX));
-        let expiry = |document: &EncodedDocument<DomainName>| {
-            let domain = document.read().ok()?;
-            let certificates = [&domain.regional_certificate, &domain.certificate];
-            let pem = certificates.into_iter().find_map(|it| match &it.uploaded {
+        let portals = self.catalog.read(|all| all.piece(&keys::portal_domains(), None, usize::MAX));
+        let portals = portals.iter().filter_map(|it| it.read().ok().map(Wanted::from));
+        let all = all.iter().filter_map(|it| it.read().ok().map(Wanted::from)).chain(portals);
+        let expiry = |domain: Wanted| {
+            let pem = domain.certificates.iter().find_map(|it| match &it.uploaded {
                 Some(pem) => Some(pem.clone()),
                 None => {
                     let key = keys::certificate(arn::certificate_id(it.arn.as_deref()?)?);
@@ -125,7 +156,7 @@ impl Domains {
             });
             Some(Deadlines::of(&Facts::read(read_chain(pem?.as_bytes()).ok()?.first()?)?))
         };
-        all.iter().filter_map(expiry).reduce(Deadlines::earliest)
+        all.filter_map(expiry).reduce(Deadlines::earliest)
     }
 
     /// The domain name for a host: its own, or the wildcard that covers it.
@@ -153,12 +184,13 @@ impl Domains {
     fn read(
         &self,
         label: &str,
-        document: &EncodedDocument<DomainName>,
+        document: &EncodedDocument<impl Document + Into<Wanted>>,
         general: &ServerConfig,
     ) -> Result<Settings, anyhow::Error> {
-        let domain = document.read()?;
+        let domain: Wanted = document.read()?.into();
         // One that was only requested has no key yet, and changes when it is issued.
-        let named = domain.certificate_arns().filter_map(arn::certificate_id);
+        let named =
+            domain.certificates.iter().filter_map(|it| arn::certificate_id(it.arn.as_deref()?));
         let certificates = named.map(|id| (id.to_owned(), self.certificate_revision(id))).collect();
         let own = self.own(label, &domain)?;
         let resolver = Arc::new(Presented {
@@ -166,15 +198,15 @@ impl Domains {
             own: own.map(|own| (Arc::new(own.key), own.expires)),
             is_exact: !label.starts_with("*."),
         });
-        let trusted = match &domain.mutual_tls {
-            Some(_) => self.catalog.read(|all| all.get(&keys::domain_trust_store(label)))?,
-            None => None,
+        let trusted = match domain.is_mutual {
+            true => self.catalog.read(|all| all.get(&keys::domain_trust_store(label)))?,
+            false => None,
         };
         let trusted = trusted.map(|store| {
             Arc::new(TrustedClients::read(&store.value.pem)) as Arc<dyn ClientCertVerifier>
         });
         let is_mutual = trusted.is_some();
-        let policy = Policy::named(&domain.security_policy);
+        let policy = Policy::named(&domain.policy);
         let mut config = policy.settings(resolver, trusted)?;
         config.alpn_protocols.clone_from(&general.alpn_protocols);
         config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -189,8 +221,8 @@ impl Domains {
 
     /// The certificate of a domain name, if the catalog has it: those that are only named are at
     /// AWS.
-    fn own(&self, label: &str, domain: &DomainName) -> Result<Option<Own>, anyhow::Error> {
-        for certificate in [&domain.regional_certificate, &domain.certificate] {
+    fn own(&self, label: &str, domain: &Wanted) -> Result<Option<Own>, anyhow::Error> {
+        for certificate in &domain.certificates {
             let found = self.sealed(label, certificate)?;
             let Some(Locked { pem, key }) = found else { continue };
             let Some(key) = self.catalog.unseal(&key) else {

@@ -92,8 +92,8 @@ class Portal:
 class Page(Answer, HTMLParser):
     """A response, with the links and forms of its HTML.
 
-    `links` has the targets of links. Each of `forms` has an `action` and the `fields` that a browser
-    would send unchanged.
+    `links` has the targets of links. Each of `forms` has an `action` and the `fields` that a
+    browser would send unchanged.
     """
 
     def __init__(self, path: str, response: http.client.HTTPResponse) -> None:
@@ -144,7 +144,7 @@ class Visitor:
         headers: dict | None = None,
         follow: bool = True,
     ) -> Page:
-        """Sends a request for a path or for a URL of the site. Follows redirects within the site."""
+        """Sends a request for a path or a URL of the site. Follows redirects within the site."""
         path = urlsplit(path)._replace(scheme="", netloc="", fragment="").geturl() or "/"
         sent = {"Host": self.host}
         if self.cookies:

@@ -1,0 +1,154 @@
+//! Takes the requests for portals' host names off a listener, before any other route sees them.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix_http::HttpMessage;
+use actix_web::body::BoxBody;
+use actix_web::http::header::{COOKIE, HOST, HeaderMap, HeaderName, HeaderValue};
+use actix_web::http::uri::Authority;
+use actix_web::http::{Method, StatusCode};
+use bytes::{Bytes, BytesMut};
+use futures_util::StreamExt;
+use futures_util::future::ready;
+use tokio::sync::Semaphore;
+
+use super::portal_threads::{PortalThreads, busy};
+use super::shared::Shared;
+use turnpike_http::server::{Admission, Application, Caller, Shedder};
+use turnpike_model::portal_site::parse_default_host;
+use turnpike_observe::metrics::count_portal_request;
+use turnpike_portal::{Address, Directory, Request, Response};
+
+/// Timeout for the whole body of a request.
+const BODY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum size of all bodies that are still arriving, in bytes.
+const MAX_ARRIVING: usize = 32 << 20;
+
+/// The portals of a node. Cheap to clone.
+#[derive(Clone)]
+pub(super) struct Sites {
+    directory: Directory,
+    threads: Arc<PortalThreads>,
+    arriving: Arc<Semaphore>,
+}
+
+impl Sites {
+    pub(super) fn new(shared: &Shared) -> Self {
+        Self {
+            directory: shared.portals.clone(),
+            threads: Arc::new(PortalThreads::new(shared.clone())),
+            arriving: Arc::new(Semaphore::new(MAX_ARRIVING)),
+        }
+    }
+
+    /// An application that serves portals, and passes all other hosts to `other`.
+    pub(super) fn served_before(self, other: Application, is_secure: bool) -> Application {
+        Rc::new(move |request| {
+            let Some((address, authority)) = self.find(&request) else { return other(request) };
+            let sites = self.clone();
+            Box::pin(async move {
+                let response = match Shedder::admit() {
+                    Admission::Admit => match sites.read(request, &authority, is_secure).await {
+                        Ok(request) => sites.threads.serve(address, request).await,
+                        Err(rejection) => rejection,
+                    },
+                    rejected => {
+                        // A rejection that is delayed must not hold the request's memory.
+                        drop(request);
+                        rejected.rejection().await;
+                        busy()
+                    }
+                };
+                count_portal_request(response.status.as_u16());
+                convert(response)
+            })
+        })
+    }
+
+    /// An application for operators that rejects portals' default names. It accepts custom names,
+    /// because a publisher could otherwise lock operators out by claiming the name that they use.
+    pub(super) fn rejected_before(self, other: Application) -> Application {
+        Rc::new(move |request| match self.find(&request) {
+            Some((_, it)) if parse_default_host(&it.host().to_ascii_lowercase()).is_some() => {
+                let message = "This port does not serve portals. Use the gateway's port.";
+                Box::pin(ready(convert(Response::plain(StatusCode::NOT_FOUND, message))))
+            }
+            _ => other(request),
+        })
+    }
+
+    /// The authority in the target takes precedence over the header, as it does for APIs.
+    fn find(&self, request: &actix_http::Request) -> Option<(Address, Authority)> {
+        let named = || Authority::try_from(request.headers().get_all(HOST).last()?.as_bytes()).ok();
+        let authority = request.uri().authority().cloned().or_else(named)?;
+        Some((self.directory.find(authority.host())?, authority))
+    }
+
+    async fn read(
+        &self,
+        mut request: actix_http::Request,
+        authority: &Authority,
+        is_secure: bool,
+    ) -> Result<Request, Response> {
+        let late =
+            |_| Response::plain(StatusCode::REQUEST_TIMEOUT, "The request's body timed out.");
+        let body = tokio::time::timeout(BODY_TIMEOUT, self.body(request.take_payload()));
+        let body = body.await.map_err(late)??;
+        let reported = request.extensions().get::<Caller>().and_then(|it| it.is_secure);
+        let (scheme, usual) =
+            if reported.unwrap_or(is_secure) { ("https", 443) } else { ("http", 80) };
+        let port = authority.port_u16().filter(|port| *port != usual);
+        let port = port.map(|port| format!(":{port}")).unwrap_or_default();
+        let method = request.method().clone();
+        Ok(Request {
+            method: if method == Method::HEAD { Method::GET } else { method },
+            path: request.path().to_owned(),
+            query: request.uri().query().unwrap_or_default().to_owned(),
+            headers: without_console_cookies(request.headers()).collect(),
+            body,
+            client: request
+                .peer_addr()
+                .map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |it| it.ip().to_canonical()),
+            origin: format!("{scheme}://{}{port}", authority.host().to_ascii_lowercase()),
+        })
+    }
+
+    /// Memory is reserved as bytes arrive, so a client that only announces a body takes none.
+    async fn body(&self, mut payload: actix_http::Payload) -> Result<Bytes, Response> {
+        let (mut body, mut reserved) =
+            (BytesMut::new(), self.arriving.try_acquire_many(0).map_err(|_| busy())?);
+        while let Some(piece) = payload.next().await {
+            let broken =
+                |_| Response::plain(StatusCode::BAD_REQUEST, "The request's body is incomplete.");
+            let piece = piece.map_err(broken)?;
+            if body.len() + piece.len() > Request::MAX_BODY {
+                let message = format!("The request's body exceeds {} bytes.", Request::MAX_BODY);
+                return Err(Response::plain(StatusCode::PAYLOAD_TOO_LARGE, &message));
+            }
+            reserved.merge(self.arriving.try_acquire_many(piece.len() as u32).map_err(|_| busy())?);
+            body.extend_from_slice(&piece);
+        }
+        Ok(body.freeze())
+    }
+}
+
+/// Browsers send a host's cookies to all of its ports. Each remaining cookie gets its own field.
+fn without_console_cookies(headers: &HeaderMap) -> impl Iterator<Item = (HeaderName, HeaderValue)> {
+    let others = headers.iter().filter(|(name, _)| *name != COOKIE);
+    let cookies = headers.get_all(COOKIE).flat_map(|it| it.as_bytes().split(|byte| *byte == b';'));
+    let cookies = cookies
+        .map(<[u8]>::trim_ascii)
+        .filter(|cookie| !cookie.starts_with(turnpike_console::COOKIES.as_bytes()))
+        .filter_map(|cookie| Some((COOKIE, HeaderValue::from_bytes(cookie).ok()?)));
+    others.map(|(name, value)| (name.clone(), value.clone())).chain(cookies)
+}
+
+fn convert(response: Response) -> actix_http::Response<BoxBody> {
+    let mut converted =
+        actix_http::Response::with_body(response.status, BoxBody::new(response.body));
+    *converted.headers_mut() = response.headers.into();
+    converted
+}
