@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 use turnpike_cluster as cluster;
 
 use super::{Backend, DataKeyId, Error, Guarded, Sealed};
+use turnpike_model::annotations::Annotations;
 use turnpike_model::balancer::{LoadBalancer, TargetGroup};
 use turnpike_model::certificate::{
     AcmeChallenge, CertificateRequest, ImportedCertificate, TrustStore,
@@ -292,6 +293,17 @@ impl Document for portal_site::Publication {
     }
 }
 
+/// Compressed, because every deployment has a copy.
+impl Document for Annotations {
+    fn encode(&self) -> std::io::Result<Vec<u8>> {
+        compress(self)
+    }
+
+    fn decode(bytes: &[u8]) -> std::io::Result<Self> {
+        decompress(bytes)
+    }
+}
+
 fn compress(value: &impl Serialize) -> std::io::Result<Vec<u8>> {
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
     encoder.write_all(&serde_json::to_vec(value)?)?;
@@ -349,6 +361,11 @@ impl<T: Document> EncodedDocument<T> {
     /// a search for one that names something. Not for compressed documents.
     pub fn mentions(&self, text: &str) -> bool {
         memchr::memmem::find(&self.document.value, text.as_bytes()).is_some()
+    }
+
+    /// The stored bytes.
+    pub(super) fn bytes(&self) -> &[u8] {
+        &self.document.value
     }
 
     /// Decodes the document.

@@ -60,6 +60,19 @@ impl Edit {
         self.write(key, value, GuardedChange::between(Vec::new(), value.guarded()))
     }
 
+    /// Copies a document without decoding it, if it exists. The guard does not see the copy.
+    pub fn copy<T: Document>(
+        mut self,
+        documents: &Documents<'_>,
+        from: &Key<T>,
+        to: &Key<T>,
+    ) -> Self {
+        if let Some(found) = documents.pick(from) {
+            self.transaction = self.transaction.put(to.as_str(), found.bytes().to_vec());
+        }
+        self
+    }
+
     fn write<T: Document>(mut self, key: &Key<T>, value: &T, changes: Vec<GuardedChange>) -> Self {
         self.guarded.extend(changes.into_iter().map(|change| (key.as_str().to_owned(), change)));
         match value.encode() {

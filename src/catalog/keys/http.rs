@@ -1,6 +1,7 @@
 //! Keys of APIs of V2, with their routes, integrations and so on.
 
 use super::{Key, Prefix, keys, named, part};
+use turnpike_model::annotations::Annotations;
 use turnpike_model::http::{
     Api, Authorizer, Deployment, Integration, IntegrationResponse, Model, Route, RouteResponse,
     Snapshot, Stage, VpcLink,
@@ -62,6 +63,11 @@ keys! {
     /// The snapshot of the API that a deployment serves.
     api_snapshot(api: &ApiId, deployment: &DeploymentId) -> Key<Snapshot>
         = "apis/{api}/snapshots/{deployment}";
+    /// The annotations that the last import has left.
+    api_annotations(api: &ApiId) -> Key<Annotations> = "apis/{api}/annotations";
+    /// A deployment's copy of the annotations.
+    api_deployed_annotations(api: &ApiId, deployment: &DeploymentId) -> Key<Annotations>
+        = "apis/{api}/annotations/{deployment}";
     /// The stages of an API.
     api_stages(api: &ApiId) -> Prefix<Stage> = "apis/{api}/stages/";
     /// A stage of an API.

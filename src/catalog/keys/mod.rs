@@ -51,6 +51,7 @@
 //! | `restapis/{api}/documentation/versions/{version}` | a documentation version |
 //! | `restapis/{api}/deployments/{deployment}` | a deployment's metadata |
 //! | `restapis/{api}/snapshots/{deployment}` | the snapshot of the API that the deployment serves |
+//! | `restapis/{api}/annotations`, `restapis/{api}/annotations/{deployment}` | the details of imported documents for the API reference; a deployment's copy |
 //! | `restapis/{api}/stages/{stage}` | a stage |
 //! | `restapis/{api}/usageplans/{stage}:{plan}` | the id of a usage plan that includes the stage, for APIs of both versions |
 //! | `apikeys/{key}` | an API key, its value sealed |
@@ -74,6 +75,7 @@
 //! | `apis/{api}/models/{model}` | a model |
 //! | `apis/{api}/deployments/{deployment}` | a deployment's metadata |
 //! | `apis/{api}/snapshots/{deployment}` | the snapshot of the API that the deployment serves |
+//! | `apis/{api}/annotations`, `apis/{api}/annotations/{deployment}` | the details of imported documents for the API reference; a deployment's copy |
 //! | `apis/{api}/stages/{stage}` | a stage |
 //! | `apis/{api}/flushes/{stage}` | number of flushes of the stage's caches |
 //! | `apis/{api}/mappings/{name}:{base path}` | a copy of the domain name's mapping, indexed by the API |

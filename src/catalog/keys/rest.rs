@@ -3,6 +3,7 @@
 use aws_lc_rs::digest::{SHA256, digest};
 
 use super::{Key, Prefix, keys, part};
+use turnpike_model::annotations::Annotations;
 use turnpike_model::id::{
     ApiId, AuthorizerId, DeploymentId, DocumentationPartId, RequestValidatorId, ResourceId,
     StageName,
@@ -66,6 +67,11 @@ keys! {
     /// The snapshot of the API that a deployment serves.
     snapshot(api: &ApiId, deployment: &DeploymentId) -> Key<Snapshot>
         = "restapis/{api}/snapshots/{deployment}";
+    /// The annotations that imports have left.
+    annotations(api: &ApiId) -> Key<Annotations> = "restapis/{api}/annotations";
+    /// A deployment's copy of the annotations.
+    deployed_annotations(api: &ApiId, deployment: &DeploymentId) -> Key<Annotations>
+        = "restapis/{api}/annotations/{deployment}";
     /// The stages of an API.
     stages(api: &ApiId) -> Prefix<Stage> = "restapis/{api}/stages/";
     /// A stage.
