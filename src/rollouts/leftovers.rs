@@ -21,7 +21,9 @@ pub fn release<'a>(
                 .unchanged(documents, &keys::stages(api))
                 .unchanged(documents, &keys::api_stages(api))
                 .discard(&keys::snapshot(api, id))
-                .discard(&keys::api_snapshot(api, id));
+                .discard(&keys::api_snapshot(api, id))
+                .discard(&keys::deployed_annotations(api, id))
+                .discard(&keys::api_deployed_annotations(api, id));
         }
     }
     Ok(edit)

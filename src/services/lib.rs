@@ -15,6 +15,7 @@ pub mod conversion;
 mod counts;
 mod definition;
 mod deployment_warning;
+mod description;
 pub mod ecr;
 pub mod elbv2;
 pub mod events;

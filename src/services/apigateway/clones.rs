@@ -32,7 +32,14 @@ pub(super) fn copy(
     let mut renamed = Renamed::default();
     let edit = copy_children(documents, &source.id, &api.id, &mut renamed, edit)?;
     let edit = copy_documentation(documents, &source.id, &api.id, edit)?;
-    copy_resources(documents, source, api, &mut renamed, edit)
+    let edit = copy_resources(documents, source, api, &mut renamed, edit)?;
+    let Some(found) = documents.get(&keys::annotations(&source.id))? else { return Ok(edit) };
+    let mut annotations = found.value;
+    annotations.operations.retain_mut(|operation| {
+        let owner = renamed.resources.get(operation.owner.as_str());
+        owner.inspect(|owner| operation.owner = owner.to_string()).is_some()
+    });
+    Ok(edit.create(&keys::annotations(&api.id), &annotations))
 }
 
 /// Models, authorizers, request validators and gateway responses.

@@ -41,7 +41,8 @@ impl Target<'_> {
         let (snapshot, edit) = self.read(|documents| {
             let found = self.find_api(documents, api)?;
             let snapshot = take(documents, api, found.value)?;
-            let mut edit = Edit::new();
+            let copy = keys::deployed_annotations(api, &deployment.id);
+            let mut edit = Edit::new().copy(documents, &keys::annotations(api), &copy);
             let Some(name) = &name else { return Ok((snapshot, edit)) };
             let key = keys::stage(api, name);
             edit = match (documents.get(&key)?, &canary) {
@@ -181,7 +182,10 @@ impl Target<'_> {
             }
             // No stage may come to point at it between this look and the commit.
             let edit = Edit::new().unchanged(documents, &stages).delete(&key, &found);
-            Ok(if is_served { edit } else { edit.discard(&keys::snapshot(api, id)) })
+            if is_served {
+                return Ok(edit);
+            }
+            Ok(edit.discard(&keys::snapshot(api, id)).discard(&keys::deployed_annotations(api, id)))
         })?;
         self.commit(edit).await?;
         Ok(Answer::empty(202))

@@ -75,7 +75,7 @@ impl Target<'_> {
             root: ResourceId::random_root(),
         };
         let (description, mut report) = self.read_document(&api.id, BTreeSet::new()).await?;
-        let plan = merge::plan(Before::nothing(api), description, Mode::Overwrite, &mut report);
+        let plan = merge::plan(Before::nothing(api), description, Mode::Overwrite, &mut report)?;
         self.finish(201, plan, &report, Shown::UnlessEmpty).await
     }
 
@@ -104,7 +104,7 @@ impl Target<'_> {
             let found = self.find_api(documents, api)?;
             Before::read(documents, found)
         })?;
-        let plan = merge::plan(before, description, mode, &mut report);
+        let plan = merge::plan(before, description, mode, &mut report)?;
         self.finish(200, plan, &report, Shown::Always).await
     }
 
@@ -131,6 +131,7 @@ impl Target<'_> {
                 .parameters("ignore")
                 .iter()
                 .any(|what| what == "documentation"),
+            annotate: true,
             models,
         };
         let body = self.call.body.clone();

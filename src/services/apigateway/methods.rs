@@ -8,6 +8,7 @@ use super::{Place, Target, find_resource, integrations, request_validators};
 use crate::choices::option;
 use crate::counts::check_count;
 use crate::definition::expressions;
+use crate::openapi::annotations::Previous;
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{
     Answer, Error, Members, Op, Operation, as_boolean, operations, patched,
@@ -83,9 +84,18 @@ impl Target<'_> {
 
     /// Removes responses and integration with it, which are in the same document.
     pub(super) async fn delete_method(&self, place: &Place) -> Result<Answer, Error> {
-        let found = self.read(|documents| place.find(documents))?;
-        let key = keys::method(&place.api, &place.resource, found.value.verb);
-        self.commit(Edit::new().delete(&key, &found)).await?;
+        let (found, annotations) = self.read(|documents| {
+            Ok((place.find(documents)?, Previous::pick(documents, keys::annotations(&place.api))))
+        })?;
+        let verb = found.value.verb;
+        // A new method in the same place must not get this one's annotations.
+        let edit = annotations.change(|before| {
+            let mut after = before.clone();
+            after.operations.retain(|it| it.owner != place.resource.as_str() || it.verb != verb);
+            after
+        })?;
+        let key = keys::method(&place.api, &place.resource, verb);
+        self.commit(edit.unwrap_or_default().delete(&key, &found)).await?;
         Ok(Answer::empty(204))
     }
 }

@@ -74,6 +74,7 @@ async fn deploy_once(control: &Control, api: &ApiId) -> Result<u64, Error> {
             }));
         }
         let edit = deployments::create(
+            documents,
             forget(documents, api)?,
             &deployment,
             &deployments::take(documents, found.value)?,
@@ -131,6 +132,6 @@ fn forget(documents: &Documents<'_>, api: &ApiId) -> Result<Edit, Error> {
     let edit = Edit::new().unchanged(documents, &keys::api_stages(api));
     Ok(old.iter().skip(KEPT).fold(edit, |edit, found| {
         let id = &found.value.id;
-        edit.delete(&keys::api_deployment(api, id), found).discard(&keys::api_snapshot(api, id))
+        deployments::discard_contents(edit.delete(&keys::api_deployment(api, id), found), api, id)
     }))
 }

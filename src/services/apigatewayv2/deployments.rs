@@ -35,7 +35,7 @@ impl Target<'_> {
             let found = find_api(documents, api)?;
             let edit = Edit::new().require(&keys::api(api));
             let snapshot = take(documents, found.value)?;
-            let edit = create(edit, &deployment, &snapshot);
+            let edit = create(documents, edit, &deployment, &snapshot);
             let Some(name) = &name else { return Ok((snapshot, edit)) };
             let stage = find_stage(documents, api, name)?;
             if stage.value.auto_deploy {
@@ -106,7 +106,7 @@ impl Target<'_> {
             // What a rollout replaces is served though clients of AWS don't see it.
             match found_stages.iter().any(|stage| stages::serves(&stage.value, id)) {
                 true => Ok(edit),
-                false => Ok(edit.discard(&keys::api_snapshot(api, id))),
+                false => Ok(discard_contents(edit, api, id)),
             }
         })?;
         self.commit(edit).await?;
@@ -123,10 +123,21 @@ fn find(
 }
 
 /// Writes a new deployment: its card, and what it holds.
-pub(super) fn create(edit: Edit, deployment: &Deployment, snapshot: &Snapshot) -> Edit {
+pub(super) fn create(
+    documents: &Documents<'_>,
+    edit: Edit,
+    deployment: &Deployment,
+    snapshot: &Snapshot,
+) -> Edit {
     let (api, id) = (&snapshot.api.id, &deployment.id);
     edit.create(&keys::api_deployment(api, id), deployment)
         .create(&keys::api_snapshot(api, id), snapshot)
+        .copy(documents, &keys::api_annotations(api), &keys::api_deployed_annotations(api, id))
+}
+
+/// Removes a deployment's snapshot and annotations.
+pub(super) fn discard_contents(edit: Edit, api: &ApiId, id: &DeploymentId) -> Edit {
+    edit.discard(&keys::api_snapshot(api, id)).discard(&keys::api_deployed_annotations(api, id))
 }
 
 /// A stage that serves another deployment from now on.

@@ -42,3 +42,6 @@ pub(crate) const INTEGRATIONS: &str = "x-amazon-apigateway-integrations";
 pub(crate) const IMPORT_EXPORT_VERSION: &str = "x-amazon-apigateway-importexport-version";
 /// The value of an HTTP API's tag.
 pub(crate) const TAG_VALUE: &str = "x-amazon-apigateway-tag-value";
+/// The `path`, `parameters`, `requestBody` or `security` that an operation had before
+/// `turnpike import` changed it. Only annotations read it.
+pub(crate) const ORIGINAL: &str = "x-turnpike-original";

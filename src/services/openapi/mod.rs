@@ -4,6 +4,7 @@
 //! An import reads a document into a description, complete with all that is wrong with it, before
 //! anything is decided; an export writes what a deployment holds; a page shows an export to people.
 
+pub(crate) mod annotations;
 pub mod export;
 pub(crate) mod extensions;
 pub(crate) mod import;

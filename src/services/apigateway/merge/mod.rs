@@ -3,12 +3,14 @@
 //! What stays keeps its id, and only what differs is written. A file a kind of thing: the API
 //! itself, what has a name of its own (models, authorizers, …), resources with their methods.
 
+mod annotations;
 mod api;
 mod named;
 mod resources;
 
 use std::collections::{BTreeMap, HashMap};
 
+use crate::openapi::annotations::Previous;
 use crate::openapi::import::{Description, Report};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Error, Members};
@@ -41,6 +43,7 @@ pub(super) struct Before {
     request_validators: BTreeMap<String, RequestValidator>,
     gateway_responses: BTreeMap<GatewayResponseType, GatewayResponse>,
     documentation: BTreeMap<Location, DocumentationPart>,
+    annotations: Previous,
 }
 
 /// What an import makes of an API.
@@ -82,6 +85,7 @@ impl Before {
         Self {
             edit: Edit::new().put(&keys::resource(&api.id, &root.id), &root),
             resources: HashMap::from([(root.id.clone(), root)]),
+            annotations: Previous::none(keys::annotations(&api.id)),
             api,
             found: None,
             methods: HashMap::new(),
@@ -120,6 +124,7 @@ impl Before {
             documentation: by(documents.list(&keys::documentation_parts(api))?, |it| {
                 it.location.completed()
             }),
+            annotations: Previous::pick(documents, keys::annotations(api)),
             api: found.value.clone(),
             found: Some(found),
         })
@@ -145,7 +150,7 @@ pub(super) fn plan(
     mut description: Description,
     mode: Mode,
     report: &mut Report,
-) -> Plan {
+) -> Result<Plan, Error> {
     let mut changes = Vec::new();
     let mut edit = std::mem::take(&mut before.edit);
     let api = api::settings(&before.api, &description, mode, report);
@@ -162,9 +167,14 @@ pub(super) fn plan(
     }
     named::check(&description, report);
     named::keep_ids(&before, &mut description);
-    edit = resources::settle(&before, &description, mode, report, &mut changes, edit);
-    edit = named::settle(&before, description, mode, &mut changes, edit);
-    Plan { api, edit, changes }
+    let (edit, ids) = resources::settle(&before, &description, mode, report, &mut changes, edit);
+    let annotated = annotations::settle(&before, &mut description, &ids, mode, report)?;
+    let edit = named::settle(&before, description, mode, &mut changes, edit);
+    // Almost every other change affects the annotations too, so they are listed only on their own.
+    if annotated.is_some() && changes.is_empty() {
+        changes.push(Change::new("changed", "API reference", api.name.as_str()));
+    }
+    Ok(Plan { api, edit: edit.and(annotated.unwrap_or_default()), changes })
 }
 
 #[cfg(test)]

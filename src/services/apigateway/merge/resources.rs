@@ -15,7 +15,8 @@ use turnpike_control::wire::Error;
 use turnpike_model::id::ResourceId;
 use turnpike_model::rest::{Method, PathPart, Resource, Verb};
 
-/// Writes and removes resources and methods, and tells it.
+/// Writes and removes resources and methods, and lists the changes. Also returns the IDs of the
+/// remaining resources, by path.
 pub(super) fn settle(
     before: &Before,
     description: &Description,
@@ -23,7 +24,7 @@ pub(super) fn settle(
     report: &mut Report,
     changes: &mut Vec<Change>,
     edit: Edit,
-) -> Edit {
+) -> (Edit, BTreeMap<String, ResourceId>) {
     let tree = Tree::of(&before.resources);
     let existing: BTreeMap<String, &Resource> =
         tree.iter().map(|resource| (tree.path(resource), resource)).collect();
@@ -52,7 +53,7 @@ pub(super) fn settle(
         settling
             .report
             .refuse("paths", format!("An API may have at most {MAX_RESOURCES} resources"));
-        return settling.edit;
+        return (settling.edit, settling.ids);
     }
     for path in wanted.iter().filter(|path| !existing.contains_key(*path)) {
         settling.create(path);
@@ -63,7 +64,7 @@ pub(super) fn settle(
         let described = description.paths.get(&path).unwrap_or(&none);
         settling.methods(&path, &id, described, description, mode);
     }
-    settling.edit
+    (settling.edit, settling.ids)
 }
 
 /// A path and all above it, but for the root.

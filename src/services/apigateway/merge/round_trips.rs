@@ -18,7 +18,8 @@ use turnpike_model::rest::{Snapshot, SnapshotResource};
 /// A document as it is read, without what is random, and without documentation, which exports have
 /// of a version alone.
 fn read(text: &[u8]) -> Option<(Description, Report)> {
-    let options = import::Options { documentation: false, ..options(BasePath::Ignore) };
+    let options =
+        import::Options { documentation: false, annotate: false, ..options(BasePath::Ignore) };
     let (mut found, report) = import::read(text, &options).ok()?;
     found.models.values_mut().for_each(|model| model.id = model.name.clone());
     for (name, authorizer) in &mut found.authorizers {

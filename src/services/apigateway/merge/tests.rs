@@ -19,6 +19,7 @@ pub(super) fn options(base_path: BasePath) -> Options {
         account: "000000000000".to_owned(),
         base_path,
         documentation: true,
+        annotate: true,
         models: Default::default(),
     }
 }
@@ -71,7 +72,8 @@ fn outcome(bytes: &[u8]) -> Value {
     for authorizer in authorizers.as_object_mut().into_iter().flat_map(|all| all.values_mut()) {
         authorizer["id"] = Value::Null;
     }
-    let plan = plan(Before::nothing(api()), description, Mode::Overwrite, &mut report);
+    let plan =
+        plan(Before::nothing(api()), description, Mode::Overwrite, &mut report).expect("a plan");
     let problems = report.problems();
     if !problems.is_empty() {
         return json!({"problems": problems, "warnings": report.warnings()});
@@ -117,7 +119,7 @@ fn after(before: &Before, document: &str, mode: Mode) -> (Before, Vec<String>) {
         let again = copy(api.unwrap_or(before));
         let mut described =
             import::read(document.as_bytes(), &options(BasePath::Ignore)).expect("OpenAPI").0;
-        let planned = plan(again, description, mode, &mut report);
+        let planned = plan(again, description, mode, &mut report).expect("a plan");
         assert_eq!(report.problems(), Vec::<String>::new());
         named::keep_ids(before, &mut described);
         (planned, described)
@@ -143,6 +145,7 @@ fn after(before: &Before, document: &str, mode: Mode) -> (Before, Vec<String>) {
 
 fn copy(before: &Before) -> Before {
     Before {
+        annotations: Previous::none(keys::annotations(&api().id)),
         api: before.api.clone(),
         found: before.found.clone(),
         edit: Edit::new(),
@@ -206,7 +209,8 @@ fn base_paths_are_ignored_prepended_or_split() {
     ] {
         let (description, mut report) =
             import::read(document.as_bytes(), &options(mode)).expect("OpenAPI");
-        let plan = plan(Before::nothing(api()), description, Mode::Merge, &mut report);
+        let plan =
+            plan(Before::nothing(api()), description, Mode::Merge, &mut report).expect("a plan");
         let paths: Vec<&str> = plan
             .changes
             .iter()
@@ -237,7 +241,8 @@ fn a_large_document_is_read() {
     assert!(document.len() > 1_500_000, "{} bytes", document.len());
     let (description, mut report) =
         import::read(document.as_bytes(), &options(BasePath::Ignore)).expect("OpenAPI");
-    let plan = plan(Before::nothing(api()), description, Mode::Overwrite, &mut report);
+    let plan =
+        plan(Before::nothing(api()), description, Mode::Overwrite, &mut report).expect("a plan");
     assert_eq!(report.problems(), Vec::<String>::new());
     assert_eq!(plan.changes.iter().filter(|change| change.kind == "method").count(), 2700);
 }

@@ -43,6 +43,15 @@ impl Difference {
         all
     }
 
+    /// Adds the edit of the annotations, if they change. Almost every other change affects them
+    /// too, so they are listed only on their own.
+    pub(super) fn with_annotations(mut self, edit: Option<Edit>, name: &str) -> Self {
+        if edit.is_some() && self.changes.is_empty() {
+            self.changes.push(change("changed", "API reference", name));
+        }
+        Self { edit: self.edit.and(edit.unwrap_or_default()), ..self }
+    }
+
     fn of<T: Document + PartialEq>(
         kind: &str,
         parts: fn(&Snapshot) -> Parts<'_, T>,

@@ -7,18 +7,22 @@ mod difference;
 mod ids;
 mod parts;
 
+use std::collections::HashMap;
+
 use serde_json::{Value, json};
 
 use super::changes::missing;
 use super::vpc_links::rely_on_link;
 use super::{Target, apis, deployments, find_api};
 use crate::apigateway::access::check_imported_tags;
+use crate::openapi::annotations::{self, Previous};
 use crate::openapi::import::{Options, http};
 use difference::Difference;
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::Context;
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members};
+use turnpike_model::annotations::{Annotations, Declarations};
 use turnpike_model::http::{Protocol, Snapshot};
 use turnpike_model::id::ApiId;
 use turnpike_model::work;
@@ -84,7 +88,7 @@ impl Target<'_> {
         let text = self.body.text("body")?.ok_or_else(|| missing("body"))?;
         let options =
             Options::new(api.clone(), &self.control.region_for(self.call), &settings.account);
-        let options = Options { base_path: v1.base_path()?, ..options };
+        let options = Options { base_path: v1.base_path()?, annotate: true, ..options };
         let tags = before.api.tags.clone();
         // The body holds the memory that is reserved for this work, even if the call is cancelled.
         let body = self.call.body.clone();
@@ -93,7 +97,7 @@ impl Target<'_> {
             http::read(&text, &options, tags)
         }));
         let reading = reading.await;
-        let (described, mut report) =
+        let (mut described, mut report) =
             reading.map_err(|_| Error::internal())?.map_err(Error::bad_request)?;
         let mut after = self.make_parts(&before.api, &described, &mut report).await;
         let links = after.integrations.iter().filter_map(|found| {
@@ -102,9 +106,18 @@ impl Target<'_> {
             link.map_err(|error| report.refuse("Unable to create integration", error)).ok()
         });
         let links: Edit = links.collect();
-        let warnings = report.accept(v1.is_set("failOnWarnings")).map_err(Error::bad_request)?;
+        let fail_on_warnings = v1.is_set("failOnWarnings");
+        let mut warnings = report.accept(fail_on_warnings).map_err(Error::bad_request)?;
         ids::keep(before, &mut after);
-        let Difference { edit, changes } = Difference::between(before, &after, unchanged);
+        let annotations = described.annotations.take().map(|read| bound(read, &after));
+        let annotations = annotations.filter(annotations::fits).unwrap_or_else(|| {
+            warnings.push(format!("the document: {}", annotations::TOO_LARGE));
+            Annotations::default()
+        });
+        let key = keys::api_annotations(api);
+        let previous = self.control.catalog.read(|documents| Previous::pick(documents, key));
+        let Difference { edit, changes } = Difference::between(before, &after, unchanged)
+            .with_annotations(previous.change(|_| annotations)?, &after.api.name);
         let (status, members) = if v1.is_dry_run() {
             (200, Members::new().set("name", after.api.name.as_str()).set("changes", changes))
         } else {
@@ -117,4 +130,17 @@ impl Target<'_> {
         let members = members.unless_empty("importInfo", report.information());
         Ok(Answer::json(status, members.unless_empty("warnings", warnings)))
     }
+}
+
+/// Ties a document's annotations to the routes and models that it has become.
+fn bound(mut read: Annotations, api: &Snapshot) -> Annotations {
+    let routes = api.routes.iter().filter_map(|found| {
+        let (path, method) = found.route.rest_view()?;
+        Some(((path, method.verb), (found.route.id.to_string(), Declarations::of(&method))))
+    });
+    let routes: HashMap<_, _> = routes.collect();
+    let models = api.rest_view_of(Vec::new()).models;
+    let route = |path: &str, verb| routes.get(&(path, verb)).cloned();
+    annotations::bind(&mut read, &api.api.id, route, &models);
+    read
 }

@@ -20,7 +20,9 @@ use serde_json::{Map, Value, json};
 
 use super::extensions::{DOCUMENTATION, ENDPOINT_CONFIGURATION};
 pub use documentation::Documentation;
+pub(crate) use operations::key as operation_key;
 use schemas::Schemas;
+pub(crate) use schemas::local_schema;
 use security::Names;
 use turnpike_control::ApiAddress;
 use turnpike_control::wire::Members;

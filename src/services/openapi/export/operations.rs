@@ -14,7 +14,7 @@ use turnpike_model::rest::{LocationType, Method, MethodResponse, SnapshotResourc
 use turnpike_observe::map_order;
 
 /// The name of a method's operation in its path.
-pub(super) fn key(verb: Verb) -> String {
+pub(crate) fn key(verb: Verb) -> String {
     if verb == Verb::Any { ANY_METHOD.to_owned() } else { verb.as_str().to_ascii_lowercase() }
 }
 

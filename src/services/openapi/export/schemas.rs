@@ -75,6 +75,14 @@ impl Schemas {
     }
 }
 
+/// A model's schema with its description, and with references into a document's `definitions`.
+pub(crate) fn local_schema(model: &Model) -> Value {
+    let mut schema = read(model);
+    localize(&mut schema, &model.name, Dialect::Swagger, &mut Vec::new());
+    describe(&mut schema, model);
+    schema
+}
+
 fn used(method: &Method) -> impl Iterator<Item = &str> {
     let answered = method.responses.values().filter_map(|response| response.models.as_ref());
     method

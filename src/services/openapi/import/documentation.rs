@@ -26,6 +26,9 @@ impl<'a> Reader<'a> {
             self.read_part(&part);
         }
         let listed = std::mem::take(&mut self.description.documentation);
+        if let Some(annotations) = &mut self.description.annotations {
+            annotations.listed_parts = listed.clone().into_iter().collect();
+        }
         if let Some(info) = self.root.get("info") {
             let said = picked(&info, &["description", "termsOfService", "contact", "license"]);
             if !said.is_empty() {

@@ -24,6 +24,7 @@ impl<'a> Reader<'a> {
             operation_name: operation.text_of("operationId"),
             ..Method::new(verb)
         };
+        self.note(path, verb, item, operation);
         self.document_method(path, verb, operation);
         self.secure(&mut method, operation);
         self.read_parameters(&mut method, path, item, operation);

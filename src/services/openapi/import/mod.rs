@@ -19,12 +19,14 @@ mod text;
 use std::collections::{BTreeMap, BTreeSet};
 pub(crate) use text::{parse_verbatim, yaml_budget};
 
+use super::annotations::{self, Imported};
 use indexmap::IndexMap;
 use node::Node;
 pub(crate) use paths::MAX_PATHS;
 pub(crate) use problems::Report;
 pub(crate) use schemas::DROPPED;
 use serde_json::Value;
+use turnpike_model::annotations::Annotations;
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::{
     ApiKeySource, Authorizer, EndpointAccessMode, GatewayResponse, GatewayResponseType, Location,
@@ -65,6 +67,8 @@ pub(crate) struct Options {
     pub(crate) base_path: BasePath,
     /// Whether documentation parts are made.
     pub(crate) documentation: bool,
+    /// Whether annotations are read.
+    pub(crate) annotate: bool,
     /// The names of the models that the API keeps, beside those of the document.
     pub(crate) models: BTreeSet<String>,
 }
@@ -78,6 +82,7 @@ impl Options {
             account: account.to_owned(),
             base_path: BasePath::Ignore,
             documentation: false,
+            annotate: false,
             models: BTreeSet::new(),
         }
     }
@@ -124,6 +129,8 @@ pub(crate) struct Description {
     pub(crate) gateway_responses: BTreeMap<GatewayResponseType, GatewayResponse>,
     /// Documentation in the order in which parts are listed: location → properties, a JSON text.
     pub(crate) documentation: IndexMap<Location, String>,
+    /// The details for the API reference; `None` if they were not requested or are too large.
+    pub(crate) annotations: Option<Annotations>,
 }
 
 /// The two kinds of documents.
@@ -150,6 +157,8 @@ struct Reader<'a> {
     unread: Vec<(String, Node<'a>)>,
     /// The targets of references that have been searched for missing targets.
     followed: BTreeSet<String>,
+    /// The operations that became methods or routes.
+    imported: Vec<Imported<'a>>,
 }
 
 /// Reads a document. `Err` is for what is no OpenAPI document; everything else that is wrong is in
@@ -212,7 +221,19 @@ impl<'a> Reader<'a> {
             referred: BTreeMap::new(),
             unread: Vec::new(),
             followed: BTreeSet::new(),
+            imported: Vec::new(),
         })
+    }
+
+    fn annotations(&self) -> Option<Annotations> {
+        let is_wanted = self.options.annotate && work::check().is_ok();
+        is_wanted.then(|| annotations::read(self.root.value, &self.imported)).flatten()
+    }
+
+    /// Notes an operation for the annotations.
+    fn note(&mut self, path: &str, verb: Verb, item: &Node<'a>, operation: &Node<'a>) {
+        let (item, operation) = (item.value, operation.value);
+        self.imported.push(Imported { path: path.to_owned(), verb, item, operation });
     }
 
     fn read(&mut self) {
@@ -222,6 +243,7 @@ impl<'a> Reader<'a> {
         self.read_paths();
         self.read_referred_models();
         self.check_models();
+        self.description.annotations = self.annotations();
         if self.options.documentation {
             self.read_documentation();
         } else {

@@ -11,6 +11,7 @@ fn options() -> Options {
         region: "cn-north-1".to_owned(),
         account: "123456789012".to_owned(),
         base_path: BasePath::Ignore,
+        annotate: true,
         documentation: false,
         models: Default::default(),
     }

@@ -17,6 +17,7 @@ use crate::openapi::extensions::{
     API_KEY_SOURCE, CORS, ENDPOINT_CONFIGURATION, IMPORT_EXPORT_VERSION, PREFIX, TAG_VALUE,
 };
 use turnpike_control::wire::Members;
+use turnpike_model::annotations::Annotations;
 use turnpike_model::http::{FEATURES_TAG, KEY_FROM_AUTHORIZER, KEY_FROM_HEADER, RestFeature};
 use turnpike_model::rest::Strings;
 use turnpike_model::work;
@@ -36,6 +37,8 @@ pub(crate) struct HttpDescription {
     pub(crate) authorizers: BTreeMap<String, Value>,
     /// Bodies of CreateModel, by name.
     pub(crate) models: BTreeMap<String, Value>,
+    /// The details for the API reference; `None` if they were not requested or are too large.
+    pub(crate) annotations: Option<Annotations>,
 }
 
 /// A route.
@@ -88,6 +91,7 @@ pub(crate) fn read(
     reader.read_routes();
     reader.read_shared_integrations();
     reader.read_models();
+    reader.described.annotations = reader.common.annotations();
     work::check().map_err(|exhausted| exhausted.to_string())?;
     Ok((reader.described, reader.common.report))
 }

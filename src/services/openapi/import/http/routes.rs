@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use super::super::paths::{BESIDE_VERBS, verb_of};
 use super::{DescribedRoute, HttpReader, Node, as_flag, ignored_without};
 use crate::openapi::extensions::{ANY_METHOD, AUTH, INTEGRATION};
-use turnpike_model::http::{DEFAULT, RestFeature};
+use turnpike_model::http::{DEFAULT, RestFeature, RouteKey};
 use turnpike_model::rest::{Method, Verb};
 
 impl<'a> HttpReader<'a> {
@@ -52,6 +52,9 @@ impl<'a> HttpReader<'a> {
             _ => format!("{base}/{path}"),
         };
         let key = if is_default { DEFAULT.to_owned() } else { format!("{verb} {path}") };
+        if let Some((verb, path)) = RouteKey::parse(&key).map(RouteKey::as_method) {
+            self.common.note(path, verb, item, operation);
+        }
         let mut route = DescribedRoute {
             body: json!({
                 "routeKey": key,
