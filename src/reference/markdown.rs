@@ -1,0 +1,220 @@
+//! Renders untrusted CommonMark, with GitHub's tables, strikethrough and task lists.
+//!
+//! The parser's own HTML writer is not used. It passes raw HTML and any URL through, and aligns
+//! table cells with `style` attributes, which a strict content security policy blocks.
+
+use maud::{Markup, PreEscaped, Render, html};
+use pulldown_cmark::{Alignment, CodeBlockKind, Event, LinkType, Options, Parser, Tag, TagEnd};
+
+use crate::budget::clip;
+use crate::highlight::{Syntax, code_block};
+
+/// Input beyond this number of bytes is omitted. A portal page of 32,000 characters always fits.
+const MAX_INPUT: usize = 128 << 10;
+/// Rendering stops after this number of bytes. Tables and link references can multiply the input.
+const MAX_OUTPUT: usize = 1 << 20;
+/// Elements that are nested more deeply contribute only their text.
+const MAX_NESTING: usize = 24;
+
+fn parser(text: &str) -> Parser<'_> {
+    let options =
+        Options::ENABLE_TABLES | Options::ENABLE_STRIKETHROUGH | Options::ENABLE_TASKLISTS;
+    Parser::new_ext(clip(text, MAX_INPUT), options)
+}
+
+/// Renders Markdown as a `div.ref-prose`, or as nothing if the text is blank.
+///
+/// Raw HTML appears as text, and only `http`, `https`, `mailto` and relative URLs become links.
+/// An image becomes a link, unless it is a raster image in a `data:` URL. Headings start at the
+/// level `top_heading` and skip no level.
+pub fn markdown(text: &str, top_heading: u8) -> Markup {
+    if text.trim().is_empty() {
+        return html! {};
+    }
+    let mut writer = Writer { top_heading: top_heading.max(1).into(), ..Writer::default() };
+    let mut events = parser(text);
+    while writer.out.len() < MAX_OUTPUT
+        && let Some(event) = events.next()
+    {
+        writer.event(event, &mut events);
+    }
+    writer.out.extend(writer.open.into_iter().rev());
+    let shortened = text.len() > MAX_INPUT || events.next().is_some();
+    html! {
+        div.ref-prose {
+            (PreEscaped(writer.out))
+            @if shortened { p.ref-note { "The rest of this text is too long to show." } }
+        }
+    }
+}
+
+/// The text of Markdown on one line, without markup. The result is not escaped.
+pub fn plain_text(markdown: &str) -> String {
+    let mut text = String::new();
+    for event in parser(markdown) {
+        match event {
+            Event::Text(part) | Event::Code(part) | Event::Html(part) | Event::InlineHtml(part) => {
+                text.push_str(&part);
+            }
+            Event::Start(Tag::Emphasis | Tag::Strong | Tag::Strikethrough | Tag::Link { .. })
+            | Event::End(
+                TagEnd::Emphasis | TagEnd::Strong | TagEnd::Strikethrough | TagEnd::Link,
+            ) => {}
+            _ => text.push(' '),
+        }
+    }
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Returns `true` if a URL is relative or has a harmless scheme.
+pub(crate) fn is_safe_link(url: &str) -> bool {
+    // Browsers remove control characters before they read the scheme.
+    let scheme = url.split(['/', '?', '#']).next().and_then(|start| start.split_once(':'));
+    !url.contains(char::is_control)
+        && scheme.is_none_or(|(scheme, _)| {
+            ["http", "https", "mailto"].iter().any(|safe| scheme.eq_ignore_ascii_case(safe))
+        })
+}
+
+/// Returns `true` for a raster image in a `data:` URL. SVG is excluded because it is a document.
+fn is_embedded_image(url: &str) -> bool {
+    let parts = url.strip_prefix("data:image/").and_then(|rest| rest.split_once(";base64,"));
+    parts.is_some_and(|(format, data)| {
+        ["png", "jpeg", "gif", "webp"].contains(&format)
+            && data.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte))
+    })
+}
+
+/// Consumes the events up to the end of the current element, and returns their text.
+fn inner_text(events: &mut Parser<'_>) -> String {
+    let (mut text, mut depth) = (String::new(), 0_usize);
+    for event in events {
+        match event {
+            Event::Start(_) => depth += 1,
+            Event::End(_) if depth == 0 => break,
+            Event::End(_) => depth -= 1,
+            Event::Text(part) | Event::Code(part) | Event::InlineHtml(part) => text.push_str(&part),
+            _ => text.push(' '),
+        }
+    }
+    text
+}
+
+#[derive(Default)]
+struct Writer {
+    out: String,
+    /// The closing tags of the open elements.
+    open: Vec<&'static str>,
+    top_heading: usize,
+    /// The source levels of the headings that contain the current position.
+    headings: Vec<usize>,
+    alignments: Vec<Alignment>,
+    column: usize,
+}
+
+impl Writer {
+    const LINK_END: &str = "</a>";
+    const HEAD_END: &str = "</tr></thead>";
+
+    fn event(&mut self, event: Event<'_>, events: &mut Parser<'_>) {
+        match event {
+            Event::Start(Tag::CodeBlock(kind)) => {
+                let json = matches!(kind, CodeBlockKind::Fenced(name) if &*name == "json");
+                let syntax = if json { Syntax::Code } else { Syntax::Plain };
+                code_block(inner_text(events).trim_end(), syntax).render_to(&mut self.out);
+            }
+            Event::Start(Tag::Image { dest_url, .. }) => self.image(&dest_url, &inner_text(events)),
+            Event::Start(tag) => {
+                let end = if self.open.len() < MAX_NESTING { self.start(tag) } else { " " };
+                self.open.push(end);
+            }
+            Event::End(_) => self.out.extend(self.open.pop()),
+            Event::Text(text) | Event::Html(text) | Event::InlineHtml(text) => {
+                (*text).render_to(&mut self.out);
+            }
+            Event::Code(text) => html! { code { (&*text) } }.render_to(&mut self.out),
+            Event::HardBreak => self.out.push_str("<br>"),
+            Event::Rule => self.out.push_str("<hr>"),
+            Event::TaskListMarker(done) => {
+                let label = if done { "Done" } else { "Not done" };
+                html! { input type="checkbox" disabled checked[done] aria-label=(label); " " }
+                    .render_to(&mut self.out);
+            }
+            _ => self.out.push('\n'),
+        }
+    }
+
+    /// Writes the opening tag, and returns the closing tag.
+    fn start(&mut self, tag: Tag<'_>) -> &'static str {
+        let (start, end) = match tag {
+            Tag::Heading { level, .. } => return self.heading(level as usize),
+            Tag::TableCell => return self.cell(),
+            Tag::Link { link_type: LinkType::Email, dest_url, .. } => {
+                return self.link(&format!("mailto:{dest_url}"));
+            }
+            Tag::Link { dest_url, .. } => return self.link(&dest_url),
+            Tag::List(Some(first)) => {
+                self.out += &format!("<ol start=\"{first}\">");
+                return "</ol>";
+            }
+            Tag::Table(alignments) => {
+                self.alignments = alignments;
+                ("<div class=\"ref-table\" tabindex=\"0\"><table>", "</table></div>")
+            }
+            Tag::TableHead => ("<thead><tr>", Self::HEAD_END),
+            Tag::TableRow => ("<tr>", "</tr>"),
+            Tag::Paragraph | Tag::HtmlBlock => ("<p>", "</p>"),
+            Tag::BlockQuote(_) => ("<blockquote>", "</blockquote>"),
+            Tag::List(None) => ("<ul>", "</ul>"),
+            Tag::Item => ("<li>", "</li>"),
+            Tag::Emphasis => ("<em>", "</em>"),
+            Tag::Strong => ("<strong>", "</strong>"),
+            Tag::Strikethrough => ("<del>", "</del>"),
+            _ => ("", ""),
+        };
+        if start.ends_with("<tr>") {
+            self.column = 0;
+        }
+        self.out.push_str(start);
+        end
+    }
+
+    fn heading(&mut self, level: usize) -> &'static str {
+        self.headings.retain(|outer| *outer < level);
+        let shown = (self.top_heading + self.headings.len()).min(6);
+        self.headings.push(level);
+        self.out += &format!("<h{shown}>");
+        ["</h1>", "</h2>", "</h3>", "</h4>", "</h5>", "</h6>"][shown - 1]
+    }
+
+    fn cell(&mut self) -> &'static str {
+        let in_head = self.open.last() == Some(&Self::HEAD_END);
+        self.out.push_str(if in_head { "<th" } else { "<td" });
+        self.out.push_str(match self.alignments.get(self.column) {
+            Some(Alignment::Center) => " class=\"ref-center\">",
+            Some(Alignment::Right) => " class=\"ref-right\">",
+            _ => ">",
+        });
+        self.column += 1;
+        if in_head { "</th>" } else { "</td>" }
+    }
+
+    fn link(&mut self, url: &str) -> &'static str {
+        if !is_safe_link(url) || self.open.contains(&Self::LINK_END) {
+            return "";
+        }
+        self.out.push_str("<a href=\"");
+        url.render_to(&mut self.out);
+        self.out.push_str("\" rel=\"noreferrer\">");
+        Self::LINK_END
+    }
+
+    fn image(&mut self, url: &str, description: &str) {
+        if is_embedded_image(url) {
+            return html! { img src=(url) alt=(description); }.render_to(&mut self.out);
+        }
+        let end = self.link(url);
+        (if description.is_empty() { "Image" } else { description }).render_to(&mut self.out);
+        self.out.push_str(end);
+    }
+}
