@@ -26,7 +26,7 @@ pub mod lambda;
 pub mod logs;
 pub mod openapi;
 pub mod s3;
-mod sdk;
+pub mod sdk;
 pub mod ssm;
 pub mod sts;
 pub mod undeployed;

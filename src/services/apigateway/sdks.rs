@@ -33,7 +33,7 @@ impl Target<'_> {
         sdk_type: &str,
     ) -> Result<Answer, Error> {
         let (snapshot, _) = self.offered(api, stage)?;
-        let stage = stage_path(stage.as_str());
+        let path = stage_path(stage.as_str());
         let kind = sdk_types::find(sdk_type)
             .ok_or_else(|| Error::bad_request(format!("SDK type '{sdk_type}' is not supported")))?;
         let query = Query::parse(&self.call.query);
@@ -54,11 +54,15 @@ impl Target<'_> {
         let invoke_url = match property(sdk_types::INVOKE_URL) {
             Some(url) => checked(url)?,
             None => match &self.control.settings.public_url {
-                Some(url) => format!("{}{stage}", url.endpoint(api.as_str())),
-                None => format!("{}/{api}{stage}", self.gateway()),
+                Some(url) => format!("{}{path}", url.endpoint(api.as_str())),
+                None => format!("{}/{api}{path}", self.gateway()),
             },
         };
-        let files = language.generate(&Interface::new(&snapshot, invoke_url), package);
+        let info = serde_json::json!({"title": snapshot.api.name, "description": snapshot.api.description});
+        let mut interface = Interface::read(&serde_json::json!({"info": info}));
+        interface.invoke_url = invoke_url;
+        interface.keep_compatible(&snapshot);
+        let files = language.generate(&interface, package);
         let now = OffsetDateTime::from_unix_timestamp(self.control.clock.seconds());
         let now = now.unwrap_or(OffsetDateTime::UNIX_EPOCH);
         let body = pack(&files, now).map_err(|error| {

@@ -1,21 +1,20 @@
-//! What a deployment offers its callers: operations with names, parameters, bodies and answers.
+//! The input of the generators: operations with names, parameters, bodies and responses.
 
 use serde_json::Value;
 
 use super::names;
 use super::types::{Type, Types};
-use turnpike_model::rest::{AuthorizationType, Method, Snapshot, Strings, Verb};
+use turnpike_model::rest::Verb;
 
-/// What a client is generated from.
+/// The media type of a body that has no description.
+pub(super) const JSON: &str = "application/json";
+
+/// The description from which a client is generated.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Interface {
-    /// The API's name.
-    pub(crate) name: String,
-    /// What the API is for.
-    pub(crate) description: Option<String>,
-    /// Its version, as its owner says it.
-    pub(crate) version: Option<String>,
-    /// Where the stage is served, without a `/` at the end.
+    pub(super) name: String,
+    pub(super) description: Option<String>,
+    /// The stage's URL, without a trailing slash.
     pub(crate) invoke_url: String,
     pub(super) operations: Vec<Operation>,
     pub(super) types: Types,
@@ -25,26 +24,38 @@ pub(crate) struct Interface {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Operation {
     pub(super) verb: Verb,
-    /// The resource's path, with its `{variables}`.
+    /// The path, with its `{variables}`.
     pub(super) path: String,
-    /// A name that its owner gave it.
-    name: Option<String>,
+    /// The resource's path, if the document shows another one, such as `/reports/{id}.csv`.
+    pub(super) gateway_path: Option<String>,
+    /// The operation ID.
+    pub(super) name: Option<String>,
+    pub(super) summary: Option<String>,
+    pub(super) description: Option<String>,
+    pub(super) deprecated: bool,
     pub(super) parameters: Vec<Parameter>,
     pub(super) body: Body,
     pub(super) answer: Type,
-    /// What callers need, for people.
+    /// The credentials that callers need, in words.
     pub(super) needs: Vec<&'static str>,
+    /// The operation as the deployment alone declares it, if its signature is different.
+    pub(super) untyped: Option<Box<Operation>>,
 }
 
-/// A parameter, by its name in every place where the request has one of this name.
+/// An argument. It supplies the value in every place where the request has a parameter of its name.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Parameter {
     pub(super) name: String,
-    pub(super) places: Vec<Place>,
+    pub(super) places: Vec<(Place, Style)>,
     pub(super) required: bool,
+    /// [`Type::Text`] also stands for a parameter without a declared type.
+    pub(super) value: Type,
+    pub(super) description: Option<String>,
+    /// Whether existing programs call the function without this argument.
+    pub(super) added: bool,
 }
 
-/// Where a request has a parameter.
+/// The part of a request that contains a parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Place {
     Path,
@@ -52,32 +63,60 @@ pub(super) enum Place {
     Header,
 }
 
-/// What an operation's request has for a body.
+/// The serialization of a parameter's value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Style {
+    /// An OpenAPI `style`, or `json` for a parameter with JSON `content`.
+    pub(super) name: &'static str,
+    pub(super) explode: bool,
+}
+
+/// The body of an operation's request.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Body {
-    /// Nothing that is described, with a verb that is not for bodies.
+    /// No body is described, and the verb does not usually have one.
     None,
-    /// Whatever the caller wants to send.
+    /// No body is described, and the caller may send any.
     Optional,
-    /// What a model describes, under this content type.
-    Model(String, Type),
+    /// A described body.
+    Model { content_type: String, value: Type, required: bool },
+}
+
+impl Place {
+    /// OpenAPI's default style.
+    pub(super) fn style(self) -> Style {
+        match self {
+            Self::Query => Style { name: "form", explode: true },
+            Self::Path | Self::Header => Style { name: "simple", explode: false },
+        }
+    }
+}
+
+impl Parameter {
+    /// Creates a parameter without a type, in the default style.
+    pub(super) fn new(name: &str, place: Place, required: bool) -> Self {
+        Self {
+            name: name.to_owned(),
+            places: vec![(place, place.style())],
+            required,
+            value: Type::Text,
+            description: None,
+            added: false,
+        }
+    }
+
+    /// Returns the style in `place`, or `None` if the parameter is not sent there.
+    pub(super) fn style(&self, place: Place) -> Option<Style> {
+        self.places.iter().find(|(known, _)| *known == place).map(|(_, style)| *style)
+    }
+
+    /// Returns the style in `place` unless it is the default.
+    pub(super) fn custom_style(&self, place: Place) -> Option<Style> {
+        self.style(place).filter(|style| *style != place.style())
+    }
 }
 
 impl Interface {
-    /// Reads what a deployment has. Methods of `ANY` have no verb that a client could send.
-    pub(crate) fn new(snapshot: &Snapshot, invoke_url: String) -> Self {
-        let types = Types::read(&snapshot.models);
-        let mut operations = Vec::new();
-        for resource in &snapshot.resources {
-            let methods = resource.methods.iter().filter(|method| method.verb != Verb::Any);
-            operations.extend(methods.map(|method| operation(&resource.path, method, &types)));
-        }
-        let api = &snapshot.api;
-        let (name, description, version) =
-            (api.name.clone(), api.description.clone(), api.version.clone());
-        Self { name, description, version, invoke_url, operations, types }
-    }
-
     /// The name of a package: what its owner wants, or the API's own, or `api-client` if nothing is
     /// left of that.
     pub(super) fn package(&self, wanted: Option<&str>, spell: fn(&[String]) -> String) -> String {
@@ -104,91 +143,50 @@ impl Interface {
         let mut scope = names::Scope::new(reserved);
         self.operations.iter().map(|it| (scope.name(&spell(&it.words())), it)).collect()
     }
-
-    /// The names of the declared types, none of which is `reserved`.
-    pub(super) fn type_names(&self, reserved: &[&'static str]) -> Vec<String> {
-        let mut scope = names::Scope::new(reserved);
-        self.types.declarations.iter().map(|it| scope.name(&names::pascal(&it.words))).collect()
-    }
-}
-
-fn operation(path: &str, method: &Method, types: &Types) -> Operation {
-    let mut needs = Vec::new();
-    match method.authorization_type {
-        AuthorizationType::None => {}
-        AuthorizationType::AwsIam => needs.push("an AWS signature"),
-        AuthorizationType::Custom => needs.push("credentials for its authorizer"),
-        AuthorizationType::CognitoUserPools => needs.push("a token from its user pool"),
-        AuthorizationType::Jwt => needs.push("a token from a trusted issuer"),
-    }
-    if method.api_key_required {
-        needs.push("an API key");
-    }
-    Operation {
-        verb: method.verb,
-        path: path.to_owned(),
-        name: method.operation_name.clone().filter(|name| !names::words(name).is_empty()),
-        parameters: parameters(path, method),
-        body: body(method, types),
-        answer: answer(method, types),
-        needs,
-    }
-}
-
-fn parameters(path: &str, method: &Method) -> Vec<Parameter> {
-    let mut parameters: Vec<Parameter> = Vec::new();
-    let mut add = |name: &str, place, required| match parameters
-        .iter_mut()
-        .find(|known| known.name == name)
-    {
-        Some(known) => {
-            known.required |= required;
-            if !known.places.contains(&place) {
-                known.places.push(place);
-            }
-        }
-        None => parameters.push(Parameter { name: name.to_owned(), places: vec![place], required }),
-    };
-    // Without all variables there is no path, whether the method mentions them or not.
-    for part in parts(path) {
-        if let Part::Variable { name, .. } = part {
-            add(name, Place::Path, true);
-        }
-    }
-    for (parameter, required) in &method.request_parameters {
-        if let Some(name) = parameter.strip_prefix("method.request.querystring.") {
-            add(name, Place::Query, *required);
-        } else if let Some(name) = parameter.strip_prefix("method.request.header.") {
-            add(name, Place::Header, *required);
-        }
-    }
-    parameters
-}
-
-/// JSON if there is a model of it, otherwise the first; a model named `Empty` describes nothing.
-fn described<'a>(models: &'a Strings, types: &Types) -> Option<(&'a str, Type)> {
-    let (content_type, model) =
-        models.get_key_value("application/json").or_else(|| models.iter().next())?;
-    let is_json = content_type.contains("json") && model != "Empty";
-    Some((content_type, if is_json { types.model(model) } else { Type::Any }))
-}
-
-fn body(method: &Method, types: &Types) -> Body {
-    match described(&method.request_models, types) {
-        Some((content_type, model)) => Body::Model(content_type.to_owned(), model),
-        None if matches!(method.verb, Verb::Get | Verb::Head | Verb::Options) => Body::None,
-        None => Body::Optional,
-    }
-}
-
-/// What the first answer that is a success holds.
-fn answer(method: &Method, types: &Types) -> Type {
-    let success = method.responses.iter().find(|(status, _)| status.starts_with('2'));
-    let models = success.and_then(|(_, response)| response.models.as_ref());
-    models.and_then(|models| described(models, types)).map_or(Type::Any, |(_, answer)| answer)
 }
 
 impl Operation {
+    /// Creates an operation that has only the variables of its path. A request needs all of them,
+    /// whether or not they are declared.
+    pub(super) fn new(verb: Verb, path: &str, name: Option<&str>) -> Self {
+        let has_body = !matches!(verb, Verb::Get | Verb::Head | Verb::Options);
+        let mut operation = Self {
+            verb,
+            path: path.to_owned(),
+            gateway_path: None,
+            name: name.filter(|name| !names::words(name).is_empty()).map(str::to_owned),
+            summary: None,
+            description: None,
+            deprecated: false,
+            parameters: Vec::new(),
+            body: if has_body { Body::Optional } else { Body::None },
+            answer: Type::Any,
+            needs: Vec::new(),
+            untyped: None,
+        };
+        for part in parts(path) {
+            if let Part::Variable { name, .. } = part {
+                operation.add(Parameter::new(name, Place::Path, true));
+            }
+        }
+        operation
+    }
+
+    /// Adds a parameter, or merges it into the parameter that has the same name.
+    pub(super) fn add(&mut self, parameter: Parameter) {
+        let Some(known) = self.parameters.iter_mut().find(|known| known.name == parameter.name)
+        else {
+            return self.parameters.push(parameter);
+        };
+        known.required |= parameter.required;
+        known.places.retain(|(place, _)| parameter.style(*place).is_none());
+        known.places.extend(parameter.places);
+        if known.value == Type::Text {
+            known.value = parameter.value;
+        }
+        known.description = known.description.take().or(parameter.description);
+    }
+
     /// The words of the name that AWS's JavaScript clients give it: those of the path, `root` for
     /// `/`, then the verb.
     pub(super) fn derived_words(&self) -> Vec<String> {
@@ -203,8 +201,8 @@ impl Operation {
     /// The content type of the request's body.
     pub(super) fn content_type(&self) -> &str {
         match &self.body {
-            Body::Model(content_type, _) => content_type,
-            Body::None | Body::Optional => "application/json",
+            Body::Model { content_type, .. } => content_type,
+            Body::None | Body::Optional => JSON,
         }
     }
 
@@ -219,17 +217,29 @@ impl Operation {
 
     /// The names of the parameters in one place.
     pub(super) fn names_in(&self, place: Place) -> impl Iterator<Item = &Parameter> {
-        self.parameters.iter().filter(move |parameter| parameter.places.contains(&place))
+        self.parameters.iter().filter(move |parameter| parameter.style(place).is_some())
     }
 
     /// A line for people: `GET /pets/{petId}; needs an API key`.
-    pub(super) fn summary(&self) -> String {
+    pub(super) fn request_line(&self) -> String {
         let needs = if self.needs.is_empty() {
             String::new()
         } else {
             format!("; needs {}", self.needs.join(" and "))
         };
         format!("{} {}{needs}", self.verb, self.path)
+    }
+
+    /// The text of the function's doc comment, in paragraphs.
+    pub(super) fn documentation(&self) -> String {
+        let request = self.request_line();
+        let paragraphs = [
+            self.summary.as_deref(),
+            self.description.as_deref().filter(|_| self.description != self.summary),
+            Some(request.as_str()),
+            self.deprecated.then_some("This operation is deprecated."),
+        ];
+        paragraphs.into_iter().flatten().collect::<Vec<_>>().join("\n\n")
     }
 }
 
@@ -270,15 +280,7 @@ mod tests {
     use super::*;
 
     fn names_of(path: &str, verb: Verb, name: Option<&str>) -> (String, String) {
-        let operation = Operation {
-            verb,
-            path: path.to_owned(),
-            name: name.map(str::to_owned),
-            parameters: Vec::new(),
-            body: Body::None,
-            answer: Type::Any,
-            needs: Vec::new(),
-        };
+        let operation = Operation::new(verb, path, name);
         (names::camel(&operation.derived_words()), names::camel(&operation.words()))
     }
 

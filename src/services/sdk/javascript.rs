@@ -6,10 +6,14 @@
 use std::fmt::Write;
 
 use super::archive::File;
-use super::interface::{Interface, Operation, Part, Place};
+use super::comments;
+use super::interface::{Interface, Operation, Parameter, Part, Place, literal};
 use super::names::{self, Scope, javascript as quote};
 use super::readme::{self, fill};
+use super::types::{Shape, Type, Types};
 
+/// Maximum number of values that a comment lists for an enumeration.
+const MAX_CHOICES: usize = 50;
 const ROOT: &str = "apiGateway-js-sdk";
 const CORE: &str = include_str!("javascript/crypto/core.js");
 const SHA256: &str = include_str!("javascript/crypto/sha256.js");
@@ -56,39 +60,95 @@ pub(super) fn files(interface: &Interface) -> Vec<File> {
 
 fn client(interface: &Interface, named: &[(String, &Operation)]) -> String {
     let functions: String =
-        named.iter().map(|(name, operation)| function(name, operation)).collect();
+        named.iter().map(|(name, operation)| function(name, operation, &interface.types)).collect();
     fill(
         include_str!("javascript/client.js"),
         &[
-            ("name", &names::comment(&interface.name).join(" ")),
+            ("name", &comments::line(&interface.name)),
             ("invoke_url", &quote(&interface.invoke_url)),
             ("functions", &functions),
         ],
     )
 }
 
-fn function(name: &str, operation: &Operation) -> String {
-    let list = |place| {
-        let names: Vec<String> =
-            operation.names_in(place).map(|parameter| quote(&parameter.name)).collect();
-        format!("[{}]", names.join(", "))
-    };
-    let (path, headers, query) = (list(Place::Path), list(Place::Header), list(Place::Query));
-    let summary = names::comment(&operation.summary()).join(" ");
+fn function(name: &str, operation: &Operation, types: &Types) -> String {
+    let mut lists = Vec::new();
+    let mut styles = Vec::new();
+    for (key, place) in [("path", Place::Path), ("headers", Place::Header), ("query", Place::Query)]
+    {
+        lists.push(format!("{key}: {}", list(operation.names_in(place))));
+        for parameter in operation.names_in(place) {
+            let typed = (parameter.value != Type::Text).then(|| place.style());
+            if let Some(style) = parameter.custom_style(place).or(typed) {
+                let name = quote(&parameter.name);
+                styles.push(format!("['{key}', {name}, '{}', {}]", style.name, style.explode));
+            }
+        }
+    }
+    let mut names = lists.join(", ") + ", body: ['body']";
+    if operation.parameters.iter().any(|parameter| parameter.added) {
+        let added = operation.parameters.iter().filter(|parameter| parameter.added);
+        let _ = write!(names, ", optional: {}", list(added));
+    }
+    if !styles.is_empty() {
+        let _ = write!(names, ",\n            styles: [{}]", styles.join(", "));
+    }
+    let comment = documentation(operation, types);
     let (verb, template) = (quote(operation.verb.as_str()), quote(&template(operation)));
-    let mut text = String::new();
-    let _ = write!(
-        text,
+    format!(
         "
-    // {summary}
-    apigClient.{name} = function (params, body, additionalParams) {{
+{comment}    apigClient.{name} = function (params, body, additionalParams) {{
         return call({verb}, {template}, {{
-            path: {path}, headers: {headers}, query: {query}, body: ['body']
+            {names}
         }}, params, body, additionalParams);
     }};
 "
-    );
-    text
+    )
+}
+
+fn list<'a>(parameters: impl Iterator<Item = &'a Parameter>) -> String {
+    let names: Vec<String> = parameters.map(|parameter| quote(&parameter.name)).collect();
+    format!("[{}]", names.join(", "))
+}
+
+/// The function's JSDoc comment, which gives editors the types of the parameters.
+fn documentation(operation: &Operation, types: &Types) -> String {
+    let mut lines = comments::jsdoc_lines(&operation.documentation());
+    if !operation.parameters.is_empty() {
+        lines.push("@param {Object} params".to_owned());
+    }
+    for parameter in &operation.parameters {
+        let name = format!("params.{}", parameter.name);
+        let name = if parameter.added { format!("[{name}]") } else { name };
+        let description = parameter.description.as_deref().unwrap_or_default();
+        let text = format!("{{{}}} {name} {description}", spell(&parameter.value, types));
+        lines.push(format!("@param {}", comments::jsdoc_lines(&text).join(" ")));
+    }
+    comments::block(&lines, "    ")
+}
+
+/// A JSDoc type. The client declares no types, so only enumerations are expanded.
+fn spell(value: &Type, types: &Types) -> String {
+    let join = |options: Vec<String>| format!("({})", options.join("|"));
+    match value {
+        Type::Any => "*".to_owned(),
+        Type::Null => "null".to_owned(),
+        Type::Boolean => "boolean".to_owned(),
+        Type::Integer | Type::Number => "number".to_owned(),
+        Type::Text => "string".to_owned(),
+        Type::Literals(values) => join(values.iter().map(|value| literal(value, quote)).collect()),
+        Type::List(item) => format!("Array<{}>", spell(item, types)),
+        Type::Map(_) => "Object".to_owned(),
+        Type::Union(options) => join(options.iter().map(|option| spell(option, types)).collect()),
+        Type::Named(index) => match &types.declarations[*index].shape {
+            Shape::Choice(texts) if texts.len() <= MAX_CHOICES => {
+                join(texts.iter().map(|text| quote(text)).collect())
+            }
+            Shape::Choice(_) => "string".to_owned(),
+            Shape::Object { .. } => "Object".to_owned(),
+            Shape::Alias(_) => "*".to_owned(),
+        },
+    }
 }
 
 /// The path as a URI template: AWS marks a greedy variable behind its name, URI templates before

@@ -1,22 +1,57 @@
-//! Client SDKs: what a deployment offers its callers, and the clients that are generated from it, a
-//! language a file.
+//! Generates client SDKs from the OpenAPI document that describes a stage to its callers.
+//!
+//! `document` reads the document into an `Interface`, and each language has a file that writes it.
+//! For GetSdk, `compatibility` keeps the names and signatures that existing programs use.
 
 mod archive;
+mod comments;
+mod compatibility;
+mod document;
 mod interface;
 mod javascript;
 mod names;
 mod python;
 mod readme;
 mod rust;
+#[cfg(test)]
+mod tests;
 mod types;
 mod typescript;
 
-pub(super) use archive::{File, pack};
-pub(super) use interface::Interface;
+use std::io;
+
+use bytes::Bytes;
+use serde_json::Value;
+use time::OffsetDateTime;
+
+pub(crate) use archive::{File, pack};
+pub(crate) use interface::Interface;
+
+/// A generated SDK.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Download {
+    /// The name of the archive. It contains only ASCII letters, digits, hyphens and `.zip`.
+    pub file_name: String,
+    /// The ZIP archive.
+    pub archive: Bytes,
+}
+
+/// Generates an SDK for the operations of a described OpenAPI 3.0 document. The SDK calls the URL of
+/// the document's first server.
+///
+/// The archive depends only on the arguments. The time is linear in the document's size, so call
+/// this function on a thread that may block.
+pub fn download(document: &Value, language: Language) -> io::Result<Download> {
+    let interface = Interface::read(document);
+    let archive = pack(&language.generate(&interface, None), OffsetDateTime::UNIX_EPOCH)?;
+    let file_name = format!("{}-{}.zip", interface.package(None, names::kebab), language.id());
+    Ok(Download { file_name, archive })
+}
 
 /// A language that clients are generated in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Language {
+#[non_exhaustive]
+pub enum Language {
     /// Scripts for web pages, as AWS generates them.
     JavaScript,
     /// One file without dependencies.
@@ -28,6 +63,34 @@ pub(super) enum Language {
 }
 
 impl Language {
+    /// All languages, in the order in which a page lists them.
+    pub const ALL: &[Self] = &[Self::Python, Self::TypeScript, Self::JavaScript, Self::Rust];
+
+    /// Returns the language with this [ID](Self::id).
+    pub fn parse(id: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|language| language.id() == id)
+    }
+
+    /// The ID for URLs and file names, which is also GetSdk's `sdkType`.
+    pub fn id(self) -> &'static str {
+        match self {
+            Self::JavaScript => "javascript",
+            Self::TypeScript => "typescript",
+            Self::Python => "python",
+            Self::Rust => "rust",
+        }
+    }
+
+    /// The name to display.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::JavaScript => "JavaScript",
+            Self::TypeScript => "TypeScript",
+            Self::Python => "Python",
+            Self::Rust => "Rust",
+        }
+    }
+
     /// The files of a client. `package` is the name that its owner wants it to have; JavaScript's
     /// has none.
     pub(super) fn generate(self, interface: &Interface, package: Option<&str>) -> Vec<File> {

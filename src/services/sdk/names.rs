@@ -1,7 +1,7 @@
 //! Names in generated code: words from whatever an API calls its things, and identifiers from words
 //! that no language stumbles over.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 /// Maximum number of characters that an identifier takes from a name.
@@ -73,12 +73,14 @@ fn lowered(word: &str) -> String {
 pub(super) struct Scope {
     keywords: Vec<&'static str>,
     taken: BTreeSet<String>,
+    /// The last number that each name got, so that many equal names take linear time.
+    numbers: BTreeMap<String, usize>,
 }
 
 impl Scope {
     /// A scope in which these can't be used.
     pub(super) fn new(keywords: &[&'static str]) -> Self {
-        Self { keywords: keywords.to_vec(), taken: BTreeSet::new() }
+        Self { keywords: keywords.to_vec(), taken: BTreeSet::new(), numbers: BTreeMap::new() }
     }
 
     /// The identifier nearest to the one that is wanted: a digit is not first, a keyword is
@@ -92,15 +94,12 @@ impl Scope {
         if self.keywords.contains(&name.as_str()) {
             name.push('_');
         }
+        let separator = if name.ends_with(|end: char| end.is_ascii_digit()) { "_" } else { "" };
+        let number = self.numbers.entry(name.clone()).or_insert(1);
         let mut unique = name.clone();
-        for number in 2.. {
-            if self.taken.insert(unique.clone()) {
-                break;
-            }
-            unique = format!(
-                "{name}{}{number}",
-                if name.ends_with(|end: char| end.is_ascii_digit()) { "_" } else { "" }
-            );
+        while !self.taken.insert(unique.clone()) {
+            *number += 1;
+            unique = format!("{name}{separator}{number}");
         }
         unique
     }
@@ -151,38 +150,6 @@ fn quoted(text: &str, escape: impl Fn(char, &mut String)) -> String {
         }
     }
     out.push('"');
-    out
-}
-
-/// The lines of a text for a comment, in which nothing ends the comment: blanks for what is not
-/// plainly readable.
-pub(super) fn comment(text: &str) -> Vec<String> {
-    let lines = text.lines().map(|line| {
-        let readable = |character: char| match character {
-            ' '..='~' => character,
-            _ if character.is_alphanumeric() => character,
-            _ => ' ',
-        };
-        let line: String = line.chars().map(readable).collect();
-        // A block comment ends at `*/`; nested ones, which Rust knows, begin at `/*`.
-        line.replace("*/", "* /").replace("/*", "/ *").trim_end().to_owned()
-    });
-    lines.filter(|line| !line.is_empty()).collect()
-}
-
-/// A text in Markdown, in which nothing is markup.
-pub(super) fn markdown(text: &str) -> String {
-    let mut out = String::new();
-    for character in comment(text).join(" ").chars() {
-        match character {
-            '<' => out.push_str("&lt;"),
-            '&' => out.push_str("&amp;"),
-            '`' | '*' | '_' | '[' | ']' | '#' | '|' | '\\' | '!' | '~' => {
-                out.extend(['\\', character])
-            }
-            _ => out.push(character),
-        }
-    }
     out
 }
 
@@ -237,12 +204,5 @@ mod tests {
             rust(hostile),
             r#""a\"b\\c\n\u{d}\u{0}\u{3c}/script>\u{2028}\u{202e}\u{1f600}é""#
         );
-    }
-
-    #[test]
-    fn no_text_ends_its_comment() {
-        assert_eq!(comment("a */ b\r\n/* c\u{2028}d\re\n\n"), ["a * / b", "/ * c d e"]);
-        assert_eq!(comment("**/"), ["** /"]);
-        assert_eq!(markdown("<b>`x`\n[y](z)"), "&lt;b>\\`x\\` \\[y\\](z)");
     }
 }

@@ -5,10 +5,11 @@ use std::fmt::Write;
 use serde_json::Value;
 
 use super::archive::File;
+use super::comments;
 use super::interface::{Body, Interface, Operation, Parameter, Part, Place};
 use super::names::{self, Scope, python as quote};
 use super::readme::{self, fill};
-use super::types::{Declaration, Shape, Type, Types};
+use super::types::{Shape, Type, Types};
 
 const KEYWORDS: &[&str] = &[
     "False", "None", "True", "and", "as", "assert", "async", "await", "break", "class", "continue",
@@ -32,10 +33,9 @@ pub(super) fn is_keyword(name: &str) -> bool {
 pub(super) fn files(interface: &Interface, package: Option<&str>) -> Vec<File> {
     let package = interface.package(package, names::snake);
     let named = interface.functions(&[KEYWORDS, RESERVED].concat(), names::snake);
-    let writer = Writer { types: &interface.types, models: interface.type_names(TYPE_NAMES) };
+    let writer = Writer { types: &interface.types, models: interface.types.names(TYPE_NAMES) };
     let root = package.replace('_', "-");
-    let description =
-        names::comment(interface.description.as_deref().unwrap_or(&interface.name)).join(" ");
+    let description = comments::line(interface.description.as_deref().unwrap_or(&interface.name));
     let project = format!(
         "[build-system]\nrequires = [\"setuptools>=61\"]\nbuild-backend = \"setuptools.build_meta\"\n\n[project]\nname = {}\nversion = \"0.1.0\"\ndescription = {}\nrequires-python = \">=3.11\"\n\n[tool.setuptools]\npackages = [{}]\n\n[tool.setuptools.package-data]\n\"*\" = [\"py.typed\"]\n",
         quote(&root),
@@ -70,14 +70,15 @@ impl Writer<'_> {
         let mut text = String::from(
             "\"\"\"The API's models.\"\"\"\n\nfrom typing import Any, Literal, NotRequired, TypeAlias, TypedDict, Union\n",
         );
-        for (declaration, name) in self.types.declarations.iter().zip(&self.models) {
+        for (index, name) in self.models.iter().enumerate() {
             text.push('\n');
-            self.declare(declaration, name, &mut text);
+            self.declare(index, name, &mut text);
         }
         text
     }
 
-    fn declare(&self, declaration: &Declaration, name: &str, text: &mut String) {
+    fn declare(&self, index: usize, name: &str, text: &mut String) {
+        let declaration = &self.types.declarations[index];
         text.push_str(&comment(declaration.description.as_deref(), ""));
         match &declaration.shape {
             Shape::Object { fields, .. } => {
@@ -97,6 +98,10 @@ impl Writer<'_> {
                 let texts: Vec<String> = texts.iter().map(|text| quote(text)).collect();
                 let _ = writeln!(text, "{name}: TypeAlias = Literal[{}]", texts.join(", "));
             }
+            // Without quotes, the alias can be called like the `TypedDict` that it names.
+            Shape::Alias(Type::Named(target)) if *target < index => {
+                let _ = writeln!(text, "{name}: TypeAlias = {}", self.models[*target]);
+            }
             Shape::Alias(alias) => {
                 let _ = writeln!(text, "{name}: TypeAlias = {}", self.spell(alias, ""));
             }
@@ -113,8 +118,13 @@ impl Writer<'_> {
             Type::Number => "float".to_owned(),
             Type::Text => "str".to_owned(),
             Type::Literals(values) => literals(values),
-            Type::List(item) => format!("list[{}]", self.spell(item, module)),
-            Type::Map(value) => format!("dict[str, {}]", self.spell(value, module)),
+            Type::List(item) if module.is_empty() => format!("list[{}]", self.spell(item, "")),
+            Type::Map(value) if module.is_empty() => {
+                format!("dict[str, {}]", self.spell(value, ""))
+            }
+            // In the client's class, `list` may be the name of a method.
+            Type::List(item) => format!("Sequence[{}]", self.spell(item, module)),
+            Type::Map(value) => format!("Mapping[str, {}]", self.spell(value, module)),
             Type::Named(index) => match self.models.get(*index) {
                 Some(name) if module.is_empty() => format!("\"{name}\""),
                 Some(name) => format!("{module}.{name}"),
@@ -134,7 +144,12 @@ impl Writer<'_> {
             &[
                 (
                     "description",
-                    &quote(interface.description.as_deref().unwrap_or(&interface.name)),
+                    &comments::docstring(
+                        &comments::lines(
+                            interface.description.as_deref().unwrap_or(&interface.name),
+                        ),
+                        "    ",
+                    ),
                 ),
                 ("invoke_url", &quote(&interface.invoke_url)),
             ],
@@ -154,26 +169,21 @@ impl Writer<'_> {
             .collect();
         let _ = write!(text, "\n    def {name}(\n        self,\n        *,\n");
         for (argument, parameter) in &arguments {
-            let value = if parameter.places.contains(&Place::Path) { "Scalar" } else { "Value" };
-            let rest = if parameter.required {
-                value.to_owned()
-            } else {
-                format!("{value} | None = None")
+            let value = match (&parameter.value, parameter.style(Place::Path)) {
+                (Type::Text, Some(_)) => "Scalar".to_owned(),
+                (Type::Text, None) => "Value".to_owned(),
+                (other, _) => self.spell(other, "models"),
             };
-            let _ = writeln!(text, "        {argument}: {rest},");
+            let _ = writeln!(text, "        {argument}: {value}{},", optional(parameter.required));
         }
         match &operation.body {
             Body::None => {}
             Body::Optional => text.push_str("        body: Any = None,\n"),
-            Body::Model(_, model) => {
-                let _ = writeln!(text, "        body: {},", self.spell(model, "models"));
+            Body::Model { value, required, .. } => {
+                let value = self.spell(value, "models");
+                let _ = writeln!(text, "        body: {value}{},", optional(*required));
             }
         }
-        let place = |place| {
-            let here = arguments.iter().filter(|(_, parameter)| parameter.places.contains(&place));
-            here.map(|(argument, parameter)| format!("{}: {argument}, ", quote(&parameter.name)))
-                .collect::<String>()
-        };
         let _ = writeln!(
             text,
             "        extra_headers: Mapping[str, Value] = {{}},
@@ -189,15 +199,52 @@ impl Writer<'_> {
             {body},
         )",
             answer = self.spell(&operation.answer, "models"),
-            summary = quote(&operation.summary()),
+            summary = docstring(operation, &arguments),
             verb = quote(operation.verb.as_str()),
             path = path(operation, &arguments),
-            query = place(Place::Query),
-            headers = place(Place::Header),
+            query = entries(&arguments, Place::Query),
+            headers = entries(&arguments, Place::Header),
             content_type = quote(operation.content_type()),
             body = if matches!(operation.body, Body::None) { "None" } else { "body" },
         );
     }
+}
+
+/// The end of an argument's annotation.
+fn optional(required: bool) -> &'static str {
+    if required { "" } else { " | None = None" }
+}
+
+fn docstring(operation: &Operation, arguments: &[(String, &Parameter)]) -> String {
+    let mut lines = comments::lines(&operation.documentation());
+    let described = arguments.iter().filter_map(|(argument, parameter)| {
+        Some(format!("    {argument}: {}", comments::line(parameter.description.as_deref()?)))
+    });
+    let described: Vec<String> = described.collect();
+    if !described.is_empty() {
+        lines.extend([String::new(), "Args:".to_owned()]);
+        lines.extend(described);
+    }
+    comments::docstring(&lines, "        ")
+}
+
+/// An expression for an argument's value in one place.
+fn styled((argument, parameter): &(String, &Parameter), place: Place) -> String {
+    match parameter.custom_style(place) {
+        Some(style) => format!("_Styled({argument}, \"{}\", {})", style.name, flag(style.explode)),
+        None => argument.clone(),
+    }
+}
+
+fn flag(value: bool) -> &'static str {
+    if value { "True" } else { "False" }
+}
+
+/// The entries of the dictionary with the parameters of the query or the headers.
+fn entries(arguments: &[(String, &Parameter)], place: Place) -> String {
+    let here = arguments.iter().filter(|(_, parameter)| parameter.style(place).is_some());
+    here.map(|argument| format!("{}: {}, ", quote(&argument.1.name), styled(argument, place)))
+        .collect()
 }
 
 /// An expression for the path of a call.
@@ -207,9 +254,8 @@ fn path(operation: &Operation, arguments: &[(String, &Parameter)]) -> String {
         Part::Text(text) => quote(text),
         Part::Variable { name, greedy } => {
             let argument = arguments.iter().find(|(_, parameter)| parameter.name == *name);
-            let argument = argument.map_or("None", |(argument, _)| argument.as_str());
-            let greedy = if *greedy { "True" } else { "False" };
-            format!("segment({}, {argument}, {greedy})", quote(name))
+            let value = argument.map_or_else(|| "None".to_owned(), |it| styled(it, Place::Path));
+            format!("segment({}, {value}, {})", quote(name), flag(*greedy))
         }
     });
     parts.collect::<Vec<_>>().join(" + ")
@@ -219,8 +265,7 @@ fn path(operation: &Operation, arguments: &[(String, &Parameter)]) -> String {
 fn literals(values: &[Value]) -> String {
     let spelled = values.iter().map(|value| match value {
         Value::String(text) => Some(quote(text)),
-        Value::Bool(true) => Some("True".to_owned()),
-        Value::Bool(false) => Some("False".to_owned()),
+        Value::Bool(value) => Some(flag(*value).to_owned()),
         Value::Null => Some("None".to_owned()),
         Value::Number(number) if !number.is_f64() => Some(number.to_string()),
         Value::Number(_) | Value::Array(_) | Value::Object(_) => None,
@@ -229,7 +274,8 @@ fn literals(values: &[Value]) -> String {
     spelled.map_or_else(|| "Any".to_owned(), |spelled| format!("Literal[{}]", spelled.join(", ")))
 }
 
+/// The marker `#:` keeps tools from reading a line such as `type: int` as a directive.
 fn comment(text: Option<&str>, indent: &str) -> String {
-    let lines = names::comment(text.unwrap_or_default());
-    lines.iter().map(|line| format!("{indent}# {line}\n")).collect()
+    let lines = comments::lines(text.unwrap_or_default());
+    lines.iter().map(|line| format!("{indent}#: {line}").trim_end().to_owned() + "\n").collect()
 }

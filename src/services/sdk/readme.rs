@@ -1,7 +1,7 @@
 //! READMEs of clients, and texts with places to fill.
 
+use super::comments;
 use super::interface::{Interface, Operation};
-use super::names;
 
 /// Writes a README: `template` with the API's texts, the client's functions, and what is the
 /// language's own.
@@ -12,12 +12,16 @@ pub(super) fn write(
     own: &[(&str, String)],
 ) -> String {
     let function = |(name, operation): &(String, &Operation)| {
-        format!("- `{name}`: {}", names::markdown(&operation.summary()))
+        let request = comments::markdown(&operation.request_line());
+        match &operation.summary {
+            Some(summary) => format!("- `{name}`: {} ({request})", comments::markdown(summary)),
+            None => format!("- `{name}`: {request}"),
+        }
     };
     let functions: Vec<String> = named.iter().map(function).collect();
     let functions = functions.join("\n");
-    let name = names::markdown(&interface.name);
-    let description = names::markdown(interface.description.as_deref().unwrap_or_default());
+    let name = comments::markdown(&interface.name);
+    let description = comments::markdown(interface.description.as_deref().unwrap_or_default());
     let mut values =
         vec![("name", name.as_str()), ("description", &description), ("functions", &functions)];
     values.extend(own.iter().map(|(place, value)| (*place, value.as_str())));

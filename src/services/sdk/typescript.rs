@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use super::archive::File;
+use super::comments;
 use super::interface::{Body, Interface, Operation, Parameter, Part, Place, literal};
 use super::names::{self, javascript as quote};
 use super::readme;
@@ -36,6 +37,8 @@ const TYPE_NAMES: &[&str] = &[
     "Value",
     "AbortSignal",
 ];
+/// The members of the runtime's `Extra`.
+const EXTRA_NAMES: &[&str] = &["headers", "query", "signal"];
 /// A class has no method of this name.
 const METHOD_NAMES: &[&str] = &["constructor"];
 
@@ -71,9 +74,9 @@ pub(super) fn files(interface: &Interface, package: Option<&str>) -> Vec<File> {
 }
 
 fn client(interface: &Interface, named: &[(String, &Operation)]) -> String {
-    let writer = Writer { models: interface.type_names(TYPE_NAMES) };
+    let writer = Writer { models: interface.types.names(TYPE_NAMES) };
     let mut text = String::new();
-    let title = names::comment(&interface.name).join(" ");
+    let title = comments::line(&interface.name);
     let _ = writeln!(text, "/* A client for {title}, generated from a deployment. */\n");
     text.push_str(include_str!("typescript/runtime.ts"));
     for (declaration, name) in interface.types.declarations.iter().zip(&writer.models) {
@@ -147,56 +150,121 @@ impl Writer {
     }
 
     fn method(&self, name: &str, operation: &Operation, text: &mut String) {
-        let arguments = self.arguments(operation);
-        let list: Vec<&str> =
-            arguments.iter().map(String::as_str).chain(["extra: Extra = {}"]).collect();
+        let given = Given::of(operation);
+        let arguments = self.arguments(operation, &given).join(", ");
         let answer = self.spell(&operation.answer);
         text.push('\n');
-        text.push_str(&documentation(Some(&operation.summary()), "  "));
-        let _ = writeln!(text, "  async {name}({}): Promise<Answer<{answer}>> {{", list.join(", "));
-        let place = |place| {
-            let given = operation
-                .names_in(place)
-                .map(|one| format!("{}: {}", key(&one.name), access(&one.name)));
-            let given: Vec<String> = given.collect();
-            if given.is_empty() { "{}".to_owned() } else { format!("{{ {} }}", given.join(", ")) }
-        };
+        text.push_str(&documentation(Some(&operation.documentation()), "  "));
+        let _ = writeln!(text, "  async {name}({arguments}): Promise<Answer<{answer}>> {{");
         let content_type = quote(operation.content_type());
         let body = if matches!(operation.body, Body::None) { "" } else { "\n      body," };
         let _ = writeln!(
             text,
             "    const call: Call = {{\n      verb: {},\n      path: {},\n      query: {},\n      headers: {},\n      contentType: {content_type},{body}\n    }};\n    return send(this.#config, INVOKE_URL, call, extra);\n  }}",
             quote(operation.verb.as_str()),
-            path(operation),
-            place(Place::Query),
-            place(Place::Header),
+            given.path(operation),
+            given.object(Place::Query),
+            given.object(Place::Header),
         );
     }
 
-    fn arguments(&self, operation: &Operation) -> Vec<String> {
+    fn arguments(&self, operation: &Operation, given: &Given<'_>) -> Vec<String> {
         let mut arguments = Vec::new();
-        if !operation.parameters.is_empty() {
-            let members = operation.parameters.iter().map(|parameter| {
-                let optional = if parameter.required { "" } else { "?" };
-                format!("{}{optional}: {}", key(&parameter.name), value(parameter))
-            });
-            let members: Vec<String> = members.collect();
-            // Whoever has to give nothing may leave all of it away, unless a body comes after it.
-            let needed = operation.parameters.iter().any(|parameter| parameter.required);
-            let default = if needed { "" } else { " = {}" };
-            arguments.push(format!("params: {{ {} }}{default}", members.join("; ")));
+        let mut extra = "extra: Extra = {}".to_owned();
+        if !given.parameters.is_empty() {
+            let members = self.members(&given.parameters);
+            let needed = given.parameters.iter().any(|parameter| parameter.required);
+            match (given.in_extra, needed) {
+                (true, _) => extra = format!("extra: Extra & {members} = {{}}"),
+                (false, true) => arguments.push(format!("params: {members}")),
+                (false, false) => arguments.push(format!("params: {members} = {{}}")),
+            }
         }
         match &operation.body {
             Body::None => {}
             Body::Optional => arguments.push("body?: unknown".to_owned()),
-            Body::Model(_, model) => arguments.push(format!("body: {}", self.spell(model))),
+            Body::Model { value, required, .. } => {
+                let optional = if *required { "" } else { "?" };
+                arguments.push(format!("body{optional}: {}", self.spell(value)));
+            }
         }
+        arguments.push(extra);
         arguments
+    }
+
+    /// The type of the object that holds the parameters. It has one line unless it has comments.
+    fn members(&self, parameters: &[&Parameter]) -> String {
+        let member = |parameter: &&Parameter| {
+            let optional = if parameter.required { "" } else { "?" };
+            format!("{}{optional}: {}", key(&parameter.name), self.parameter(parameter))
+        };
+        if parameters.iter().all(|parameter| parameter.description.is_none()) {
+            let members: Vec<String> = parameters.iter().map(member).collect();
+            return format!("{{ {} }}", members.join("; "));
+        }
+        let mut text = String::from("{\n");
+        for parameter in parameters {
+            text.push_str(&documentation(parameter.description.as_deref(), "    "));
+            let _ = writeln!(text, "    {};", member(parameter));
+        }
+        text + "  }"
+    }
+
+    fn parameter(&self, parameter: &Parameter) -> String {
+        match (&parameter.value, parameter.style(Place::Path)) {
+            (Type::Text, Some(_)) => "string | number | boolean".to_owned(),
+            (Type::Text, None) => "Value".to_owned(),
+            (Type::List(item), _) => format!("readonly ({})[]", self.spell(item)),
+            (other, _) => self.spell(other),
+        }
     }
 }
 
-fn value(parameter: &Parameter) -> &'static str {
-    if parameter.places.contains(&Place::Path) { "string | number | boolean" } else { "Value" }
+/// The parameters that the caller of a method gives.
+struct Given<'a> {
+    parameters: Vec<&'a Parameter>,
+    /// Whether the last argument holds them. Existing programs call this method without `params`,
+    /// and a new first argument would shift their other arguments.
+    in_extra: bool,
+}
+
+impl<'a> Given<'a> {
+    fn of(operation: &'a Operation) -> Self {
+        let in_extra = operation.parameters.iter().all(|parameter| parameter.added);
+        let has_name = |it: &&Parameter| !(in_extra && EXTRA_NAMES.contains(&it.name.as_str()));
+        Self { parameters: operation.parameters.iter().filter(has_name).collect(), in_extra }
+    }
+
+    /// An expression for a parameter's value in one place.
+    fn value(&self, parameter: &Parameter, place: Place) -> String {
+        let object = if self.in_extra { "extra" } else { "params" };
+        let value = format!("{object}[{}]", quote(&parameter.name));
+        match parameter.custom_style(place) {
+            Some(style) => format!("new _Styled({value}, \"{}\", {})", style.name, style.explode),
+            None => value,
+        }
+    }
+
+    /// An object literal with the parameters of the query or the headers.
+    fn object(&self, place: Place) -> String {
+        let here = self.parameters.iter().filter(|parameter| parameter.style(place).is_some());
+        let members: Vec<String> =
+            here.map(|it| format!("{}: {}", key(&it.name), self.value(it, place))).collect();
+        if members.is_empty() { "{}".to_owned() } else { format!("{{ {} }}", members.join(", ")) }
+    }
+
+    fn path(&self, operation: &Operation) -> String {
+        let parts = operation.parts();
+        let parts = parts.iter().filter_map(|part| match part {
+            Part::Text(text) => Some(quote(text)),
+            Part::Variable { name, greedy } => {
+                let parameter = self.parameters.iter().find(|parameter| parameter.name == *name)?;
+                let value = self.value(parameter, Place::Path);
+                Some(format!("segment({}, {value}, {greedy})", quote(name)))
+            }
+        });
+        parts.collect::<Vec<_>>().join(" + ")
+    }
 }
 
 /// A member's name where it is declared.
@@ -209,34 +277,10 @@ fn key(name: &str) -> String {
     if !name.is_empty() && name.bytes().all(plain) { name.to_owned() } else { quote(name) }
 }
 
-fn access(name: &str) -> String {
-    format!("params[{}]", quote(name))
-}
-
-fn path(operation: &Operation) -> String {
-    let parts = operation.parts();
-    let parts = parts.iter().map(|part| match part {
-        Part::Text(text) => quote(text),
-        Part::Variable { name, greedy } => {
-            format!("segment({}, {}, {greedy})", quote(name), access(name))
-        }
-    });
-    let parts: Vec<String> = parts.collect();
-    parts.join(" + ")
-}
-
 fn join(options: impl Iterator<Item = String>) -> String {
     options.collect::<Vec<_>>().join(" | ")
 }
 
 fn documentation(text: Option<&str>, indent: &str) -> String {
-    let lines = names::comment(text.unwrap_or_default());
-    match lines.as_slice() {
-        [] => String::new(),
-        [line] => format!("{indent}/** {line} */\n"),
-        lines => {
-            let lines: String = lines.iter().map(|line| format!("{indent} * {line}\n")).collect();
-            format!("{indent}/**\n{lines}{indent} */\n")
-        }
-    }
+    comments::block(&comments::jsdoc_lines(text.unwrap_or_default()), indent)
 }

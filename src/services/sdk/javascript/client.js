@@ -28,14 +28,26 @@ apigClientFactory.newClient = function (config) {
     var apiGatewayClient = apiGateway.core.apiGatewayClientFactory.newClient(simpleHttpClientConfig, sigV4ClientConfig);
 
     function call(verb, path, names, params, body, additionalParams) {
-        utils.assertParametersDefined(params, names.path.concat(names.headers, names.query, names.body), ['body']);
+        var optional = names.body.concat(names.optional || []);
+        utils.assertParametersDefined(params, names.path.concat(names.headers, names.query), optional);
+        var values = {
+            path: utils.parseParametersToObject(params, names.path),
+            headers: utils.parseParametersToObject(params, names.headers),
+            query: utils.parseParametersToObject(params, names.query)
+        };
+        (names.styles || []).forEach(function (entry) {
+            var place = entry[0], name = entry[1];
+            values[place][name] = utils.serialize(place, name, values[place][name], entry[2], entry[3]);
+        });
         return apiGatewayClient.makeRequest({
             verb: verb,
-            path: pathComponent + uritemplate(path).expand(utils.parseParametersToObject(params, names.path)),
-            headers: utils.parseParametersToObject(params, names.headers),
-            queryParams: utils.parseParametersToObject(params, names.query),
+            path: pathComponent + uritemplate(path).expand(values.path),
+            headers: values.headers,
+            queryParams: values.query,
             body: body
-        }, authType, additionalParams, config.apiKey);
+        }, authType, additionalParams, config.apiKey).catch(function (error) {
+            throw error.response ? utils.describeError(error) : error;
+        });
     }
 
     var apigClient = {};

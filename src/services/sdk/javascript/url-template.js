@@ -13,6 +13,9 @@ var uritemplate = function (template) {
                 if (value === undefined || value === null) {
                     return '';
                 }
+                if (typeof value.encoded === 'string') {
+                    return greedy ? value.encoded.replace(/%2F/g, '/') : value.encoded;
+                }
                 return greedy ? String(value).split('/').map(encoded).join('/') : encoded(value);
             });
         }

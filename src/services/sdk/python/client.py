@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Literal, Union
 
 from . import models
-from ._runtime import Answer, Credentials, Scalar, Sender, Value, segment
+from ._runtime import Answer, Credentials, Scalar, Sender, Value, _Styled, segment
 
 INVOKE_URL = {invoke_url}
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import email.utils
 import hashlib
 import hmac
 import json
@@ -19,6 +20,12 @@ T = TypeVar("T")
 Scalar = Union[str, int, float, bool]
 #: A parameter value. A sequence in a query parameter is sent once per item.
 Value = Union[Scalar, Sequence[Scalar]]
+
+_MESSAGES = ("message", "Message", "detail", "errorMessage", "error_description", "error", "title")
+_REQUEST_IDS = ("apigw-requestid", "x-amzn-requestid", "x-request-id")
+#: The maximum number of characters that an error's text takes from a response's message.
+_MAX_MESSAGE = 500
+_DELIMITERS = {"spaceDelimited": "%20", "pipeDelimited": "%7C"}
 
 
 @dataclass(frozen=True)
@@ -46,10 +53,53 @@ class ApiError(Exception):
     """A response with an error status."""
 
     def __init__(self, answer: Answer[Any]) -> None:
-        super().__init__(f"The API responded with status {answer.status}")
         self.status = answer.status
         self.headers = answer.headers
         self.data = answer.data
+        headers = {name.lower(): value for name, value in answer.headers.items()}
+        #: The message in the response's body.
+        self.message = _message(answer.data)
+        #: The ID by which the API's operator can find the request.
+        self.request_id = next((headers[name] for name in _REQUEST_IDS if headers.get(name)), None)
+        #: The number of seconds to wait before the next attempt, from `Retry-After`.
+        self.retry_after = _seconds(headers.get("retry-after", "").strip())
+        summary = f"The API responded with status {answer.status}"
+        if self.message is not None:
+            summary += f": {self.message[:_MAX_MESSAGE]}"
+        if self.request_id is not None:
+            summary += f" (request ID {self.request_id})"
+        if self.retry_after is not None:
+            summary += f" (retry after {self.retry_after} s)"
+        super().__init__(re.sub(r"[\x00-\x20\x7f-\x9f]+", " ", summary))
+
+
+def _message(data: object) -> str | None:
+    """Finds the message in an error's body. An HTML page is not a message."""
+    if isinstance(data, Mapping):
+        return next(filter(None, (_message(data.get(name)) for name in _MESSAGES)), None)
+    if isinstance(data, str) and not data.lstrip().startswith("<"):
+        return data.strip() or None
+    return None
+
+
+def _seconds(retry_after: str) -> int | None:
+    """Reads `Retry-After`, which is a number of seconds or a date."""
+    try:
+        if retry_after.isdigit():
+            return int(retry_after)
+        date = email.utils.parsedate_to_datetime(retry_after).replace(tzinfo=datetime.timezone.utc)
+    except (ValueError, OverflowError):
+        return None
+    return max(0, int((date - datetime.datetime.now(datetime.timezone.utc)).total_seconds() + 1))
+
+
+@dataclass(frozen=True)
+class _Styled:
+    """A parameter value with OpenAPI's `style` and `explode`."""
+
+    value: object
+    style: str
+    explode: bool
 
 
 class _Stay(urllib.request.HTTPRedirectHandler):
@@ -59,34 +109,58 @@ class _Stay(urllib.request.HTTPRedirectHandler):
         return None
 
 
-def text(value: Scalar) -> str:
+def text(value: object) -> str:
     """Formats a value for sending."""
-    if isinstance(value, bool):
-        return "true" if value else "false"
+    if isinstance(value, (bool, Mapping, list)):
+        return json.dumps(value, separators=(",", ":"))
     return str(value)
 
 
-def quote(value: str) -> str:
-    return urllib.parse.quote(value, safe="-_.~")
+def quote(value: object) -> str:
+    return urllib.parse.quote(text(value), safe="-_.~")
 
 
-def segment(name: str, value: Scalar, greedy: bool = False) -> str:
+def serialize(name: str, given: object, default_style: str, encode: Callable[[object], str] = quote) -> str | None:
+    """Serializes a parameter as OpenAPI specifies. Returns `None` if there is nothing to send."""
+    styled = given if isinstance(given, _Styled) else _Styled(given, default_style, default_style == "form")
+    value, style, explode = styled.value, styled.style, styled.explode
+    if style == "json":
+        style = default_style
+        value = value if value is None or isinstance(value, str) else json.dumps(value, separators=(",", ":"))
+    key = quote(name)
+    if isinstance(value, Mapping):
+        pairs = [(encode(field), encode(one)) for field, one in value.items() if one is not None]
+        if style == "deepObject":
+            return "&".join(f"{key}%5B{field}%5D={one}" for field, one in pairs) or None
+        items = [("=" if explode else _DELIMITERS.get(style, ",")).join(pair) for pair in pairs]
+    else:
+        several = value if isinstance(value, Sequence) and not isinstance(value, str) else [value]
+        items = [encode(one) for one in several if one is not None]
+    if not items:
+        return None
+    if not explode or style == "simple":
+        items = [_DELIMITERS.get(style, ",").join(items)]
+    if style in ("simple", "label"):
+        return ("." if style == "label" else "") + ".".join(items)
+    if not (explode and isinstance(value, Mapping)):
+        items = [f"{key}={item}" for item in items]
+    return ";" + ";".join(items) if style == "matrix" else "&".join(items)
+
+
+def segment(name: str, value: object, greedy: bool = False) -> str:
     """Encodes a path parameter. Rejects empty values, `.` and `..`, which would change the path."""
-    parts = text(value).split("/") if greedy else [text(value)]
-    if text(value) == "" or any(part in (".", "..") for part in parts):
-        raise ValueError(f"The path parameter {name} must not be {value!r}")
-    return "/".join(quote(part) for part in parts)
+    path = serialize(name, value, "simple") or ""
+    if greedy:
+        path = path.replace("%2F", "/")
+    if path == "" or any(part in (".", "..") for part in path.split("/")):
+        raise ValueError(f"The path parameter {name} must not be {urllib.parse.unquote(path)!r}")
+    return path
 
 
-def canonical_query(query: Mapping[str, Value | None]) -> str:
-    """Encodes query parameters in the order required for signing."""
-    pairs = []
-    for name, value in query.items():
-        several = isinstance(value, Sequence) and not isinstance(value, str)
-        for one in value if several else [value]:  # type: ignore[union-attr]
-            if one is not None:
-                pairs.append((quote(name), quote(text(one))))  # type: ignore[arg-type]
-    return "&".join("=".join(pair) for pair in sorted(pairs))
+def canonical_query(query: str) -> str:
+    """Sorts and encodes a query as signing requires."""
+    pairs = sorted(pair.split("=") for pair in query.replace(",", "%2C").split("&"))
+    return "&".join("=".join(pair) for pair in pairs)
 
 
 def content(body: Any) -> bytes | None:
@@ -114,7 +188,7 @@ def sign(
             verb,
             # For signing, the path is encoded a second time and repeated slashes are collapsed.
             urllib.parse.quote(re.sub("/+", "/", parts.path) or "/", safe="/-_.~"),
-            parts.query,
+            canonical_query(parts.query),
             *(f"{name}:{signed[name]}" for name in sorted(signed)),
             "",
             names,
@@ -155,12 +229,12 @@ class Sender:
         self,
         verb: str,
         path: str,
-        query: Mapping[str, Value | None],
-        headers: Mapping[str, Value | None],
+        query: Mapping[str, object],
+        headers: Mapping[str, object],
         content_type: str = "application/json",
         body: Any = None,
     ) -> Answer[Any]:
-        asked = canonical_query(query)
+        asked = "&".join(filter(None, (serialize(name, query[name], "form") for name in sorted(query))))
         url = self.invoke_url + path + (f"?{asked}" if asked else "")
         data = content(body)
         whole = {"accept": "application/json"}
@@ -168,9 +242,9 @@ class Sender:
             whole["content-type"] = content_type
         for given in (self.headers, headers):
             for name, value in given.items():
-                if value is not None:
-                    several = isinstance(value, Sequence) and not isinstance(value, str)
-                    whole[name.lower()] = ",".join(map(text, value)) if several else text(value)  # type: ignore
+                serialized = serialize(name, value, "simple", text)
+                if serialized is not None:
+                    whole[name.lower()] = serialized
         if self.api_key:
             whole["x-api-key"] = self.api_key
         if self.credentials is not None:

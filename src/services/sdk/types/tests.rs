@@ -1,6 +1,6 @@
 //! Which schema is which type.
 
-use serde_json::json;
+use serde_json::{Map, json};
 
 use super::*;
 
@@ -61,6 +61,7 @@ fn schemas_are_types() {
         (json!(null), "Pet = any"),
         (json!({"type": "string"}), "Pet = text"),
         (json!({"type": ["string", "null"]}), "Pet = text | null"),
+        (json!({"type": "string", "nullable": true}), "Pet = text | null"),
         (json!({"type": ["integer", "integer"]}), "Pet = integer"),
         (json!({"type": "object"}), "Pet = {any}"),
         (json!({"type": "object", "additionalProperties": {"type": "number"}}), "Pet = {number}"),
@@ -166,4 +167,53 @@ fn parts_that_meet_again_and_again_are_declared_once() {
         (0..20).map(|number| (format!("m{number}"), member())).collect();
     let types = Types::read(&models(&[("Pet", json!({"properties": properties}))]));
     assert_eq!(types.declarations.len(), 21);
+}
+
+#[test]
+fn only_types_that_contain_each_other_share_a_circle() {
+    let to = |name: &str| json!({"$ref": format!("#/components/schemas/{name}")});
+    let types = Types::read(&models(&[
+        ("A", json!({"properties": {"b": to("B"), "c": to("C")}})),
+        ("B", json!({"properties": {"a": {"oneOf": [to("A"), {"type": "null"}]}}})),
+        ("C", json!({"properties": {"all": {"items": to("A")}, "d": to("D")}})),
+        ("D", json!({"properties": {"x": {}}})),
+    ]));
+    let circles = types.circles();
+    let shared: Vec<bool> = circles.windows(2).map(|pair| pair[0] == pair[1]).collect();
+    assert_eq!(shared, [true, false, false]);
+    assert_ne!(circles[0], circles[2]);
+}
+
+#[test]
+fn models_keep_their_names_and_shapes_in_a_merge() {
+    let item = json!({"properties": {"id": {"type": "integer"}}});
+    let list = json!({"type": "array", "items": item});
+    let deployed = Types::read(&models(&[
+        ("MODELa0b9105fab7d", list.clone()),
+        ("Pet", json!({"properties": {"name": {"type": "string"}}})),
+        ("SearchResponse", json!({"type": "boolean"})),
+    ]));
+    let pet = json!({"properties": {"name": {"type": "string", "nullable": true}}});
+    let copy = list.clone();
+    let mut reader = Reader::new([("Pet", &pet)].into_iter());
+    let bodies = [(&list, "ListResponse"), (&copy, "SearchResponse")]
+        .map(|(schema, name)| (Type::Named(0), reader.body(schema, &names::words(name))));
+    let mut types = reader.finish();
+    let positions = types.merge(&deployed, &bodies);
+    assert_eq!(positions.convert(&Type::Named(0)), bodies[0].1);
+    assert_eq!(
+        spelled(&types),
+        [
+            "Pet { name?: text }",
+            "ListResponse = [ListResponseItem]",
+            "SearchResponse = ListResponse",
+            "ListResponseItem { id?: integer }",
+            "SearchResponseItem = ListResponseItem",
+            "MODELa0b9105fab7d = ListResponse",
+            "SearchResponse = boolean",
+            "MODELa0b9105fab7dItem = ListResponseItem",
+        ]
+    );
+    let given = types.names(&[]);
+    assert_eq!([&given[2], &given[6]], ["SearchResponse2", "SearchResponse"]);
 }

@@ -43,9 +43,25 @@ export class ApiError extends Error {
   readonly status: number;
   readonly headers: Headers;
   readonly data: unknown;
+  /** The message in the response's body. */
+  readonly apiMessage: string | undefined;
+  /** The ID by which the API's operator can find the request. */
+  readonly requestId: string | undefined;
+  /** The number of seconds to wait before the next attempt, from `Retry-After`. */
+  readonly retryAfter: number | undefined;
 
   constructor(answer: Answer<unknown>) {
-    super(`The API responded with status ${answer.status}`);
+    const apiMessage = messageOf(answer.data);
+    const requestId = _REQUEST_IDS.map((name) => answer.headers.get(name)).find(Boolean) ?? undefined;
+    const retryAfter = secondsOf(answer.headers.get("retry-after") ?? "");
+    let summary = `The API responded with status ${answer.status}`;
+    if (apiMessage !== undefined) summary += `: ${apiMessage.slice(0, _MAX_MESSAGE)}`;
+    if (requestId !== undefined) summary += ` (request ID ${requestId})`;
+    if (retryAfter !== undefined) summary += ` (retry after ${retryAfter} s)`;
+    super(summary.replace(/[\x00-\x20\x7f-\x9f]+/g, " "));
+    this.apiMessage = apiMessage;
+    this.requestId = requestId;
+    this.retryAfter = retryAfter;
     this.name = "ApiError";
     this.status = answer.status;
     this.headers = answer.headers;
@@ -53,11 +69,43 @@ export class ApiError extends Error {
   }
 }
 
+const _MESSAGES = ["message", "Message", "detail", "errorMessage", "error_description", "error", "title"];
+const _REQUEST_IDS = ["apigw-requestid", "x-amzn-requestid", "x-request-id"];
+/** The maximum number of characters that an error's text takes from a response's message. */
+const _MAX_MESSAGE = 500;
+
+/** Finds the message in an error's body. An HTML page is not a message. */
+function messageOf(data: unknown): string | undefined {
+  if (typeof data === "string") return /^\s*(<|$)/.test(data) ? undefined : data.trim();
+  if (typeof data !== "object" || data === null) return undefined;
+  return _MESSAGES.map((name) => messageOf((data as Record<string, unknown>)[name])).find(Boolean);
+}
+
+/** Reads `Retry-After`, which is a number of seconds or a date. */
+function secondsOf(retryAfter: string): number | undefined {
+  if (/^\d+$/.test(retryAfter)) return Number(retryAfter);
+  const date = retryAfter.endsWith("GMT") ? Date.parse(retryAfter) : NaN;
+  return isNaN(date) ? undefined : Math.max(0, Math.ceil((date - Date.now()) / 1000));
+}
+
+/** A parameter value with OpenAPI's `style` and `explode`. */
+class _Styled {
+  readonly value: unknown;
+  readonly style: string;
+  readonly explode: boolean;
+
+  constructor(value: unknown, style: string, explode: boolean) {
+    this.value = value;
+    this.style = style;
+    this.explode = explode;
+  }
+}
+
 interface Call {
   verb: string;
   path: string;
-  query: Record<string, Value | undefined>;
-  headers: Record<string, Value | undefined>;
+  query: Record<string, unknown>;
+  headers: Record<string, unknown>;
   contentType: string;
   body?: unknown;
 }
@@ -67,26 +115,54 @@ function encode(text: string): string {
   return encodeURIComponent(text).replace(/[!'()*]/g, (found) => "%" + found.charCodeAt(0).toString(16).toUpperCase());
 }
 
-/** Encodes a path parameter. Rejects empty values, `.` and `..`, which would change the path. */
-function segment(name: string, value: string | number | boolean, greedy: boolean): string {
-  const parts = greedy ? String(value).split("/") : [String(value)];
-  if (String(value) === "" || parts.some((part) => part === "." || part === "..")) {
-    throw new TypeError(`The path parameter ${name} must not be ${JSON.stringify(String(value))}`);
-  }
-  return parts.map(encode).join("/");
+/** Whether a value is an object with fields. An object with its own text form, such as a URL, is not. */
+function hasFields(value: unknown): value is object {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
+  return typeof value.toString !== "function" || value.toString() === "[object Object]";
 }
 
-/** Encodes query parameters in the order required for signing. */
-function canonicalQuery(query: Record<string, Value | undefined>): string {
-  const pairs: [string, string][] = [];
-  for (const [name, value] of Object.entries(query)) {
-    for (const one of Array.isArray(value) ? value : [value]) {
-      if (one !== undefined && one !== null) pairs.push([encode(name), encode(String(one))]);
-    }
+/** Serializes a parameter as OpenAPI specifies. Returns `undefined` if there is nothing to send. */
+function serialize(name: string, given: unknown, defaultStyle: string, escape = encode): string | undefined {
+  let { value, style, explode } =
+    given instanceof _Styled ? given : new _Styled(given, defaultStyle, defaultStyle === "form");
+  if (style === "json") {
+    style = defaultStyle;
+    if (typeof value !== "string" && value !== null) value = JSON.stringify(value);
   }
-  const compare = (one: string, other: string) => (one < other ? -1 : one > other ? 1 : 0);
-  pairs.sort((one, other) => compare(one[0], other[0]) || compare(one[1], other[1]));
-  return pairs.map((pair) => pair.join("=")).join("&");
+  const text = (one: unknown) => escape(hasFields(one) || Array.isArray(one) ? JSON.stringify(one) : String(one));
+  const present = (one: unknown) => one !== undefined && one !== null;
+  const delimiter = style === "spaceDelimited" ? "%20" : style === "pipeDelimited" ? "%7C" : ",";
+  const key = encode(name);
+  let items: string[];
+  if (hasFields(value)) {
+    const pairs = Object.entries(value).filter(([, one]) => present(one)).map((pair) => pair.map(text));
+    if (style === "deepObject") return pairs.map(([field, one]) => `${key}%5B${field}%5D=${one}`).join("&");
+    items = pairs.map((pair) => pair.join(explode ? "=" : delimiter));
+  } else {
+    items = (Array.isArray(value) ? value : [value]).filter(present).map(text);
+  }
+  if (items.length === 0) return undefined;
+  if (!explode || style === "simple") items = [items.join(delimiter)];
+  if (style === "simple" || style === "label") return (style === "label" ? "." : "") + items.join(".");
+  if (!(explode && hasFields(value))) items = items.map((item) => `${key}=${item}`);
+  return style === "matrix" ? ";" + items.join(";") : items.join("&");
+}
+
+/** Encodes a path parameter. Rejects empty values, `.` and `..`, which would change the path. */
+function segment(name: string, value: unknown, greedy: boolean): string {
+  let path = serialize(name, value, "simple") ?? "";
+  if (greedy) path = path.replace(/%2F/g, "/");
+  if (path === "" || path.split("/").some((part) => part === "." || part === "..")) {
+    throw new TypeError(`The path parameter ${name} must not be ${JSON.stringify(decodeURIComponent(path))}`);
+  }
+  return path;
+}
+
+/** Sorts and encodes a query as signing requires. */
+function canonicalQuery(query: string): string {
+  // A space sorts before every character of an encoded name.
+  const pairs = query.replace(/,/g, "%2C").split("&").map((pair) => pair.replace("=", " "));
+  return pairs.sort().join("&").replace(/ /g, "=");
 }
 
 /** Encodes a body. Strings and bytes are sent unchanged; other values are sent as JSON. */
@@ -133,7 +209,7 @@ async function sign(
     verb,
     // For signing, the path is encoded a second time and repeated slashes are collapsed.
     url.pathname.replace(/\/+/g, "/").split("/").map(encode).join("/"),
-    query,
+    canonicalQuery(query),
     ...names.map((name) => `${name}:${signed[name]}`),
     "",
     names.join(";"),
@@ -152,14 +228,16 @@ async function sign(
 }
 
 async function send<T>(config: Config, invokeUrl: string, call: Call, extra: Extra): Promise<Answer<T>> {
-  const query = canonicalQuery({ ...call.query, ...extra.query });
+  const values = { ...call.query, ...extra.query };
+  const query = Object.keys(values).sort().map((name) => serialize(name, values[name], "form")).filter(Boolean).join("&");
   const url = new URL((config.invokeUrl ?? invokeUrl).replace(/\/+$/, "") + call.path + (query && "?" + query));
   const body = await bytesOf(call.body);
   const headers: Record<string, string> = { accept: "application/json" };
   if (body !== undefined) headers["content-type"] = call.contentType;
   for (const given of [config.headers, call.headers, extra.headers]) {
     for (const [name, value] of Object.entries(given ?? {})) {
-      if (value !== undefined) headers[name.toLowerCase()] = String(value);
+      const serialized = serialize(name, value, "simple", String);
+      if (serialized !== undefined) headers[name.toLowerCase()] = serialized;
     }
   }
   if (config.apiKey) headers["x-api-key"] = config.apiKey;

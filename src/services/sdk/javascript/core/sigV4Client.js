@@ -10,28 +10,27 @@ apiGateway.core.encode = function (text) {
     });
 };
 
-/* Encodes query parameters, sorted by encoded name and value as signing requires. */
-apiGateway.core.canonicalQuery = function (queryParams) {
+/* Encodes query parameters, with a leading `?` unless there are none. The items of a list keep their order. */
+apiGateway.core.queryOf = function (queryParams) {
     'use strict';
     var pairs = [];
-    Object.keys(queryParams || {}).forEach(function (name) {
+    Object.keys(queryParams || {}).sort().forEach(function (name) {
         [].concat(queryParams[name]).forEach(function (value) {
             if (value !== undefined && value !== null) {
-                pairs.push([apiGateway.core.encode(name), apiGateway.core.encode(value)]);
+                pairs.push(typeof value.encoded === 'string' ? value.encoded
+                    : apiGateway.core.encode(name) + '=' + apiGateway.core.encode(value));
             }
         });
     });
-    pairs.sort(function (one, other) {
-        var at = one[0] === other[0] ? 1 : 0;
-        return one[at] < other[at] ? -1 : one[at] > other[at] ? 1 : 0;
-    });
-    return pairs.map(function (pair) { return pair.join('='); }).join('&');
+    return pairs.length === 0 ? '' : '?' + pairs.join('&');
 };
 
-apiGateway.core.queryOf = function (queryParams) {
+/* Encodes query parameters, sorted by encoded name and value as signing requires. */
+apiGateway.core.canonicalQuery = function (queryParams) {
     'use strict';
-    var query = apiGateway.core.canonicalQuery(queryParams);
-    return query === '' ? '' : '?' + query;
+    // A space sorts before every character of an encoded name.
+    var query = apiGateway.core.queryOf(queryParams).slice(1).replace(/,/g, '%2C').replace(/=/g, ' ');
+    return query.split('&').sort().join('&').replace(/ /g, '=');
 };
 
 /* Merges a request's headers with the configured defaults. */

@@ -32,6 +32,58 @@ apiGateway.core.utils = {
         });
         return object;
     },
+    /* Serializes a parameter as OpenAPI specifies. Returns a header's text, or `{ encoded }` for the path or the query. */
+    serialize: function (place, name, value, style, explode) {
+        function present(one) { return one !== undefined && one !== null; }
+        function hasFields(one) { return Object.prototype.toString.call(one) === '[object Object]'; }
+        function text(one) {
+            var plain = hasFields(one) || Array.isArray(one) ? JSON.stringify(one) : String(one);
+            return place === 'headers' ? plain : apiGateway.core.encode(plain);
+        }
+        if (style === 'json') {
+            return typeof value === 'string' || !present(value) ? value : JSON.stringify(value);
+        }
+        var delimiter = { spaceDelimited: '%20', pipeDelimited: '%7C' }[style] || ',';
+        var key = text(name);
+        var deep = style === 'deepObject' && hasFields(value);
+        var items = !hasFields(value) ? [].concat(value).filter(present).map(text)
+            : Object.keys(value).filter(function (field) { return present(value[field]); }).map(function (field) {
+                return (deep ? key + '%5B' + text(field) + '%5D=' : text(field) + (explode ? '=' : delimiter)) +
+                    text(value[field]);
+            });
+        if (items.length === 0) {
+            return undefined;
+        }
+        if (!deep && (!explode || style === 'simple')) {
+            items = [items.join(delimiter)];
+        }
+        if (style !== 'simple' && style !== 'label' && !deep && !(explode && hasFields(value))) {
+            items = items.map(function (item) { return key + '=' + item; });
+        }
+        var prefix = { label: '.', matrix: ';' }[style] || '';
+        var serialized = prefix + items.join(prefix || '&');
+        return place === 'headers' ? serialized : { encoded: serialized };
+    },
+    /* Adds the details of a response to its error. The error's `message` stays as axios words it. */
+    describeError: function (error) {
+        function messageOf(data) {
+            if (typeof data === 'string') {
+                return /^\s*(<|$)/.test(data) ? undefined : data.trim();
+            }
+            return ['message', 'Message', 'detail', 'errorMessage', 'error_description', 'error', 'title']
+                .map(function (name) { return data && data[name] ? messageOf(data[name]) : undefined; })
+                .filter(Boolean)[0];
+        }
+        var headers = error.response.headers;
+        var retryAfter = headers['retry-after'] || '';
+        var seconds = /^\d+$/.test(retryAfter) ? Number(retryAfter)
+            : /GMT$/.test(retryAfter) ? Math.ceil((Date.parse(retryAfter) - Date.now()) / 1000) : NaN;
+        error.status = error.response.status;
+        error.apiMessage = messageOf(error.response.data);
+        error.requestId = headers['apigw-requestid'] || headers['x-amzn-requestid'] || headers['x-request-id'];
+        error.retryAfter = isNaN(seconds) ? undefined : Math.max(0, seconds);
+        return error;
+    },
     contains: function (list, value) {
         return list !== undefined && list.indexOf(value) >= 0;
     },

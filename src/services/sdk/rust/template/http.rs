@@ -1,12 +1,19 @@
 //! Builds and sends requests, and decodes responses.
 
 use std::fmt;
+use std::time::{Duration, SystemTime};
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use ureq::http::{HeaderMap, Request};
 
+use super::parameter::Parameter;
 use super::sign::{self, Credentials};
+
+const MESSAGES: [&str; 7] = ["message", "Message", "detail", "errorMessage", "error_description", "error", "title"];
+const REQUEST_IDS: [&str; 3] = ["apigw-requestid", "x-amzn-requestid", "x-request-id"];
+/// The maximum number of characters that an error's text takes from a response's message.
+const MAX_MESSAGE: usize = 500;
 
 /// Client options. All are optional.
 #[derive(Clone, Debug, Default)]
@@ -75,11 +82,65 @@ pub enum Error {
     Path(&'static str),
 }
 
+impl Error {
+    /// The status of the response, if the API returned an error status.
+    pub fn status(&self) -> Option<u16> {
+        Some(self.answer()?.status)
+    }
+
+    /// The message in the response's body.
+    pub fn message(&self) -> Option<String> {
+        message(&decode(&self.answer()?.data).ok()?)
+    }
+
+    /// The ID by which the API's operator can find the request.
+    pub fn request_id(&self) -> Option<&str> {
+        REQUEST_IDS.iter().find_map(|name| self.header(name))
+    }
+
+    /// The time to wait before the next attempt, from `Retry-After`.
+    pub fn retry_after(&self) -> Option<Duration> {
+        let value = self.header("retry-after")?;
+        value.parse().map(Duration::from_secs).ok().or_else(|| {
+            Some(httpdate::parse_http_date(value).ok()?.duration_since(SystemTime::now()).unwrap_or_default())
+        })
+    }
+
+    fn answer(&self) -> Option<&Answer<Vec<u8>>> {
+        match self {
+            Self::Status(answer) => Some(answer),
+            _ => None,
+        }
+    }
+
+    fn header(&self, name: &str) -> Option<&str> {
+        self.answer()?.headers.get(name)?.to_str().ok()
+    }
+}
+
+/// Finds the message in an error's body. An HTML page is not a message.
+fn message(data: &Value) -> Option<String> {
+    match data.as_str().map(str::trim) {
+        Some(text) => (!text.is_empty() && !text.starts_with('<')).then(|| text.to_owned()),
+        None => MESSAGES.iter().find_map(|name| message(data.get(name)?)),
+    }
+}
+
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Transport(error) => error.fmt(f),
-            Self::Status(answer) => write!(f, "the API responded with status {}", answer.status),
+            Self::Status(answer) => {
+                write!(f, "the API responded with status {}", answer.status)?;
+                if let Some(message) = self.message() {
+                    let message: String = message.chars().take(MAX_MESSAGE).collect();
+                    write!(f, ": {}", message.replace(char::is_control, " "))?;
+                }
+                if let Some(id) = self.request_id() {
+                    write!(f, " (request ID {id})")?;
+                }
+                self.retry_after().map_or(Ok(()), |wait| write!(f, " (retry after {} s)", wait.as_secs()))
+            }
             Self::Json(error) => error.fmt(f),
             Self::Path(name) => write!(f, "the path parameter {name} must not be empty, `.` or `..`"),
         }
@@ -104,8 +165,8 @@ impl From<serde_json::Error> for Error {
 pub(crate) struct Call<'a> {
     pub(crate) verb: &'a str,
     pub(crate) path: String,
-    pub(crate) query: Vec<(&'a str, &'a str)>,
-    pub(crate) headers: Vec<(&'a str, &'a str)>,
+    pub(crate) query: Vec<Parameter>,
+    pub(crate) headers: Vec<Parameter>,
     pub(crate) content_type: &'a str,
     pub(crate) body: Option<Vec<u8>>,
 }
@@ -126,11 +187,9 @@ impl Http {
         Self { agent, invoke_url, config }
     }
 
-    pub(crate) fn send<T: DeserializeOwned>(&self, call: Call<'_>) -> Result<Answer<T>, Error> {
-        let mut query: Vec<String> =
-            call.query.iter().map(|(name, value)| format!("{}={}", sign::encode(name), sign::encode(value))).collect();
-        query.sort();
-        let query = query.join("&");
+    pub(crate) fn send<T: DeserializeOwned>(&self, mut call: Call<'_>) -> Result<Answer<T>, Error> {
+        call.query.sort_by_key(|parameter| parameter.name);
+        let query = call.query.iter().filter_map(Parameter::query).collect::<Vec<_>>().join("&");
         let mut url = format!("{}{}", self.invoke_url, call.path);
         if !query.is_empty() {
             url.push('?');
@@ -143,8 +202,10 @@ impl Http {
         for (name, value) in &self.config.headers {
             set(&mut headers, name, value);
         }
-        for (name, value) in &call.headers {
-            set(&mut headers, name, value);
+        for parameter in &call.headers {
+            if let Some(value) = parameter.header() {
+                set(&mut headers, parameter.name, &value);
+            }
         }
         if let Some(key) = &self.config.api_key {
             set(&mut headers, "x-api-key", key);
@@ -188,14 +249,4 @@ fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
         return Err(error.into());
     }
     serde_json::from_value(Value::String(String::from_utf8_lossy(body).into_owned())).map_err(|_| error.into())
-}
-
-/// Encodes a path parameter. Rejects empty values, `.` and `..`, which would change the path.
-pub(crate) fn segment(name: &'static str, value: &str, greedy: bool) -> Result<String, Error> {
-    let parts: Vec<&str> = if greedy { value.split('/').collect() } else { vec![value] };
-    if value.is_empty() || parts.iter().any(|part| matches!(*part, "." | "..")) {
-        return Err(Error::Path(name));
-    }
-    let parts: Vec<String> = parts.into_iter().map(sign::encode).collect();
-    Ok(parts.join("/"))
 }

@@ -48,6 +48,10 @@ pub(crate) fn sign(
         path = path.replace("//", "/");
     }
     let path = path.split('/').map(encode).collect::<Vec<_>>().join("/");
+    // A space sorts before every character of an encoded name.
+    let mut pairs: Vec<String> = query.split('&').map(|pair| pair.replace(',', "%2C").replace('=', " ")).collect();
+    pairs.sort();
+    let query = pairs.join("&").replace(' ', "=");
     let canonical = format!("{verb}\n{path}\n{query}\n{lines}\n{names}\n{}", hex(&Sha256::digest(body)));
     let scope = format!("{}/{region}/execute-api/aws4_request", &time[..8]);
     let to_sign = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", hex(&Sha256::digest(canonical.as_bytes())));

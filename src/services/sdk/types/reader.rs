@@ -1,154 +1,24 @@
-//! Types from models: JSON Schema (draft 4) as the declarations that typed languages have in
-//! common.
-//!
-//! Objects and enumerations get a name of their own, however deep they are in a schema; references
-//! between models, to `definitions` and in circles stay references. What a type can't say (`not`,
-//! patterns, tuples) is any value.
+//! Reads schemas into declarations.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
 use serde_json::{Map, Value};
 
-use super::names;
-use turnpike_model::rest::Model;
+use super::{Declaration, Field, Shape, Type, Types};
+use crate::sdk::names;
 
-/// The type of a value.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) enum Type {
-    Any,
-    Null,
-    Boolean,
-    Integer,
-    Number,
-    Text,
-    /// One of these values, none of which is an object or a list.
-    Literals(Vec<Value>),
-    List(Box<Type>),
-    /// An object whose members have any names.
-    Map(Box<Type>),
-    /// A declaration, by its number.
-    Named(usize),
-    Union(Vec<Type>),
-}
-
-/// A type with a name.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct Declaration {
-    /// The words of its name; two declarations may have the same.
-    pub(super) words: Vec<String>,
-    pub(super) description: Option<String>,
-    pub(super) shape: Shape,
-}
-
-/// What a declaration declares.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) enum Shape {
-    /// An object; an open one says itself that it may have further members.
-    Object { fields: Vec<Field>, open: bool },
-    /// One of these texts.
-    Choice(Vec<String>),
-    /// Another name for a type.
-    Alias(Type),
-}
-
-/// A member of an object.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct Field {
-    pub(super) name: String,
-    pub(super) value: Type,
-    pub(super) required: bool,
-    pub(super) description: Option<String>,
-}
-
-/// The declarations of an API's models.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Types {
-    pub(super) declarations: Vec<Declaration>,
-    models: BTreeMap<String, usize>,
-}
-
-impl Types {
-    /// Reads all models. A schema that is no JSON is any value.
-    pub(super) fn read(models: &[Model]) -> Self {
-        let schema = |model: &Model| {
-            model.schema.as_deref().and_then(|text| serde_json::from_str(text).ok())
-        };
-        let schemas: Vec<Value> =
-            models.iter().map(|model| schema(model).unwrap_or_default()).collect();
-        let mut reader = Reader::default();
-        for (model, schema) in models.iter().zip(&schemas) {
-            let description = model.description.clone().or_else(|| text(schema, "description"));
-            let index = reader.declare(
-                schema,
-                reader.sources.len(),
-                names::words(&model.name),
-                description,
-            );
-            reader.types.models.insert(model.name.clone(), index);
-        }
-        for (number, schema) in schemas.iter().enumerate() {
-            let Some(definitions) = schema.get("definitions").and_then(Value::as_object) else {
-                continue;
-            };
-            for (name, definition) in definitions {
-                let mut words = reader.types.declarations[number].words.clone();
-                words.extend(names::words(name));
-                let index =
-                    reader.declare(definition, number, words, text(definition, "description"));
-                reader.definitions.insert((number, name.clone()), index);
-            }
-        }
-        // Reading a declaration may add others, which come behind.
-        let mut index = 0;
-        while let Some((schema, model)) = reader.sources.get(index).copied() {
-            let words = reader.types.declarations[index].words.clone();
-            let shape = reader.shape(schema, model, &words);
-            reader.types.declarations[index].shape = shape;
-            index += 1;
-        }
-        reader.types.break_circles();
-        reader.types
-    }
-
-    /// The type that is a model.
-    pub(super) fn model(&self, name: &str) -> Type {
-        self.models.get(name).map_or(Type::Any, |index| Type::Named(*index))
-    }
-
-    /// Other names that are only names of each other are any value: no language has such types.
-    fn break_circles(&mut self) {
-        for index in 0..self.declarations.len() {
-            let Shape::Alias(alias) = &self.declarations[index].shape else { continue };
-            let (mut seen, mut next) = (BTreeSet::new(), named(alias));
-            while let Some(other) = next.pop() {
-                if let (true, Shape::Alias(alias)) =
-                    (seen.insert(other), &self.declarations[other].shape)
-                {
-                    next.extend(named(alias));
-                }
-            }
-            if seen.contains(&index) {
-                self.declarations[index].shape = Shape::Alias(Type::Any);
-            }
-        }
-    }
-}
-
-fn named(value: &Type) -> Vec<usize> {
-    match value {
-        Type::Named(index) => vec![*index],
-        Type::List(inner) | Type::Map(inner) => named(inner),
-        Type::Union(options) => options.iter().flat_map(named).collect(),
-        _ => Vec::new(),
-    }
-}
+/// Maximum depth of `allOf` and references from which an object collects its members.
+const MAX_COMPOSITION: usize = 200;
+/// The model number of a schema that is written in an operation.
+const NO_MODEL: usize = usize::MAX;
 
 fn text(schema: &Value, name: &str) -> Option<String> {
     schema.get(name).and_then(Value::as_str).map(str::to_owned)
 }
 
+/// Declares the types of named schemas, and of the schemas that operations contain.
 #[derive(Default)]
-struct Reader<'a> {
+pub(in crate::sdk) struct Reader<'a> {
     types: Types,
     /// What each declaration is read from: a schema, and the number of the model that it is in.
     sources: Vec<(&'a Value, usize)>,
@@ -159,19 +29,58 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn declare(
-        &mut self,
-        schema: &'a Value,
-        model: usize,
-        words: Vec<String>,
-        description: Option<String>,
-    ) -> usize {
+    /// Declares the named schemas and their `definitions`.
+    pub(in crate::sdk) fn new(models: impl Iterator<Item = (&'a str, &'a Value)>) -> Self {
+        let mut reader = Self::default();
+        for (number, (name, schema)) in models.enumerate() {
+            reader.declare(schema, number, names::words(name));
+            reader.types.models.insert(name.to_owned(), number);
+        }
+        for number in 0..reader.sources.len() {
+            let definitions = reader.sources[number].0.get("definitions");
+            for (name, definition) in definitions.and_then(Value::as_object).into_iter().flatten() {
+                let mut words = reader.types.declarations[number].words.clone();
+                words.extend(names::words(name));
+                let index = reader.declare(definition, number, words);
+                reader.definitions.insert((number, name.clone()), index);
+            }
+        }
+        reader
+    }
+
+    /// Returns the type of a parameter. An object or an enumeration is named after `words`.
+    pub(in crate::sdk) fn parameter(&mut self, schema: &'a Value, words: &[String]) -> Type {
+        self.non_null(schema, NO_MODEL, words)
+    }
+
+    /// Returns the type of a body, which always has a name unless the schema allows any value.
+    pub(in crate::sdk) fn body(&mut self, schema: &'a Value, words: &[String]) -> Type {
+        match self.non_null(schema, NO_MODEL, words) {
+            value @ (Type::Any | Type::Named(_)) => value,
+            _ => Type::Named(self.declare(schema, NO_MODEL, words.to_vec())),
+        }
+    }
+
+    /// Reads the shape of every declaration.
+    pub(in crate::sdk) fn finish(mut self) -> Types {
+        // Reading a declaration may append others.
+        let mut index = 0;
+        while let Some((schema, model)) = self.sources.get(index).copied() {
+            let words = self.types.declarations[index].words.clone();
+            self.types.declarations[index].shape = self.shape(schema, model, &words);
+            index += 1;
+        }
+        self.types.break_circles();
+        self.types
+    }
+
+    fn declare(&mut self, schema: &'a Value, model: usize, words: Vec<String>) -> usize {
         let index = self.sources.len();
         self.sources.push((schema, model));
         self.declared.insert(std::ptr::from_ref(schema), index);
         self.types.declarations.push(Declaration {
             words,
-            description,
+            description: text(schema, "description"),
             shape: Shape::Alias(Type::Any),
         });
         index
@@ -182,10 +91,10 @@ impl<'a> Reader<'a> {
             return Shape::Choice(texts);
         }
         let mut parts = Parts::default();
-        if is_record(schema) && self.collect(schema, model, &mut parts, &mut BTreeSet::new()) {
+        if is_record(schema) && self.collect(schema, model, &mut parts, &mut BTreeSet::new(), 0) {
             return self.object(parts, words);
         }
-        Shape::Alias(self.unnamed(schema, model, words))
+        Shape::Alias(or_null(self.unnamed(schema, model, words), schema))
     }
 
     fn object(&mut self, parts: Parts<'a>, words: &[String]) -> Shape {
@@ -213,11 +122,15 @@ impl<'a> Reader<'a> {
         model: usize,
         parts: &mut Parts<'a>,
         seen: &mut BTreeSet<usize>,
+        depth: usize,
     ) -> bool {
+        if depth > MAX_COMPOSITION {
+            return false;
+        }
         if let Some(reference) = schema.get("$ref").and_then(Value::as_str) {
             let Some(index) = self.resolve(reference, model) else { return false };
             let (schema, model) = self.sources[index];
-            return !seen.insert(index) || self.collect(schema, model, parts, seen);
+            return !seen.insert(index) || self.collect(schema, model, parts, seen, depth + 1);
         }
         if !is_record(schema) && schema.get("type").is_some_and(|kind| kind != "object") {
             return false;
@@ -234,12 +147,16 @@ impl<'a> Reader<'a> {
             Some(Value::Bool(true) | Value::Object(_))
         );
         let all_of = schema.get("allOf").and_then(Value::as_array).into_iter().flatten();
-        all_of.into_iter().all(|part| self.collect(part, model, parts, seen))
+        all_of.into_iter().all(|part| self.collect(part, model, parts, seen, depth + 1))
     }
 
     /// The type of a value: a reference to a declaration, made if need be, or a type that needs no
     /// name.
     fn value(&mut self, schema: &'a Value, model: usize, words: &[String]) -> Type {
+        or_null(self.non_null(schema, model, words), schema)
+    }
+
+    fn non_null(&mut self, schema: &'a Value, model: usize, words: &[String]) -> Type {
         if let Some(reference) = schema.get("$ref").and_then(Value::as_str) {
             return self.resolve(reference, model).map_or(Type::Any, Type::Named);
         }
@@ -247,8 +164,7 @@ impl<'a> Reader<'a> {
             return Type::Named(*index);
         }
         if is_record(schema) || choice(schema).is_some() {
-            let description = text(schema, "description");
-            return Type::Named(self.declare(schema, model, words.to_vec(), description));
+            return Type::Named(self.declare(schema, model, words.to_vec()));
         }
         self.unnamed(schema, model, words)
     }
@@ -311,14 +227,19 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The declaration that a reference leads to: a model by its URL, a definition, or the whole
-    /// schema.
+    /// The declaration that a reference leads to: a component, a model by its URL, a definition, or
+    /// the whole schema.
     fn resolve(&self, reference: &str, model: usize) -> Option<usize> {
         let (address, fragment) = reference.split_once('#').unwrap_or((reference, ""));
-        let model = match address.rsplit_once("/models/") {
-            Some((_, name)) => *self.types.models.get(name)?,
-            None if address.is_empty() => model,
-            None => return None,
+        let component = reference.strip_prefix("#/components/schemas/");
+        let (model, fragment) = match (component, address.rsplit_once("/models/")) {
+            (Some(path), _) => {
+                let (name, inside) = path.split_once('/').unwrap_or((path, ""));
+                (*self.types.models.get(name)?, inside)
+            }
+            (None, Some((_, name))) => (*self.types.models.get(name)?, fragment),
+            (None, None) if address.is_empty() && model != NO_MODEL => (model, fragment),
+            (None, None) => return None,
         };
         match fragment.trim_start_matches('/') {
             "" => Some(model),
@@ -384,6 +305,19 @@ fn distinct(values: &[Value]) -> Vec<Value> {
         .collect()
 }
 
+/// Applies OpenAPI's `nullable`.
+fn or_null(value: Type, schema: &Value) -> Type {
+    if schema["nullable"] != true {
+        return value;
+    }
+    let mut options = match value {
+        Type::Union(options) => options,
+        other => vec![other],
+    };
+    options.push(Type::Null);
+    union(options)
+}
+
 fn union(options: Vec<Type>) -> Type {
     let mut distinct: Vec<Type> = Vec::new();
     for option in options {
@@ -405,6 +339,3 @@ fn extended(words: &[String], word: &str) -> Vec<String> {
     longer.push(word.to_owned());
     longer
 }
-
-#[cfg(test)]
-mod tests;
