@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 
 use super::paths::Slashes;
 use super::security::{Guard, guard, guards, scheme, schemes_path};
-use super::{Log, Options, base_path, method, object, operations_of, path_of, resolved};
+use super::{
+    Log, Options, base_path, keep_original, method, object, operations_of, path_of, resolved,
+};
 use crate::definition::expressions::is_name;
 use crate::openapi::extensions::{
     INTEGRATION, PREFIX, REQUEST_VALIDATOR, REQUEST_VALIDATORS, TAG_VALUE,
@@ -132,6 +134,11 @@ impl Adapter<'_> {
             };
             self.log.add(place, format!("left the parameter {name} to the backend: {reason}"));
         }
+        let all = items(shared).iter().chain(items(own));
+        if kept.len() < all.clone().count() {
+            let all = all.map(|written| self.log.copy(written)).collect::<Result<_, _>>()?;
+            keep_original(operation, "parameters", all);
+        }
         operation["parameters"] = kept.into();
         Ok(())
     }
@@ -165,9 +172,10 @@ impl Adapter<'_> {
         if let Some(own) = operation[REQUEST_VALIDATOR].as_str() {
             self.log.add(place, format!("kept the operation's own request validator, {own}"));
         }
-        let Some(written) = operation.get_mut("requestBody") else { return Ok(()) };
+        let Some(written) = operation.get("requestBody") else { return Ok(()) };
         let mut body = self.log.copy(resolved(self.root, written))?;
         let Some(Value::Object(content)) = body.get_mut("content") else { return Ok(()) };
+        let count = content.len();
         for (declared, media) in std::mem::take(content) {
             let kind = declared.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
             if kind.ends_with("/json") || kind.ends_with("+json") {
@@ -176,10 +184,14 @@ impl Adapter<'_> {
                 self.log.add(place, format!("left the validation of {kind} to the backend"));
             }
         }
+        let is_reduced = content.len() < count;
         if content.contains_key("application/json") && body["required"] != true {
             self.log.add(place, "made the request body required, because it is validated");
         }
-        *written = body;
+        let original = std::mem::replace(&mut operation["requestBody"], body);
+        if is_reduced {
+            keep_original(operation, "requestBody", original);
+        }
         Ok(())
     }
 
@@ -204,13 +216,17 @@ impl Adapter<'_> {
             }
         }
         operation[INTEGRATION] = integration;
-        let mut requirements = self.requirements(operation)?;
+        let original = self.requirements(operation)?;
+        let mut requirements = original.clone();
         for requirement in requirements.iter_mut().filter_map(Value::as_object_mut) {
             for (name, scopes) in std::mem::take(requirement) {
                 if self.is_enforced(&name, &scopes)? {
                     requirement.insert(name, scopes);
                 }
             }
+        }
+        if requirements != original {
+            keep_original(operation, "security", original.into());
         }
         operation["security"] = requirements.into();
         Ok(())

@@ -2,7 +2,8 @@
 //!
 //! The import operations are as strict as AWS's. This module runs in the client: it converts
 //! OpenAPI 3.1, repairs what those operations would reject, and adds the requested extensions.
-//! Without options, a document that they accept keeps its meaning.
+//! Without options, a document that they accept keeps its meaning. Where a repair removes
+//! something that callers need, the operation keeps the original for the API reference.
 
 mod methods;
 mod models;
@@ -16,11 +17,12 @@ use percent_encoding::percent_decode_str;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::openapi::extensions::{ANY_METHOD, INTEGRATION};
+use crate::openapi::extensions::{ANY_METHOD, INTEGRATION, ORIGINAL};
 use crate::openapi::import::{MAX_PATHS, parse_verbatim};
 pub use security::Guard;
+use turnpike_control::wire::MAX_BODY;
 use turnpike_mapping::uri::Uri;
-use turnpike_model::json::{items, members, scalar, text};
+use turnpike_model::json::{items, members, scalar, take, text};
 use turnpike_model::rest::Strings;
 
 /// The members of a path item that become methods.
@@ -123,6 +125,7 @@ impl Document {
         schemas::repair(root, schemas::Goal { is_newer, validate, is_http }, log);
         let slashes = paths::repair(root, options, log)?;
         methods::adapt(root, options, &slashes, log)?;
+        drop_large_originals(root, log);
         self.is_changed = options.backend.is_some() || options.validate || options.require_api_key;
         Ok(())
     }
@@ -174,6 +177,28 @@ impl Log {
             return Err(format!("its references expand to more than {limit} MiB; split the API"));
         }
         Ok(value.clone())
+    }
+}
+
+/// Keeps a field of an operation for the API reference, unless an earlier repair has kept it.
+fn keep_original(operation: &mut Value, field: &str, original: Value) {
+    let kept = &mut object(operation, &[ORIGINAL])[field];
+    if kept.is_null() {
+        *kept = original;
+    }
+}
+
+/// The originals must not make a document too large to be imported.
+fn drop_large_originals(root: &mut Value, log: &mut Log) {
+    // The document of an HTTP API is sent as a JSON string.
+    if Value::from(root.to_string()).to_string().len() + r#"{"body":}"#.len() <= MAX_BODY {
+        return;
+    }
+    let paths = root.get_mut("paths").and_then(Value::as_object_mut).into_iter().flatten();
+    let operations = paths.filter_map(|(_, item)| item.as_object_mut()).flatten();
+    let dropped = operations.map(|(_, operation)| take(operation, ORIGINAL));
+    if dropped.filter(Value::is_object).count() > 0 {
+        log.add("paths", "the API reference shows the repaired operations, to save space");
     }
 }
 

@@ -6,6 +6,7 @@ use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use super::{Log, models_pointer};
+use turnpike_model::json::{items, text};
 
 /// Renames schemas such as `Page_Order_` or `shop.Order`, and updates the references to them.
 pub(super) fn rename(root: &mut Value, log: &mut Log) {
@@ -41,24 +42,48 @@ fn alphanumeric(name: &str) -> String {
 
 /// The parser limits the nesting of a document, and thereby this recursion.
 fn update_references(value: &mut Value, prefix: &str, renamed: &HashMap<String, String>) {
-    if let Some(Value::String(reference)) = value.get_mut("$ref")
-        && let Some(rest) = reference.strip_prefix(prefix)
-    {
-        let new_name = |written: &str| {
-            let decoded = percent_decode_str(written).decode_utf8_lossy();
-            renamed.get(&decoded.replace("~1", "/").replace("~0", "~"))
-        };
-        // Some generators do not escape a slash in a name.
-        let (name, inner) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        let found = new_name(rest).map(|new| (new, "")).or_else(|| Some((new_name(name)?, inner)));
-        if let Some((new, inner)) = found {
-            *reference = format!("{prefix}{new}{inner}");
-        }
+    if value["discriminator"]["propertyName"].is_string() {
+        update_mapping(value, prefix, renamed);
+    }
+    if let Some(new) = updated(text(&value["$ref"]), prefix, renamed) {
+        value["$ref"] = new.into();
     }
     let update = |inner| update_references(inner, prefix, renamed);
     match value {
         Value::Object(members) => members.values_mut().for_each(update),
         Value::Array(items) => items.iter_mut().for_each(update),
         _ => {}
+    }
+}
+
+/// The reference after the renaming, if it changes.
+fn updated(reference: &str, prefix: &str, renamed: &HashMap<String, String>) -> Option<String> {
+    let rest = reference.strip_prefix(prefix)?;
+    let new_name = |written: &str| {
+        let decoded = percent_decode_str(written).decode_utf8_lossy();
+        renamed.get(&decoded.replace("~1", "/").replace("~0", "~"))
+    };
+    // Some generators do not escape a slash in a name.
+    let (name, inner) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let found = new_name(rest).map(|new| (new, "")).or_else(|| Some((new_name(name)?, inner)));
+    found.map(|(new, inner)| format!("{prefix}{new}{inner}"))
+}
+
+/// Keeps the values of a discriminator. Without a mapping, they are the old names of the choices.
+fn update_mapping(schema: &mut Value, prefix: &str, renamed: &HashMap<String, String>) {
+    let choices = items(&schema["oneOf"]).iter().chain(items(&schema["anyOf"]));
+    let names = choices.filter_map(|choice| text(&choice["$ref"]).strip_prefix(prefix));
+    let implicit = || names.map(|name| (name.to_owned(), name.into())).collect();
+    let mut mapping =
+        schema["discriminator"]["mapping"].as_object().cloned().unwrap_or_else(implicit);
+    let mut is_changed = false;
+    for target in mapping.values_mut() {
+        let name = text(target).strip_prefix(prefix).unwrap_or(text(target));
+        if let Some(new) = updated(&format!("{prefix}{name}"), prefix, renamed) {
+            (*target, is_changed) = (new.into(), true);
+        }
+    }
+    if is_changed {
+        schema["discriminator"]["mapping"] = mapping.into();
     }
 }

@@ -7,11 +7,11 @@ use std::collections::HashMap;
 use serde_json::{Map, Value, json};
 
 use super::security::guards;
-use super::{Log, Options, method, operations_of, resolved};
+use super::{Log, Options, keep_original, method, operations_of, resolved};
 use crate::apigateway::resources::check_part;
 use crate::definition::expressions::is_name;
 use crate::openapi::extensions::{ANY_METHOD, INTEGRATION};
-use turnpike_model::json::{items, members, text};
+use turnpike_model::json::{items, members, take, text};
 use turnpike_model::rest::PathPart;
 
 /// Whether the backend expects a trailing slash, by an operation's path at the gateway and its verb.
@@ -62,8 +62,12 @@ pub(super) fn repair(
         if new != *path || repaired.contains_key(&new) {
             share_parameters(&mut item, log)?;
         }
-        for (verb, _) in operations_of(&item) {
-            slashes.entry((new.clone(), verb.clone())).or_insert(path.ends_with('/'));
+        let shown = Some(for_callers(path, &new)).filter(|it| it != new.trim_end_matches('/'));
+        for verb in verbs_of(&item) {
+            if let Some(shown) = shown.as_deref().filter(|_| new != *path) {
+                keep_original(&mut item[&verb], "path", shown.into());
+            }
+            slashes.entry((new.clone(), verb)).or_insert(path.ends_with('/'));
         }
         match repaired.get_mut(&new) {
             Some(known) => merge(known, &item, (path, &new), log)?,
@@ -73,6 +77,23 @@ pub(super) fn repair(
     check_widened(root, &repaired, &widened)?;
     root["paths"] = repaired.into();
     Ok(slashes)
+}
+
+/// The path that callers should see: the original, except for wildcards and patterns, which are
+/// not OpenAPI, and a trailing slash.
+fn for_callers(original: &str, gateway: &str) -> String {
+    let segments = |path| without_query(path).split('/').filter(|part| !part.is_empty());
+    let pairs = segments(original).zip(segments(gateway));
+    let chosen = pairs.map(|(original, gateway)| {
+        let mut variables = original.split('{').skip(1).filter_map(|rest| rest.split('}').next());
+        let is_pattern = original.contains('*') || variables.any(|name| name.contains(':'));
+        if is_pattern { gateway } else { original }
+    });
+    chosen.flat_map(|segment| ["/", segment]).collect()
+}
+
+fn verbs_of(item: &Value) -> Vec<String> {
+    operations_of(item).map(|(verb, _)| verb.clone()).collect()
 }
 
 /// The segments of a path, without the names of variables.
@@ -167,8 +188,7 @@ impl Variables {
 fn share_parameters(item: &mut Value, log: &mut Log) -> Result<(), String> {
     let shared = item.as_object_mut().and_then(|item| item.shift_remove("parameters"));
     let Some(shared) = shared.filter(Value::is_array) else { return Ok(()) };
-    let verbs: Vec<String> = operations_of(item).map(|(verb, _)| verb.clone()).collect();
-    for verb in verbs {
+    for verb in verbs_of(item) {
         let copy = log.copy(&shared)?;
         let all = items(&copy).iter().chain(items(&item[&verb]["parameters"]));
         item[&verb]["parameters"] = all.cloned().collect();
@@ -186,27 +206,31 @@ fn merge(
     share_parameters(known, log)?;
     let Some(known) = known.as_object_mut() else { return Ok(()) };
     for (verb, operation) in operations_of(item) {
-        let Some(Value::Object(first)) = known.get_mut(verb) else {
+        let Some(first) = known.get_mut(verb).filter(|first| first.is_object()) else {
             known.insert(verb.clone(), operation.clone());
             continue;
         };
-        let access = |it: &Map<String, Value>| -> Value {
+        let access = |it: &Value| -> Value {
             let names =
-                it.iter().filter(|(name, _)| *name == "security" || name.starts_with("x-am"));
+                members(it).filter(|(name, _)| *name == "security" || name.starts_with("x-am"));
             names.map(|(name, value)| (name.clone(), value.clone())).collect()
         };
-        let own = members(operation).map(|(name, value)| (name.clone(), value.clone())).collect();
-        if access(first) != access(&own) {
+        if access(first) != access(operation) {
             return Err(format!(
                 "{} {path} and another operation both become {gateway}, but their security or \
                  extensions differ; change one of the two paths",
                 method(verb)
             ));
         }
-        first.shift_remove("requestBody");
-        let parameters = first.get("parameters").map_or(&[][..], items).iter();
-        let in_path = parameters.filter(|parameter| text(&parameter["in"]) == "path");
-        first.insert("parameters".to_owned(), json!(in_path.collect::<Vec<_>>()));
+        let (body, parameters) = (take(first, "requestBody"), take(first, "parameters"));
+        let in_path =
+            items(&parameters).iter().filter(|parameter| text(&parameter["in"]) == "path");
+        first["parameters"] = json!(in_path.collect::<Vec<_>>());
+        for (field, original) in [("requestBody", body), ("parameters", parameters)] {
+            if !original.is_null() {
+                keep_original(first, field, original);
+            }
+        }
         let change = format!("merged into {gateway}; the gateway does not validate these requests");
         log.add(format!("{} {path}", method(verb)), change);
     }

@@ -139,6 +139,8 @@ fn after(before: &Before, document: &str, mode: Mode) -> (Before, Vec<String>) {
     let changes = planned
         .changes
         .iter()
+        // Annotations are read from a catalog, which these tests lack.
+        .filter(|change| change.kind != "API reference")
         .map(|change| format!("{} {} {}", change.how, change.kind, change.name));
     (next, changes.collect())
 }
