@@ -91,7 +91,7 @@ fn method<'a>(source: &'a mut Source, path: &str) -> &'a mut Method {
 
 #[test]
 fn schemas_become_openapi_3_0() {
-    let null = json!({"type": "null"});
+    let none = json!({"type": "null"});
     for (schema, expected) in [
         (json!(true), json!({})),
         (json!({"const": 1, "examples": [1]}), json!({"enum": [1], "example": 1})),
@@ -100,8 +100,8 @@ fn schemas_become_openapi_3_0() {
             json!({"type": ["string", "number"]}),
             json!({"anyOf": [{"type": "string"}, {"type": "number"}]}),
         ),
-        (json!({"anyOf": [{"type": "string"}, null]}), json!({"type": "string", "nullable": true})),
-        (json!({"anyOf": [to("A"), null]}), json!({"allOf": [to("A")], "nullable": true})),
+        (json!({"anyOf": [{"type": "string"}, none]}), json!({"type": "string", "nullable": true})),
+        (json!({"anyOf": [to("A"), none]}), json!({"allOf": [to("A")], "nullable": true})),
         (json!({"$ref": to("A")["$ref"], "default": 1}), json!({"allOf": [to("A")], "default": 1})),
         (json!({"exclusiveMaximum": 5}), json!({"maximum": 5, "exclusiveMaximum": true})),
         (
