@@ -14,6 +14,8 @@ use turnpike_model::json::{items, members, text};
 use turnpike_model::rest::{ApiKeySource, AuthorizationType, Authorizer, LocationType, Method};
 
 const AUTHORIZATION: &str = "Authorization";
+/// The header that AWS's exports name if an authorizer does not declare its input.
+const UNUSED: &str = "Unused";
 /// The name of the one scheme for the header `x-api-key`.
 const KEY_SCHEME: &str = "api_key";
 
@@ -92,7 +94,10 @@ impl<'a> Security<'a> {
         let sources = authorizer.identity_source.as_deref().unwrap_or_default().split(',');
         let mut sources: Vec<_> = sources.filter_map(|source| locate(source.trim())).collect();
         if sources.is_empty() {
-            sources.push(("header", AUTHORIZATION));
+            sources.push((
+                "header",
+                if authorizer.kind.has_function() { UNUSED } else { AUTHORIZATION },
+            ));
         }
         let imported = self.source.annotations.security_schemes.get(&authorizer.name);
         let part = self.parts.about(LocationType::Authorizer, "", &authorizer.name);
