@@ -30,6 +30,7 @@ mod health;
 mod listeners;
 pub(crate) mod log_tail;
 mod outbound;
+mod portal_calls;
 mod portal_host;
 mod portal_threads;
 mod portals;

@@ -17,7 +17,7 @@ use tokio::sync::Semaphore;
 
 use super::portal_threads::{PortalThreads, busy};
 use super::shared::Shared;
-use turnpike_http::server::{Admission, Application, Caller, Shedder};
+use turnpike_http::server::{Admission, Application, Caller, Shedder, Via};
 use turnpike_model::portal_site::parse_default_host;
 use turnpike_observe::metrics::count_portal_request;
 use turnpike_portal::{Address, Directory, Request, Response};
@@ -97,7 +97,8 @@ impl Sites {
             |_| Response::plain(StatusCode::REQUEST_TIMEOUT, "The request's body timed out.");
         let body = tokio::time::timeout(BODY_TIMEOUT, self.body(request.take_payload()));
         let body = body.await.map_err(late)??;
-        let reported = request.extensions().get::<Caller>().and_then(|it| it.is_secure);
+        let caller = request.extensions().get::<Caller>().copied();
+        let reported = caller.and_then(|it| it.is_secure);
         let (scheme, usual) =
             if reported.unwrap_or(is_secure) { ("https", 443) } else { ("http", 80) };
         let port = authority.port_u16().filter(|port| *port != usual);
@@ -112,6 +113,7 @@ impl Sites {
             client: request
                 .peer_addr()
                 .map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |it| it.ip().to_canonical()),
+            via: caller.map_or(Via::Direct, |it| it.via),
             origin: format!("{scheme}://{}{port}", authority.host().to_ascii_lowercase()),
         })
     }

@@ -4,6 +4,7 @@
 //! [`Portals::serve`]. `router` has the table of paths.
 
 mod assets;
+mod call;
 mod directory;
 mod host;
 mod layout;
@@ -15,6 +16,7 @@ mod site;
 mod theme;
 mod visit;
 
+pub use call::{Call, CallResponse, Requirements, Unavailable};
 pub use directory::{Address, Directory};
 pub use host::Host;
 pub use request::Request;

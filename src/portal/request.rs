@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use bytes::Bytes;
 use http::{HeaderMap, Method};
 
+use turnpike_http::server::Via;
 use turnpike_mapping::query::Query;
 
 /// A request whose body has arrived.
@@ -22,6 +23,8 @@ pub struct Request {
     pub body: Bytes,
     /// The client's address, as trusted proxies report it.
     pub client: IpAddr,
+    /// The source of that address.
+    pub via: Via,
     /// The scheme, host and port that the client used, such as `https://docs.example.com`.
     pub origin: String,
 }
