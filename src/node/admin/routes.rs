@@ -18,6 +18,7 @@ use crate::node::{
 use Method::{Any, Delete, Get, Post, Put};
 use Route::{Public, Signed};
 use turnpike_control::wire::{Answer, Error};
+use turnpike_services::apigatewayv2::add_portal_stage;
 use turnpike_services::conversion::conversion;
 use turnpike_services::lambda::supplied_layers;
 use turnpike_services::{apigateway, lambda, wafv2};
@@ -181,6 +182,10 @@ pub(super) const ROUTES: &[Route] = &[
     Signed(Get, "/_turnpike/truststores/{name}", Read("GetTrustStore"), TRUST_STORE),
     Signed(Put, "/_turnpike/truststores/{name}", Audited("ManageTrustStores"), TRUST_STORE),
     Signed(Delete, "/_turnpike/truststores/{name}", Audited("ManageTrustStores"), TRUST_STORE),
+    Signed(Put, "/_turnpike/portals/{portal}/stages/{api}/{stage}", Audited("AddPortalStage"),
+        Buffered(|it| {
+            Box::pin(add_portal_stage(&it.shared.control, &it.call, it.name("portal"), it.stage()))
+        })),
     Signed(Get, "/_turnpike/conversions/{api}", Read("ConvertApi"),
         Buffered(|it| Box::pin(conversion(&it.shared.control, &it.call, it.name("api"))))),
     Signed(Post, "/_turnpike/templates/eval", Read("TestTemplate"),

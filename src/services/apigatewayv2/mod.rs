@@ -24,6 +24,7 @@ mod models;
 mod operations;
 mod portal_parts;
 mod portal_products;
+mod portal_stages;
 mod portals;
 mod product_endpoints;
 mod product_pages;
@@ -53,6 +54,7 @@ use turnpike_model::rest::Flags;
 use turnpike_observe::clock::rfc3339 as date;
 
 pub use auto_deploy::resume as resume_auto_deploy;
+pub use portal_stages::add_portal_stage;
 
 /// This service. V1's paths don't start with `/v2`, but both sign as the same service.
 pub const SERVICE: Service = Service {

@@ -17,7 +17,7 @@ use turnpike_model::id::lowercase_alphanumeric;
 use turnpike_model::portal::{DisplayOrder, ID_LENGTH, Product};
 
 /// Maximum number of products: AWS's quota.
-const MAX_PRODUCTS: usize = 500;
+pub(super) const MAX_PRODUCTS: usize = 500;
 /// Maximum length of a sharing policy, in characters.
 const MAX_POLICY: usize = 307_200;
 

@@ -22,7 +22,7 @@ use turnpike_model::rest::Strings;
 /// Maximum number of portals: AWS's quota, as the next.
 const MAX_PORTALS: usize = 15;
 /// Maximum number of products of a portal.
-const MAX_PRODUCTS: usize = 200;
+pub(super) const MAX_PRODUCTS: usize = 200;
 const MAX_LOGO_URI: usize = 1092;
 const COLORS: &Shape = &[
     ("accentColor", 1..=16),

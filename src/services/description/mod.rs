@@ -97,6 +97,21 @@ impl Description {
         &self.0
     }
 
+    /// The gateway path and the verb of each operation. A WebSocket API is its handshake, `GET /`.
+    pub(crate) fn methods(&self) -> Vec<(String, Verb)> {
+        if self.0.get(websocket::EXTENSION).is_some() {
+            return vec![("/".to_owned(), Verb::Get)];
+        }
+        let verbs = || Verb::NAMES.iter().filter_map(|name| Verb::parse(name));
+        let of_paths = members(&self.0["paths"]).flat_map(|(path, item)| {
+            verbs().filter_map(move |verb| {
+                let at_gateway = item.get(operation_key(verb))?[paths::GATEWAY_PATH].as_str();
+                Some((at_gateway.unwrap_or(path).to_owned(), verb))
+            })
+        });
+        of_paths.collect()
+    }
+
     /// The document with only these operations, and the schemas, tags and security schemes that
     /// they reach. Operations are identified by their paths at the gateway.
     pub(crate) fn only(&self, operations: &[(impl AsRef<str>, Verb)]) -> Value {
