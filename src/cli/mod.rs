@@ -43,6 +43,7 @@ mod members;
 mod outbound;
 mod output;
 mod petstore;
+mod portal;
 mod ports;
 mod quickstart;
 mod remote;
@@ -109,6 +110,7 @@ enum Sub {
     Top(top::Arguments),
     Audit(audit::Arguments),
     Usage(usage::Arguments),
+    Portal(portal::Arguments),
     Users(users::Arguments),
     Completions(completions::Completions),
     Man(completions::Manual),
@@ -185,6 +187,7 @@ fn carry_out(
         Sub::Top(arguments) => top::run(&arguments),
         Sub::Audit(arguments) => block_on(audit::run(&arguments)),
         Sub::Usage(arguments) => block_on(usage::run(&arguments)),
+        Sub::Portal(arguments) => block_on(arguments.run()),
         Sub::Users(arguments) => block_on(arguments.run()),
         Sub::Completions(arguments) => arguments.run(),
         Sub::Man(arguments) => arguments.run(),

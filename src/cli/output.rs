@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use clap::ValueEnum;
 use serde::Serialize;
 
+use turnpike_console::spreadsheet;
 use turnpike_observe::log_event::{is_control, plain_json};
 
 /// The control characters that lay text out.
@@ -56,15 +57,7 @@ pub(super) fn json_line(value: &impl Serialize) -> serde_json::Result<()> {
 
 /// Prints CSV for spreadsheets. A cell that would be read as a formula gets a leading `'`.
 pub(super) fn csv(head: &[&str], rows: &[Vec<String>]) -> anyhow::Result<()> {
-    let cell = |text: &String| {
-        let is_formula = text.starts_with(['\t', '\r', '\n'])
-            || text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
-        format!("{}{}", if is_formula { "'" } else { "" }, printable(text, LAYOUT))
-    };
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    writer.write_record(head)?;
-    rows.iter().try_for_each(|row| writer.write_record(row.iter().map(cell)))?;
-    write(&String::from_utf8(writer.into_inner()?)?);
+    write(&spreadsheet::csv(head, rows)?);
     Ok(())
 }
 

@@ -1,7 +1,8 @@
-//! `turnpike quickstart`: one node, a pet store behind it, a sample API in front of that, and how
-//! to try it.
+//! `turnpike quickstart`: one node, a pet store behind it, a sample API in front of that, a sample
+//! portal, and commands to try them.
 
 mod local_authority;
+mod sample_portal;
 
 use std::fs::{File, TryLockError};
 use std::io::Write;
@@ -31,7 +32,7 @@ use turnpike_model::arn;
 use turnpike_observe::clock::Clock;
 use turnpike_traffic::execute::PrivateNetwork;
 
-/// Start a local node with a sample API, and print commands to try it.
+/// Start a local node with a sample API and a sample portal, and print commands to try them.
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(flatten)]
@@ -236,7 +237,13 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     let remote = Remote::new(&endpoint, credentials, &arguments.region)?;
     let (api, found) =
         sample(&remote, backend_port).await.context("can't deploy the sample API")?;
-    tell(&node, &api, found, &console, &arguments);
+    // The node is useful without the sample portal, for example if it has no room for another.
+    let portal = sample_portal::provide(&remote, &arguments.data, backend_port).await;
+    let portal = portal.unwrap_or_else(|error| {
+        output::mention(format!("warning: can't set up the sample portal: {error:#}"));
+        String::new()
+    });
+    tell(&node, (&api, found), &portal, &console, &arguments);
     Ok(node.run().await?)
 }
 
@@ -290,7 +297,13 @@ async fn sample(remote: &Remote, backend_port: u16) -> anyhow::Result<(String, b
     Ok((id, false))
 }
 
-fn tell(node: &Node, api: &str, found: bool, console: &Console, arguments: &Arguments) {
+fn tell(
+    node: &Node,
+    (api, found): (&str, bool),
+    portal: &str,
+    console: &Console,
+    arguments: &Arguments,
+) {
     let data = arguments.data.as_path();
     let emulator = arguments.aws_endpoint.as_ref();
     let emulator = emulator.map(|url| format!("\n  Other AWS services       {url}"));
@@ -320,7 +333,7 @@ Turnpike is running. Its data is in {data}. Press Ctrl-C to stop it.
   Metrics                  http://{metrics}/metrics{emulator}
   Access key               {key}
   Secret key               {secret}
-  Console, signed in       http://{admin}{link}
+  Console, signed in       http://{admin}{link}{portal}
 
 {made} ({api}) in front of a pet store.
 

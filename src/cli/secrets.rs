@@ -167,12 +167,12 @@ impl Secrets {
             Place::File(file) => {
                 let reading = || format!("can't use the {} in {}", setting.name, file.display());
                 let is_verbatim = [CLUSTER_SECRET, NEXT_CLUSTER_SECRET].contains(setting);
-                let text = contents(&file).and_then(|bytes| match is_verbatim {
+                let text = match is_verbatim {
                     // To the first release a byte-order mark was a part of the cluster secret. The
                     // next secret's file becomes that secret's file.
-                    true => secret_of(std::str::from_utf8(&bytes)?),
-                    false => secret_of(&text_file::decode(&bytes)?),
-                });
+                    true => contents(&file).and_then(|it| secret_of(std::str::from_utf8(&it)?)),
+                    false => in_file(&file),
+                };
                 Some(text.with_context(reading)?)
             }
             Place::Settings(entry) => entry.values.into_iter().next(),
@@ -249,6 +249,11 @@ pub(super) fn contents(path: &Path) -> anyhow::Result<Vec<u8>> {
         bail!("the file is larger than {MAX_SIZE} bytes");
     }
     Ok(bytes)
+}
+
+/// Reads the secret in a text file.
+pub(super) fn in_file(path: &Path) -> anyhow::Result<String> {
+    secret_of(&text_file::decode(&contents(path)?)?)
 }
 
 /// The secret that a file has: its text without the newline that editors put at the end.

@@ -48,26 +48,47 @@ struct Report {
     /// ID of the usage plan [default: all plans].
     #[arg(long, value_name = "ID")]
     plan: Option<String>,
-    /// First day of the report [default: the first day of this month].
-    #[arg(long, value_name = "YYYY-MM-DD", value_parser = day)]
-    from: Option<Date>,
-    /// Last day of the report [default: today]. A report covers at most 90 days.
-    #[arg(long, value_name = "YYYY-MM-DD", value_parser = day)]
-    to: Option<Date>,
-    /// Output format.
+    #[command(flatten)]
+    days: Days,
+    /// Output format. JSON has one object per line.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
     #[command(flatten)]
     admin: Admin,
 }
 
+/// The days of a report.
+#[derive(Args)]
+pub(super) struct Days {
+    /// First day of the report [default: the first day of this month].
+    #[arg(long, value_name = "YYYY-MM-DD", value_parser = day)]
+    from: Option<Date>,
+    /// Last day of the report [default: today]. A report covers at most 90 days.
+    #[arg(long, value_name = "YYYY-MM-DD", value_parser = day)]
+    to: Option<Date>,
+}
+
+impl Days {
+    /// The first and the last day.
+    pub(super) fn range(&self) -> anyhow::Result<(Date, Date)> {
+        let today = OffsetDateTime::from_unix_timestamp(Clock::system().seconds())?.date();
+        let to = self.to.unwrap_or(today);
+        let from = self.from.unwrap_or(to.replace_day(1)?);
+        if to < from {
+            bail!("--from {from} is after --to {to}");
+        }
+        Ok((from, to))
+    }
+}
+
+/// The output format of a command that supports CSV.
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
-enum Output {
+pub(super) enum Output {
     /// Human-readable table.
     Table,
     /// CSV, for spreadsheets.
     Csv,
-    /// One JSON object per row, for scripts.
+    /// JSON, for scripts.
     Json,
 }
 
@@ -78,12 +99,7 @@ fn day(text: &str) -> Result<Date, String> {
 pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let Sub::Report(report) = &arguments.command;
     let remote = report.admin.remote()?;
-    let today = OffsetDateTime::from_unix_timestamp(Clock::system().seconds())?.date();
-    let to = report.to.unwrap_or(today);
-    let from = report.from.unwrap_or(to.replace_day(1)?);
-    if to < from {
-        bail!("--from {from} is after --to {to}");
-    }
+    let (from, to) = report.days.range()?;
     let plans = match &report.plan {
         Some(id) => vec![remote.call("GET", &format!("/usageplans/{}", encoded(id)), None).await?],
         None => all(&remote, "/usageplans?", "item").await?,

@@ -26,6 +26,9 @@ mod view;
 mod session;
 mod visit;
 
+pub mod selling;
+pub mod spreadsheet;
+
 mod assets;
 mod call;
 mod failure;

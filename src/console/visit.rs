@@ -90,6 +90,8 @@ impl Visit {
     /// A call with the members that this page's path names.
     pub(crate) fn complete(&self, call: Call) -> Call {
         let named = call.operation.split(['{', '}']).skip(1).step_by(2);
+        // A command can also name a nested member, which the path never has.
+        let named = named.filter(|name| !name.contains('/'));
         let mut input: Value = named.map(|name| (name, self.name(name))).collect();
         extend(&mut input, &call.input);
         Call { input, ..call }
@@ -133,7 +135,7 @@ impl Visit {
     ) -> LocalBoxFuture<'_, Result<Vec<Value>>> {
         let call = Call::new(operation, more);
         let (mut input, given, asked) = match call.service() {
-            "apigateway" => (json!({"limit": 500}), "position", "position"),
+            "apigateway" | "turnpike" => (json!({"limit": 500}), "position", "position"),
             "apigatewayv2" => (json!({"maxResults": 500}), "nextToken", "nextToken"),
             "iam" => (json!({"MaxItems": 1000}), "Marker", "Marker"),
             "lambda" | "elbv2" => (json!({}), "NextMarker", "Marker"),

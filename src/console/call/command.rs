@@ -13,6 +13,8 @@ const FILES: [(&str, &str); 5] = [
     ("PrivateKey", "--private-key fileb://key.pem"),
     ("ZipFile", "--zip-file fileb://function.zip"),
 ];
+/// The structures in the input of a portal.
+const PORTAL_STRUCTURES: [&str; 4] = ["authorization", "customColors", "portalContent", "theme"];
 /// Maximum length of a text that is written out, in bytes. A longer one is read from a file.
 const MAX_TEXT: usize = 4096;
 
@@ -21,7 +23,10 @@ impl Call {
     pub(crate) fn command(&self) -> String {
         let mut rest = self.input.clone();
         let mut lines = vec![match self.operation.split_once(" | ") {
-            Some((_, start)) => fill(start, &mut |name| quoted(&take(&mut rest, name).text(""))),
+            Some((_, start)) => fill(start, &mut |name| {
+                take(&mut rest, name);
+                quoted(&self.input.text(name))
+            }),
             None => format!("aws {} {}", self.service(), kebab(self.name())),
         }];
         if self.operation.ends_with(';') {
@@ -60,6 +65,9 @@ fn in_v2(name: &str, value: &Value) -> Value {
         Value::Array(items) => items.iter().map(|item| in_v2(name, item)).collect(),
         _ if name == "routeSettings" => {
             members.map(|(key, it)| (key, in_v2("Settings", it))).collect()
+        }
+        Value::Object(_) if PORTAL_STRUCTURES.contains(&name) => {
+            members.map(|(name, it)| (capitalized(name), in_v2(name, it))).collect()
         }
         _ if name.contains("Settings") || name.contains("Config") => {
             members.map(|(name, value)| (capitalized(name), value.clone())).collect()

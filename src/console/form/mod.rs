@@ -23,6 +23,8 @@ pub(crate) use submit::Outcome;
 type Plan = Box<dyn Fn(Call) -> Result<Vec<Call>>>;
 /// Shows the answer to a call.
 type Show = fn(&Call, &Value) -> Markup;
+/// Writes the items of a list as a file.
+type Format = fn(&[Value]) -> std::io::Result<String>;
 
 /// The verbs that start form titles, each with the participle that reports success.
 const PARTICIPLES: &str = "Add=added|Associate=associated|Attach=attached|Build=created|\
@@ -31,7 +33,8 @@ const PARTICIPLES: &str = "Add=added|Associate=associated|Attach=attached|Build=
     Edit=updated|Enable=enabled|Flush=flushed|Generate=generated|Import=imported|Pause=paused|\
     Promote=promoted|Publish=published|Reimport=reimported|Remove=removed|Replace=replaced|\
     Request=requested|Reset=reset|Resume=resumed|Roll=rolled|Send=sent|Set=set|Start=started|\
-    Upload=uploaded";
+    Upload=uploaded|Approve=approved|End=ended|Offer=offered|Reject=rejected|Suspend=suspended|\
+    Withdraw=withdrawn";
 
 /// Something that a person can do on a page.
 pub(crate) struct Form {
@@ -66,6 +69,8 @@ enum End {
     Show(Show),
     /// The answer is saved, under a name with this template.
     Download(String),
+    /// The items of all pages are saved in a format, under a name with this template.
+    Export(&'static str, Format),
 }
 
 impl Form {
@@ -163,6 +168,11 @@ impl Form {
     /// Saving the answer as a file.
     pub(crate) fn download(self, name: &str) -> Self {
         Self { end: End::Download(name.to_owned()), ..self }
+    }
+
+    /// Saves the items of all pages of a list as a file. If any page fails, nothing is saved.
+    pub(crate) fn export(self, name: &'static str, format: Format) -> Self {
+        Self { end: End::Export(name, format), ..self }
     }
 
     /// The banner shown after success: "Create stage" becomes "Stage created."

@@ -73,6 +73,12 @@ impl Form {
                 visit.fetch(last.clone()).await?,
             ));
         }
+        if let End::Export(name, format) = self.end {
+            let items = visit.all_with(&last.operation, last.input.clone()).await?;
+            let file = format(&items).map_err(|error| Failure::new(500, error))?;
+            let name = fill(name, &mut |name| last.input.text(name));
+            return Ok(Outcome::File(name, HttpResponse::Ok().body(file)));
+        }
         let (known, answer) = run(visit, &calls).await?;
         Ok(match &self.end {
             End::Show(show) => Outcome::Shown(show(last, &answer)),

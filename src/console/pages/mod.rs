@@ -20,6 +20,7 @@ mod nodes;
 mod overview;
 mod plans;
 mod pools;
+mod portals;
 mod prelude;
 mod requests;
 mod rest;
@@ -51,6 +52,7 @@ pub(crate) const MENU: &[(&str, &[(&str, &str)])] = &[
             ("Certificates", "/certificates"),
             ("Usage plans", "/plans"),
             ("API keys", "/keys"),
+            ("Portals", "/portals"),
             ("Web ACLs", "/web-acls"),
             ("Functions", "/functions"),
             ("Backends", "/backends"),
@@ -126,6 +128,13 @@ routes! {
     "/keys/{id?}" => keys::show,
     "/plans/{id?}" => plans::show,
     "/plans/{usagePlanId}/usage" => plans::usage,
+    "/portals" => portals::list,
+    "/portals/{portalId}" => portals::site::show,
+    "/portals/{portalId}/offers" => portals::offers::show,
+    "/portals/{portalId}/customers" => portals::customers::list,
+    "/portals/{portalId}/customers/{customerId}" => portals::customers::show,
+    "/portals/{portalId}/pending" => portals::customers::pending,
+    "/portals/{portalId}/settings" => portals::settings::show,
     "/web-acls/{kind?}" => web_acls::list,
     "/web-acls/{kind}/{Name}/{Id}" => web_acls::show,
     "/web-acls/{kind}/{Name}/{Id}/samples" => web_acls::samples,

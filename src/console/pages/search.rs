@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::prelude::*;
-use super::{MENU, api, backend, certificates, domains, keys, requests, stacks};
+use super::{MENU, api, backend, certificates, domains, keys, portals, requests, stacks};
 
 /// Maximum number of results of each kind.
 const MAX_OF_KIND: usize = 8;
@@ -11,10 +11,11 @@ const MAX_OF_KIND: usize = 8;
 const KEYS_WITHIN: Duration = Duration::from_millis(100);
 
 /// What is listed whole: its kind, its operation, the member with its name, and its address.
-const LISTS: [[&str; 4]; 11] = [
+const LISTS: [[&str; 4]; 12] = [
     ["Stack", stacks::LIST, "StackName", "/stacks/{StackName}"],
     ["Function", backend::FUNCTIONS, "FunctionName", "/functions/{FunctionName}"],
     ["Usage plan", keys::PLANS, "name", "/plans/{id}"],
+    ["Portal", portals::LIST, portals::NAME, "/portals/{portalId}"],
     ["Web ACL", "wafv2 ListWebACLs", "Name", "/web-acls/webacl/{Name}/{Id}"],
     ["IP set", "wafv2 ListIPSets", "Name", "/web-acls/ipset/{Name}/{Id}"],
     ["Domain name", domains::LIST, "domainName", "/domains/{domainName}"],

@@ -19,24 +19,15 @@ import browser as browsers
 from certificates import self_signed
 from conftest import KEY, SECRET, Node, build, eventually, fetch, free_port, nodes, replace
 from console_forms import BUILT, DELETED, HOSTILE, SPECIFICATION
-from consoles import PICTURES, ROOT, Tab, Visitor, attribute, words
+from consoles import AXE, FLAGS, PICTURES, ROOT, Tab, Visitor, attribute, faults, words
 from functions import package
 from identities import statement, user
 
 PROJECT = pathlib.Path(__file__).parents[3]
-AXE = PROJECT / "target/tools/axe/node_modules/axe-core/axe.min.js"
 ROUTES = re.findall(r'^    "(/.*)" => ', (PROJECT / "src/console/pages/mod.rs").read_text(), re.M)
-# Without a new frame, a spare process and the address bar's own pages, a page costs much less.
-FLAGS = [
-    "--hide-scrollbars",
-    "--disable-features=RenderDocument,BackForwardCache,SpareRendererForSitePerProcess,"
-    "WebUIOmniboxPopup,WebUIOmniboxAimPopup",
-]
 # What is the same on all pages, or in all rows: axe's time grows with the number of elements.
 REPEATED = "#menu div, tbody tr:nth-child(n + 9)"
 LOOKS = [(1360, "light"), (390, "dark")]
-FAULTS = """axe.run({resultTypes: ["violations"], preload: false}).then(({violations}) =>
-    violations.map(({id, nodes}) => `${id}: ${nodes[0].html.slice(0, 150)}`))"""
 
 
 class World:
@@ -115,24 +106,6 @@ def world(node: Node, backend: str, tmp_path_factory: pytest.TempPathFactory) ->
     for path, text in [("/metrics?all=true", "4XXError"), ("/functions/guard/logs", "gnp.exe")]:
         eventually(lambda path=path, text=text: text in made.visitor.page(path), what=path)
     return made
-
-
-def faults(tab: Tab, name: str, without: str = ":not(*)") -> list[str]:
-    """What is wrong with the page as it is now. axe sees it `without` some elements."""
-    tab.wait("!document.querySelector('.trial:empty, [data-module=editor]:not([hidden])')")
-    tab.picture(name)
-    checks = {
-        "wider than the screen": "document.documentElement.scrollWidth > innerWidth",
-        "somebody's text has become markup": "!!document.querySelector('img[src=x]')",
-    }
-    found = [fault for fault, check in checks.items() if tab.page.evaluate(check)]
-    if AXE.exists():
-        # axe must not see one half of the page before an update and the other after it.
-        tab.page.evaluate("document.querySelector('#live[aria-pressed=true]')?.click()")
-        tab.page.evaluate(f"document.querySelectorAll('{without}').forEach((it) => it.remove())")
-        tab.page.evaluate(AXE.read_text() + ";0")
-        found += tab.page.evaluate(FAULTS)
-    return [f"{name}: {fault}" for fault in found]
 
 
 def test_the_first_api_is_made_by_clicks_alone(tab: Tab) -> None:
@@ -455,7 +428,12 @@ def test_a_reader_sees_pages_and_changes_nothing(node: Node, tab: Tab, pages: di
     closed = {
         route for route, path in pages.items() if "Access denied" in reader.ask(ROOT + path).text
     }
-    assert closed - {"/requests"} == {"/keys/{id?}", "/web-acls/{kind}/{Name}/{Id}/samples"}
+    of_sales = {route for route in ROUTES if route.startswith("/portals/{portalId}/")}
+    assert closed - {"/requests"} == {
+        "/keys/{id?}",
+        "/web-acls/{kind}/{Name}/{Id}/samples",
+        *of_sales,
+    }
     for path, values in [("/apis/new?do=rest", {"name": "no"}), ("/nodes?do=backup", {})]:
         assert "user/reader is not authorized" in reader.submit(path, **values).text
     tab.follow("Sign out")

@@ -301,6 +301,36 @@ WEB_ACLS = [
     ("/web-acls", None, "far uses GeoMatchStatement"),
 ]
 
+PORTALS = [
+    ("/portals?do=create", {"portalContent/displayName": "Shop"}, "No products", "portal"),
+    ("<portal>?do=edit", {"portalContent/description": HOSTILE}, "<img src=x"),
+    ("<portal>?do=add", {"apiId": "<http.id>", "stage": "$default"}, "Orders"),
+    ("<portal>?do=remove&on=<row>", {}, "No products"),
+    ("<portal>?do=add", {"apiId": "<rest.id>", "stage": "prod"}, "Pet store"),
+    ("<portal>?do=publish", {"description": "First"}, "PUBLISHED"),
+    ("<portal>?do=disable", {}, "DISABLED"),
+    ("<portal>?do=preview", {}, "?preview="),
+    ("<portal>/offers?do=offer", {"planId": "<plan.id>"}, " No Withdraw"),
+    ("<portal>/offers?do=withdraw&on=<plan.id>", {}, "No offers"),
+    ("<portal>/offers?do=offer", {"planId": "<plan.id>", "requiresApproval": True}, "Yes Withdraw"),
+    ("<portal>/customers?do=invite", {"email": "ada@example.com", "name": "Ada"}, "Send this link"),
+    ("<portal>/settings?do=accounts", {"gracePeriodSeconds": "60"}, "(seconds) 60"),
+    (
+        "<portal>/settings?do=provider",
+        {
+            "provider/issuer": "https://id.test",
+            "provider/clientId": "shop",
+            "provider/clientSecret": "Not shown",
+        },
+        "Client secret Set",
+    ),
+    ("<portal>/settings?do=remove-provider", {}, "No provider"),
+    ("<portal>/settings?do=webhook", {"webhook/url": "<backend>/events"}, "whsec_"),
+    ("<portal>/settings?do=webhook", {}, "secret is unchanged"),
+    ("<portal>/settings?do=webhook", {"webhook/rotateSecret": True}, "whsec_"),
+    ("<portal>/settings?do=remove-webhook", {}, "No webhook"),
+]
+
 BAD_INPUT = [
     ("/apis/new?do=rest", {"name": LONG[:1000], "description": LONG[:1000]}, "<img src=x", "odd"),
     ("<odd>/resources", None, "", "top"),
@@ -314,7 +344,7 @@ BAD_INPUT = [
     ),
 ]
 
-BUILT = FUNCTIONS + REST + STAGES + VERSION_2 + ACCOUNT + WEB_ACLS + BAD_INPUT
+BUILT = FUNCTIONS + REST + STAGES + VERSION_2 + ACCOUNT + WEB_ACLS + PORTALS + BAD_INPUT
 
 # The pages whose form `delete` takes them away, in a possible order.
 DELETED = [
@@ -324,6 +354,7 @@ DELETED = [
     "/access/roles/worker",
     "/alarms/slow",
     "<link>",
+    "<portal>",
     "<group>",
     "<patterns>",
     "<domain>",

@@ -16,6 +16,15 @@ from conftest import KEY, SECRET, Answer, Node, eventually
 ROOT = "/_console"
 # A directory that gets a picture of each page, if it is named.
 PICTURES = os.environ.get("TURNPIKE_PICTURES")
+AXE = pathlib.Path(__file__).parents[3] / "target/tools/axe/node_modules/axe-core/axe.min.js"
+# Without a new frame, a spare process and the address bar's own pages, a page costs much less.
+FLAGS = [
+    "--hide-scrollbars",
+    "--disable-features=RenderDocument,BackForwardCache,SpareRendererForSitePerProcess,"
+    "WebUIOmniboxPopup,WebUIOmniboxAimPopup",
+]
+FAULTS = """axe.run({resultTypes: ["violations"], preload: false}).then(({violations}) =>
+    violations.map(({id, nodes}) => `${id}: ${nodes[0].html.slice(0, 150)}`))"""
 
 
 def words(markup: str) -> str:
@@ -177,3 +186,21 @@ class Tab:
             shot = self.page.call("Page.captureScreenshot", captureBeyondViewport=True)
             file = pathlib.Path(PICTURES) / (re.sub(r"\W+", "-", name).strip("-")[:100] + ".png")
             file.write_bytes(base64.b64decode(shot["data"]))
+
+
+def faults(tab: Tab, name: str, without: str = ":not(*)") -> list[str]:
+    """What is wrong with the page as it is now. axe sees it `without` some elements."""
+    tab.wait("!document.querySelector('.trial:empty, [data-module=editor]:not([hidden])')")
+    tab.picture(name)
+    checks = {
+        "wider than the screen": "document.documentElement.scrollWidth > innerWidth",
+        "somebody's text has become markup": "!!document.querySelector('img[src=x]')",
+    }
+    found = [fault for fault, check in checks.items() if tab.page.evaluate(check)]
+    if AXE.exists():
+        # axe must not see one half of the page before an update and the other after it.
+        tab.page.evaluate("document.querySelector('#live[aria-pressed=true]')?.click()")
+        tab.page.evaluate(f"document.querySelectorAll('{without}').forEach((it) => it.remove())")
+        tab.page.evaluate(AXE.read_text() + ";0")
+        found += tab.page.evaluate(FAULTS)
+    return [f"{name}: {fault}" for fault in found]

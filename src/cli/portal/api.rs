@@ -1,0 +1,104 @@
+//! Finds portals and usage plans by name or ID, and formats the responses about them.
+
+use anyhow::{Context, bail};
+use clap::Args;
+use serde_json::Value;
+
+use crate::cli::output;
+use crate::cli::remote::{Remote, encoded};
+use crate::cli::usage::all;
+use turnpike_model::json::{items, scalar, text};
+use turnpike_observe::clock::rfc3339;
+
+/// A command's result as JSON and as text.
+pub(super) type Outcome = anyhow::Result<(Value, String)>;
+
+/// The portal that a command is about.
+#[derive(Args)]
+pub(super) struct Portal {
+    /// Portal ID, or portal name if it is unique.
+    #[arg(value_name = "PORTAL")]
+    pub(super) portal: String,
+}
+
+impl Portal {
+    /// The portal's ID, or `None` if no portal has this name or ID.
+    pub(super) async fn find(&self, remote: &Remote) -> anyhow::Result<Option<String>> {
+        let portals = portals(remote).await?;
+        choose("portal", &portals, ["/portalId", "/portalContent/displayName"], &self.portal)
+    }
+
+    /// The ID of a portal that must exist.
+    pub(super) async fn id(&self, remote: &Remote) -> anyhow::Result<String> {
+        self.find(remote).await?.with_context(|| {
+            format!("no portal has the ID or name {}; see `turnpike portal list`", self.portal)
+        })
+    }
+
+    /// The portal's path in the admin API.
+    pub(super) async fn path(&self, remote: &Remote) -> anyhow::Result<String> {
+        Ok(format!("/_turnpike/portals/{}", self.id(remote).await?))
+    }
+}
+
+/// All portals.
+pub(super) async fn portals(remote: &Remote) -> anyhow::Result<Vec<Value>> {
+    let (mut found, mut token) = (Vec::new(), String::new());
+    loop {
+        let page = remote.call("GET", &format!("/v2/portals?maxResults=100{token}"), None).await?;
+        found.extend_from_slice(items(&page["items"]));
+        let Some(next) = page["nextToken"].as_str() else { return Ok(found) };
+        token = format!("&nextToken={}", encoded(next));
+    }
+}
+
+/// The ID of the usage plan with this name or ID.
+pub(super) async fn plan(remote: &Remote, wanted: &str) -> anyhow::Result<String> {
+    let plans = all(remote, "/usageplans?", "item").await?;
+    choose("usage plan", &plans, ["/id", "/name"], wanted)?.with_context(|| {
+        format!("no usage plan has the ID or name {wanted}; see `aws apigateway get-usage-plans`")
+    })
+}
+
+/// The ID of the item whose ID or unique name is `wanted`. `id` and `name` are JSON pointers.
+pub(super) fn choose(
+    noun: &str,
+    all: &[Value],
+    [id, name]: [&str; 2],
+    wanted: &str,
+) -> anyhow::Result<Option<String>> {
+    let ids_where = |member: &str| -> Vec<_> {
+        let found = all.iter().filter(|it| it.pointer(member).is_some_and(|it| it == wanted));
+        found.filter_map(|it| it.pointer(id)).map(text).collect()
+    };
+    match (&ids_where(id)[..], &ids_where(name)[..]) {
+        ([only, ..], _) | ([], [only]) => Ok(Some((*only).to_owned())),
+        ([], []) => Ok(None),
+        ([], ids) => bail!(
+            "{} {noun}s are named {wanted}; specify one by its ID: {}",
+            ids.len(),
+            ids.join(" or ")
+        ),
+    }
+}
+
+/// A table of items, or `advice` if there are none. A column is a title and a JSON pointer.
+pub(super) fn table(columns: &[(&str, &str)], rows: &[Value], advice: &str) -> String {
+    if rows.is_empty() {
+        return advice.to_owned();
+    }
+    let cell = |row: &Value, pointer: &str| {
+        let value = row.pointer(pointer).unwrap_or(&Value::Null);
+        let is_time =
+            ["created", "expires", "resets", "since"].iter().any(|it| pointer.ends_with(it));
+        if is_time { time(value) } else { scalar(value).unwrap_or_else(|| "-".to_owned()) }
+    };
+    let cells = |row| columns.iter().map(|(_, pointer)| cell(row, pointer)).collect();
+    let head: Vec<_> = columns.iter().map(|(title, _)| *title).collect();
+    output::table(&head, &rows.iter().map(cells).collect::<Vec<_>>())
+}
+
+/// A time of the admin API, which uses seconds since 1970.
+pub(super) fn time(seconds: &Value) -> String {
+    seconds.as_i64().map_or_else(|| "-".to_owned(), rfc3339)
+}

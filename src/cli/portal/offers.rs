@@ -1,0 +1,55 @@
+//! The commands for the usage plans that a portal offers.
+
+use clap::Args;
+use serde_json::json;
+
+use super::api::{Outcome, Portal, plan, table};
+use crate::cli::remote::Remote;
+use turnpike_model::json::items;
+
+const COLUMNS: [(&str, &str); 5] = [
+    ("PLAN", "/planId"),
+    ("NAME", "/planName"),
+    ("QUOTA", "/quota/limit"),
+    ("PERIOD", "/quota/period"),
+    ("REQUIRES APPROVAL", "/requiresApproval"),
+];
+
+/// A usage plan in a portal.
+#[derive(Args)]
+pub(super) struct Offer {
+    #[command(flatten)]
+    portal: Portal,
+    /// Usage plan ID, or plan name if it is unique.
+    plan: String,
+}
+
+impl Offer {
+    pub(super) async fn put(&self, remote: &Remote, requires_approval: bool) -> Outcome {
+        let body = json!({"requiresApproval": requires_approval});
+        let offer = remote.call("PUT", &self.path(remote).await?, Some(body)).await?;
+        let text = table(&COLUMNS, items(&offer), "");
+        Ok((offer, text))
+    }
+
+    pub(super) async fn withdraw(&self, remote: &Remote) -> Outcome {
+        let response = remote.call("DELETE", &self.path(remote).await?, None).await?;
+        Ok((response, format!("withdrew the offer of {}; its subscriptions continue", self.plan)))
+    }
+
+    async fn path(&self, remote: &Remote) -> anyhow::Result<String> {
+        Ok(format!(
+            "{}/offers/{}",
+            self.portal.path(remote).await?,
+            plan(remote, &self.plan).await?
+        ))
+    }
+}
+
+/// Lists a portal's offers.
+pub(super) async fn list(remote: &Remote, portal: &Portal) -> Outcome {
+    let found = remote.call("GET", &format!("{}/offers", portal.path(remote).await?), None).await?;
+    let advice = "no offers; add one with `turnpike portal offer PORTAL PLAN`";
+    let text = table(&COLUMNS, items(&found["offers"]), advice);
+    Ok((found, text))
+}

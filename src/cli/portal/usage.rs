@@ -1,0 +1,30 @@
+//! `turnpike portal usage`: the requests of each customer and plan, for billing.
+
+use serde_json::json;
+
+use super::api::{Outcome, Portal, table};
+use crate::cli::output::Progress;
+use crate::cli::remote::Remote;
+use crate::cli::usage::{Days, all};
+use turnpike_console::selling::usage_csv;
+
+/// Reads all pages before it returns any row, so that a failure never leaves a partial export.
+pub(super) async fn export(remote: &Remote, portal: &Portal, days: &Days, is_csv: bool) -> Outcome {
+    let (from, to) = days.range()?;
+    let target = format!("{}/usage?from={from}&to={to}&", portal.path(remote).await?);
+    let progress = Progress::new();
+    progress.show("reading the usage of all customers");
+    let rows = all(remote, &target, "usage").await?;
+    let columns = [
+        ("CUSTOMER", "/customerId"),
+        ("EMAIL", "/email"),
+        ("PLAN", "/planId"),
+        ("PLAN NAME", "/planName"),
+        ("REQUESTS", "/requests"),
+    ];
+    let text = match is_csv {
+        true => usage_csv(&rows)?,
+        false => table(&columns, &rows, &format!("no usage from {from} to {to}")),
+    };
+    Ok((json!({"from": from.to_string(), "to": to.to_string(), "usage": rows}), text))
+}

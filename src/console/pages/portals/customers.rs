@@ -1,0 +1,192 @@
+//! A portal's customers and their subscriptions. The admin API searches and pages these lists.
+
+use super::{NAME, admin, open, plan_field, read};
+use crate::pages::prelude::*;
+use crate::selling::usage_csv;
+
+const CUSTOMER: &str = "/portals/{portalId}/customers/{customerId}";
+const SUBSCRIPTION: &str = "~/customers/{customerId}/subscriptions/{plan}";
+
+/// A page of customers, filtered by the start of their email addresses.
+pub(crate) async fn list(visit: &Visit) -> Result<Page<'_>> {
+    let (_, mut page) = open(visit).await?;
+    let mut query = visit.given(&[("email", "q"), ("position", "from")]);
+    query["limit"] = view::ROWS.into();
+    let Some(found) = read(&mut page, "GetCustomers GET ~/customers", query).await? else {
+        return Ok(page);
+    };
+    let columns = [
+        Link("Email", "email", "./{id}"),
+        Text("Name", "name"),
+        Badge("Status", "status"),
+        Shown("Plans", "subscriptions", plan_names),
+        Time("Created", "created"),
+    ];
+    let advice = "No customers found. Invite a customer, or set a sign-in provider.";
+    page.plain(html! {
+        (view::filters(visit, &[("q", "Email starts with", &[])]))
+        (view::table(visit, &columns, found.list("customers"), advice))
+        (view::more(visit, found.str("position")))
+    });
+    page.action(export(visit));
+    let fields = vec![Line.of("email", "Email").required(), Line.of("name", "Name")];
+    let invite = admin("Invite POST ~/invitations | invite {portalId} {email}");
+    let invite = Form::new("invite", "Invite customer", &invite)
+        .about("For an existing customer, the link resets the password.");
+    page.primary(invite.fields(fields).show(|_, invitation| {
+        html! {
+            p.note.good {
+                "Send this link to the customer. It works once, until "
+                (view::time(&invitation["expires"])) "."
+            }
+            (view::copyable(invitation.str("url")))
+        }
+    }));
+    Ok(page)
+}
+
+fn plan_names(subscriptions: &Value) -> Markup {
+    let name = |it: &Value| match it.str("status") {
+        "pending" => format!("{} (pending)", it.str("planName")),
+        _ => it.text("planName"),
+    };
+    short(&subscriptions.list("").iter().map(name).collect::<Vec<_>>().join(", "))
+}
+
+fn export(visit: &Visit) -> Form {
+    let today = view::stamp(visit.host.now());
+    let fields = vec![
+        Line.of("from", "First day").required().preset(format!("{today:.8}01")),
+        Line.of("to", "Last day").required().preset(format!("{today:.10}")),
+    ];
+    let operation = admin("GetPortalUsage GET ~/usage | usage {portalId} --output csv");
+    Form::new("export", "Export usage", &operation)
+        .about("The CSV file has a row for each customer and plan. Enter UTC dates as YYYY-MM-DD.")
+        .reading()
+        .fields(fields)
+        .export("usage-{from}-{to}.csv", usage_csv)
+}
+
+/// A page of the subscriptions that await approval.
+pub(crate) async fn pending(visit: &Visit) -> Result<Page<'_>> {
+    let (_, mut page) = open(visit).await?;
+    let query = json!({"limit": view::ROWS, "position": visit.query("from")});
+    let Some(found) = read(&mut page, "GetSubscriptions GET ~/subscriptions", query).await? else {
+        return Ok(page);
+    };
+    let mut rows = found.list("subscriptions").to_vec();
+    for row in &mut rows {
+        row["request"] = format!("{}/{}", row.str("customerId"), row.str("planId")).into();
+    }
+    let columns = [
+        Link("Customer", "email", CUSTOMER),
+        Link("Usage plan", "planName", "/plans/{planId}"),
+        Time("Requested", "since"),
+        Act("Approve", "request", "approve"),
+        Act("Reject", "request", "reject"),
+    ];
+    let advice = "No pending requests. Requests for plans that require approval appear here.";
+    page.plain(html! {
+        (view::table(visit, &columns, &rows, advice))
+        (view::more(visit, found.str("position")))
+    });
+    let (customer, plan) = visit.on().split_once('/').unwrap_or_default();
+    let request = rows.iter().find(|row| row["request"] == visit.on()).unwrap_or(&Value::Null);
+    decisions(&mut page, customer, plan, request);
+    Ok(page)
+}
+
+/// Adds the forms that approve and reject a request, which has `email` and `planName`.
+fn decisions(page: &mut Page<'_>, customer: &str, plan: &str, request: &Value) {
+    let about = format!("{} requests the plan {}.", request.str("email"), request.str("planName"));
+    let replaces = " It replaces the customer's subscriptions that share a stage with it.";
+    for (verb, more) in [("approve", replaces), ("reject", "")] {
+        let line = format!(
+            "Decide POST {SUBSCRIPTION}/{verb} | {verb} {{portalId}} {{customerId}} {{plan}}"
+        );
+        let form = Form::new(verb, &format!("{} request", text::capitalized(verb)), &admin(&line));
+        let form = form.about(&format!("{about}{more}"));
+        page.offer(form.with(json!({"customerId": customer, "plan": plan})));
+    }
+}
+
+/// One customer, with subscriptions, usage and keys.
+pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
+    let (portal, _) = open(visit).await?;
+    let customer = visit.get(&admin("GetCustomer GET ~/customers/{customerId}")).await?;
+    let mut page = Page::new(visit, customer.str("email"))
+        .below("Portals", "/portals")
+        .below(portal.str(NAME), "/portals/{portalId}")
+        .below("Customers", "..");
+    let delete = "DeleteCustomer DELETE ~/customers/{customerId} \
+        | delete-customer {portalId} {customerId}";
+    page.action(Form::delete("customer", customer.str("email"), &admin(delete)));
+    let (verb, about) = match customer.str("status") {
+        "suspended" => ("resume", "The customer's keys and sign-in work again."),
+        _ => ("suspend", "The customer's keys and sessions stop working until you resume."),
+    };
+    let line = format!(
+        "SetStatus POST ~/customers/{{customerId}}/{verb} | {verb} {{portalId}} {{customerId}}"
+    );
+    let title = format!("{} customer", text::capitalized(verb));
+    page.action(Form::new(verb, &title, &admin(&line)).about(about));
+    let facts = view::facts(&[
+        ("Name", short(customer.str("name"))),
+        ("Status", view::badge(customer.str("status"))),
+        ("Customer ID", view::copyable(customer.str("id"))),
+        ("Created", view::time(&customer["created"])),
+    ]);
+    page.card("Details", Vec::new(), facts);
+    subscriptions(&mut page, &customer).await;
+    let columns = [
+        Text("Name", "name"),
+        Id("ID", "id"),
+        Text("Enabled", "enabled"),
+        Time("Created", "created"),
+        Time("Expires", "expires"),
+    ];
+    let advice = "No keys. Customers create their keys on the portal's site.";
+    page.table("API keys", Vec::new(), &columns, customer.list("keys"), advice);
+    Ok(page)
+}
+
+async fn subscriptions(page: &mut Page<'_>, customer: &Value) {
+    let visit = page.visit;
+    let all = customer.list("subscriptions").iter().cloned();
+    let (pending, active): (Vec<_>, Vec<_>) = all.partition(|it| it["status"] == "pending");
+    let plan = Link("Usage plan", "planName", "/plans/{planId}");
+    if !pending.is_empty() {
+        let columns = [
+            plan,
+            Time("Requested", "since"),
+            Act("Approve", "planId", "approve"),
+            Act("Reject", "planId", "reject"),
+        ];
+        page.table("Pending requests", Vec::new(), &columns, &pending, "");
+    }
+    let name = pending.iter().find(|it| it["planId"] == visit.on()).map(|it| &it["planName"]);
+    let request = json!({"email": customer["email"], "planName": name});
+    decisions(page, customer.str("id"), visit.on(), &request);
+    let columns = [
+        plan,
+        Figure("Used", "usage/used"),
+        Figure("Remaining", "usage/remaining"),
+        Time("Quota resets", "usage/resets"),
+        Act("Change plan", "planId", "move"),
+        Act("End", "planId", "cancel"),
+    ];
+    page.table("Subscriptions", Vec::new(), &columns, &active, "No active subscriptions.");
+    let chosen = json!({"plan": visit.on()});
+    let line = format!(
+        "Move POST {SUBSCRIPTION}/move \
+         | change-plan {{portalId}} {{customerId}} {{planId}} --from {{plan}}"
+    );
+    let change = Form::new("move", "Change plan", &admin(&line))
+        .about("The customer's keys stay the same. The new plan does not have to be on offer.");
+    page.offer(change.with(chosen.clone()).fields(vec![plan_field(visit, "planId").await]));
+    let line =
+        format!("Cancel DELETE {SUBSCRIPTION} | cancel {{portalId}} {{customerId}} {{plan}}");
+    let cancel = Form::new("cancel", "End subscription", &admin(&line))
+        .about("The customer's keys lose access to the plan's stages.");
+    page.offer(cancel.with(chosen).confirm(customer.str("email")));
+}

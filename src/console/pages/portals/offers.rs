@@ -1,0 +1,43 @@
+//! The usage plans that a portal offers.
+
+use super::{admin, open, plan_field, read};
+use crate::pages::prelude::*;
+
+/// The offers, with the forms that add and withdraw one.
+pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
+    let (_, mut page) = open(visit).await?;
+    let Some(offers) = read(&mut page, "GetOffers GET ~/offers", Value::Null).await? else {
+        return Ok(page);
+    };
+    let columns = [
+        Link("Usage plan", "planName", "/plans/{planId}"),
+        Figure("Quota", "quota/limit"),
+        Text("Period", "quota/period"),
+        Figure("Rate", "throttle/rateLimit"),
+        Text("Requires approval", "requiresApproval"),
+        Act("Withdraw", "planId", "withdraw"),
+    ];
+    let advice = "No offers. Offer a usage plan so that customers can subscribe to it.";
+    page.plain(view::table(visit, &columns, offers.list("offers"), advice));
+    let withdraw = admin("DeleteOffer DELETE ~/offers/{planId} | withdraw {portalId} {planId}");
+    let withdraw = Form::new("withdraw", "Withdraw offer", &withdraw)
+        .about("Existing subscriptions to the plan continue.");
+    page.offer(withdraw.with(json!({"planId": visit.on()})));
+    let approval = Flag
+        .of("requiresApproval", "Requires approval")
+        .hint("Without approval, a subscription starts immediately.");
+    let offer = admin("PutOffer PUT ~/offers/{planId} | offer {portalId} {planId}");
+    let offer = Form::new("offer", "Offer plan", &offer)
+        .about(
+            "The offer appears on the site immediately. To change an offer, offer its plan again.",
+        )
+        .fields(vec![plan_field(visit, "planId").await, approval]);
+    page.primary(offer.plan(|mut call| {
+        // The command has no flag for the default.
+        if call.input["requiresApproval"] == false {
+            take(&mut call.input, "requiresApproval");
+        }
+        Ok(vec![call])
+    }));
+    Ok(page)
+}

@@ -1,0 +1,42 @@
+//! The definitions that the console's portal pages share with `turnpike portal`.
+
+use serde_json::{Value, json};
+
+use turnpike_model::json::scalar;
+
+/// The columns of a usage export: each heading, and its member in a row of the admin API.
+pub const USAGE_COLUMNS: [(&str, &str); 7] = [
+    ("customer", "customerId"),
+    ("email", "email"),
+    ("name", "name"),
+    ("plan", "planId"),
+    ("plan_name", "planName"),
+    ("subscribed", "subscribed"),
+    ("requests", "requests"),
+];
+
+/// The input of CreatePortal for a public portal with the default domain name and colors.
+pub fn new_portal(name: &str) -> Value {
+    let colors = json!({
+        "accentColor": "#2554d6",
+        "backgroundColor": "#ffffff",
+        "errorValidationColor": "#b91c1c",
+        "headerColor": "#ffffff",
+        "navigationColor": "#ffffff",
+        "textColor": "#1c2028",
+    });
+    json!({
+        "authorization": {"none": {}},
+        "endpointConfiguration": {"none": {}},
+        "portalContent": {"displayName": name, "theme": {"customColors": colors}},
+    })
+}
+
+/// The rows of a usage export as CSV.
+pub fn usage_csv(rows: &[Value]) -> std::io::Result<String> {
+    let cells = |row: &Value| {
+        USAGE_COLUMNS.iter().map(|(_, member)| scalar(&row[member]).unwrap_or_default()).collect()
+    };
+    let rows: Vec<_> = rows.iter().map(cells).collect();
+    crate::spreadsheet::csv(&USAGE_COLUMNS.map(|(heading, _)| heading), &rows)
+}
