@@ -4,6 +4,7 @@
 //! reads, decides, and commits an [`Edit`]; the data plane watches and compiles. Reads are local;
 //! [`Catalog::fresh`] makes the following ones linearizable.
 
+mod api_keys;
 mod backup_secrets;
 mod blobs;
 mod change_listener;
@@ -29,6 +30,7 @@ use std::time::Duration;
 
 use turnpike_cluster::{Cluster, NoSpace, Settled, TransactError, View, Watch};
 
+pub use api_keys::JoinError;
 pub use backup_secrets::SecretMismatch;
 pub use change_listener::ChangeListener;
 pub use client_identities::{CertificateUse, ClientIdentity, EncodedIdentity};
@@ -38,7 +40,7 @@ pub use guarded::{Backend, Guarded, GuardedChange};
 pub use keyring::{OperatorKeyError, OperatorKeys, Protection};
 pub use keys::{Key, Prefix};
 pub use outdated::{OutdatedSecret, SecretWalk};
-pub use quota_balances::QuotaBalance;
+pub use quota_balances::{Balances, QuotaBalance};
 pub use revisions::Stamp;
 pub use sealed::{DataKeyId, Sealed};
 #[cfg(feature = "test-util")]

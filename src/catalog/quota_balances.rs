@@ -6,13 +6,16 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
-use turnpike_cluster::Message;
+use turnpike_cluster::{Message, NodeId};
 
-use super::{Catalog, Error};
+use super::{Catalog, Documents, Error, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
+use turnpike_model::rest::UsagePlan;
+use turnpike_model::rest::usage::{Record, Window, date};
 
 /// Timeout for a node's answer; a node that misses it may have spent what it has leased.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+const SECONDS_PER_DAY: i64 = 86_400;
 
 /// A node's balance of one API key's quota for one day.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -25,6 +28,40 @@ pub struct QuotaBalance {
     pub unspent: u64,
     /// Requests that have been served but are not counted as used yet.
     pub uncounted: u64,
+}
+
+/// The balances of all nodes for some keys of one plan.
+#[derive(Default)]
+pub struct Balances {
+    /// The corrections of the recorded usage, by key and by day since 1970.
+    changes: BTreeMap<(String, u32), i64>,
+    /// The members that did not respond. Their leases count as used.
+    pub silent: Vec<NodeId>,
+}
+
+impl Balances {
+    /// Adds a key's uncounted requests to its record, and subtracts its unspent tokens.
+    pub fn correct(&self, key: &ApiKeyId, mut record: Record) -> Record {
+        let days = (key.to_string(), 0)..=(key.to_string(), u32::MAX);
+        for ((_, day), change) in self.changes.range(days) {
+            record.correct(date(i64::from(*day) * SECONDS_PER_DAY), *change);
+        }
+        record
+    }
+}
+
+impl Documents<'_> {
+    /// Reads the recorded usage of a key on these days and in their quota periods. Leased tokens
+    /// count as used; see [`Balances::correct`].
+    pub fn usage(&self, plan: &UsagePlan, key: &ApiKeyId, days: Window) -> Result<Record, Error> {
+        let first = plan.quota.map_or(days.first, |quota| quota.period.window(days.first).first);
+        let mut months = Vec::new();
+        for month in (Window { first, ..days }).months() {
+            months
+                .extend(self.get(&keys::usage(&plan.id, key, month))?.map(|it| (month, it.value)));
+        }
+        Ok(Record::new(months))
+    }
 }
 
 /// Asks a node for its balances of these keys' quotas in this plan.
@@ -97,18 +134,32 @@ impl Catalog {
         plan: &UsagePlanId,
         keys: &[ApiKeyId],
     ) -> BTreeMap<(String, u32), i64> {
+        self.balances(plan, keys).await.changes
+    }
+
+    /// Collects all members' balances of these keys.
+    pub async fn balances(&self, plan: &UsagePlanId, keys: &[ApiKeyId]) -> Balances {
         let members = self.cluster.member_ids();
         let asked = members.iter().map(|member| {
             let keys = keys.iter().map(ApiKeyId::to_string).collect();
             self.cluster.send(*member, AskBalances { plan: plan.to_string(), keys }, ANSWER_TIMEOUT)
         });
-        let mut all = BTreeMap::new();
-        for balance in join_all(asked).await.into_iter().flatten().flatten() {
-            let change = i64::try_from(balance.uncounted).unwrap_or(i64::MAX)
-                - i64::try_from(balance.unspent).unwrap_or(i64::MAX);
-            let entry: &mut i64 = all.entry((balance.key, balance.day)).or_default();
-            *entry = entry.saturating_add(change);
+        let mut all = Balances::default();
+        for (member, reply) in members.iter().zip(join_all(asked).await) {
+            all.silent.extend(reply.is_err().then_some(*member));
+            for balance in reply.into_iter().flatten() {
+                let change = i64::try_from(balance.uncounted).unwrap_or(i64::MAX)
+                    - i64::try_from(balance.unspent).unwrap_or(i64::MAX);
+                let entry = all.changes.entry((balance.key, balance.day)).or_default();
+                *entry = entry.saturating_add(change);
+            }
         }
         all
+    }
+
+    /// Moves this node's `clock`, in seconds since 1970, into the quota day that the cluster agrees on.
+    pub fn quota_time(&self, clock: i64) -> Result<i64, Error> {
+        let open = self.read(|documents| documents.get(&keys::open_day()))?;
+        Ok(open.map_or(clock, |open| open.value.time(clock)))
     }
 }

@@ -155,6 +155,9 @@ metrics! {
     ROLLOUT_DECISIONS: Counter "turnpike_rollout_decisions_total", &["api", "stage", "action"],
         "Rollout decisions that this node made as the leader or recorded for an operator: \
          started, raised, held, set, paused, resumed, promoted, rolled-back, ended.";
+    PORTAL_WEBHOOK_EVENTS: Counter "turnpike_portal_webhook_events_total", &["portal", "result"],
+        "Outcomes of a portal's webhook events while this node was the leader: delivered, failed \
+         (one attempt) or dropped.";
     CLOCK_OFFSET: Gauge "turnpike_clock_offset_seconds", &[],
         "Seconds by which this node's clock was behind the cluster majority at the last \
          comparison. Quotas use the majority's time.";

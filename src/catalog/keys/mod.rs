@@ -55,6 +55,7 @@
 //! | `restapis/{api}/stages/{stage}` | a stage |
 //! | `restapis/{api}/usageplans/{stage}:{plan}` | the id of a usage plan that includes the stage, for APIs of both versions |
 //! | `apikeys/{key}` | an API key, its value sealed |
+//! | `apikeylinks/{key}` | the account key whose plans an API key uses, and the key's expiry |
 //! | `apikeyvalues/{fingerprint}` | the id of the API key that has this value, a unique index |
 //! | `usageplans/{plan}` | a usage plan |
 //! | `usageplans/{plan}/joined` | the id of the API key that was added to the plan last |
@@ -100,6 +101,13 @@
 //! | `portalproducts/{product}` | a portal product |
 //! | `portalproducts/{product}/pages/{page}` | a product page |
 //! | `portalproducts/{product}/endpoints/{page}` | a REST endpoint page |
+//! | `sales/portals/{portal}` | a portal's sales settings and offers |
+//! | `sales/portals/{portal}/customers/{id}` | a customer |
+//! | `sales/portals/{portal}/{index}/{name}` | a customer's ID, in the indexes `emails`, `identities` and `invitations` |
+//! | `sales/portals/{portal}/requests/{customer}:{plan}` | a subscription that awaits approval |
+//! | `sales/portals/{portal}/outbox/{id}`, `sales/portals/{portal}/deliveryerror` | an event for the webhook; the reason why deliveries fail |
+//! | `sales/secrets/{portal}/{name}` | the client secret or the webhook's secret, sealed |
+//! | `sales/accounts/{key}`, `sales/expiries/{time}:{key}` | the customer who has an account key; a rolled key that is to be deleted |
 //! | `functions/{name}` | a function, with its version `$LATEST` |
 //! | `functions/{name}/versions/{number}` | a published version |
 //! | `functions/{name}/environment/{version}` | a version's environment variables, sealed |
@@ -154,6 +162,7 @@ mod monitoring;
 mod portals;
 mod rest;
 mod rollouts;
+mod sales;
 mod secrets;
 mod stacks;
 mod telemetry;
@@ -176,6 +185,7 @@ pub use monitoring::*;
 pub use portals::*;
 pub use rest::*;
 pub use rollouts::*;
+pub use sales::*;
 pub use secrets::*;
 pub use stacks::*;
 pub use telemetry::*;

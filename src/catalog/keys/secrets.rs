@@ -9,7 +9,7 @@ use crate::DataKeyId;
 const DATA_KEYS: &str = "encryption/keys/";
 
 /// The beginnings of the keys of all documents that have secrets.
-pub(crate) const WITH_SECRETS: [&str; 12] = [
+pub(crate) const WITH_SECRETS: [&str; 13] = [
     "acme/accounts/",
     "apikeys/",
     "audit/signer/",
@@ -20,6 +20,7 @@ pub(crate) const WITH_SECRETS: [&str; 12] = [
     "identity/",
     "invocations/payloads/",
     "parameters/",
+    "sales/secrets/",
     "stacks/",
     "triggers/",
 ];
@@ -49,6 +50,7 @@ pub(crate) fn sealed(key: &str) -> Option<Key<Sealed>> {
         | ["invocations", "payloads", _, _]
         | ["triggers", _]
         | ["parameters", _, "versions", _]
+        | ["sales", "secrets", _, _]
         | ["stacks", _, "sealed", _, _]
         | ["identity", "accesskeys", _, "secret"] => true,
         _ => key == root_credentials().as_str(),
@@ -118,6 +120,7 @@ mod tests {
             (parameter::<()>("a/versions/1").as_str(), false),
             (user("secret").as_str(), false),
             (queued_payloads("1").key("r").as_str(), true),
+            (portal_secret("p", "webhook").as_str(), true),
             (triggers().key("t").as_str(), true),
         ] {
             assert_eq!(sealed(key).is_some(), expected, "{key}");

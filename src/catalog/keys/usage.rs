@@ -5,7 +5,7 @@ use time::Date;
 use super::{Key, Prefix, keys, part};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::usage::OpenDay;
-use turnpike_model::rest::{ApiKey, Usage, UsagePlan, UsagePlanKey};
+use turnpike_model::rest::{ApiKey, KeyLink, Usage, UsagePlan, UsagePlanKey};
 use turnpike_model::throttling::Throttling;
 
 keys! {
@@ -22,6 +22,8 @@ keys! {
     api_keys() -> Prefix<ApiKey> = "apikeys/";
     /// An API key.
     api_key(key: &ApiKeyId) -> Key<ApiKey> = "apikeys/{key}";
+    /// The link from an API key to the key whose plans it uses.
+    api_key_link(key: &ApiKeyId) -> Key<KeyLink> = "apikeylinks/{key}";
     /// The unique index of API keys by their value's fingerprint.
     api_key_by_value(fingerprint: &str) -> Key<ApiKeyId> = "apikeyvalues/{fingerprint}";
     /// All usage plans.
@@ -48,6 +50,11 @@ keys! {
 pub fn parse_api_key(key: &str) -> Option<ApiKeyId> {
     let id = key.strip_prefix("apikeys/")?;
     (!id.is_empty()).then(|| ApiKeyId::new(id))
+}
+
+/// Parses the key of an API key's link; `None` for every other key.
+pub fn parse_api_key_link(key: &str) -> Option<ApiKeyId> {
+    key.strip_prefix("apikeylinks/").map(ApiKeyId::new)
 }
 
 /// Parses the keys of a usage plan and of its members: the plan, and the API key if it is a

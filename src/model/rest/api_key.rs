@@ -1,5 +1,7 @@
 //! An API key, which identifies a caller.
 
+use rand::Rng;
+use rand::distr::Alphanumeric;
 use serde::{Deserialize, Serialize};
 
 use super::Strings;
@@ -47,6 +49,48 @@ pub struct ApiKey {
 impl ApiKey {
     /// Maximum number of usage plans of a key.
     pub const MAX_PLANS: usize = 10;
+    /// Length of a generated value, in characters.
+    const RANDOM_LENGTH: usize = 40;
+
+    /// Creates an enabled key with a random ID, and without a value or plans.
+    pub fn new(name: &str, now: i64) -> Self {
+        Self {
+            id: ApiKeyId::random(),
+            name: Some(name.to_owned()),
+            description: None,
+            customer_id: None,
+            enabled: true,
+            created: now,
+            updated: now,
+            stage_keys: Vec::new(),
+            labels: Vec::new(),
+            tags: Strings::new(),
+            plans: Vec::new(),
+            value: SealedValue::default(),
+        }
+    }
+
+    /// Generates an unguessable value of letters and digits.
+    pub fn random_value() -> String {
+        rand::rng().sample_iter(Alphanumeric).take(Self::RANDOM_LENGTH).map(char::from).collect()
+    }
+}
+
+/// Makes an API key use the usage plans, rate limits and quotas of another key.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct KeyLink {
+    /// The key in whose plans the requests count. Both keys must be enabled.
+    pub account: ApiKeyId,
+    /// The time at which the linked key stops working, in seconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<i64>,
+}
+
+impl KeyLink {
+    /// Whether the linked key has stopped working at `now`.
+    pub fn has_expired(&self, now: i64) -> bool {
+        self.expires.is_some_and(|expires| expires <= now)
+    }
 }
 
 /// The encrypted value of an API key. As JSON it is only the name of its key: the catalog stores

@@ -46,7 +46,7 @@ impl Import {
                 new.insert(found.value)
             }
         };
-        let step = plan_stages::join(documents, plan, key, joined, Edit::new())?;
+        let step = plan_stages::join(documents, plan, key, joined)?;
         self.edit = take(&mut self.edit).and(step);
         self.last.insert(id.clone(), key.id.clone());
         joined.push(plan.clone());
@@ -80,7 +80,7 @@ impl Target<'_> {
         if must_be_clean && !warnings.is_empty() {
             return Err(told(&warnings));
         }
-        let edit = last.iter().fold(edit, |edit, (plan, key)| plan_stages::joined(plan, key, edit));
+        let edit = last.iter().fold(edit, |edit, (plan, key)| edit.joined_last(plan, key));
         self.publish(edit).await?;
         Ok(Answer::json(201, Members::new().set("ids", ids).set("warnings", warnings)))
     }
@@ -130,13 +130,9 @@ impl Target<'_> {
     ) -> Result<(ApiKey, Option<Stored<ApiKey>>), Error> {
         let now = self.control.clock.seconds();
         let Some(claimed) = documents.get(claim)? else {
-            let key = api_keys::new(
-                row.name.clone(),
-                row.description.clone(),
-                row.enabled,
-                now,
-                sealed.clone(),
-            );
+            let (description, value) = (row.description.clone(), sealed.clone());
+            let key =
+                ApiKey { description, enabled: row.enabled, value, ..ApiKey::new(&row.name, now) };
             return Ok((key, None));
         };
         let found = api_keys::find(documents, &claimed.value)?;

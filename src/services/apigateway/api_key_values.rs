@@ -1,7 +1,5 @@
 //! The values of API keys: chosen or made, kept sealed, and what is told where one can't be read.
 
-use rand::Rng;
-
 use super::Target;
 use turnpike_catalog::keys;
 use turnpike_control::wire::Error;
@@ -10,8 +8,6 @@ use turnpike_model::rest::{ApiKey, HolderValue};
 
 /// Maximum length of an API key's value, in characters.
 const MAX_VALUE: usize = 128;
-/// Length of a generated value, in characters.
-const MADE_VALUE: usize = 40;
 
 impl Target<'_> {
     /// A key's value, if this cluster has sealed it.
@@ -63,13 +59,6 @@ pub(super) fn checked_value(value: String, least: usize) -> Result<String, Error
     Ok(value)
 }
 
-/// A value that nobody can guess.
-pub(super) fn make_value() -> String {
-    const ALPHABET: &[u8; 62] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
-    let mut random = rand::rng();
-    (0..MADE_VALUE).map(|_| char::from(ALPHABET[random.random_range(0..ALPHABET.len())])).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -86,7 +75,7 @@ mod tests {
             assert_eq!(message(checked_value(value, 20)), expected);
         }
         assert!(checked_value("with a space in the middle".to_owned(), 20).is_err());
-        let made = make_value();
+        let made = ApiKey::random_value();
         assert!(made.len() == 40 && made.bytes().all(|byte| byte.is_ascii_alphanumeric()));
         assert!(checked_value(made, 20).is_ok());
     }

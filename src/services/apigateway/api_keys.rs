@@ -1,16 +1,16 @@
 //! API keys: CreateApiKey, GetApiKeys, GetApiKey, UpdateApiKey, DeleteApiKey. ImportApiKeys is in
 //! [`api_key_import`](super::api_key_import).
 
-use super::api_key_values::{checked_value, make_value, unreadable};
+use super::api_key_values::{checked_value, unreadable};
 use super::tagging::{Shown, show};
-use super::{Target, kinds, plan_stages};
+use super::{Target, kinds};
 use crate::counts::check_quota;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{
     Answer, Error, Members, Op, Operation, any_of, as_boolean, operations, patched,
 };
 use turnpike_model::id::{ApiId, ApiKeyId, StageName};
-use turnpike_model::rest::{ApiKey, HolderValue, SealedValue, Strings};
+use turnpike_model::rest::{ApiKey, HolderValue, SealedValue};
 
 /// AWS's message for a key that there isn't.
 pub(super) const MISSING: &str = "Invalid API Key identifier specified";
@@ -37,7 +37,7 @@ impl Target<'_> {
         let now = self.control.clock.seconds();
         // Ids are never values any more: there is nothing to choose.
         body.boolean("generateDistinctId")?;
-        let mut key = ApiKey {
+        let key = ApiKey {
             id: ApiKeyId::random(),
             name: name(body.text("name")?)?,
             description: description(body.text("description")?)?,
@@ -53,9 +53,8 @@ impl Target<'_> {
         };
         let value = match body.non_empty("value")? {
             Some(value) => checked_value(value, MIN_VALUE)?,
-            None => make_value(),
+            None => ApiKey::random_value(),
         };
-        key.value = self.control.catalog.seal_value(&value);
         let claim = keys::api_key_by_value(&self.control.catalog.fingerprint(value.as_bytes()));
         let edit = self.read(|documents| {
             if documents.exists(&claim) {
@@ -65,8 +64,7 @@ impl Target<'_> {
                 .iter()
                 .try_fold(Edit::new(), |edit, stage| self.require_stage(documents, stage, edit))
         })?;
-        let edit = edit.create(&keys::api_key(&key.id), &key).create(&claim, &key.id);
-        self.commit(edit).await?;
+        self.commit(edit.and(self.control.catalog.create_api_key(&key, &value))).await?;
         let value = HolderValue::shown(&value).to_owned();
         Ok(Answer::json(201, members(&key, Some(value), Shown::UnlessEmpty)))
     }
@@ -170,17 +168,7 @@ impl Target<'_> {
     pub(super) async fn delete_api_key(&self, key: &str) -> Result<Answer, Error> {
         let key = ApiKeyId::new(key);
         let found = self.read(|documents| find(documents, &key))?;
-        let edit =
-            plan_stages::leave_all(&found.value, Edit::new().delete(&keys::api_key(&key), &found));
-        // The claim of a value that another cluster has sealed can't be told. It is in nobody's
-        // way.
-        let edit = match self.control.catalog.unseal_value(&found.value.value) {
-            Some(value) => edit.discard(&keys::api_key_by_value(
-                &self.control.catalog.fingerprint(value.as_bytes()),
-            )),
-            None => edit,
-        };
-        self.publish(edit).await?;
+        self.publish(self.control.catalog.delete_api_key(&found)?).await?;
         Ok(Answer::empty(202))
     }
 }
@@ -275,30 +263,6 @@ fn members(key: &ApiKey, value: Option<String>, tags: Shown) -> Members {
     show(members, &key.tags, tags)
 }
 
-/// A key as an import finds it in a file.
-pub(super) fn new(
-    name: String,
-    description: Option<String>,
-    enabled: bool,
-    now: i64,
-    sealed: SealedValue,
-) -> ApiKey {
-    ApiKey {
-        id: ApiKeyId::random(),
-        name: Some(name),
-        description,
-        customer_id: None,
-        enabled,
-        created: now,
-        updated: now,
-        stage_keys: Vec::new(),
-        labels: Vec::new(),
-        tags: Strings::new(),
-        plans: Vec::new(),
-        value: sealed,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -321,7 +285,7 @@ mod tests {
 
     #[test]
     fn patches_change_what_aws_lets_them() {
-        let mut key = new("first".to_owned(), None, true, 0, SealedValue::default());
+        let mut key = ApiKey::new("first", 0);
         for (op, path, value) in [
             ("replace", "/name", "second"),
             ("replace", "/description", "d"),
@@ -346,7 +310,7 @@ mod tests {
 
     #[test]
     fn refusals_have_aws_words() {
-        let mut key = new("first".to_owned(), None, true, 0, SealedValue::default());
+        let mut key = ApiKey::new("first", 0);
         let long = "x".repeat(1025);
         for (op, path, value, expected) in [
             (

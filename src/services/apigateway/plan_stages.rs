@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use super::Target;
 use super::kinds::{require_feature, require_stage};
-use turnpike_catalog::{Documents, Edit, Prefix, keys};
+use turnpike_catalog::{Documents, Edit, JoinError, Prefix, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::http::RestFeature;
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
@@ -148,53 +148,29 @@ fn shared(key: &ApiKeyId, plan: &UsagePlanId, stage: &ApiStage) -> Error {
     ))
 }
 
-/// Adds to an edit a key's joining a plan, if it may, and notes it in the key. `others` are plans
-/// that the same edit has it join already.
-///
-/// The caller sees to it that the plan is as it was at the commit, and writes the key, if that is
-/// as it was: so that it has joined no other plan meanwhile. Who joined last is written by
-/// [`joined`].
+/// Calls [`Documents::join_plan`], and reports its errors as AWS does.
 pub(super) fn join(
     documents: &Documents<'_>,
     plan: &UsagePlan,
     key: &mut ApiKey,
     others: &[UsagePlan],
-    mut edit: Edit,
 ) -> Result<Edit, Error> {
-    let joined = keys::usage_plan_key(&plan.id, &key.id);
-    if documents.exists(&joined) || others.iter().any(|other| other.id == plan.id) {
-        return Err(Error::conflict(format!(
-            "API Key {} is already in Usage Plan {}",
-            key.id, plan.id
-        )));
-    }
-    if let Some((other, stage)) =
-        others.iter().find_map(|other| Some((other, plan.shared_stage(other)?)))
-    {
-        return Err(shared(&key.id, &other.id, stage));
-    }
-    let mut plans: Vec<UsagePlanId> = others.iter().map(|other| other.id.clone()).collect();
-    for id in key.plans.iter().filter(|id| others.iter().all(|other| other.id != **id)) {
-        if !documents.exists(&keys::usage_plan_key(id, &key.id)) {
-            // It has left that plan, or the plan is gone.
-            continue;
+    documents.join_plan(plan, key, others).map_err(|error| match error {
+        JoinError::AlreadyMember => {
+            Error::conflict(format!("API Key {} is already in Usage Plan {}", key.id, plan.id))
         }
-        let Some(other) = documents.get(&keys::usage_plan(id))? else { continue };
-        if let Some(stage) = plan.shared_stage(&other.value) {
-            return Err(shared(&key.id, id, stage));
-        }
-        edit = edit.rely_on(&keys::usage_plan(id), &other);
-        plans.push(id.clone());
-    }
-    if plans.len() >= ApiKey::MAX_PLANS {
-        return Err(Error::limit_exceeded(format!(
+        JoinError::SharedStage(other, stage) => shared(&key.id, &other, &stage),
+        JoinError::TooManyPlans => Error::limit_exceeded(format!(
             "An API Key may be in at most {} Usage Plans",
             ApiKey::MAX_PLANS
-        )));
-    }
-    plans.push(plan.id.clone());
-    key.plans = plans;
-    Ok(edit.create(&joined, &UsagePlanKey { key: key.id.clone() }))
+        )),
+        JoinError::Linked(account) => Error::conflict(format!(
+            "API Key {} belongs to a portal customer and uses the Usage Plans of API Key {account}. \
+             Add that key instead",
+            key.id
+        )),
+        JoinError::Catalog(error) => error.into(),
+    })
 }
 
 /// Adds to an edit that a token holder's key leaves the plans that enroll holders and share a stage
@@ -210,8 +186,7 @@ pub(super) fn leave_enrolling(
         let enrolls = matches!(holder_limit(&other.value.tags), Ok(Some(_)));
         if enrolls && plan.shared_stage(&other.value).is_some() {
             check_covered(&key.id, &other.value, plan)?;
-            key.plans.retain(|joined| joined != id);
-            edit = edit.discard(&keys::usage_plan_key(id, &key.id));
+            edit = edit.leave_plan(id, key);
         }
     }
     Ok(edit)
@@ -229,16 +204,6 @@ fn check_covered(key: &ApiKeyId, from: &UsagePlan, to: &UsagePlan) -> Result<(),
          plan first",
         from.id, to.id
     )))
-}
-
-/// Adds to an edit that a key has joined a plan.
-pub(super) fn joined(plan: &UsagePlanId, key: &ApiKeyId, edit: Edit) -> Edit {
-    edit.put(&keys::usage_plan_joined(plan), &Some(key.clone()))
-}
-
-/// Adds to the deletion of a key that it leaves all of its plans.
-pub(super) fn leave_all(key: &ApiKey, edit: Edit) -> Edit {
-    key.plans.iter().fold(edit, |edit, plan| edit.discard(&keys::usage_plan_key(plan, &key.id)))
 }
 
 /// Takes all stages of an API out of their usage plans.

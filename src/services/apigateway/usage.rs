@@ -1,27 +1,24 @@
 //! Usage: GetUsage, UpdateUsage. What it is made of is in
 //! [`model::rest::usage`](turnpike_model::rest::usage).
 
-use std::collections::BTreeMap;
-
 use serde_json::{Map, Value, json};
 use time::Date;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
 use super::{Target, api_keys, usage_plans};
-use turnpike_catalog::{Documents, Edit, Stored, keys};
+use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{
     Answer, Call, Error, Input, Members, Op, Operation, any_of, operations,
 };
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
-use turnpike_model::rest::usage::{Record, Window, date, month};
-use turnpike_model::rest::{Quota, Usage, UsagePlan};
+use turnpike_model::rest::usage::{Record, Window, date};
+use turnpike_model::rest::{Quota, Usage};
 
 /// Maximum number of days in one report of usage.
 const MAX_DAYS: i64 = 90;
 const DATE: &[BorrowedFormatItem<'static>] = format_description!("[year]-[month]-[day]");
-const SECONDS_OF_DAY: i64 = 86_400;
 /// A key, and what it used and had left, day by day.
 type Told = (ApiKeyId, Vec<(u64, i64)>);
 
@@ -54,14 +51,14 @@ impl Target<'_> {
                     .await?
             }
         };
-        let uncounted = self.control.catalog.uncounted_usage(id, &keys).await;
+        let balances = self.control.catalog.balances(id, &keys).await;
         let mut all = Vec::new();
         for key in keys {
             let (is_in, record) = self.read(|documents| {
                 let is_in = documents.exists(&keys::usage_plan_key(id, &key));
-                Ok((is_in, record(documents, &plan, &key, days)?))
+                Ok((is_in, documents.usage(&plan, &key, days)?))
             })?;
-            let record = settled(record, &key, &uncounted);
+            let record = balances.correct(&key, record);
             let told: Vec<(u64, i64)> =
                 days.days().map(|day| pair(plan.quota.as_ref(), &record, day)).collect();
             // A key that has left the plan is told of for as long as it has used something.
@@ -94,14 +91,14 @@ impl Target<'_> {
                 return Err(Error::not_found(api_keys::MISSING));
             }
             let found: Option<Stored<Usage>> = documents.get(&keys::usage(&id, &key, today))?;
-            let record = record(documents, &plan.value, &key, days)?;
+            let record = documents.usage(&plan.value, &key, days)?;
             Ok((plan, found, record))
         })?;
         let Some(quota) = plan.value.quota else {
             return Err(Error::bad_request(format!("Usage Plan {id} does not have a quota")));
         };
-        let uncounted = self.control.catalog.uncounted_usage(&id, std::slice::from_ref(&key)).await;
-        let record = settled(record, &key, &uncounted);
+        let balances = self.control.catalog.balances(&id, std::slice::from_ref(&key)).await;
+        let record = balances.correct(&key, record);
         let mut told = pair(Some(&quota), &record, today);
         if let Some(remaining) = remaining {
             let mut changed = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
@@ -148,33 +145,6 @@ pub async fn usage_report(control: &Control, call: &Call, plan: &str) -> Result<
         all.push(row);
     }
     Ok(Answer::json(200, json!({"keys": all, "position": position})))
-}
-
-/// What a key has used on these days, and in the periods that they are in.
-fn record(
-    documents: &Documents<'_>,
-    plan: &UsagePlan,
-    key: &ApiKeyId,
-    days: Window,
-) -> Result<Record, turnpike_catalog::Error> {
-    let first = plan.quota.map_or(days.first, |quota| quota.period.window(days.first).first);
-    let mut months = Vec::new();
-    for first in (Window { first, ..days }).months() {
-        let found = documents.get(&keys::usage(&plan.id, key, first))?;
-        months.extend(found.map(|found| (month(first), found.value)));
-    }
-    Ok(Record::new(months))
-}
-
-/// A record with what nodes have not written down yet, or have written down and not spent.
-fn settled(mut record: Record, key: &ApiKeyId, uncounted: &BTreeMap<(String, u32), i64>) -> Record {
-    for ((of, day), change) in uncounted {
-        let day = i64::from(*day) * SECONDS_OF_DAY;
-        if of == key.as_str() {
-            record.correct(date(day), *change);
-        }
-    }
-    record
 }
 
 /// What was used on a day, and what was left at its end.

@@ -30,9 +30,8 @@ impl Target<'_> {
             if is_holder {
                 edit = plan_stages::leave_enrolling(documents, &plan.value, &mut changed, edit)?;
             }
-            let edit = plan_stages::join(documents, &plan.value, &mut changed, &[], edit)?;
-            let edit =
-                plan_stages::joined(&id, &key, edit.update(&keys::api_key(&key), &found, &changed));
+            let edit = edit.and(plan_stages::join(documents, &plan.value, &mut changed, &[])?);
+            let edit = edit.update(&keys::api_key(&key), &found, &changed).joined_last(&id, &key);
             Ok((changed, edit))
         })?;
         self.publish(edit).await?;

@@ -192,7 +192,5 @@ fn members(plan: &UsagePlan, tags: Shown) -> Members {
 /// The time in seconds since 1970, for quotas: in the day that the cluster agrees on, whatever
 /// this node's clock says.
 pub(super) fn quota_time(control: &Control) -> Result<i64, Error> {
-    let clock = control.clock.seconds();
-    let open = control.catalog.read(|documents| documents.get(&keys::open_day()))?;
-    Ok(open.map_or(clock, |open| open.value.time(clock)))
+    Ok(control.catalog.quota_time(control.clock.seconds())?)
 }

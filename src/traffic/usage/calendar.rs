@@ -108,6 +108,11 @@ impl Calendar {
         self.origin.load(Ordering::Relaxed).saturating_add(nanos(self.started.elapsed()))
     }
 
+    /// The time of day, in seconds since 1970.
+    pub(super) fn seconds(&self) -> i64 {
+        Duration::from_nanos(self.now()).as_secs().cast_signed()
+    }
+
     /// Reads the machine's clock.
     pub(super) fn read(&self) -> Reading {
         Reading { clock: nanos(self.clock.since_epoch()), at: Instant::now() }

@@ -10,9 +10,9 @@ use tokio::sync::Mutex;
 
 use super::cluster_store::ClusterStore;
 use super::waiters::Waiter;
-use turnpike_catalog::{Documents, Edit, Error, Key, Stored, keys};
+use turnpike_catalog::{Catalog, Documents, Edit, Error, JoinError, Key, Stored, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
-use turnpike_model::rest::{ApiKey, HolderValue, Strings, UsagePlan, UsagePlanKey, holder_limit};
+use turnpike_model::rest::{ApiKey, HolderValue, UsagePlan, holder_limit};
 
 /// Maximum number of requests that wait for an enrollment on one worker.
 const MAX_WAITING: usize = 1000;
@@ -74,10 +74,11 @@ pub(crate) enum NotEnrolled {
 
 /// An enrollment that remains to be committed.
 struct Pending {
-    plan: UsagePlanId,
-    /// The holder's key, if it exists, and the plans that it is in.
-    key: Option<(Stored<ApiKey>, Vec<UsagePlanId>)>,
-    /// The conditions under which the decision holds.
+    /// The holder's key, in its new plan.
+    key: ApiKey,
+    /// The key as it is stored, if it exists.
+    found: Option<Stored<ApiKey>>,
+    /// The membership, and the conditions under which the decision holds.
     edit: Edit,
 }
 
@@ -90,14 +91,15 @@ impl Enrollment {
     ) -> Result<(), NotEnrolled> {
         let catalog = &store.catalog;
         let index = keys::api_key_by_value(&catalog.fingerprint(holder.value.stored().as_bytes()));
-        let decide = || catalog.read(|documents| decide(documents, &index, holder));
+        let now = store.calendar.seconds();
+        let decide = || catalog.read(|documents| decide(documents, &index, holder, now));
         // Rejected holders do not wait, so they cannot delay others.
         decide()?;
         let _waiter = Waiter::join(&self.waiting, MAX_WAITING).ok_or(NotEnrolled::Busy)?;
         let attempts = async {
             let _turn = self.turn.lock().await;
             while let Some(pending) = decide()? {
-                match catalog.commit(pending.into_edit(store, &index, holder.value)).await {
+                match catalog.commit(pending.into_edit(catalog, holder.value)).await {
                     Ok(_) => break,
                     Err(Error::Conflict { .. } | Error::Unknown(_)) => catalog.fresh().await?,
                     Err(error) => return Err(error.into()),
@@ -115,36 +117,32 @@ fn decide(
     documents: &Documents<'_>,
     index: &Key<ApiKeyId>,
     holder: Holder<'_>,
+    now: i64,
 ) -> Result<Option<Pending>, NotEnrolled> {
     let id = documents.get(index)?.map(|found| found.value);
-    let key = id.map(|id| documents.get(&keys::api_key(&id))).transpose()?.flatten();
-    let mut joined = Vec::new();
-    if let Some(ApiKey { id, enabled, plans, .. }) = key.as_ref().map(|key| &key.value) {
-        if !enabled {
-            return Err(NotEnrolled::Disabled(id.clone()));
-        }
-        for plan in plans.iter().filter(|plan| documents.exists(&keys::usage_plan_key(plan, id))) {
-            joined.extend(documents.get(&keys::usage_plan(plan))?);
-        }
+    let found = id.map(|id| documents.get(&keys::api_key(&id))).transpose()?.flatten();
+    let new = || ApiKey::new(holder.value.name(), now);
+    let mut key = found.as_ref().map_or_else(new, |found| found.value.clone());
+    if !key.enabled {
+        return Err(NotEnrolled::Disabled(key.id));
     }
+    let joined = documents.plans_of(&key)?;
     let mut stages = joined.iter().flat_map(|plan| &plan.value.api_stages);
     if stages.any(|one| one.api == *holder.api && one.stage == *holder.stage) {
         return Ok(None);
     }
     let (plan, edit) = open_plan(documents, holder)?;
-    if let Some(id) = key.as_ref().map(|key| &key.value.id) {
-        if joined.iter().any(|other| plan.value.shared_stage(&other.value).is_some()) {
-            return Err(NotEnrolled::OtherPlans(id.clone(), plan.value.id));
-        }
-        if joined.len() >= ApiKey::MAX_PLANS {
-            return Err(NotEnrolled::TooManyPlans(id.clone()));
-        }
+    let id = &plan.value.id;
+    if found.is_none() {
+        key.description = Some(format!("Token holder, enrolled by usage plan {id}"));
     }
-    let rely_on =
-        |edit: Edit, it: &Stored<UsagePlan>| edit.rely_on(&keys::usage_plan(&it.value.id), it);
-    let edit = joined.iter().chain([&plan]).fold(edit, rely_on);
-    let key = key.map(|key| (key, joined.into_iter().map(|plan| plan.value.id).collect()));
-    Ok(Some(Pending { plan: plan.value.id, key, edit }))
+    let joining = documents.join_plan(&plan.value, &mut key, &[]).map_err(|error| match error {
+        JoinError::TooManyPlans => NotEnrolled::TooManyPlans(key.id.clone()),
+        JoinError::Catalog(error) => error.into(),
+        _ => NotEnrolled::OtherPlans(key.id.clone(), id.clone()),
+    })?;
+    let edit = edit.and(joining).rely_on(&keys::usage_plan(id), &plan).joined_last(id, &key.id);
+    Ok(Some(Pending { key, found, edit }))
 }
 
 /// The stage's plan that enrolls token holders, if it has room for another key. The edit has the
@@ -176,38 +174,11 @@ fn open_plan(
 
 impl Pending {
     /// Encrypts a new key's value, which is not possible while the catalog is being read.
-    fn into_edit(self, store: &ClusterStore, index: &Key<ApiKeyId>, value: &HolderValue) -> Edit {
-        let Self { plan, key, edit } = self;
-        let (id, edit) = match key {
-            Some((found, mut plans)) => {
-                plans.push(plan.clone());
-                let key = ApiKey { plans, ..found.value.clone() };
-                (key.id.clone(), edit.update(&keys::api_key(&key.id), &found, &key))
-            }
-            None => {
-                let key = new_key(store, value, &plan);
-                (key.id.clone(), edit.create(&keys::api_key(&key.id), &key).create(index, &key.id))
-            }
-        };
-        edit.put(&keys::usage_plan_joined(&plan), &Some(id.clone()))
-            .create(&keys::usage_plan_key(&plan, &id), &UsagePlanKey { key: id })
-    }
-}
-
-fn new_key(store: &ClusterStore, value: &HolderValue, plan: &UsagePlanId) -> ApiKey {
-    let now = Duration::from_nanos(store.calendar.now()).as_secs().cast_signed();
-    ApiKey {
-        id: ApiKeyId::random(),
-        name: Some(value.name().to_owned()),
-        description: Some(format!("Token holder, enrolled by usage plan {plan}")),
-        customer_id: None,
-        enabled: true,
-        created: now,
-        updated: now,
-        stage_keys: Vec::new(),
-        labels: Vec::new(),
-        tags: Strings::new(),
-        plans: vec![plan.clone()],
-        value: store.catalog.seal_value(value.stored()),
+    fn into_edit(self, catalog: &Catalog, value: &HolderValue) -> Edit {
+        let Self { key, found, edit } = self;
+        match found {
+            Some(found) => edit.update(&keys::api_key(&key.id), &found, &key),
+            None => edit.and(catalog.create_api_key(&key, value.stored())),
+        }
     }
 }

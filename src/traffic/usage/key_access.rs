@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -22,8 +22,8 @@ use super::rate_limiter::RateLimiter;
 use super::shared_bucket::TOKEN_LIFETIME;
 use super::waiters::Waiter;
 use turnpike_catalog::Catalog;
-use turnpike_model::id::{ApiId, StageName, UsagePlanId};
-use turnpike_model::rest::Verb;
+use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
+use turnpike_model::rest::{KeyLink, Verb};
 
 /// Maximum time that a request waits for a token that its quota may still have, on a local
 /// network.
@@ -77,7 +77,19 @@ pub struct KeyAccess {
     rate: Option<Arc<LocalTokens>>,
     method_rates: Vec<(String, Verb, Arc<LocalTokens>)>,
     reports_limits: bool,
-    is_current: AtomicBool,
+    linked: Option<LinkedKey>,
+    /// [`REVOKED`], [`CURRENT`] or [`EXPIRING`]. Only the last state needs the clock.
+    state: AtomicU8,
+}
+
+const REVOKED: u8 = 0;
+const CURRENT: u8 = 1;
+const EXPIRING: u8 = 2;
+
+/// A key that the caller presented, and whose requests count for its account key.
+pub(super) struct LinkedKey {
+    pub(super) id: ApiKeyId,
+    pub(super) link: KeyLink,
 }
 
 /// The rate that a request exceeds. Answered with 429.
@@ -125,6 +137,7 @@ impl PlanKey {
     pub(super) fn grant(
         self: &Arc<Self>,
         value: &str,
+        linked: Option<LinkedKey>,
         api: &ApiId,
         stage: &StageName,
     ) -> Arc<KeyAccess> {
@@ -135,13 +148,15 @@ impl PlanKey {
             let method = StageMethod { api, stage, path: path.clone(), verb };
             (path, verb, self.tokens(Some(method), rate))
         });
+        let expires = linked.as_ref().is_some_and(|key| key.link.expires.is_some());
         let access = Arc::new(KeyAccess {
             plan_key: Arc::clone(self),
             value: value.to_owned(),
             rate,
             method_rates: methods.collect(),
             reports_limits: limits.plan.reports_limits(),
-            is_current: AtomicBool::new(true),
+            linked,
+            state: AtomicU8::new(if expires { EXPIRING } else { CURRENT }),
         });
         let mut granted = self.granted.lock();
         granted.retain(|access| access.strong_count() > 0);
@@ -258,9 +273,9 @@ impl PlanKey {
 }
 
 impl KeyAccess {
-    /// The id of the key.
+    /// The ID of the key that the caller presented.
     pub fn id(&self) -> &str {
-        self.plan_key.quota.key.as_str()
+        self.linked.as_ref().map_or(&self.plan_key.quota.key, |key| &key.id).as_str()
     }
 
     /// The key's value, as the caller sent it.
@@ -273,13 +288,20 @@ impl KeyAccess {
         self.plan_key.quota.limits.load().plan.id.clone()
     }
 
-    /// Whether neither the key nor the plan has changed since it was looked up.
+    /// Whether neither the key nor the plan has changed since the look-up, and the key has not expired.
     pub fn is_current(&self) -> bool {
-        self.is_current.load(Ordering::Acquire)
+        let state = self.state.load(Ordering::Acquire);
+        state == CURRENT || state == EXPIRING && !self.has_expired()
+    }
+
+    #[cold]
+    fn has_expired(&self) -> bool {
+        let now = self.plan_key.calendar.seconds();
+        self.linked.as_ref().is_some_and(|key| key.link.has_expired(now))
     }
 
     pub(super) fn revoke(&self) {
-        self.is_current.store(false, Ordering::Release);
+        self.state.store(REVOKED, Ordering::Release);
     }
 
     /// Whether responses report the key's limits to the caller.

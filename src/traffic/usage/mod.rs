@@ -34,6 +34,7 @@ mod handle;
 mod inbox;
 mod key_access;
 mod key_cache;
+mod key_lookup;
 mod lease_size;
 mod lease_store;
 mod leased_tokens;

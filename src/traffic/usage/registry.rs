@@ -17,6 +17,7 @@ use super::cluster_store::ClusterStore;
 use super::handle::PlanHandle;
 use super::inbox::PlanInbox;
 use super::key_access::{KeyAccess, PlanKey};
+use super::key_lookup::{Found, find};
 use super::leases::revoke_tokens;
 use super::limits::Limits;
 use super::local_quota::LocalQuota;
@@ -62,18 +63,14 @@ struct Shared {
     /// Number of changes of keys and plans that this node has seen.
     changes: AtomicU64,
     plans: Mutex<HashMap<UsagePlanId, ActivePlan>>,
+    /// The account key of each linked key that was granted access since its last change.
+    links: Mutex<HashMap<ApiKeyId, ApiKeyId>>,
 }
 
 /// A plan that is in use.
 struct ActivePlan {
     handle: PlanHandle,
     keys: HashMap<ApiKeyId, Arc<PlanKey>>,
-}
-
-/// The key that has a value, and its plan for a stage.
-struct Found {
-    key: ApiKeyId,
-    plan: UsagePlan,
 }
 
 impl ActivePlan {
@@ -92,7 +89,8 @@ impl PlanRegistry {
         let Settings { catalog, cluster, clock, threads } = settings;
         let store = Arc::new(ClusterStore::new(catalog, cluster, Calendar::new(clock)));
         let changes = AtomicU64::new(0);
-        let shared = Arc::new(Shared { store, threads, changes, plans: Mutex::default() });
+        let (plans, links) = (Mutex::default(), Mutex::default());
+        let shared = Arc::new(Shared { store, threads, changes, plans, links });
         let registry = Self { shared };
         registry.answer_others();
         actix_web::rt::spawn(refresh(Arc::downgrade(&registry.shared)));
@@ -129,8 +127,15 @@ impl PlanRegistry {
         stage: &StageName,
     ) -> Result<Option<Arc<KeyAccess>>, turnpike_catalog::Error> {
         let before = self.shared.changes.load(Ordering::Acquire);
-        let Some(found) = self.find(value, api, stage)? else { return Ok(None) };
-        let access = self.plan_key(found).grant(HolderValue::shown(value), api, stage);
+        let Some(Found { key, linked, plan }) = find(&self.shared.store, value, api, stage)? else {
+            return Ok(None);
+        };
+        let link = linked.as_ref().map(|linked| (linked.id.clone(), key.clone()));
+        let access = self.plan_key(key, plan).grant(HolderValue::shown(value), linked, api, stage);
+        // The link is noted after the grant, so a change that removes the note revokes the access.
+        if let Some((linked, account)) = link {
+            self.shared.links.lock().insert(linked, account);
+        }
         // The access may miss a change that was made meanwhile, so it is for this request alone.
         if self.shared.changes.load(Ordering::Acquire) != before {
             access.revoke();
@@ -138,36 +143,8 @@ impl PlanRegistry {
         Ok(Some(access))
     }
 
-    fn find(
-        &self,
-        value: &str,
-        api: &ApiId,
-        stage: &StageName,
-    ) -> Result<Option<Found>, turnpike_catalog::Error> {
-        let catalog = &self.shared.store.catalog;
-        let claim = keys::api_key_by_value(&catalog.fingerprint(value.as_bytes()));
-        catalog.read(|documents| {
-            let Some(key) = documents.get(&claim)?.map(|found| found.value) else {
-                return Ok(None);
-            };
-            let found = documents.get(&keys::api_key(&key))?.map(|found| found.value);
-            let Some(found) = found.filter(|found| found.enabled) else { return Ok(None) };
-            for plan in found
-                .plans
-                .iter()
-                .filter(|plan| documents.exists(&keys::usage_plan_key(plan, &key)))
-            {
-                let Some(plan) = documents.get(&keys::usage_plan(plan))? else { continue };
-                if plan.value.api_stages.iter().any(|one| one.api == *api && one.stage == *stage) {
-                    return Ok(Some(Found { key, plan: plan.value }));
-                }
-            }
-            Ok(None)
-        })
-    }
-
     /// A key in its plan as the plan is now. Both come into use with this if they were not.
-    fn plan_key(&self, Found { key, plan }: Found) -> Arc<PlanKey> {
+    fn plan_key(&self, key: ApiKeyId, plan: UsagePlan) -> Arc<PlanKey> {
         let mut plans = self.shared.plans.lock();
         let count = plans.len();
         let active =
@@ -268,6 +245,7 @@ impl ChangeListener for PlanRegistry {
 
     fn reload(&self) {
         self.shared.changes.fetch_add(1, Ordering::AcqRel);
+        self.shared.links.lock().clear();
         self.shared.store.refresh_open_day();
         for plan in self.shared.plans.lock().values() {
             plan.revoke();
@@ -319,8 +297,10 @@ impl Shared {
             if let Some(known) = plans.get(&plan).and_then(|plan| plan.keys.get(&key)) {
                 known.quota.reopen();
             }
-        } else if let Some(key) = keys::parse_api_key(key) {
+        } else if let Some(key) = keys::parse_api_key(key).or_else(|| keys::parse_api_key_link(key))
+        {
             self.changes.fetch_add(1, Ordering::AcqRel);
+            let key = self.links.lock().remove(&key).unwrap_or(key);
             let plans = self.plans.lock();
             let known = plans.values().filter_map(|plan| plan.keys.get(&key));
             known.for_each(|key| key.revoke_access());
