@@ -342,6 +342,8 @@ fn start_tasks(shared: &Shared, config: &Config, orphans: OrphanedConnections) {
     functions::tell(&shared.cluster, shared.control.functions());
     alarms::start(shared, config.destinations.clone());
     audit::start(shared, config);
+    let sales = turnpike_sales::Sales::new(shared.control.catalog.clone(), shared.clock.clone());
+    actix_web::rt::spawn(sales.run(config.destinations.clone()));
 }
 
 /// Whose APIs these are.

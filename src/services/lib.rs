@@ -26,6 +26,7 @@ pub mod lambda;
 pub mod logs;
 pub mod openapi;
 pub mod s3;
+pub mod sales;
 pub mod sdk;
 pub mod ssm;
 pub mod sts;

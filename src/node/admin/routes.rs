@@ -18,9 +18,11 @@ use crate::node::{
 use Method::{Any, Delete, Get, Post, Put};
 use Route::{Public, Signed};
 use turnpike_control::wire::{Answer, Error};
+use turnpike_model::id::UsagePlanId;
 use turnpike_services::apigatewayv2::add_portal_stage;
 use turnpike_services::conversion::conversion;
 use turnpike_services::lambda::supplied_layers;
+use turnpike_services::sales::{SellerCall, SellerOperation as Seller};
 use turnpike_services::{apigateway, lambda, wafv2};
 
 /// A route. One that is not explicitly public has a permission.
@@ -70,6 +72,8 @@ const CLUSTER_STATUS: Permission = Status("GetClusterStatus");
 const OPERATE: Permission = Audited("OperateCluster");
 const DEPLOYMENTS: Permission = Read("GetDeployments");
 const DEPLOY: Permission = Audited("ManageDeployments");
+const SALES: Permission = Read("GetPortalSales");
+const SELL: Permission = Audited("ManagePortalSales");
 const TRUST_STORE: Handler =
     Buffered(|it| Box::pin(apigateway::trust_store(&it.shared.control, &it.call, it.name("name"))));
 const UNKNOWN: Handler = Buffered(|it| Box::pin(ready(Err(it.unknown()))));
@@ -179,6 +183,41 @@ pub(super) const ROUTES: &[Route] = &[
     Signed(Post, "/_turnpike/deployments/{api}/{stage}/rollback", DEPLOY,
         Buffered(|it| Box::pin(rollouts::roll_back(it)))),
 
+    Signed(Get, "/_turnpike/portals/{portal}/settings", SALES,
+        Buffered(|it| seller(it).serve(Seller::GetSettings))),
+    Signed(Put, "/_turnpike/portals/{portal}/settings", SELL,
+        Buffered(|it| seller(it).serve(Seller::ChangeSettings))),
+    Signed(Get, "/_turnpike/portals/{portal}/offers", SALES,
+        Buffered(|it| seller(it).serve(Seller::ListOffers))),
+    Signed(Put, "/_turnpike/portals/{portal}/offers/{plan}", SELL,
+        Buffered(|it| seller(it).serve(Seller::Offer))),
+    Signed(Delete, "/_turnpike/portals/{portal}/offers/{plan}", SELL,
+        Buffered(|it| seller(it).serve(Seller::WithdrawOffer))),
+    Signed(Post, "/_turnpike/portals/{portal}/invitations", SELL,
+        Buffered(|it| seller(it).serve(Seller::Invite))),
+    Signed(Get, "/_turnpike/portals/{portal}/customers", SALES,
+        Buffered(|it| seller(it).serve(Seller::ListCustomers))),
+    Signed(Get, "/_turnpike/portals/{portal}/customers/{id}", SALES,
+        Buffered(|it| seller(it).serve(Seller::GetCustomer))),
+    Signed(Delete, "/_turnpike/portals/{portal}/customers/{id}", SELL,
+        Buffered(|it| seller(it).serve(Seller::DeleteCustomer))),
+    Signed(Post, "/_turnpike/portals/{portal}/customers/{id}/suspend", SELL,
+        Buffered(|it| seller(it).serve(Seller::Suspend))),
+    Signed(Post, "/_turnpike/portals/{portal}/customers/{id}/resume", SELL,
+        Buffered(|it| seller(it).serve(Seller::Resume))),
+    Signed(Get, "/_turnpike/portals/{portal}/subscriptions", SALES,
+        Buffered(|it| seller(it).serve(Seller::ListPending))),
+    Signed(Post, "/_turnpike/portals/{portal}/customers/{id}/subscriptions/{plan}/approve", SELL,
+        Buffered(|it| seller(it).serve(Seller::Approve))),
+    Signed(Post, "/_turnpike/portals/{portal}/customers/{id}/subscriptions/{plan}/reject", SELL,
+        Buffered(|it| seller(it).serve(Seller::Reject))),
+    Signed(Post, "/_turnpike/portals/{portal}/customers/{id}/subscriptions/{plan}/move", SELL,
+        Buffered(|it| seller(it).serve(Seller::Move))),
+    Signed(Delete, "/_turnpike/portals/{portal}/customers/{id}/subscriptions/{plan}", SELL,
+        Buffered(|it| seller(it).serve(Seller::Cancel))),
+    Signed(Get, "/_turnpike/portals/{portal}/usage", SALES,
+        Buffered(|it| seller(it).serve(Seller::ExportUsage))),
+
     Signed(Get, "/_turnpike/truststores/{name}", Read("GetTrustStore"), TRUST_STORE),
     Signed(Put, "/_turnpike/truststores/{name}", Audited("ManageTrustStores"), TRUST_STORE),
     Signed(Delete, "/_turnpike/truststores/{name}", Audited("ManageTrustStores"), TRUST_STORE),
@@ -201,6 +240,17 @@ pub(super) const ROUTES: &[Route] = &[
 /// This node's shares of the quotas of the plans that are in use here.
 async fn quotas(context: &Context) -> Result<Answer, Error> {
     Ok(Answer::json(200, json!({"plans": context.shared.plans.observe().await})))
+}
+
+fn seller(context: &Context) -> SellerCall<'_> {
+    SellerCall {
+        control: &context.shared.control,
+        call: &context.call,
+        caller: &context.caller,
+        portal: context.name("portal"),
+        customer: context.name("id"),
+        plan: UsagePlanId::new(context.name("plan")),
+    }
 }
 
 async fn documentation(context: &Context) -> Result<Answer, Error> {

@@ -1,0 +1,100 @@
+//! Finding, listing, suspending and deleting customers.
+
+use crate::account::{Account, checked_email};
+use crate::error::Result;
+use crate::records::{Owner, Request};
+use crate::sales::{Change, Sales};
+use crate::sign_in::identity_hash;
+use crate::types::{Customer, Page};
+use turnpike_catalog::{Edit, keys};
+use turnpike_model::rest::ApiKey;
+
+impl Sales {
+    /// Finds a customer by ID.
+    pub fn customer(&self, portal: &str, customer: &str) -> Result<Option<Customer>> {
+        Ok(self.find_account(portal, customer)?.map(|account| account.customer()))
+    }
+
+    /// Finds the customer who has a verified email address, in any letter case.
+    pub fn customer_by_email(&self, portal: &str, email: &str) -> Result<Option<Customer>> {
+        let Ok(email) = checked_email(email) else { return Ok(None) };
+        Ok(self.account_by_email(portal, &email)?.map(|account| account.customer()))
+    }
+
+    /// Lists the customers whose email addresses begin with `start`, in the order of the addresses.
+    pub fn customers(
+        &self,
+        portal: &str,
+        start: &str,
+        position: Option<&str>,
+        limit: usize,
+    ) -> Result<Page<Customer>> {
+        let Page { items, position } = self.accounts(portal, start, position, limit)?;
+        Ok(Page { items: items.iter().map(Account::customer).collect(), position })
+    }
+
+    pub(crate) fn accounts(
+        &self,
+        portal: &str,
+        start: &str,
+        position: Option<&str>,
+        limit: usize,
+    ) -> Result<Page<Account>> {
+        let start = hex::encode(start.trim().to_lowercase());
+        let after = position.map(|name| name.strip_prefix(&start).unwrap_or(name));
+        let page = self.page::<Owner>(&keys::portal_emails(portal, &start), after, limit)?;
+        let mut items = Vec::new();
+        for owner in &page.items {
+            items.extend(self.find_account(portal, &owner.customer)?);
+        }
+        Ok(Page { items, position: page.position })
+    }
+
+    /// Disables the account key and ends all sessions. When the call returns, no node accepts the
+    /// customer's keys.
+    pub async fn suspend(&self, portal: &str, customer: &str) -> Result<()> {
+        self.change(|| self.set_suspended(portal, customer, true)).await
+    }
+
+    /// Ends a suspension.
+    pub async fn resume(&self, portal: &str, customer: &str) -> Result<()> {
+        self.change(|| self.set_suspended(portal, customer, false)).await
+    }
+
+    /// Deletes a customer with all keys and subscriptions.
+    pub async fn delete_customer(&self, portal: &str, customer: &str) -> Result<()> {
+        self.change(|| Ok(Change::new(self.deletion(self.account(portal, customer)?)?, ()))).await
+    }
+
+    fn set_suspended(&self, portal: &str, id: &str, is_suspended: bool) -> Result<Change<()>> {
+        let mut account = self.account(portal, id)?;
+        if account.is_suspended() == is_suspended {
+            return Ok(Change::new(Edit::new(), ()));
+        }
+        let (enabled, updated) = (!is_suspended, self.clock.seconds());
+        let key = ApiKey { enabled, updated, ..self.account_key(&account) };
+        account.record.was_suspended = is_suspended;
+        account.record.session_generation += 1;
+        Ok(Change::new(account.save(self.save_account_key(&account, &key)), ()))
+    }
+
+    pub(crate) fn deletion(&self, mut account: Account) -> Result<Edit> {
+        let mut edit = account.end_invitation(Edit::new());
+        let Account { portal, record, found, .. } = &account;
+        for id in record.keys.iter().chain([&record.account_key]) {
+            if let Some(key) = self.get(&keys::api_key(id))? {
+                edit = edit.and(self.catalog.delete_api_key(&key)?);
+            }
+        }
+        if let Some(identity) = &record.identity {
+            edit = edit.discard(&keys::portal_identity::<Owner>(portal, &identity_hash(identity)));
+        }
+        if let Some(found) = found {
+            edit = edit.delete(&keys::portal_customer(portal, &record.id), found);
+        }
+        Ok(edit
+            .discard(&account.email_entry())
+            .discard(&keys::account_owner::<Owner>(&record.account_key))
+            .discard_all(&keys::customer_requests::<Request>(portal, &record.id)))
+    }
+}

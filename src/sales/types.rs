@@ -1,0 +1,207 @@
+//! The values that [`Sales`](crate::Sales) takes and returns. Times are in seconds since 1970.
+
+use serde::{Deserialize, Serialize};
+use time::Date;
+
+use turnpike_model::id::{ApiKeyId, UsagePlanId};
+use turnpike_model::rest::UsagePlan;
+
+/// The settings of a portal that AWS's model does not have. Changes apply without publishing.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Settings {
+    /// The OpenID Connect provider at which customers sign in.
+    pub provider: Option<Provider>,
+    /// Whether users of the provider can become customers without an invitation.
+    pub open_sign_up: bool,
+    /// Number of seconds for which the old key of a roll continues to work.
+    pub grace_period: u32,
+    /// The receiver of events.
+    pub webhook: Option<Webhook>,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self { provider: None, open_sign_up: true, grace_period: 86_400, webhook: None }
+    }
+}
+
+/// An OpenID Connect provider. [`Sales::client_secret`](crate::Sales::client_secret) has the secret.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Provider {
+    /// The issuer's URL.
+    pub issuer: String,
+    /// The portal's client ID at the provider.
+    pub client_id: String,
+    /// Whether the client has a secret.
+    pub has_secret: bool,
+}
+
+/// The receiver of a portal's events.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Webhook {
+    /// The URL to which events are posted.
+    pub url: String,
+    /// The time since which the portal has had a webhook.
+    pub since: i64,
+}
+
+/// A usage plan to which customers can subscribe.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Offer {
+    /// The plan, with its name, description, stages and limits.
+    pub plan: UsagePlan,
+    /// Whether the seller must approve each subscription.
+    pub requires_approval: bool,
+}
+
+/// A customer of one portal.
+#[derive(Clone, PartialEq)]
+pub struct Customer {
+    /// The ID, which is also the `customerId` of the customer's API keys.
+    pub id: String,
+    /// The email address in lowercase; empty if the provider supplied none.
+    pub email: String,
+    /// Whether an invitation or the provider established that the address is the customer's.
+    pub email_verified: bool,
+    /// The display name.
+    pub name: Option<String>,
+    /// Whether the customer can sign in.
+    pub status: CustomerStatus,
+    /// Time of creation.
+    pub created: i64,
+    /// The API key that holds the subscriptions and their usage.
+    pub account_key: ApiKeyId,
+    /// A session is valid only while this number equals the number at its sign-in.
+    pub session_generation: u64,
+    /// The password hash, in a format that the caller chooses.
+    pub password_hash: Option<String>,
+}
+
+/// The state of a customer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum CustomerStatus {
+    /// The customer has never signed in.
+    Invited,
+    /// The customer can sign in.
+    Active,
+    /// The account key is disabled: the customer's keys and sessions must be rejected.
+    Suspended,
+}
+
+/// A new invitation. Only a hash of the token is stored.
+pub struct Invitation {
+    /// The invited customer.
+    pub customer: Customer,
+    /// The secret of the link, in URL-safe characters.
+    pub token: String,
+    /// The time at which the link stops working.
+    pub expires: i64,
+}
+
+/// The claims of a verified ID token.
+#[derive(Clone, Debug, Default)]
+pub struct Identity {
+    /// `iss`.
+    pub issuer: String,
+    /// `sub`.
+    pub subject: String,
+    /// `email`.
+    pub email: Option<String>,
+    /// `email_verified`.
+    pub email_verified: bool,
+    /// `name`.
+    pub name: Option<String>,
+}
+
+/// A customer's subscription to a usage plan.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Subscription {
+    /// The plan.
+    pub plan: UsagePlan,
+    /// Whether the subscription is in effect.
+    pub status: SubscriptionStatus,
+    /// The time of the request or the activation; unknown if an AWS operation created it.
+    pub since: Option<i64>,
+}
+
+/// The state of a subscription.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum SubscriptionStatus {
+    /// The subscription awaits the seller's approval.
+    Pending,
+    /// The customer's keys can call the plan's stages.
+    Active,
+}
+
+/// A subscription that awaits approval.
+pub struct PendingSubscription {
+    /// The customer who requested it.
+    pub customer: Customer,
+    /// The requested subscription.
+    pub subscription: Subscription,
+    /// The subscriptions that an approval would end, because they share a stage with this one.
+    pub replaces: Vec<UsagePlanId>,
+}
+
+/// An API key of a customer, without its value.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct CustomerKey {
+    /// The API key's ID.
+    pub id: ApiKeyId,
+    /// The name that the customer chose.
+    pub name: String,
+    /// False if the seller has disabled this key.
+    pub enabled: bool,
+    /// Time of creation.
+    pub created: i64,
+    /// The end of the grace period, if the key was rolled.
+    pub expires: Option<i64>,
+}
+
+/// A key that was just created.
+pub struct NewKey {
+    /// The key.
+    pub key: CustomerKey,
+    /// The value that callers send in `x-api-key`.
+    pub value: String,
+}
+
+/// The usage of a subscription.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Usage {
+    /// Requests that count against the current quota period; without a quota, this month's requests.
+    pub used: u64,
+    /// The part of `used` that was made in other plans for the same stages, before a plan change.
+    pub carried: u64,
+    /// The number of requests that the quota allows in this period, including grants.
+    pub limit: Option<u64>,
+    /// The number of requests that remain in this period.
+    pub remaining: Option<u64>,
+    /// The start of the next quota period.
+    pub resets: Option<i64>,
+    /// The requests of each of the last 31 days in UTC, ending with today.
+    pub days: Vec<(Date, u64)>,
+}
+
+/// One customer's requests in one plan, for billing.
+pub struct UsageRow {
+    /// The customer.
+    pub customer: Customer,
+    /// The plan.
+    pub plan: UsagePlan,
+    /// False if the subscription has ended.
+    pub is_subscribed: bool,
+    /// The requests of each day in the range.
+    pub days: Vec<u64>,
+}
+
+/// One page of a list.
+pub struct Page<T> {
+    /// The items.
+    pub items: Vec<T>,
+    /// The position at which the next page starts, if there may be one.
+    pub position: Option<String>,
+}

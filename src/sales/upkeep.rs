@@ -1,0 +1,100 @@
+//! The leader's background work: webhook deliveries, quota thresholds, and the removal of expired
+//! keys and of the customers of deleted portals. An idle cluster commits nothing.
+
+use std::time::Duration;
+
+use futures_util::future::{LocalBoxFuture, join};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::error::Result;
+use crate::records::{CustomerRecord, Shop};
+use crate::sales::Sales;
+use crate::thresholds::Thresholds;
+use turnpike_catalog::{Edit, keys};
+use turnpike_http::client::Destinations;
+
+/// Interval between rounds of checks and removals.
+const INTERVAL: Duration = Duration::from_millis(500);
+/// Maximum number of keys or customers that one commit deletes.
+const BATCH: usize = 200;
+
+impl Sales {
+    /// Does the background work whenever this node is the leader. The future must run on a local
+    /// task set, and never completes.
+    pub fn run(self, destinations: Destinations) -> LocalBoxFuture<'static, ()> {
+        Box::pin(async move {
+            let upkeep = async {
+                loop {
+                    sleep(INTERVAL).await;
+                    self.lead().await;
+                }
+            };
+            let ((), ()) = join(self.deliver_events(destinations), upkeep).await;
+        })
+    }
+
+    /// Returns when this node has nothing to lead, or has missed changes.
+    async fn lead(&self) {
+        if self.led_portals().is_empty() {
+            return;
+        }
+        let mut changes = self.catalog.watch(self.catalog.read(|documents| documents.index()));
+        let mut thresholds = Thresholds::new(self);
+        while !self.led_portals().is_empty() {
+            let checked = thresholds.check(self).await;
+            for result in [checked, self.delete_expired_keys().await, self.close_shops().await] {
+                if let Err(error) = result {
+                    tracing::debug!(%error, "background work for portals failed and will be retried");
+                }
+            }
+            let deadline = Instant::now() + INTERVAL;
+            while let Ok(changed) = timeout_at(deadline, changes.next()).await {
+                let Ok(changed) = changed else { return };
+                changed.keys.iter().for_each(|changed| thresholds.note(&changed.key));
+                if Instant::now() >= deadline {
+                    break;
+                }
+            }
+        }
+    }
+
+    async fn delete_expired_keys(&self) -> Result<()> {
+        let mut edit = Edit::new();
+        for entry in self.catalog.read(|all| all.piece(&keys::key_expiries(), None, BATCH)) {
+            let expires = keys::parse_key_expiry(entry.name()).unwrap_or_default();
+            if expires > self.clock.seconds() {
+                break;
+            }
+            let id = entry.read()?;
+            edit = match self.get(&keys::api_key(&id))? {
+                Some(key) => edit.and(self.catalog.delete_api_key(&key)?),
+                None => edit,
+            };
+            edit = edit.discard(&keys::key_expiry(expires, &id));
+        }
+        if edit.keys().next().is_some() {
+            self.catalog.commit(edit).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the customers of deleted portals, and then the portals' remaining documents.
+    async fn close_shops(&self) -> Result<()> {
+        for portal in self.led_portals().iter().filter(|portal| self.in_portal(portal).is_err()) {
+            let customers = keys::portal_customers::<CustomerRecord>(portal);
+            let (page, mut edit) = (self.page(&customers, None, BATCH)?, Edit::new());
+            for record in &page.items {
+                edit = edit.and(self.deletion(self.account(portal, &record.id)?)?);
+            }
+            if page.items.is_empty() {
+                let shop = keys::shop::<Shop>(portal);
+                edit = edit
+                    .discard_below(&shop)
+                    .discard(&shop)
+                    .discard_all(&keys::portal_secrets(portal));
+            }
+            self.catalog.commit(edit).await?;
+        }
+        Ok(())
+    }
+}

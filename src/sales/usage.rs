@@ -1,0 +1,130 @@
+//! The usage of one subscription, and the export of all customers' usage for billing.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::{LocalBoxFuture, try_join_all};
+
+use crate::error::{Error, Result};
+use crate::meter::{Standing, end, requests};
+use crate::sales::Sales;
+use crate::types::{Page, Usage, UsageRow};
+use turnpike_model::id::{ApiKeyId, UsagePlanId};
+use turnpike_model::rest::usage::{Record, Window};
+use turnpike_model::rest::{QuotaPeriod, UsagePlan};
+
+/// Number of days in the series of a subscription. It covers the longest quota period.
+const SERIES_DAYS: i64 = 31;
+/// Maximum number of days in an export, as in GetUsage.
+const MAX_EXPORT_DAYS: i64 = 90;
+/// Maximum number of measurements for one page of an export.
+const MAX_MEASUREMENTS: usize = 4;
+/// Pause between two measurements, in which a commit that was under way completes.
+const MEASUREMENT_PAUSE: Duration = Duration::from_millis(50);
+
+impl Sales {
+    /// Returns a customer's usage of a plan. If a node does not respond, its leases count as used.
+    pub fn usage<'a>(
+        &'a self,
+        portal: &'a str,
+        customer: &'a str,
+        plan: &'a UsagePlanId,
+    ) -> LocalBoxFuture<'a, Result<Usage>> {
+        Box::pin(async move {
+            // Other nodes report balances of leases that this node may not have applied yet. Without
+            // a majority, the local state is the best answer.
+            let _ = self.catalog.fresh().await;
+            let (account, plan) = (self.account(portal, customer)?.record, self.plan(plan)?.value);
+            let last = self.today()?;
+            let series = Window { first: last - time::Duration::days(SERIES_DAYS - 1), last };
+            let mut measured = self.measure(&plan, &[account.account_key], series).await?;
+            let record = measured.records.pop().unwrap_or_default();
+            let days = series.days().map(|day| (day, record.day(day).used)).collect();
+            let Some(quota) = plan.quota else {
+                let used = requests(&record, QuotaPeriod::Month.window(last));
+                return Ok(Usage {
+                    used,
+                    carried: 0,
+                    limit: None,
+                    remaining: None,
+                    resets: None,
+                    days,
+                });
+            };
+            let period = quota.period.window(last);
+            let carried = account.plans.get(&plan.id).map(|it| it.carried).unwrap_or_default();
+            let Standing { used, carried, limit } = Standing::new(&quota, &record, period, carried);
+            let (remaining, resets) = (Some(limit.saturating_sub(used)), Some(end(period)));
+            Ok(Usage { used, carried, limit: Some(limit), remaining, resets, days })
+        })
+    }
+
+    /// Exports the usage of one page of customers: a row for each active subscription, and for each
+    /// ended one with requests on these days. Fails if a node does not respond.
+    pub fn export_usage<'a>(
+        &'a self,
+        portal: &'a str,
+        days: Window,
+        position: Option<&'a str>,
+        limit: usize,
+    ) -> LocalBoxFuture<'a, Result<Page<UsageRow>>> {
+        Box::pin(async move {
+            if !(0..MAX_EXPORT_DAYS).contains(&(days.last - days.first).whole_days()) {
+                return Err(Error::Invalid(format!(
+                    "The range from `from` to `to` must have 1 to {MAX_EXPORT_DAYS} days."
+                )));
+            }
+            let Page { items: accounts, position } = self.accounts(portal, "", position, limit)?;
+            let mut by_plan: BTreeMap<UsagePlanId, Vec<UsageRow>> = BTreeMap::new();
+            for account in &accounts {
+                for plan in self.known_plans(account)? {
+                    let (customer, is_subscribed) =
+                        (account.customer(), self.is_member(account, &plan.id));
+                    let rows = by_plan.entry(plan.id.clone()).or_default();
+                    rows.push(UsageRow { customer, plan, is_subscribed, days: Vec::new() });
+                }
+            }
+            try_join_all(by_plan.values_mut().map(|rows| self.fill(rows, days))).await?;
+            let mut items: Vec<_> = by_plan.into_values().flatten().collect();
+            items.retain(|row| row.is_subscribed || row.days.iter().any(|requests| *requests > 0));
+            items.sort_by_cached_key(|row| (row.customer.email.clone(), row.customer.id.clone()));
+            Ok(Page { items, position })
+        })
+    }
+
+    /// Fills in the days of one plan's rows. A measurement misses the tokens of a commit that is
+    /// under way, so it is repeated until two agree. They keep differing only while requests arrive.
+    async fn fill(&self, rows: &mut [UsageRow], days: Window) -> Result<()> {
+        let Some(plan) = rows.first().map(|row| row.plan.clone()) else { return Ok(()) };
+        let keys: Vec<_> = rows.iter().map(|row| row.customer.account_key.clone()).collect();
+        let mut counts = self.count(&plan, &keys, days).await?;
+        for _ in 1..MAX_MEASUREMENTS {
+            tokio::time::sleep(MEASUREMENT_PAUSE + self.catalog.allowance()).await;
+            let previous = std::mem::replace(&mut counts, self.count(&plan, &keys, days).await?);
+            if previous == counts {
+                break;
+            }
+        }
+        rows.iter_mut().zip(counts).for_each(|(row, days)| row.days = days);
+        Ok(())
+    }
+
+    async fn count(
+        &self,
+        plan: &UsagePlan,
+        keys: &[ApiKeyId],
+        days: Window,
+    ) -> Result<Vec<Vec<u64>>> {
+        self.catalog.fresh().await?;
+        let measured = self.measure(plan, keys, days).await?;
+        if !measured.silent.is_empty() {
+            return Err(Error::Unavailable(format!(
+                "The usage cannot be exact, because nodes {:?} did not respond. Try again when they \
+                 are running, or remove them from the cluster.",
+                measured.silent
+            )));
+        }
+        let series = |record: &Record| days.days().map(|day| record.day(day).used).collect();
+        Ok(measured.records.iter().map(series).collect())
+    }
+}

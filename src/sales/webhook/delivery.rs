@@ -1,0 +1,179 @@
+//! Empties the outboxes while this node is the leader. Each portal has its own task and its own
+//! backoff, so a failing receiver delays no other portal.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use tokio::task::{JoinHandle, spawn_local};
+use tokio::time::{Instant, sleep};
+
+use super::{DeliveryError, Event, SECRET, request};
+use crate::error::Result;
+use crate::records::Shop;
+use crate::sales::Sales;
+use turnpike_catalog::{Edit, keys};
+use turnpike_http::client::Destinations;
+use turnpike_observe::metrics::PORTAL_WEBHOOK_EVENTS;
+
+/// Interval between checks for events. A check reads only the local catalog.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Delay after the first failure, which doubles up to the maximum.
+const FIRST_DELAY: Duration = Duration::from_secs(1);
+const MAX_DELAY: Duration = Duration::from_secs(300);
+/// Number of consecutive failures after which later events are tried, in case the receiver rejects
+/// only the oldest event.
+const FAILURES_IN_ORDER: u32 = 5;
+/// Maximum age of an event, in seconds.
+const RETENTION: i64 = 3 * 86_400;
+/// Maximum number of events in a portal's outbox. The oldest are dropped.
+const MAX_EVENTS: u64 = 10_000;
+/// Maximum number of events that one commit drops.
+const DROP_BATCH: usize = 500;
+
+/// The deliveries to one portal's webhook.
+struct Courier {
+    sales: Sales,
+    destinations: Destinations,
+    portal: String,
+    /// The revision of the settings at the last attempt. A change ends the backoff.
+    revision: u64,
+    failures: u32,
+    next_attempt: Instant,
+    /// The event after which the next attempt starts.
+    skipped: Option<String>,
+}
+
+impl Sales {
+    /// Starts a task for each portal that has events. Runs on a local task set, and never returns.
+    pub(crate) async fn deliver_events(&self, destinations: Destinations) {
+        let mut tasks: HashMap<String, JoinHandle<()>> = HashMap::new();
+        loop {
+            sleep(POLL_INTERVAL).await;
+            tasks.retain(|_, task| !task.is_finished());
+            for portal in self.led_portals() {
+                if tasks.contains_key(&portal) || !self.has_events(&portal) {
+                    continue;
+                }
+                let courier = Courier {
+                    sales: self.clone(),
+                    destinations: destinations.clone(),
+                    portal: portal.clone(),
+                    revision: 0,
+                    failures: 0,
+                    next_attempt: Instant::now(),
+                    skipped: None,
+                };
+                tasks.insert(portal, spawn_local(courier.run()));
+            }
+        }
+    }
+
+    fn has_events(&self, portal: &str) -> bool {
+        self.catalog.read(|all| all.has_at_least(&keys::portal_events::<Event>(portal), 1))
+    }
+}
+
+impl Courier {
+    async fn run(mut self) {
+        while self.sales.catalog.cluster().leads() && self.sales.has_events(&self.portal) {
+            if let Err(error) = self.step().await {
+                tracing::warn!(portal = self.portal, %error, "failed to update a webhook's outbox");
+                self.back_off();
+                sleep(FIRST_DELAY).await;
+            }
+        }
+    }
+
+    async fn step(&mut self) -> Result<()> {
+        let shop = self.sales.get::<Shop>(&keys::shop(&self.portal))?;
+        let webhook = shop.and_then(|shop| Some((shop.revision, shop.value.settings.webhook?)));
+        let Some((revision, webhook)) = webhook else {
+            return self.commit(super::clear(Edit::new(), &self.portal)).await;
+        };
+        self.drop_old().await?;
+        if std::mem::replace(&mut self.revision, revision) != revision {
+            (self.failures, self.next_attempt, self.skipped) = (0, Instant::now(), None);
+        }
+        if Instant::now() < self.next_attempt {
+            sleep(POLL_INTERVAL).await;
+            return Ok(());
+        }
+        // A deposed leader must not send events that its successor delivers.
+        self.sales.catalog.fresh().await?;
+        let outbox = keys::portal_events::<Event>(&self.portal);
+        match self.sales.page(&outbox, self.skipped.as_deref(), 1)?.items.pop() {
+            Some(event) => self.attempt(&webhook.url, event).await,
+            None => {
+                self.skipped = None;
+                Ok(())
+            }
+        }
+    }
+
+    async fn attempt(&mut self, url: &str, event: Event) -> Result<()> {
+        let now = self.sales.clock.seconds();
+        let sent = match self.sales.secret(&self.portal, SECRET) {
+            Ok(Some(secret)) => {
+                request::post(&self.destinations, (url, &secret), &event, now).await
+            }
+            _ => Err("the secret cannot be decrypted; rotate it".to_owned()),
+        };
+        let status = keys::portal_delivery_error::<DeliveryError>(&self.portal);
+        let Err(message) = sent else {
+            self.count("delivered", 1);
+            self.failures = 0;
+            let delivered = keys::portal_event::<Event>(&self.portal, &event.id);
+            return self.commit(Edit::new().discard(&delivered).discard(&status)).await;
+        };
+        self.count("failed", 1);
+        self.back_off();
+        if self.failures >= FAILURES_IN_ORDER {
+            self.skipped = Some(event.id.clone());
+        }
+        if self.sales.value(&status)?.is_some_and(|known| known.message == message) {
+            return Ok(());
+        }
+        tracing::warn!(portal = self.portal, error = message, "failed to deliver a webhook event");
+        // The condition fails if the webhook or the portal was removed during the attempt.
+        let edit = Edit::new().require(&keys::portal_event::<Event>(&self.portal, &event.id));
+        self.commit(edit.put(&status, &DeliveryError { message, since: now })).await
+    }
+
+    fn back_off(&mut self) {
+        let delay = FIRST_DELAY.saturating_mul(2_u32.saturating_pow(self.failures));
+        self.next_attempt = Instant::now() + delay.min(MAX_DELAY);
+        self.failures = self.failures.saturating_add(1);
+    }
+
+    /// Drops the events that exceed the retention time or the outbox's capacity.
+    async fn drop_old(&self) -> Result<()> {
+        let outbox = keys::portal_events::<Event>(&self.portal);
+        let excess = self.sales.catalog.read(|all| all.count(&outbox)).saturating_sub(MAX_EVENTS);
+        let oldest = self.sales.clock.seconds() - RETENTION;
+        let is_old = |index: u64, event: &Event| index < excess || event.created < oldest;
+        if !self.sales.page(&outbox, None, 1)?.items.iter().any(|first| is_old(0, first)) {
+            return Ok(());
+        }
+        let (mut edit, mut dropped) = (Edit::new(), 0);
+        for event in self.sales.page(&outbox, None, DROP_BATCH)?.items {
+            if is_old(dropped, &event) {
+                edit = edit.discard(&keys::portal_event::<Event>(&self.portal, &event.id));
+                dropped += 1;
+            }
+        }
+        self.commit(edit).await?;
+        tracing::warn!(portal = self.portal, dropped, "dropped undelivered webhook events");
+        self.count("dropped", dropped);
+        Ok(())
+    }
+
+    async fn commit(&self, edit: Edit) -> Result<()> {
+        Ok(self.sales.catalog.commit(edit).await.map(drop)?)
+    }
+
+    fn count(&self, result: &'static str, events: u64) {
+        let portal = self.portal.clone();
+        metrics::counter!(PORTAL_WEBHOOK_EVENTS.name, "portal" => portal, "result" => result)
+            .increment(events);
+    }
+}
