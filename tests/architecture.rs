@@ -96,6 +96,8 @@ const INDEPENDENT: &[(&str, &str)] = &[
     ("turnpike-cloudformation", "turnpike-traffic"),
     ("turnpike-control", "turnpike-traffic"),
     ("turnpike-exporters", "turnpike-traffic"),
+    ("turnpike-portal", "turnpike-control"),
+    ("turnpike-portal", "turnpike-traffic"),
     ("turnpike-traffic", "turnpike-control"),
 ];
 

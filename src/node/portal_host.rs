@@ -1,11 +1,16 @@
 //! The node's services for portals' sites.
 
+use std::io;
+
 use futures_util::future::LocalBoxFuture;
+use serde_json::Value;
+use tokio::task::spawn_blocking;
 
 use super::portal_calls::PortalCalls;
 use super::shared::Shared;
 use turnpike_model::portal::EndpointPage;
-use turnpike_portal::{Call, CallResponse, Host, Requirements, Unavailable};
+use turnpike_portal::{Call, CallResponse, Download, Host, Requirements, Unavailable};
+use turnpike_services::sdk::{self, Language};
 
 /// The host of one portal thread.
 pub(super) struct PortalHost {
@@ -30,5 +35,18 @@ impl Host for PortalHost {
         call: Call,
     ) -> LocalBoxFuture<'a, Result<CallResponse, Unavailable>> {
         Box::pin(self.calls.call(page, call))
+    }
+
+    fn sdk_languages(&self) -> Vec<(&'static str, &'static str)> {
+        Language::ALL.iter().map(|language| (language.id(), language.name())).collect()
+    }
+
+    fn sdk(&self, document: Value, language: &str) -> LocalBoxFuture<'_, io::Result<Download>> {
+        let language = Language::parse(language);
+        Box::pin(async move {
+            let language = language.ok_or(io::ErrorKind::Unsupported)?;
+            let made = spawn_blocking(move || sdk::download(&document, language)).await??;
+            Ok(Download { file_name: made.file_name, bytes: made.archive })
+        })
     }
 }

@@ -5,9 +5,12 @@
 
 mod assets;
 mod call;
+mod content;
 mod directory;
 mod host;
+mod index;
 mod layout;
+mod paths;
 mod preview;
 mod request;
 mod response;
@@ -18,7 +21,7 @@ mod visit;
 
 pub use call::{Call, CallResponse, Requirements, Unavailable};
 pub use directory::{Address, Directory};
-pub use host::Host;
+pub use host::{Download, Host};
 pub use request::Request;
 pub use response::Response;
 pub use router::Portals;

@@ -2,7 +2,9 @@
 
 use futures_util::future::LocalBoxFuture;
 use http::StatusCode;
+use maud::Markup;
 
+use crate::content::{downloads, endpoint, home, product, search};
 use crate::directory::Address;
 use crate::host::Host;
 use crate::request::Request;
@@ -72,6 +74,17 @@ impl Portals {
             _ if is_locked => {
                 let next = query::encoded(&request.target());
                 Some(Response::redirect(&format!("/sign-in?next={next}")))
+            }
+            ("GET", []) => Some(home::page(visit)),
+            ("GET", ["search"]) => Some(search::page(visit)),
+            ("GET", ["products", id]) => product::overview(visit, id),
+            ("GET", ["products", id, "pages", page]) => product::page(visit, id, page),
+            ("GET", ["products", id, "endpoints", page]) => {
+                let found = visit.site.endpoint(id, page);
+                found.map(|found| endpoint::page(visit, found, Markup::default()))
+            }
+            ("GET", ["products", id, "downloads", api, stage, name]) => {
+                downloads::serve(visit, id, [api, stage, name]).await
             }
             _ => None,
         };

@@ -1,10 +1,21 @@
 //! A publication, decoded once and prepared for serving.
 
+use quick_cache::Weighter;
+use quick_cache::sync::Cache;
+use turnpike_model::portal::EndpointPage;
 use turnpike_model::portal_site::{
     Publication, PublishedEndpoint, PublishedProduct, PublishedStage,
 };
 
 use crate::assets::Assets;
+use crate::host::Download;
+use crate::index::Index;
+use crate::paths;
+
+/// Maximum size of a site's cached downloads, in bytes.
+const MAX_DOWNLOADS: u64 = 32 << 20;
+/// The expected number of cached downloads. A small number keeps the cache in one shard.
+const USUAL_DOWNLOADS: usize = 32;
 
 /// A published or previewed site.
 pub struct Site {
@@ -13,6 +24,9 @@ pub struct Site {
     /// The settings and the content.
     pub publication: Publication,
     pub(crate) assets: Assets,
+    pub(crate) index: Index,
+    /// Generated files, by their paths.
+    pub(crate) downloads: Cache<String, Download, BySize>,
 }
 
 /// An endpoint page with its product and its stage.
@@ -28,7 +42,9 @@ pub struct Endpoint<'a> {
 
 impl Site {
     pub(crate) fn new(portal: String, publication: Publication) -> Self {
-        Self { portal, assets: Assets::new(&publication), publication }
+        let (assets, index) = (Assets::new(&publication), Index::new(&publication));
+        let downloads = Cache::with_weighter(USUAL_DOWNLOADS, MAX_DOWNLOADS, BySize);
+        Self { portal, publication, assets, index, downloads }
     }
 
     /// Finds a product by its ID.
@@ -47,16 +63,28 @@ impl Site {
 impl Endpoint<'_> {
     /// The path of the page.
     pub fn href(&self) -> String {
-        endpoint_href(self.product, self.published)
+        paths::endpoint(self.product, self.published)
     }
 }
 
-/// The path of a product's overview.
-pub(crate) fn product_href(product: &PublishedProduct) -> String {
-    format!("/products/{}", product.id)
+/// Whether a stage belongs to a WebSocket API.
+pub(crate) fn is_websocket(stage: &PublishedStage) -> bool {
+    stage.document.get("x-turnpike-websocket").is_some()
 }
 
-/// The path of an endpoint page.
-pub(crate) fn endpoint_href(product: &PublishedProduct, endpoint: &PublishedEndpoint) -> String {
-    format!("{}/endpoints/{}", product_href(product), endpoint.page.id)
+/// The base URL in a page's override `endpoint`, which may end with the page's path.
+pub(crate) fn base_url(page: &EndpointPage) -> Option<String> {
+    let url = page.overrides.get("endpoint")?;
+    let base = url.strip_suffix(page.path.as_str()).unwrap_or(url).trim_end_matches('/');
+    Some(if base.contains("://") { base.to_owned() } else { format!("https://{base}") })
+}
+
+/// Weighs cached downloads by their size.
+#[derive(Clone)]
+pub(crate) struct BySize;
+
+impl Weighter<String, Download> for BySize {
+    fn weight(&self, _: &String, download: &Download) -> u64 {
+        download.bytes.len() as u64
+    }
 }

@@ -25,6 +25,7 @@ mod jwt_configuration;
 pub mod lambda;
 pub mod logs;
 pub mod openapi;
+mod publication;
 pub mod s3;
 pub mod sales;
 pub mod sdk;

@@ -81,6 +81,11 @@ impl<'a> Reference<'a> {
         self.at(path, item).find(|operation| operation.verb == verb)
     }
 
+    /// The operation with this [gateway path](Operation::gateway_path) and verb.
+    pub fn deployed_at(&self, path: &str, verb: Verb) -> Option<Operation<'a>> {
+        self.operations().into_iter().find(|it| it.verb == verb && it.gateway_path() == path)
+    }
+
     fn at(self, path: &'a str, item: &'a Value) -> impl Iterator<Item = Operation<'a>> {
         VERBS.into_iter().filter_map(move |(key, verb)| {
             let definition = item.get(key).filter(|definition| definition.is_object())?;

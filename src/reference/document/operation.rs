@@ -44,6 +44,12 @@ impl<'a> Operation<'a> {
         self.path
     }
 
+    /// The path template at the gateway. It differs from [`Self::path`] if an import had to rewrite
+    /// the path.
+    pub fn gateway_path(&self) -> &'a str {
+        self.definition["x-turnpike-gateway-path"].as_str().unwrap_or(self.path)
+    }
+
     /// The summary, or else the operation ID, or else the path.
     pub fn title(&self) -> &'a str {
         let names = ["summary", "operationId"].map(|key| text(&self.definition[key]).trim());

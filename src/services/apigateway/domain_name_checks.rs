@@ -108,7 +108,7 @@ fn check_transport(domain: &DomainName) -> Result<(), Error> {
 
 /// Whether a text is a domain name of at least two labels, the first of which may be `*`, and no IP
 /// address.
-fn is_name(text: &str) -> bool {
+pub(crate) fn is_name(text: &str) -> bool {
     let is_label = |label: &str| {
         (1..=MAX_LABEL).contains(&label.len())
             && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'))

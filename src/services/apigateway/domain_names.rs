@@ -226,8 +226,8 @@ pub(crate) async fn create(
     check(domain)?;
     let label = domain.label();
     let at = keys::domain_name(&label);
-    control.catalog.read(|documents| {
-        if documents.exists(&at) {
+    let edit = control.catalog.read(|documents| {
+        if documents.exists(&at) || documents.exists(&keys::portal_domain(&domain.name)) {
             return Err(Error::bad_request("The domain name you provided already exists."));
         }
         if documents.has_at_least(&keys::domain_names(), MAX_DOMAIN_NAMES) {
@@ -235,11 +235,11 @@ pub(crate) async fn create(
                 "The limit of {MAX_DOMAIN_NAMES} domain names has been reached. Delete one first."
             )));
         }
-        Ok(())
+        Ok(Edit::new().unchanged(documents, &keys::portal_domains()))
     })?;
     let edit = match domain.mutual_tls {
-        Some(_) => trust_stores::renew(control, domain, Edit::new()).await?,
-        None => Edit::new(),
+        Some(_) => trust_stores::renew(control, domain, edit).await?,
+        None => edit,
     };
     let mut edit = domain_certificates::rely(control, domain, edit).create(&at, domain);
     if let Some(key) = key {

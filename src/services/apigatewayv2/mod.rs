@@ -25,6 +25,7 @@ mod operations;
 mod portal_parts;
 mod portal_products;
 mod portal_stages;
+mod portal_status;
 mod portals;
 mod product_endpoints;
 mod product_pages;

@@ -161,9 +161,11 @@ operations! {
     GetPortal: Read GET "/v2/portals/{}", path => get_portal(first);
     UpdatePortal: Write PATCH "/v2/portals/{}", path => update_portal(first).await;
     DeletePortal: Write DELETE "/v2/portals/{}", path => delete_portal(first).await;
-    PublishPortal: Write POST "/v2/portals/{}/publish", path => publish_portal(first).await;
+    PublishPortal: Write POST "/v2/portals/{}/publish", path
+        => publish_portal(context, first).await;
     DisablePortal: Write DELETE "/v2/portals/{}/publish", path => disable_portal(first).await;
-    PreviewPortal: Write POST "/v2/portals/{}/preview", path => preview_portal(first).await;
+    PreviewPortal: Write POST "/v2/portals/{}/preview", path
+        => preview_portal(context, first).await;
     CreatePortalProduct: Write POST "/v2/portalproducts", path => create_portal_product().await;
     ListPortalProducts: Read GET "/v2/portalproducts", path => list_portal_products();
     GetPortalProduct: Read GET "/v2/portalproducts/{}", path => get_portal_product(first);

@@ -1,7 +1,5 @@
 //! Portals: CreatePortal, ListPortals, GetPortal, UpdatePortal, DeletePortal, PublishPortal,
 //! DisablePortal, PreviewPortal.
-//!
-//! Their settings and their state are kept; no website is served for them.
 
 use serde_json::json;
 
@@ -9,14 +7,18 @@ use super::changes::Changes;
 use super::portal_parts::{
     MAX_DESCRIPTION, MAX_NAME, Shape, ids_of, object, text, texts, unless_none,
 };
+use super::portal_status::Sites;
 use super::{Target, date, find_named, room_in};
 use crate::apigateway::tagging;
 use crate::counts::check_count;
+use crate::publication;
 use turnpike_catalog::{Edit, Stored, keys};
+use turnpike_control::Context;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::arn;
 use turnpike_model::id::lowercase_alphanumeric;
 use turnpike_model::portal::{ID_LENGTH, Portal};
+use turnpike_model::portal_site::Slot;
 use turnpike_model::rest::Strings;
 
 /// Maximum number of portals: AWS's quota, as the next.
@@ -37,7 +39,6 @@ const USER_POOL: &Shape =
 const DOMAIN: &Shape = &[("certificateArn", 10..=2048), ("domainName", 3..=256)];
 /// The hosted zone of CloudFront, which serves portals at AWS.
 const HOSTED_ZONE: &str = "Z2FDTNDATAQYW2";
-const NO_WEBSITE: &str = "Turnpike stores portal settings but does not serve portal websites.";
 
 impl Target<'_> {
     /// The portal is disabled until it is published. Its products must exist.
@@ -56,18 +57,19 @@ impl Target<'_> {
             room_in("An account", documents, &keys::portals(), "portals", MAX_PORTALS)
         })?;
         self.commit(edit.create(&keys::portal(&portal.id), &portal)).await?;
-        Ok(Answer::json(201, self.portal_members(&portal)))
+        Ok(Answer::json(201, self.portal_members(&portal)?))
     }
 
     /// Pages are in the order of ids.
     pub(super) fn list_portals(&self) -> Result<Answer, Error> {
         let found = self.list(&keys::portals())?;
-        self.page(found, |portal| portal.id.as_str(), |portal| self.portal_members(portal))
+        let found = found.into_iter().map(|portal| Ok((self.portal_members(&portal)?, portal.id)));
+        self.page(found.collect::<Result<_, Error>>()?, |(_, id)| id.as_str(), |(it, _)| it.clone())
     }
 
     /// Nothing about a portal is ever in progress.
     pub(super) fn get_portal(&self, id: &str) -> Result<Answer, Error> {
-        Ok(Answer::json(200, self.portal_members(&self.find_portal(id)?.value)))
+        Ok(Answer::json(200, self.portal_members(&self.find_portal(id)?.value)?))
     }
 
     /// Each member that the request has is replaced whole.
@@ -76,10 +78,10 @@ impl Target<'_> {
         let mut changed = found.value.clone();
         let edit = self.apply_to_portal(&mut changed)?;
         self.commit(edit.update(&keys::portal(id), &found, &changed)).await?;
-        Ok(Answer::json(200, self.portal_members(&changed)))
+        Ok(Answer::json(200, self.portal_members(&changed)?))
     }
 
-    /// Refuses while the portal is published. Its products stay.
+    /// Fails while the portal is published. Its preview and its customers go; its products stay.
     pub(super) async fn delete_portal(&self, id: &str) -> Result<Answer, Error> {
         let found = self.find_portal(id)?;
         if found.value.is_published {
@@ -87,12 +89,17 @@ impl Target<'_> {
                 "A published portal must be disabled before it is deleted",
             ));
         }
-        self.commit(Edit::new().delete(&keys::portal(id), &found)).await?;
+        let edit = self.withdraw(id, Slot::Live)?.and(self.withdraw(id, Slot::Preview)?);
+        self.commit(edit.delete(&keys::portal(id), &found)).await?;
         Ok(Answer::empty(204))
     }
 
-    /// Records the publication, with its time and description.
-    pub(super) async fn publish_portal(&self, id: &str) -> Result<Answer, Error> {
+    /// Returns when all live nodes serve the new snapshot. The preview ends.
+    pub(super) async fn publish_portal(
+        &self,
+        context: &Context,
+        id: &str,
+    ) -> Result<Answer, Error> {
         let found = self.find_portal(id)?;
         let mut changed = Portal {
             is_published: true,
@@ -106,24 +113,34 @@ impl Target<'_> {
             &mut changed.published_description,
             MAX_DESCRIPTION,
         )?;
-        self.write_portal(&found, &changed).await?;
+        let edit = Box::pin(publication::publish(context, &changed, Slot::Live)).await?;
+        let edit = edit.and(self.withdraw(id, Slot::Preview)?);
+        self.publish(edit.update(&keys::portal(id), &found, &changed)).await?;
         Ok(Answer::json(202, Members::new()))
     }
 
-    /// A portal that is not published is a conflict.
+    /// Returns when no live node serves the site. A portal that is not published is a conflict.
     pub(super) async fn disable_portal(&self, id: &str) -> Result<Answer, Error> {
         let found = self.find_portal(id)?;
         if !found.value.is_published {
             return Err(Error::conflict(format!("The portal {id} is not published")));
         }
-        self.write_portal(&found, &Portal { is_published: false, ..found.value.clone() }).await?;
+        let changed = Portal { is_published: false, ..found.value.clone() };
+        self.publish(self.withdraw(id, Slot::Live)?.update(&keys::portal(id), &found, &changed))
+            .await?;
         Ok(Answer::empty(204))
     }
 
-    /// The call is accepted, and GetPortal says that the preview has failed, and why.
-    pub(super) async fn preview_portal(&self, id: &str) -> Result<Answer, Error> {
+    /// Replaces the previous preview and its URL.
+    pub(super) async fn preview_portal(
+        &self,
+        context: &Context,
+        id: &str,
+    ) -> Result<Answer, Error> {
         let found = self.find_portal(id)?;
-        self.write_portal(&found, &Portal { wants_preview: true, ..found.value.clone() }).await?;
+        let changed = Portal { wants_preview: true, ..found.value.clone() };
+        let edit = Box::pin(publication::publish(context, &changed, Slot::Preview)).await?;
+        self.publish(edit.update(&keys::portal(id), &found, &changed)).await?;
         Ok(Answer::json(202, Members::new()))
     }
 
@@ -131,8 +148,8 @@ impl Target<'_> {
         self.read(|documents| find_named(documents, &keys::portal(id), "Portal", id))
     }
 
-    async fn write_portal(&self, found: &Stored<Portal>, changed: &Portal) -> Result<(), Error> {
-        self.commit(Edit::new().update(&keys::portal(&changed.id), found, changed)).await.map(drop)
+    fn withdraw(&self, id: &str, slot: Slot) -> Result<Edit, Error> {
+        publication::withdraw(&self.control.catalog, id, slot)
     }
 
     /// Does to a portal what the body says; the edit relies on the products that it names.
@@ -149,7 +166,9 @@ impl Target<'_> {
         Ok(edit)
     }
 
-    fn portal_members(&self, portal: &Portal) -> Members {
+    fn portal_members(&self, portal: &Portal) -> Result<Members, Error> {
+        let sites = Sites::read(self.control, portal)?;
+        let address = self.control.settings.portal_address(&portal.id, Slot::Live, None);
         let authorization = match &portal.user_pool {
             Some(pool) => json!({"cognitoConfig": pool}),
             None => json!({"none": {}}),
@@ -157,17 +176,17 @@ impl Target<'_> {
         let domain = portal.domain.iter().flatten();
         let endpoint = domain
             .fold(Members::new(), |all, (name, text)| all.set(name, text.as_str()))
-            // Clients need a name; this one never resolves (RFC 6761).
-            .set("portalDefaultDomainName", format!("{}.portal.invalid", portal.id))
+            .set("portalDefaultDomainName", address.host)
             .set("portalDomainHostedZoneId", HOSTED_ZONE);
+        let theme = Members::new()
+            .set("customColors", json!(portal.colors))
+            .some("logoLastUploaded", sites.logo_uploaded().map(date));
         let content = Members::new()
             .some("description", portal.description.clone())
             .set("displayName", portal.name.as_str())
-            .set("theme", json!({"customColors": portal.colors}));
-        let why = json!({"exception": "UnsupportedOperationException", "message": NO_WEBSITE});
-        let preview = json!({"previewStatus": "PREVIEW_FAILED", "statusException": why});
+            .set("theme", theme);
         let products: Vec<_> = portal.products.iter().map(|id| self.product_arn(id)).collect();
-        Members::new()
+        Ok(Members::new()
             .set("authorization", authorization)
             .set("endpointConfiguration", endpoint)
             .set("includedPortalProductArns", products)
@@ -177,11 +196,11 @@ impl Target<'_> {
             .set("portalArn", self.arn_at(&format!("portals/{}", portal.id)))
             .set("portalContent", content)
             .set("portalId", portal.id.as_str())
-            .some("preview", portal.wants_preview.then_some(preview))
-            .set("publishStatus", if portal.is_published { "PUBLISHED" } else { "DISABLED" })
+            .some("preview", sites.preview())
+            .set("publishStatus", sites.publish_status())
             .some("rumAppMonitorName", portal.monitor.clone())
-            .some("statusException", portal.is_published.then_some(why))
-            .set("tags", json!(portal.tags))
+            .some("statusException", sites.exception())
+            .set("tags", json!(portal.tags)))
     }
 }
 

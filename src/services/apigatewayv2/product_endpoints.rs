@@ -1,5 +1,7 @@
-//! The pages of products about methods of REST APIs: Create, Get, Update and
-//! DeleteProductRestEndpointPage, and ListProductRestEndpointPages.
+//! The pages of products about endpoints: Create, Get, Update and DeleteProductRestEndpointPage, and
+//! ListProductRestEndpointPages.
+//!
+//! An endpoint is a method of a REST API, a route of an HTTP API, or a whole WebSocket API (`GET /`).
 
 use serde_json::json;
 
@@ -8,8 +10,11 @@ use super::portal_parts::{
     ENDPOINT_PAGES, MAX_BODY, MAX_NAME, MAX_PAGES, Shape, object, text, texts, unless_none,
 };
 use super::{Target, date, room_in};
+use crate::description::is_deployed;
 use turnpike_catalog::{Edit, keys};
+use turnpike_control::stage_path;
 use turnpike_control::wire::{Answer, Error, Input, Members};
+use turnpike_model::http::Protocol;
 use turnpike_model::id::{ApiId, StageName, lowercase_alphanumeric};
 use turnpike_model::portal::{EndpointPage, ID_LENGTH, TryIt};
 use turnpike_model::rest::{Strings, Verb};
@@ -92,29 +97,45 @@ impl Target<'_> {
 
     fn check_deployed(&self, page: &EndpointPage) -> Result<(), Error> {
         let EndpointPage { api, stage, path, verb, .. } = page;
-        let absent = || {
-            Error::bad_request(format!(
-                "{verb} {path:.200} is not deployed to stage {stage} of REST API {api}"
-            ))
+        let is_served = match self.is_websocket(api) {
+            true => {
+                let stage =
+                    self.read(|documents| Ok(documents.get(&keys::api_stage(api, stage))?))?;
+                stage.is_some_and(|it| it.value.deployment.is_some())
+                    && (*verb, &**path) == (Verb::Get, "/")
+            }
+            false => match is_deployed(self.control, api, stage, path, *verb) {
+                Err(error) if matches!(error.parts().0, 400 | 404) => false,
+                other => other?,
+            },
         };
-        let snapshot = self.read(|documents| {
-            let stage = documents.get(&keys::stage(api, stage))?.ok_or_else(absent)?.value;
-            documents.pick(&keys::snapshot(api, &stage.deployment)).ok_or_else(absent)
-        })?;
-        let resources = snapshot.read()?.resources;
-        let mut methods = resources.iter().filter(|it| it.path == *path).flat_map(|it| &it.methods);
-        if methods.any(|method| method.verb == *verb) { Ok(()) } else { Err(absent()) }
+        is_served.then_some(()).ok_or_else(|| {
+            let (kind, hint) = match self.read(|documents| Ok(documents.exists(&keys::api(api)))) {
+                Ok(true) if self.is_websocket(api) => {
+                    ("WebSocket", ". Use GET / for the whole API")
+                }
+                Ok(true) => ("HTTP", ""),
+                _ => ("REST", ""),
+            };
+            Error::bad_request(format!(
+                "{verb} {path:.200} is not deployed to stage {stage} of {kind} API {api}{hint}"
+            ))
+        })
+    }
+
+    fn is_websocket(&self, api: &ApiId) -> bool {
+        self.owner(api).is_ok_and(|api| api.protocol == Protocol::WebSocket)
     }
 
     /// What lists and single pages both show of the content.
     fn heading(&self, page: &EndpointPage) -> Members {
         let address = || {
-            format!(
-                "{}/{}{}",
-                self.control.settings.endpoint(page.api.as_str()),
-                page.stage,
-                page.path
-            )
+            let endpoint = self.control.settings.endpoint(page.api.as_str());
+            let stage = stage_path(page.stage.as_str());
+            match self.is_websocket(&page.api) {
+                true => format!("{}{stage}", endpoint.of_websocket()),
+                false => format!("{endpoint}{stage}{}", page.path),
+            }
         };
         Members::new()
             .set("endpoint", page.overrides.get("endpoint").cloned().unwrap_or_else(address))

@@ -303,7 +303,7 @@ def portals(walk: Walk, product: dict) -> None:
     included = {"IncludedPortalProductArns": [product["PortalProductArn"]]}
     walk("UpdatePortal", **portal, **included)
     walk("PreviewPortal", **portal)
-    assert walk("GetPortal", **portal)["Preview"]["PreviewStatus"] == "PREVIEW_FAILED"
+    assert walk("GetPortal", **portal)["Preview"]["PreviewStatus"] == "PREVIEW_READY"
     walk("PublishPortal", **portal, Description="first")
     (found,) = walk("ListPortals")["Items"]
     assert found.items() >= {**included, "PortalContent": PORTAL["PortalContent"]}.items()
