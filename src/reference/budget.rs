@@ -1,6 +1,10 @@
 //! Limits on output size and depth. References let a small document describe an unbounded tree.
+//!
+//! Reading a schema can take time without producing output, so it counts toward [`work`]'s limit.
 
 use std::cell::Cell;
+
+use turnpike_model::work;
 
 /// Bytes that all operations and models of a complete page share.
 pub(crate) const PAGE_BYTES: usize = 16 << 20;
@@ -28,7 +32,7 @@ impl Budget {
 
     /// Takes `bytes` from the budget. Returns `false`, and takes nothing, if too few are left.
     pub(crate) fn spend(&self, bytes: usize) -> bool {
-        let left = self.left.get().checked_sub(bytes);
+        let left = self.left.get().checked_sub(bytes).filter(|_| work::check().is_ok());
         match left {
             Some(left) => self.left.set(left),
             None => self.exceeded.set(true),

@@ -84,10 +84,14 @@ impl Call {
              with connect(\n    {url},\n{keyword}) as socket:\n    \
              socket.send({text})\n    print(socket.recv())"
         );
+        let note = |comment| match self.signed {
+            true => format!("{comment} Presign the URL with AWS Signature Version 4 first.\n"),
+            false => String::new(),
+        };
         vec![
-            ("wscat", Syntax::Shell, wscat.join(" \\\n  ")),
-            ("JavaScript", Syntax::Code, javascript),
-            ("Python", Syntax::Code, python),
+            ("wscat", Syntax::Shell, note("#") + &wscat.join(" \\\n  ")),
+            ("JavaScript", Syntax::Code, note("//") + &javascript),
+            ("Python", Syntax::Code, note("#") + &python),
         ]
     }
 

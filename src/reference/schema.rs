@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::budget::clip;
 use turnpike_model::json::{items, members, text};
+use turnpike_model::work;
 
 /// Maximum number of `$ref` and `allOf` steps that make up one schema.
 const MAX_PARTS: usize = 32;
@@ -14,6 +15,8 @@ const MAX_PARTS: usize = 32;
 const MAX_MEMBERS: usize = 500;
 /// Maximum length of a `$ref`, in bytes.
 const MAX_REFERENCE: usize = 512;
+/// The cost of reading one schema object, in the steps of [`work`].
+const PART_STEPS: usize = 40;
 
 /// The target of a reference within the document. Other references have the target null.
 fn target<'a>(document: &'a Value, reference: &str) -> &'a Value {
@@ -74,7 +77,8 @@ impl<'a> Schema<'a> {
     }
 
     fn add(&mut self, value: &'a Value) {
-        if !value.is_object() || self.parts.len() >= MAX_PARTS || self.includes(value) {
+        let full = work::spend(PART_STEPS).is_err() || self.parts.len() >= MAX_PARTS;
+        if full || !value.is_object() || self.includes(value) {
             return;
         }
         self.parts.push(value);
@@ -174,6 +178,7 @@ impl<'a> Schema<'a> {
             self.all("required").flat_map(items).take(MAX_MEMBERS).map(text).collect();
         let mut found: Vec<(&str, Self, bool)> = Vec::new();
         for (name, value) in self.all("properties").flat_map(members).take(MAX_MEMBERS) {
+            work::charge(found.len() + required.len());
             match found.iter_mut().find(|(known, ..)| known == name) {
                 Some((_, schema, _)) => *schema = schema.with(&Self::new(self.document, value)),
                 None => {

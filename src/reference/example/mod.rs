@@ -1,12 +1,15 @@
 //! Examples: those that a document gives, or values generated from a schema.
 
 mod scalar;
+#[cfg(test)]
+mod tests;
 
 use serde_json::{Map, Value};
 
 use crate::budget::{Budget, deepest};
 use crate::schema::{Direction, Schema, resolve};
 use turnpike_model::json::{items, members};
+use turnpike_model::work::Meter;
 
 /// Maximum number of named examples that are shown for one body.
 const MAX_EXAMPLES: usize = 8;
@@ -42,8 +45,10 @@ pub(crate) fn first(
 
 /// Generates a value for a schema, of about `bytes` at most.
 pub(crate) fn generate(schema: &Schema<'_>, direction: Direction, bytes: usize) -> Option<Value> {
-    deepest(bytes, |budget, depth| {
-        Generator { budget, direction, depth, ancestors: Vec::new() }.value(schema, 0, 0)
+    Meter::default().run(|| {
+        deepest(bytes, |budget, depth| {
+            Generator { budget, direction, depth, ancestors: Vec::new() }.value(schema, 0, 0)
+        })
     })
 }
 
@@ -103,7 +108,6 @@ impl<'a> Generator<'a, '_> {
     fn object(&mut self, schema: &Schema<'a>, level: usize, index: usize) -> Value {
         let mut object = Map::new();
         for (name, property, required) in schema.properties(self.direction) {
-            // Skipped properties are charged too, because reading them takes time.
             if self.budget.spend(name.len() + 1)
                 && (required || (level < self.depth && property.get("deprecated") != true))
                 && let Some(value) = self.value(&property, level + 1, index)

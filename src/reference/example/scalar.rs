@@ -6,11 +6,14 @@ use serde_json::Value;
 
 use crate::schema::Schema;
 use turnpike_model::json::text;
+use turnpike_model::work;
 
 /// Maximum length of a generated string, and of a pattern that is parsed.
 const MAX_LENGTH: usize = 256;
 /// Maximum number of steps for generating a string from a pattern.
 const MAX_PATTERN_STEPS: usize = 2_000;
+/// The cost of one such step, or of parsing one byte of a pattern, in the steps of [`work`].
+const NODE_STEPS: usize = 20;
 
 const FORMATS: [(&str, &str); 15] = [
     ("binary", "file contents"),
@@ -67,6 +70,7 @@ fn string(schema: &Schema<'_>, index: usize) -> String {
     }
     let pattern = text(schema.get("pattern"));
     if (1..=MAX_LENGTH).contains(&pattern.len())
+        && work::spend(pattern.len() * NODE_STEPS).is_ok()
         && let Ok(pattern) = ParserBuilder::new().unicode(false).utf8(false).build().parse(pattern)
     {
         let mut candidates = [3, shortest, 1, 0].into_iter().filter_map(|repeats| {
@@ -85,6 +89,7 @@ fn string(schema: &Schema<'_>, index: usize) -> String {
 /// Appends a match of `pattern`, with `repeats` repetitions wherever the pattern allows them.
 fn matching(pattern: &Hir, repeats: u32, steps: &mut usize, out: &mut Vec<u8>) -> Option<()> {
     *steps = steps.checked_sub(1)?;
+    work::spend(NODE_STEPS).ok()?;
     match pattern.kind() {
         HirKind::Empty | HirKind::Look(_) => {}
         HirKind::Literal(literal) => out.extend(&literal.0),

@@ -20,6 +20,7 @@ pub use error::Error;
 use style::{Style, encode};
 use turnpike_model::json::written;
 use turnpike_model::rest::Verb;
+use turnpike_model::work::Meter;
 
 /// Characters that the literal parts of a path cannot contain.
 const NOT_IN_PATH: &AsciiSet =
@@ -178,7 +179,7 @@ impl Operation<'_> {
         let method = if body.is_some() { Verb::Post } else { Verb::Get };
         Values {
             method: (self.verb() == Verb::Any).then_some(method),
-            parameters: shown.map(|parameter| (parameter.key(), parameter.example())).collect(),
+            parameters: Meter::default().run(|| shown.map(|it| (it.key(), it.example())).collect()),
             media_type: media_type.map(str::to_owned),
             body: body.zip(media_type).map(|(body, it)| body.example(it)).unwrap_or_default(),
         }

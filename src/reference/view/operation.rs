@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::examples::MAX_RESPONSES;
 use super::facts::{type_name, value};
-use super::parts::{Options, ROW_BYTES, Section, address, badge, label};
+use super::parts::{Options, ROW_BYTES, Section, address, badge, external_docs, label};
 use super::tree::Field;
 use crate::budget::{OPERATION_BYTES, PARAMETER_EXAMPLE_BYTES, clip};
 use crate::document::{Location, Operation, Parameter, Reference, Shape};
@@ -14,6 +14,7 @@ use crate::markdown::{markdown, plain_text};
 use crate::samples::Call;
 use crate::schema::{Direction, Schema, resolve};
 use turnpike_model::json::{members, text};
+use turnpike_model::work::Meter;
 
 /// Maximum number of headers that are shown for one response.
 const MAX_HEADERS: usize = 100;
@@ -23,7 +24,7 @@ const MAX_SUMMARY: usize = 160;
 impl Operation<'_> {
     /// Renders the operation as an `<article>` whose element ID is [`Self::id`].
     pub fn render(&self, options: &Options<'_>) -> Markup {
-        self.render_within(options, OPERATION_BYTES)
+        Meter::default().run(|| self.render_within(options, OPERATION_BYTES))
     }
 
     pub(super) fn render_within(&self, options: &Options<'_>, bytes: usize) -> Markup {
@@ -35,6 +36,7 @@ impl Operation<'_> {
         let main = html! {
             (address(badge(self.verb), &base_url, self.path))
             (markdown(options.body.unwrap_or(self.description()), section.level + 1))
+            (external_docs(self.definition))
             (section.security(&self.security()))
             (section.parameters(self))
             (section.body(self))
@@ -101,10 +103,11 @@ impl<'a> Section<'a> {
         self.part("Request body", html! { (self.prose(body.description)) (content) })
     }
 
-    /// The schemas of a body. Media types with the same schema share one tree.
+    /// The schemas of a body. Media types with the same model share one tree.
     fn content(&self, content: &'a Value, direction: Direction, required: bool) -> Markup {
         let media: Vec<_> = members(content).take(MAX_RESPONSES).collect();
-        let groups = media.chunk_by(|(_, a), (_, b)| a["schema"] == b["schema"]);
+        let name = |media: &'a Value| media["schema"]["$ref"].as_str();
+        let groups = media.chunk_by(|(_, a), (_, b)| name(a).is_some() && name(a) == name(b));
         html! {
             @for group in groups.take_while(|_| self.budget.spend(ROW_BYTES)) {
                 @let schema = group[0].1.get("schema").map(|it| Schema::new(self.document, it));

@@ -4,13 +4,14 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde_json::Value;
 
 use super::facts::type_name;
-use super::parts::{Options, Section, badge};
+use super::parts::{Options, Section, badge, external_docs};
 use super::websocket::{CONNECTION_ID, route_name};
 use crate::budget::{OPERATION_BYTES, PAGE_BYTES};
 use crate::document::{Group, Reference, anchor};
 use crate::markdown::{is_safe_link, markdown};
 use crate::schema::{Direction, Schema};
 use turnpike_model::json::{members, text};
+use turnpike_model::work::Meter;
 
 const STYLES: [&str; 2] = [include_str!("style.css"), include_str!("page.css")];
 
@@ -19,6 +20,10 @@ const STYLES: [&str; 2] = [include_str!("style.css"), include_str!("page.css")];
 /// `node_path` is the API's path on any node's gateway address. The page has a `<style>` element,
 /// so its content security policy must allow inline styles.
 pub fn document_page(document: &Value, node_path: &str) -> String {
+    Meter::default().run(|| page(document, node_path)).0 + "\n"
+}
+
+fn page(document: &Value, node_path: &str) -> Markup {
     let reference = Reference::new(document);
     let groups = reference.groups();
     let models: Vec<_> = members(&document["components"]["schemas"]).collect();
@@ -26,7 +31,7 @@ pub fn document_page(document: &Value, node_path: &str) -> String {
     let bytes = OPERATION_BYTES.min(PAGE_BYTES / sections.max(1));
     let base_url = reference.base_url();
     let options = |heading| Options { base_url: Some(&base_url), heading, ..Options::default() };
-    let page = html! {
+    html! {
         (DOCTYPE)
         html lang="en" {
             head {
@@ -57,8 +62,7 @@ pub fn document_page(document: &Value, node_path: &str) -> String {
                 }
             }
         }
-    };
-    page.0 + "\n"
+    }
 }
 
 /// The element ID and the title of a group.
@@ -121,7 +125,10 @@ fn overview(reference: &Reference<'_>, base_url: &str, node_path: &str) -> Marku
         header.ref-operation {
             h1 { (reference.title()) }
             div.ref-columns {
-                div { (markdown(text(&info["description"]), 2)) }
+                div {
+                    (markdown(text(&info["description"]), 2))
+                    (external_docs(reference.document))
+                }
                 dl {
                     dt { "Base URL" } dd { code { (base_url) } }
                     dt { "Path on any node's gateway address" } dd { code { (node_path) } }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::budget::{Budget, clip};
 use crate::document::pieces;
-use crate::markdown::markdown;
+use crate::markdown::{is_safe_link, markdown, plain_text};
 use turnpike_model::rest::Verb;
 
 /// Maximum length of a name or a value in a label, in bytes.
@@ -113,6 +113,19 @@ pub(super) fn heading(level: u8, class: &'static str, content: Markup) -> Markup
 /// A name or a value, shortened if necessary.
 pub(super) fn label(text: &str) -> Markup {
     html! { (clip(text, MAX_LABEL)) @if text.len() > MAX_LABEL { "…" } }
+}
+
+/// The link to the `externalDocs` of a document or an operation.
+pub(super) fn external_docs(holder: &Value) -> Markup {
+    let docs = &holder["externalDocs"];
+    let title = docs["description"].as_str().map(plain_text).filter(|title| !title.is_empty());
+    html! {
+        @if let Some(url) = docs["url"].as_str().filter(|url| is_safe_link(url)) {
+            p.ref-prose {
+                a href=(url) rel="noreferrer" { (title.as_deref().unwrap_or("More documentation")) }
+            }
+        }
+    }
 }
 
 /// The note that replaces content beyond a limit.

@@ -27,7 +27,9 @@ impl Section<'_> {
         let head = self.charged(|| {
             html! {
                 p.ref-field { code.ref-name { (label(scheme.name)) } }
-                p { (instruction(scheme.credential)) }
+                @if scheme.credential != Credential::Signature || scheme.description.is_empty() {
+                    p { (instruction(scheme.credential)) }
+                }
                 @if !scheme.scopes.is_empty() {
                     p.ref-facts {
                         span { "Scopes " @for scope in &scheme.scopes { code { (label(scope)) } " " } }

@@ -13,6 +13,7 @@ use crate::markdown::markdown;
 use crate::schema::{Direction, Schema};
 use turnpike_model::json::{items, text, written};
 use turnpike_model::rest::Verb;
+use turnpike_model::work::Meter;
 
 const EXTENSION: &str = "x-turnpike-websocket";
 /// Maximum number of nested fields in a route selection expression that examples follow.
@@ -40,6 +41,10 @@ impl<'a> Reference<'a> {
     /// The title and the body of `options` apply to the connection, and routes are one level lower.
     pub fn render_websocket(&self, options: &Options<'_>) -> Option<Markup> {
         let routes = self.routes()?;
+        Some(Meter::default().run(|| self.websocket(routes, options)))
+    }
+
+    fn websocket(&self, routes: Vec<&'a Value>, options: &Options<'_>) -> Markup {
         let api = &self.document[EXTENSION];
         let connect = Operation {
             document: self.document,
@@ -63,12 +68,12 @@ impl<'a> Reference<'a> {
             (connection.parameters(&connect))
         };
         let bytes = OPERATION_BYTES.min(PAGE_BYTES / routes.len().max(1));
-        Some(html! {
+        html! {
             (connection.article(html! { (options.title.unwrap_or("Connection")) }, main, samples))
             @for route in routes {
                 (section(route_name(route).0, connection.level + 1, bytes).route(route, selector))
             }
-        })
+        }
     }
 }
 

@@ -1,8 +1,9 @@
-//! Exports: GetExport, and the page that shows an export to people.
+//! GetExport, and the documentation page of a stage.
 
 use serde_json::Value;
 
 use super::{Target, canary};
+use crate::description::describe;
 use crate::openapi::export::{
     self, Dialect, Documentation, Extensions, Options, Problem, Subject, document, json, yaml,
 };
@@ -10,7 +11,7 @@ use crate::openapi::page;
 use turnpike_catalog::keys;
 use turnpike_control::Control;
 use turnpike_control::stage_path;
-use turnpike_control::wire::{Answer, Call, Error, Input, MAX_BODY};
+use turnpike_control::wire::{Answer, Call, Error, MAX_BODY};
 use turnpike_model::http::{self, Protocol};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Snapshot;
@@ -22,34 +23,16 @@ enum Notation {
     Yaml,
 }
 
-/// A stage's documentation, for people. Who calls was asked before.
+/// Renders a stage's documentation page. The caller must already be authorized.
 pub async fn documentation_page(
     control: &Control,
-    call: &Call,
+    _call: &Call,
     api: &ApiId,
     stage: &StageName,
 ) -> Result<Answer, Error> {
     control.catalog.fresh().await?;
-    let body = Input::default();
-    let (snapshot, documentation) = Target { control, call, body: &body }.offered(api, stage)?;
-    // People read what there is, of a version or not; AWS's exports have a version's texts
-    // alone.
-    let documentation = match documentation {
-        Some(documentation) => documentation,
-        None => documentation_now(control, api)?,
-    };
-    let options = Options { dialect: Dialect::OpenApi, extensions: Extensions::default() };
-    let subject = Subject {
-        snapshot: &snapshot,
-        stage,
-        documentation: &documentation,
-        region: &control.settings.region,
-        endpoint: &control.settings.endpoint(api.as_str()),
-    };
-    let page = page::render(
-        &document(&subject, options)?,
-        &format!("/_aws/execute-api/{api}{}", stage_path(stage.as_str())),
-    );
+    let path = format!("/_aws/execute-api/{api}{}", stage_path(stage.as_str()));
+    let page = page::render(describe(control, api, stage)?.document(), &path);
     Ok(Answer {
         content_type: "text/html; charset=utf-8",
         body: page.into(),
@@ -73,13 +56,6 @@ pub(crate) fn deployed_v2(
             .ok_or_else(|| Error::bad_request(format!("Stage {stage} has no deployment")))
     })?;
     Ok(snapshot.read()?)
-}
-
-fn documentation_now(control: &Control, api: &ApiId) -> Result<Documentation, Error> {
-    let found =
-        control.catalog.read(|documents| documents.list(&keys::documentation_parts(api)))?;
-    let parts: Vec<_> = found.into_iter().map(|found| found.value).collect();
-    Ok(Documentation::now(&parts))
 }
 
 impl Target<'_> {

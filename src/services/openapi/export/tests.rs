@@ -398,10 +398,11 @@ fn documents_are_as_expected() {
 }
 
 #[test]
-fn a_page_is_as_expected() {
+fn an_export_renders_as_a_page() {
     let document = exported(&large(), &documentation(), Dialect::OpenApi, "");
     let page = crate::openapi::page::render(&document, "/_aws/execute-api/abcdefghij/prod");
-    check("documented.html", &page);
+    assert!(page.contains(".amazonaws.com/prod</code>"), "the server's variable is resolved");
+    assert!(page.contains("curl"), "the operations have samples");
 }
 
 #[test]

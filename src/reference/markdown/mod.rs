@@ -3,6 +3,9 @@
 //! The parser's own HTML writer is not used. It passes raw HTML and any URL through, and aligns
 //! table cells with `style` attributes, which a strict content security policy blocks.
 
+#[cfg(test)]
+mod tests;
+
 use maud::{Markup, PreEscaped, Render, html};
 use pulldown_cmark::{Alignment, CodeBlockKind, Event, LinkType, Options, Parser, Tag, TagEnd};
 
