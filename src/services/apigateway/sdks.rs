@@ -9,6 +9,7 @@ use time::macros::format_description;
 
 use super::Target;
 use super::sdk_types::{self, SdkType};
+use crate::description::describe;
 use crate::sdk::{Interface, Language, pack};
 use turnpike_control::stage_path;
 use turnpike_control::wire::{Answer, Error};
@@ -58,8 +59,7 @@ impl Target<'_> {
                 None => format!("{}/{api}{path}", self.gateway()),
             },
         };
-        let info = serde_json::json!({"title": snapshot.api.name, "description": snapshot.api.description});
-        let mut interface = Interface::read(&serde_json::json!({"info": info}));
+        let mut interface = Interface::read(describe(self.control, api, stage)?.document());
         interface.invoke_url = invoke_url;
         interface.keep_compatible(&snapshot);
         let files = language.generate(&interface, package);

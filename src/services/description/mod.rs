@@ -23,6 +23,7 @@ use crate::openapi::annotations::fields::{INFO_TEXTS, pick};
 use crate::openapi::annotations::{self, Converter};
 use crate::openapi::export::{self, operation_key};
 use parts::Parts;
+pub(crate) use paths::GATEWAY_PATH;
 use security::Security;
 use source::{Picked, Source};
 use turnpike_control::wire::Error;
@@ -120,7 +121,7 @@ impl Description {
         let mut paths = Map::new();
         for (path, item) in members(&self.0["paths"]) {
             let kept = members(item).filter(|(key, member)| {
-                let path = member[paths::GATEWAY_PATH].as_str().unwrap_or(path);
+                let path = member[GATEWAY_PATH].as_str().unwrap_or(path);
                 member.is_string() || wanted.contains(&(path, (*key).clone()))
             });
             let kept: Map<_, _> = kept.map(|(key, it)| (key.clone(), it.clone())).collect();

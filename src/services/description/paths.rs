@@ -16,7 +16,7 @@ use turnpike_model::http::RouteKey;
 use turnpike_model::rest::{LocationType, Method, Verb};
 
 /// The member of an operation with its path at the gateway, if the document shows another path.
-pub(super) const GATEWAY_PATH: &str = "x-turnpike-gateway-path";
+pub(crate) const GATEWAY_PATH: &str = "x-turnpike-gateway-path";
 
 /// Describes all methods: imported ones in their document's order, then the others by path.
 pub(super) fn describe(

@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::interface::{Body, Interface, JSON, Operation, Parameter, Place, Style};
 use super::names;
 use super::types::{Reader, Type};
+use crate::description::GATEWAY_PATH;
 use crate::openapi::extensions::AUTHTYPE;
 use turnpike_model::json::{items, members};
 use turnpike_model::rest::Verb;
@@ -13,7 +14,6 @@ use turnpike_model::rest::Verb;
 const MAX_REFERENCES: usize = 16;
 /// The reference to the model that every REST API has for bodies without a description.
 const EMPTY: &str = "#/components/schemas/Empty";
-const GATEWAY_PATH: &str = "x-turnpike-gateway-path";
 
 impl Interface {
     /// Reads a document. An `ANY` method gets no function, because it has no verb to send.
