@@ -16,7 +16,7 @@ import botocore.credentials
 import pytest
 
 from conftest import KEY, SECRET, fetch, refused
-from sdks import RUN_SCRIPTS, SCRIPTS, node_version, run, unpack
+from sdks import RUN_MODULE, RUN_SCRIPTS, SCRIPTS, node_version, run, unpack
 
 #: The keys that generated clients sign with; a token goes with them.
 SIGNER = botocore.credentials.Credentials(
@@ -38,21 +38,6 @@ PET = {
         "parent": {"$ref": "#"},
     },
 }
-
-
-RUN_MODULE = """
-import { ApiError, Client } from %s;
-const results = [];
-for (const one of JSON.parse(process.argv[2])) {
-    try {
-        const answer = await new Client(one.config ?? undefined)[one.name](...one.arguments);
-        results.push({ status: answer.status, data: answer.data });
-    } catch (error) {
-        results.push({ error: error.message, status: error instanceof ApiError ? error.status : null });
-    }
-}
-console.log(JSON.stringify(results));
-"""
 
 
 def build_store(three, backend):
@@ -453,7 +438,10 @@ def test_typescript_calls_the_api(three, store, tmp_path):
     )
     assert header(post["data"], "x-trace") == "t1"
     assert get["data"]["path"].startswith("/pets/a%2Fb?") and header(get["data"], "x-more") == "yes"
-    assert teapot == {"error": "The API responded with status 418", "status": 418}
+    assert (
+        teapot["error"] == f"The API responded with status 418 (request ID {teapot['requestId']})"
+    )
+    assert teapot["status"] == 418
     assert up["error"] == 'The path parameter proxy must not be "a/../b"'
     check_signature(
         signed_get["data"],
@@ -476,7 +464,7 @@ def test_python_calls_the_api(three, store, tmp_path, monkeypatch):
     client = package.Client()
     echo = client.pets_get(type="dog & cat").data
     assert echo["path"] == "/pets?type=dog%20%26%20cat"
-    assert client.pets_get(type=["b", "a"]).data["path"] == "/pets?type=a&type=b"
+    assert client.pets_get(type=["b", "a"]).data["path"] == "/pets?type=b&type=a"
     echo = package.Client(api_key="a-key").pets_post(x_trace="t1", body={"id": 1}).data
     assert json.loads(echo["body"]) == {"id": 1}
     assert [header(echo, name) for name in ("x-api-key", "x-trace")] == ["a-key", "t1"]

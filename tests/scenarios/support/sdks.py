@@ -43,13 +43,29 @@ vm.runInContext(`(async function () {
             const answer = await client[one.name](one.params, one.body, one.extra);
             results.push({ status: answer.status, data: answer.data });
         } catch (error) {
-            const { message, response } = error;
-            results.push({ error: message, status: response && response.status, data: response && response.data });
+            const { message, response, status, apiMessage, requestId, retryAfter } = error;
+            results.push({ error: message, status, data: response && response.data, apiMessage, requestId, retryAfter });
         }
     }
     return JSON.stringify(results);
 })()`, context).then(console.log);
 """ % json.dumps(SCRIPTS)
+
+
+RUN_MODULE = """
+import { ApiError, Client } from %s;
+const results = [];
+for (const one of JSON.parse(process.argv[2])) {
+    try {
+        const answer = await new Client(one.config ?? undefined)[one.name](...one.arguments);
+        results.push({ status: answer.status, data: answer.data });
+    } catch (error) {
+        const { message, status, apiMessage, requestId, retryAfter } = error;
+        results.push({ error: message, ...(error instanceof ApiError && { status, apiMessage, requestId, retryAfter }) });
+    }
+}
+console.log(JSON.stringify(results));
+"""
 
 
 def unpack(node, api, kind, directory, stage="prod", **parameters):
