@@ -14,6 +14,7 @@ use tokio::task::{LocalSet, spawn_local};
 use super::portal_host::PortalHost;
 use super::shared::Shared;
 use turnpike_portal::{Address, Portals, Request, Response};
+use turnpike_sales::{AuditTrail, Sales};
 
 /// Maximum number of portal threads. They use at most half of the machine's cores.
 const MAX_THREADS: usize = 4;
@@ -42,7 +43,13 @@ struct Job {
 
 impl PortalThreads {
     pub(super) fn new(shared: Shared) -> Self {
-        let portals = Arc::new(Portals::new(shared.control.catalog.clone(), shared.clock.clone()));
+        let (control, clock) = (&shared.control, shared.clock.clone());
+        let (account, region) = (control.settings.account.clone(), control.settings.region.clone());
+        let sales = Sales::new(control.catalog.clone(), clock.clone())
+            .settling_within(control.settings.settle_within)
+            .audited(AuditTrail { audit: control.audit.clone(), account, region });
+        let portals =
+            Arc::new(Portals::new(control.catalog.clone(), clock, sales, control.issuers.clone()));
         let room = Arc::new(Semaphore::new(MAX_REQUESTS));
         Self { shared, portals, queues: OnceLock::new(), turn: AtomicUsize::new(0), room }
     }

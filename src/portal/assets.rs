@@ -10,8 +10,12 @@ use turnpike_identity::sigv4::hex_sha256;
 use turnpike_model::portal_site::Publication;
 
 /// The parts of the stylesheet, which follow the portal's colors.
-const STYLES: &[&str] =
-    &[include_str!("site.css"), turnpike_reference::STYLE, include_str!("content/content.css")];
+const STYLES: &[&str] = &[
+    include_str!("site.css"),
+    include_str!("account/account.css"),
+    turnpike_reference::STYLE,
+    include_str!("content/content.css"),
+];
 /// Length of the hash in a path, in hexadecimal digits.
 const HASH_LENGTH: usize = 16;
 /// The policy for an asset that is opened directly. An SVG logo keeps its styles, but runs no script.

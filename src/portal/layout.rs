@@ -5,6 +5,7 @@ use maud::{DOCTYPE, Markup, html};
 
 use crate::response::Response;
 use crate::visit::Visit;
+use turnpike_mapping::query::encoded;
 
 /// A page with one column. `title` is for the browser's tab; `content` has its own `h1`.
 pub(crate) fn page(visit: &Visit<'_>, title: &str, content: Markup) -> Response {
@@ -64,7 +65,24 @@ fn header(visit: &Visit<'_>) -> Markup {
             }
             nav .site-links aria-label="Site" {
                 a href="/" { "Products" }
+                @if !visit.is_preview { (account_links(visit)) }
             }
+        }
+    }
+}
+
+/// A portal that offers no plan is documentation only, so its header has no link to sign in.
+fn account_links(visit: &Visit<'_>) -> Markup {
+    let has_offers = visit.sales.offers(&visit.site.portal).is_ok_and(|all| !all.is_empty());
+    let returns_here =
+        visit.request.method == "GET" && visit.request.path.starts_with("/products/");
+    let next = returns_here.then(|| format!("?next={}", encoded(&visit.request.path)));
+    html! {
+        @if has_offers { a href="/account/plans" { "Plans" } }
+        @if visit.reader.is_some() {
+            a href="/account" { "Account" }
+        } @else if has_offers {
+            a href={ "/sign-in" (next.unwrap_or_default()) } { "Sign in" }
         }
     }
 }

@@ -3,6 +3,7 @@
 //! The node finds a request's site in the [`Directory`] and passes the request to
 //! [`Portals::serve`]. `router` has the table of paths.
 
+mod account;
 mod assets;
 mod call;
 mod content;
@@ -10,11 +11,13 @@ mod directory;
 mod host;
 mod index;
 mod layout;
+mod limits;
 mod paths;
 mod preview;
 mod request;
 mod response;
 mod router;
+mod session;
 mod site;
 mod theme;
 mod visit;

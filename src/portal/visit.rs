@@ -2,9 +2,12 @@
 
 use turnpike_catalog::Catalog;
 use turnpike_observe::clock::Clock;
+use turnpike_sales::Sales;
 
 use crate::host::Host;
+use crate::limits::Limits;
 use crate::request::Request;
+use crate::session::{Jar, Reader};
 use crate::site::Site;
 
 /// One request to a site.
@@ -21,4 +24,18 @@ pub struct Visit<'a> {
     pub host: &'a dyn Host,
     /// Whether the site is a preview, which has no sign-in and no try-it.
     pub is_preview: bool,
+    /// The portal's customers. Changes are audited with the client's address.
+    pub(crate) sales: Sales,
+    /// The signed-in customer, who is never suspended.
+    pub(crate) reader: Option<Reader>,
+    /// The node's rate limits.
+    pub(crate) limits: &'a Limits,
+}
+
+impl Visit<'_> {
+    /// The request's sealed cookies.
+    pub(crate) fn jar(&self) -> Jar<'_> {
+        let (request, catalog) = (self.request, self.catalog);
+        Jar { request, portal: &self.site.portal, catalog, now: self.clock.seconds() }
+    }
 }

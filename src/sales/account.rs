@@ -163,6 +163,7 @@ impl Sales {
             password_hash: None,
             identity: None,
             invitation: None,
+            rejected: None,
             keys: Vec::new(),
             plans: Default::default(),
         };

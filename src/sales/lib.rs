@@ -13,8 +13,8 @@
 //! | --- | --- |
 //! | `settings` | `settings`, `client_secret`, `change_settings`, `offers`, `offer`, `withdraw_offer` |
 //! | `customers` | `customer`, `customer_by_email`, `customers`, `suspend`, `resume`, `delete_customer` |
-//! | `sign_in` | `invite`, `invitation`, `accept_invitation`, `set_password_hash`, `sign_in_with_provider`, `sign_out` |
-//! | `subscriptions` | `subscriptions`, `subscribe`, `cancel`, `pending`, `approve`, `reject`, `change_plan` |
+//! | `sign_in` | `invite`, `invitation`, `accept_invitation`, `set_password_hash`, `knows_identity`, `sign_in_with_provider`, `sign_out` |
+//! | `subscriptions` | `subscriptions`, `subscribe`, `cancel`, `pending`, `approve`, `reject`, `rejection`, `change_plan` |
 //! | `customer_keys` | `keys`, `key_value`, `create_key`, `rename_key`, `roll_key`, `revoke_key` |
 //! | `usage` | `usage`, `export_usage` |
 

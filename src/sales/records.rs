@@ -45,6 +45,8 @@ pub(crate) struct CustomerRecord {
     pub(crate) invitation: Option<(String, i64)>,
     /// The linked keys, oldest first. Some may have been deleted since.
     pub(crate) keys: Vec<ApiKeyId>,
+    /// The plan whose request the seller last rejected, and the time of the rejection.
+    pub(crate) rejected: Option<(UsagePlanId, i64)>,
     /// The current and former plans.
     pub(crate) plans: BTreeMap<UsagePlanId, PlanHistory>,
 }

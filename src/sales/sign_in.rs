@@ -103,6 +103,13 @@ impl Sales {
         self.change(decide).await.map(drop)
     }
 
+    /// Returns `true` if an identity already belongs to a customer, or will take over one.
+    pub fn knows_identity(&self, portal: &str, identity: &Identity) -> Result<bool> {
+        let name = identity_hash(&(identity.issuer.clone(), identity.subject.clone()));
+        Ok(self.indexed_account(&keys::portal_identity(portal, &name))?.is_some()
+            || self.account_for_new(portal, identity)?.0.found.is_some())
+    }
+
     /// Returns the customer with this identity. At the first sign-in, the identity takes over the
     /// customer with the same verified email address, or becomes a new customer if sign-up is open.
     pub async fn sign_in_with_provider(
@@ -134,12 +141,6 @@ impl Sales {
             Ok(end_sessions(account, edit, "SignUpToPortal"))
         })
         .await
-    }
-
-    /// Whether this identity has signed in to the portal before.
-    pub fn knows_identity(&self, portal: &str, identity: &Identity) -> bool {
-        let hash = identity_hash(&(identity.issuer.clone(), identity.subject.clone()));
-        self.catalog.read(|all| all.exists(&keys::portal_identity::<Owner>(portal, &hash)))
     }
 
     /// Chooses the account for an identity that signs in for the first time.

@@ -16,6 +16,8 @@ use turnpike_model::rest::{ApiKey, UsagePlan};
 
 /// Maximum number of a customer's subscriptions that await approval.
 const MAX_REQUESTS: usize = 10;
+/// Time for which a customer sees a rejection, in seconds.
+const REJECTION_SHOWN: i64 = 14 * 86_400;
 
 impl Sales {
     /// Lists a customer's active subscriptions, and then the pending ones.
@@ -111,11 +113,19 @@ impl Sales {
     /// Removes a pending subscription.
     pub async fn reject(&self, portal: &str, customer: &str, plan: &UsagePlanId) -> Result<()> {
         self.change(|| {
-            let account = self.account(portal, customer)?;
+            let mut account = self.account(portal, customer)?;
             self.check_requested(&account, plan)?;
+            account.record.rejected = Some((plan.clone(), self.clock.seconds()));
             Ok(Change::new(account.save(discard_request(Edit::new(), &account, plan)), ()))
         })
         .await
+    }
+
+    /// Returns the plan whose request the seller recently rejected, until the customer tries again.
+    pub fn rejection(&self, portal: &str, customer: &str) -> Result<Option<UsagePlan>> {
+        let rejected = self.account(portal, customer)?.record.rejected;
+        let recent = rejected.filter(|(_, time)| self.clock.seconds() - time < REJECTION_SHOWN);
+        recent.map_or(Ok(None), |(plan, _)| self.value(&keys::usage_plan(&plan)))
     }
 
     /// Moves a subscription to another plan in one commit. Only the seller may call this: the plan
@@ -148,6 +158,7 @@ impl Sales {
             let former = self.former_usage(&self.account(portal, customer)?, plan).await?;
             self.change(|| {
                 let mut account = self.account(portal, customer)?;
+                account.record.rejected.take_if(|(rejected, _)| rejected == plan);
                 let change = decide(&mut account, &former)?;
                 Ok(Change { edit: account.save(change.edit), ..change })
             })

@@ -1,0 +1,188 @@
+"""Sign-in at a scripted OpenID provider and a scripted Cognito user pool, over plain HTTP."""
+
+import base64
+import hashlib
+import json
+from collections.abc import Iterator
+from urllib.parse import parse_qsl, urlencode, urlsplit
+
+import pytest
+
+from conftest import Node, free_port, nodes
+from portal_accounts import BEHIND_PROXY, PASSWORD, Client, Store, numbers
+from portals import Page
+from user_pools import Answering, Issuer, Key, arn, encoded
+
+POOL_ISSUER = "https://cognito-idp.us-east-1.amazonaws.com/us-east-1_Pool"
+
+
+class Provider(Issuer):
+    """Redeems codes that carry their own script: the challenge, the claims and the user info."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.RequestHandlerClass = Redeeming
+
+    def answer(self, path: str) -> object:
+        if path == "/us-east-1_Pool/.well-known/jwks.json":
+            return super().answer("/cognito/.well-known/jwks.json")
+        found = super().answer(path)
+        names = ["authorization", "token", "userinfo"]
+        return found and found | {f"{name}_endpoint": f"{self.url}/{name}" for name in names}
+
+
+class Redeeming(Answering):
+    def do_GET(self) -> None:
+        if not self.path.lower().endswith("/userinfo"):
+            return super().do_GET()
+        self.say(json.loads(self.headers["Authorization"].removeprefix("Bearer ")))
+
+    def do_POST(self) -> None:
+        form = dict(parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode()))
+        challenge, claims, info = json.loads(form["code"])
+        if self.path == "/oauth2/token":
+            is_client = form["client_id"] == "client-1" and "Authorization" not in self.headers
+        else:
+            is_client = base64.b64decode(self.headers["Authorization"][6:]) == b"client-1:hush"
+        proof = encoded(hashlib.sha256(form["code_verifier"].encode()).digest())
+        if not is_client or proof != challenge:
+            return self.say({"error": "invalid_grant"}, 400)
+        token = self.server.token("own", **claims)
+        if "forged" in claims:
+            header, body = (base64.urlsafe_b64decode(it + "==") for it in token.split(".")[:2])
+            token = Key("first").sign(json.loads(header), json.loads(body))
+        self.say({"id_token": token, "access_token": json.dumps(info)})
+
+    def say(self, body: object, status: int = 200) -> None:
+        self.send_response(status)
+        self.end_headers()
+        self.wfile.write(json.dumps(body).encode())
+
+
+@pytest.fixture(scope="module")
+def provider() -> Iterator[Provider]:
+    with Provider() as started:
+        yield started
+        started.shutdown()
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory, provider: Provider) -> Iterator[Node]:
+    environment = BEHIND_PROXY | {"AWS_ENDPOINT_URL": provider.url}
+    directory = tmp_path_factory.mktemp("providers")
+    with nodes(directory, 1, lambda _: {"environment": environment}) as (started,):
+        yield started
+
+
+def connect(store: Store, issuer: str, client: str = "client-1") -> Store:
+    settings = {"issuer": issuer, "clientId": client, "clientSecret": "hush"}
+    store.admin("PUT", "settings", provider=settings)
+    return store
+
+
+@pytest.fixture(scope="module")
+def store(node: Node, provider: Provider) -> Store:
+    return connect(Store(node), f"{provider.url}/own")
+
+
+def sign_in(
+    client: Client,
+    claims: dict,
+    info: dict | None = None,
+    start: str = "/sign-in/provider?next=/account/settings",
+    **callback: str | None,
+) -> Page:
+    """Plays the browser's part. `callback` replaces parameters; None removes one."""
+    client.sent_to = client.get(start).headers["Location"]
+    asked = dict(parse_qsl(urlsplit(client.sent_to).query))
+    code = json.dumps([asked["code_challenge"], {"nonce": asked["nonce"]} | claims, info or {}])
+    query = {"code": code, "state": asked["state"]} | callback
+    return client.get(f"{asked['redirect_uri']}?{urlencode({k: v for k, v in query.items() if v})}")
+
+
+@pytest.mark.parametrize(
+    ("claims", "callback", "expected"),
+    [
+        ({}, {"state": "another"}, "started in another browser"),
+        ({}, {"code": None, "error_description": "<b>No"}, "rejected the sign-in: &lt;b&gt;No"),
+        ({}, {"code": '["stolen", {}, {}]'}, "invalid_grant"),
+        ({"nonce": "another"}, {}, "the nonce is different"),
+        ({"aud": "another"}, {}, "the audience is different"),
+        ({"aud": ["client-1", "another"], "azp": "another"}, {}, "the audience is different"),
+        ({"iss": "https://example.com"}, {}, "the issuer is different"),
+        ({"exp": 1}, {}, "the token has expired"),
+        ({"sub": None}, {}, "the subject is missing"),
+        ({"forged": True}, {}, "the signature is invalid"),
+        ({"header": {"alg": "none"}}, {}, "the signature is invalid"),
+    ],
+)
+def test_rejected_sign_ins(store: Store, claims: dict, callback: dict, expected: str) -> None:
+    client = store.client()
+    page = sign_in(client, claims, **callback)
+    assert page.status == 403 and expected in page.text and not client.is_signed_in()
+
+
+@pytest.mark.parametrize(
+    ("source", "verified", "is_invited"),
+    [
+        ("token", True, True),
+        ("token", "true", True),
+        ("token", "false", False),
+        ("token", None, False),
+        ("user info", True, True),
+        ("user info of another person", True, False),
+    ],
+)
+def test_only_a_verified_address_takes_an_invitation(
+    store: Store, source: str, verified: object, is_invited: bool
+) -> None:
+    invitation, client, subject = store.invite(), store.client(), {"sub": f"s{next(numbers)}"}
+    email = {"email": invitation["customer"]["email"], "email_verified": verified}
+    claims, info = {
+        "token": (subject | email, None),
+        "user info": (subject, subject | email),
+        "user info of another person": (subject, {"sub": "another"} | email),
+    }[source]
+    assert sign_in(client, claims, info, invitation["url"]).path == "/account/plans"
+    status = store.admin("GET", f"customers/{invitation['customer']['id']}")["status"]
+    assert client.is_signed_in() and status == ("active" if is_invited else "invited")
+
+
+def test_sign_ups_are_limited_but_known_customers_are_not(store: Store) -> None:
+    client = store.client()
+    pages = [sign_in(client, {"sub": f"flood {number}"}) for number in range(11)]
+    assert [page.status for page in pages] == [200] * 10 + [429]
+    assert int(pages[-1].headers["Retry-After"]) > 0
+    assert sign_in(client, {"sub": "flood 0"}).status == 200
+
+
+def test_a_new_provider_ends_sessions_and_passwords(node: Node, provider: Provider) -> None:
+    store = Store(node)
+    client, stranger = store.customer(), store.client()
+    form = stranger.get("/sign-in")
+    connect(store, f"{provider.url}/own")
+    assert not client.is_signed_in()
+    page = stranger.submit(form, "/sign-in", {"email": client.email, "password": PASSWORD})
+    assert page.status == 403 and not stranger.is_signed_in()
+    page = sign_in(client, {"email": client.email, "email_verified": True})
+    assert client.email in page.text and "Change password" not in page.text
+    connect(store, f"{provider.url}/own", "client-2")
+    assert not client.is_signed_in()
+    for issuer in [f"{provider.url}/broken", f"http://127.0.0.1:{free_port()}"]:
+        page = connect(store, issuer).client().get("/sign-in/provider")
+        assert page.status == 502 and "127.0.0.1" not in page.text
+    # The node's own admin listener is not an allowed destination.
+    assert connect(store, node.admin).client().get("/sign-in/provider").status == 502
+    assert "denied" in node.tail()
+
+
+def test_a_user_pool_guards_all_pages(node: Node, provider: Provider) -> None:
+    pool = {"UserPoolArn": arn("Pool"), "UserPoolDomain": provider.url, "AppClientId": "client-1"}
+    client = Store(node, Authorization={"CognitoConfig": pool}).client()
+    for path in ["/", "/account/plans"]:
+        page = client.get(path)
+        assert page.path.startswith("/sign-in?next=") and "250,000" not in page.text
+    (start,) = [link for link in page.links if link.startswith("/sign-in/provider")]
+    assert sign_in(client, {}, start=start).status == 403
+    assert "250,000" in sign_in(client, {"iss": POOL_ISSUER}, start=start).text
+    assert client.sent_to.startswith(f"{provider.url}/oauth2/authorize?")
