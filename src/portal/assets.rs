@@ -15,6 +15,7 @@ const STYLES: &[&str] = &[
     include_str!("account/account.css"),
     turnpike_reference::STYLE,
     include_str!("content/content.css"),
+    include_str!("try_it/try_it.css"),
 ];
 /// Length of the hash in a path, in hexadecimal digits.
 const HASH_LENGTH: usize = 16;

@@ -8,6 +8,7 @@ mod assets;
 mod call;
 mod content;
 mod directory;
+mod failure;
 mod host;
 mod index;
 mod layout;
@@ -20,6 +21,7 @@ mod router;
 mod session;
 mod site;
 mod theme;
+mod try_it;
 mod visit;
 
 pub use call::{Call, CallResponse, Requirements, Unavailable};

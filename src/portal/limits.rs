@@ -30,6 +30,8 @@ pub(crate) struct Limits {
     pub(crate) new_keys: Limiter,
     /// Changes of any kind, by customer.
     pub(crate) changes: Limiter,
+    /// Try-it calls, by customer, or else by client address. The rate is the same as at AWS.
+    pub(crate) calls: Limiter,
 }
 
 impl Default for Limits {
@@ -42,6 +44,7 @@ impl Default for Limits {
             sign_up: limiter(10, 360),
             new_keys: limiter(20, 60),
             changes: limiter(60, 5),
+            calls: Limiter::new(15, Duration::from_millis(333)),
         }
     }
 }

@@ -2,10 +2,9 @@
 
 use futures_util::future::LocalBoxFuture;
 use http::StatusCode;
-use maud::Markup;
 
 use crate::account::{self, Providers};
-use crate::content::{downloads, endpoint, home, product, search};
+use crate::content::{downloads, home, product, search};
 use crate::directory::Address;
 use crate::host::Host;
 use crate::limits::Limits;
@@ -13,7 +12,7 @@ use crate::request::Request;
 use crate::response::Response;
 use crate::session::Reader;
 use crate::visit::Visit;
-use crate::{layout, preview};
+use crate::{layout, preview, try_it};
 use turnpike_aws::client::issuers::Issuers;
 use turnpike_catalog::Catalog;
 use turnpike_mapping::query;
@@ -107,9 +106,12 @@ impl Portals {
             ("GET", ["products", id]) => product::overview(visit, id),
             ("GET", ["products", id, "pages", page]) => product::page(visit, id, page),
             ("GET", ["products", id, "endpoints", page]) => {
-                let found = visit.site.endpoint(id, page);
-                found.map(|found| endpoint::page(visit, found, Markup::default()))
+                visit.site.endpoint(id, page).map(|found| try_it::page(visit, found))
             }
+            ("POST", ["products", id, "endpoints", page]) => match visit.site.endpoint(id, page) {
+                Some(found) => try_it::send(visit, found).await,
+                None => None,
+            },
             ("GET", ["products", id, "downloads", api, stage, name]) => {
                 downloads::serve(visit, id, [api, stage, name]).await
             }

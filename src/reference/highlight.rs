@@ -16,6 +16,11 @@ pub(crate) enum Syntax {
     Plain,
 }
 
+/// Renders text as a code block, with highlighting if it is JSON.
+pub fn text_block(text: &str, is_json: bool) -> Markup {
+    code_block(text, if is_json { Syntax::Code } else { Syntax::Plain })
+}
+
 /// A code block. It can scroll, so it is focusable.
 pub(crate) fn code_block(text: &str, syntax: Syntax) -> Markup {
     let mut rest = text;

@@ -20,6 +20,7 @@ mod schema;
 pub use document::{
     Body, Credential, Group, Location, Operation, Parameter, Reference, Scheme, Shape,
 };
+pub use highlight::text_block;
 pub use markdown::{markdown, plain_text};
 pub use view::{Options, badge, document_page};
 

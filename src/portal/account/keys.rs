@@ -3,8 +3,8 @@
 use http::StatusCode;
 use maud::{Markup, html};
 
-use super::failure::{Failure, Result};
 use super::view::{self, KEYS};
+use crate::failure::{Failure, Result};
 use crate::session::Reader;
 use crate::visit::Visit;
 use turnpike_model::id::ApiKeyId;

@@ -4,7 +4,6 @@
 //! `POST` changes an account, except that the return from a provider can create one.
 
 mod chart;
-mod failure;
 mod keys;
 mod passwords;
 mod plans;
@@ -16,11 +15,11 @@ mod view;
 use http::{Method, StatusCode};
 use maud::html;
 
+use crate::failure::{Failure, Result};
 use crate::layout;
 use crate::response::Response;
 use crate::session::{self, Reader, SignInMethod};
 use crate::visit::Visit;
-use failure::{Failure, Result};
 use turnpike_mapping::query::encoded;
 
 pub(crate) use provider::Providers;

@@ -3,8 +3,8 @@
 use http::StatusCode;
 use maud::{Markup, html};
 
-use super::failure::{Failure, Result};
 use super::{sign_in, view};
+use crate::failure::{Failure, Result};
 use crate::response::Response;
 use crate::session::csrf::CsrfToken;
 use crate::session::{Cookie, Reader, SignInMethod};

@@ -3,8 +3,8 @@
 use http::StatusCode;
 use maud::{Markup, html};
 
-use super::failure::{Failure, Result};
 use super::view::{self, PLANS, USAGE, number};
+use crate::failure::{Failure, Result};
 use crate::paths;
 use crate::session::Reader;
 use crate::visit::Visit;

@@ -6,8 +6,8 @@ use quick_cache::sync::Cache;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
-use super::failure::{BUSY, Failure, Result};
 use super::sign_in;
+use crate::failure::{BUSY, Failure, Result};
 use crate::response::Response;
 use crate::session::{Cookie, SignInMethod};
 use crate::visit::Visit;

@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 
-use super::failure::{Failure, Result};
 use super::view;
+use crate::failure::{Failure, Result};
 use crate::layout;
 use crate::response::Response;
 use crate::session::{self, SignInMethod};

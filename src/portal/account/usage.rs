@@ -2,9 +2,9 @@
 
 use maud::{Markup, html};
 
-use super::failure::Result;
 use super::view::{self, KEYS, PLANS, USAGE, number};
 use super::{chart, plans};
+use crate::failure::Result;
 use crate::paths;
 use crate::session::Reader;
 use crate::visit::Visit;
@@ -106,5 +106,5 @@ fn first_endpoint(visit: &Visit<'_>, plan: &UsagePlan) -> Option<String> {
     let all = products.flat_map(|product| product.endpoints().map(move |it| (product, it)));
     let (product, endpoint) = (all.filter(|(_, it)| can_try(it)))
         .min_by_key(|(_, it)| (it.page.verb != Verb::Get, it.page.path.contains('{')))?;
-    Some(format!("{}#try", paths::endpoint(product, endpoint)))
+    Some(format!("{}#try-it", paths::endpoint(product, endpoint)))
 }

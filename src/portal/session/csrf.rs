@@ -39,7 +39,7 @@ impl Render for CsrfToken {
 
 /// Sibling subdomains count as foreign, because APIs and other portals are served there. A client
 /// that sends neither header is not a current browser, and needs only the token.
-fn is_same_origin(request: &Request) -> bool {
+pub(crate) fn is_same_origin(request: &Request) -> bool {
     match request.header("sec-fetch-site") {
         Some(site) => site == "same-origin",
         None => request.headers.get("origin").is_none_or(|origin| *origin == request.origin),

@@ -106,7 +106,7 @@ impl Description {
         let verbs = || Verb::NAMES.iter().filter_map(|name| Verb::parse(name));
         let of_paths = members(&self.0["paths"]).flat_map(|(path, item)| {
             verbs().filter_map(move |verb| {
-                let at_gateway = item.get(operation_key(verb))?[paths::GATEWAY_PATH].as_str();
+                let at_gateway = item.get(operation_key(verb))?[GATEWAY_PATH].as_str();
                 Some((at_gateway.unwrap_or(path).to_owned(), verb))
             })
         });

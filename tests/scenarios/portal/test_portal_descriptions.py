@@ -3,9 +3,9 @@
 import json
 
 import pytest
-from portals import Portal, Product
 
 from conftest import replace
+from portals import Portal, Product
 
 PET = {"$ref": "#/components/schemas/Pet"}
 LIMIT = {"type": "integer", "maximum": 50, "default": 10}

@@ -1,4 +1,4 @@
-//! The failures of account pages, and their responses.
+//! The failures of forms and account pages, and their responses.
 
 use http::StatusCode;
 use maud::{Markup, html};
@@ -11,43 +11,43 @@ use crate::visit::Visit;
 use turnpike_iam::PasswordError;
 
 /// The wait that a client is told while a queue is full.
-pub(super) const BUSY: Limited = Limited { seconds: 5 };
+pub(crate) const BUSY: Limited = Limited { seconds: 5 };
 
-pub(super) type Result<T = Response> = std::result::Result<T, Failure>;
+pub(crate) type Result<T = Response> = std::result::Result<T, Failure>;
 
 /// A failure, with a message for the reader.
-pub(super) struct Failure {
+pub(crate) struct Failure {
     status: StatusCode,
     message: String,
     limited: Option<Limited>,
 }
 
 impl Failure {
-    pub(super) fn new(status: StatusCode, message: impl Into<String>) -> Self {
+    pub(crate) fn new(status: StatusCode, message: impl Into<String>) -> Self {
         Self { status, message: message.into(), limited: None }
     }
 
-    pub(super) fn forbidden(message: impl Into<String>) -> Self {
+    pub(crate) fn forbidden(message: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, message)
     }
 
-    pub(super) fn forged() -> Self {
+    pub(crate) fn forged() -> Self {
         Self::forbidden(csrf::FORGED)
     }
 
-    pub(super) fn suspended() -> Self {
+    pub(crate) fn suspended() -> Self {
         Self::forbidden(
             "Your account is suspended, and its keys do not work. Contact the API's provider.",
         )
     }
 
     /// The message as a banner above a form.
-    pub(super) fn banner(&self) -> Markup {
+    pub(crate) fn banner(&self) -> Markup {
         html! { p .notice.error role="alert" { (self.message) } }
     }
 
     /// Sets the status of a page that shows the banner.
-    pub(super) fn mark(&self, page: Response) -> Response {
+    pub(crate) fn mark(&self, page: Response) -> Response {
         match self.limited {
             Some(limited) => limited.mark(page),
             None => page.with_status(self.status),
@@ -55,7 +55,7 @@ impl Failure {
     }
 
     /// A page with only the message and a link.
-    pub(super) fn page(&self, visit: &Visit<'_>, title: &str, link: (&str, &str)) -> Response {
+    pub(crate) fn page(&self, visit: &Visit<'_>, title: &str, link: (&str, &str)) -> Response {
         let content = html! {
             .narrow {
                 h1 { (title) }
