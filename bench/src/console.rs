@@ -1,19 +1,15 @@
 //! Time and size of the console's pages, on a node with many APIs and keys.
 
-use std::time::Instant;
-
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use reqwest::{Client, Method, redirect};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::gateway::admin::{Integration, text};
 use crate::gateway::keys;
 use crate::jobs::{Fixture, Site};
 use crate::options::Common;
-use crate::output::{self, Format};
-use crate::table;
-use crate::values::{quantile, round};
+use crate::{output, pages};
 
 const CONCURRENT_CREATIONS: usize = 16;
 
@@ -65,28 +61,10 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     let mut all = Vec::new();
     for page in PAGES {
         let path = names.iter().fold(page.to_owned(), |path, (name, id)| path.replace(name, id));
-        let (mut times, mut bytes) = (Vec::new(), 0);
-        for _ in 0..options.rounds {
-            let began = Instant::now();
-            let answer = client
-                .get(format!("{origin}/_console{path}"))
-                .header("cookie", cookie)
-                .send()
-                .await?;
-            ensure!(answer.status() == 200, "{path} is answered with {}", answer.status());
-            bytes = answer.bytes().await?.len();
-            times.push(began.elapsed().as_secs_f64() * 1e3);
-        }
-        times.sort_by(f64::total_cmp);
-        let [median, most] = [0.5, 1.0].map(|share| round(quantile(&times, share)));
-        all.push(json!({"page": page, "median_ms": median, "max_ms": most, "bytes": bytes}));
+        let request = client.get(format!("{origin}/_console{path}")).header("cookie", cookie);
+        all.push(pages::measure(page, &request, options.rounds).await?);
     }
-    let head = ["page", "median_ms", "max_ms", "bytes"];
-    let row = |it: &Value| head.map(|name| it[name].to_string().replace('"', "`")).to_vec();
-    output::print(&match options.common.output {
-        Format::Json => json!(all).to_string(),
-        Format::Table => table::render(&head, &all.iter().map(row).collect::<Vec<_>>()),
-    });
+    pages::print(&all, options.common.output);
     Ok(())
 }
 

@@ -38,6 +38,8 @@ mod relay;
 mod upstream;
 
 mod cores;
+mod pages;
+mod portal;
 mod process;
 mod sockets;
 mod system;
@@ -84,6 +86,8 @@ enum Command {
     Control(control::Options),
     /// Time and size of the console's pages with many APIs and keys
     Console(console::Options),
+    /// Time and size of a portal's pages with many endpoints and customers
+    Portal(portal::Options),
     /// CPU time of sending a message to a WebSocket connection, on the same node and on another
     /// one, compared with a plain request
     Push(push::Options),
@@ -163,6 +167,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Mirror(options) => Box::pin(mirror::run(options)).await,
         Command::Control(options) => Box::pin(control::run(options)).await,
         Command::Console(options) => Box::pin(console::run(options)).await,
+        Command::Portal(options) => Box::pin(portal::run(options)).await,
         Command::Push(options) => Box::pin(push::run(options)).await,
         Command::Broadcast(options) => Box::pin(broadcast::run(options)).await,
         Command::Rates(options) => Box::pin(rates::run(options)).await,

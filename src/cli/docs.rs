@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use super::apis::find_typed;
+use super::apis::{ApiType, find_any, find_typed};
 use super::endpoint::Admin;
 use super::output;
 use super::remote::encoded;
@@ -29,7 +29,11 @@ pub(super) struct Arguments {
 
 pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let remote = arguments.admin.remote()?;
-    let (kind, api) = find_typed(&remote, &arguments.api).await?;
+    let (kind, api) = match find_typed(&remote, &arguments.api).await {
+        Ok(found) => found,
+        // The stages of a WebSocket API have the same paths as those of an HTTP API.
+        Err(error) => (ApiType::Http, find_any(&remote, &arguments.api).await.map_err(|_| error)?),
+    };
     // So that a wrong name is told here, and not in the browser.
     let stage = encoded(&arguments.stage);
     remote.call("GET", &format!("{}/stages/{stage}", kind.path(&api)), None).await?;

@@ -49,8 +49,11 @@ async fn with_password(visit: &Visit<'_>, path: &[&str]) -> Result {
         ("POST", []) => (passwords::sign_in(visit).await)
             .or_else(|failure| Ok(passwords::sign_in_page(visit, Some(&failure)))),
         ("GET", ["invitation"]) => passwords::invitation_page(visit, None),
-        ("POST", ["invitation"]) => (passwords::accept_invitation(visit).await)
-            .or_else(|failure| passwords::invitation_page(visit, Some(&failure))),
+        ("POST", ["invitation"]) => {
+            (passwords::accept_invitation(visit).await).or_else(|failure| {
+                passwords::invitation_page(visit, Some(&failure)).map_err(|_| failure)
+            })
+        }
         _ => Ok(layout::not_found(visit)),
     }
 }

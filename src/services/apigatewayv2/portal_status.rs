@@ -43,6 +43,12 @@ impl<'a> Sites<'a> {
         }
     }
 
+    /// The value of `portalUrl`: the address at which the site is served, or will be.
+    pub(super) fn url(&self) -> String {
+        let release = self.live.as_ref().and_then(|state| state.release.as_ref());
+        publication::url(self.control, self.portal, release)
+    }
+
     /// The time at which the served logo was copied.
     pub(super) fn logo_uploaded(&self) -> Option<i64> {
         self.live.as_ref()?.release.as_ref().filter(|it| it.has_logo).map(|it| it.created)

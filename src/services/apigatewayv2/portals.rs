@@ -196,6 +196,7 @@ impl Target<'_> {
             .set("portalArn", self.arn_at(&format!("portals/{}", portal.id)))
             .set("portalContent", content)
             .set("portalId", portal.id.as_str())
+            .set("portalUrl", sites.url())
             .some("preview", sites.preview())
             .set("publishStatus", sites.publish_status())
             .some("rumAppMonitorName", portal.monitor.clone())

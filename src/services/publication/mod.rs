@@ -8,8 +8,8 @@ mod logo;
 mod products;
 
 use turnpike_catalog::{Catalog, Document, Edit, keys};
-use turnpike_control::Context;
 use turnpike_control::wire::Error;
+use turnpike_control::{Context, Control};
 use turnpike_model::id::lowercase_alphanumeric;
 use turnpike_model::portal::{ID_LENGTH, Portal};
 use turnpike_model::portal_site::{Publication, Release, SiteState, Slot, parse_color};
@@ -74,6 +74,13 @@ pub(crate) fn state(
 ) -> Result<Option<SiteState>, Error> {
     let found = catalog.read(|documents| documents.get(&keys::portal_site(portal, slot)))?;
     Ok(found.map(|found| found.value))
+}
+
+/// The address of a portal's site. Without a release, it is the address that publishing will use.
+pub(crate) fn url(control: &Control, portal: &Portal, release: Option<&Release>) -> String {
+    let wanted = || Some(portal.domain.as_ref()?.get("domainName")?.to_ascii_lowercase());
+    let domain = release.map_or_else(wanted, |release| release.domain.clone());
+    control.settings.portal_address(&portal.id, Slot::Live, domain.as_deref()).to_string()
 }
 
 async fn attempt(

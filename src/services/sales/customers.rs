@@ -7,6 +7,7 @@ use time::Date;
 use time::macros::format_description;
 
 use super::{Outcome, SellerCall, show};
+use crate::publication;
 use turnpike_catalog::keys;
 use turnpike_control::wire::Error;
 use turnpike_model::id::UsagePlanId;
@@ -46,19 +47,12 @@ impl SellerCall<'_> {
 
     /// The origin of the published site. Before the first publication, the origin that it will have.
     fn site_url(&self) -> Result<String, Error> {
-        let domain = self.control.catalog.read(|documents| {
-            let site = documents.get(&keys::portal_site(self.portal, Slot::Live))?;
-            if let Some(release) = site.and_then(|site| site.value.release) {
-                return Ok::<_, Error>(release.domain);
-            }
-            let members = documents.get(&keys::portal(self.portal))?.and_then(|it| it.value.domain);
-            Ok(members.and_then(|it| Some(it.get("domainName")?.to_ascii_lowercase())))
-        })?;
-        Ok(self
-            .control
-            .settings
-            .portal_address(self.portal, Slot::Live, domain.as_deref())
-            .to_string())
+        let catalog = &self.control.catalog;
+        let portal = catalog.read(|documents| documents.get(&keys::portal(self.portal)))?;
+        let missing = || Error::not_found(format!("Portal {} does not exist.", self.portal));
+        let release =
+            publication::state(catalog, self.portal, Slot::Live)?.and_then(|it| it.release);
+        Ok(publication::url(self.control, &portal.ok_or_else(missing)?.value, release.as_ref()))
     }
 
     pub(super) fn list_customers(&self, sales: &Sales) -> Outcome {

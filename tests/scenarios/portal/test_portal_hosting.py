@@ -107,7 +107,7 @@ def test_a_site_shows_only_what_is_published(create, product: Product, api: str)
         (dogs, ["Hounds", "Woof", "https://zoo.test/v1/dogs"]),
         ("/search?q=PURRING+cats", ["1 result", cats]),
         ("/search?q=key", [guide]),
-        ("/search?q=<script>+unpublished", ["No page contains"]),
+        ("/search?q=%3Cscript%3E+unpublished", ["No page contains"]),
     ]:
         page = visitor.get(path)
         assert page.status == 200 and [it for it in texts if it not in page.text] == [], path

@@ -41,7 +41,7 @@ def deploy(node: Node, document: dict, backend: str) -> str:
     """Deploys a REST API whose methods all call the backend, and returns the link to its page."""
     for item in document["paths"].values():
         for operation in item.values():
-            integration = {"type": "http_proxy", "httpMethod": "ANY", "uri": backend}
+            integration = {"type": "http_proxy", "httpMethod": "ANY", "uri": f"http://{backend}"}
             operation["x-amazon-apigateway-integration"] = integration
     client = node.client()
     api = client.import_rest_api(body=json.dumps(document))["id"]
