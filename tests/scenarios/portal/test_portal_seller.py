@@ -79,7 +79,7 @@ def test_publishing_follows_the_stage(node: Node, backend: str) -> None:
     assert endpoints(url) == before
 
     deploy(node, backend, "Things", [*paths[2:], "/new"], api)
-    assert "warning: The page for GET /things0" in node.command("portal", "publish", "Docs").stderr
+    assert "The page for GET /things0 is left out" in node.command("portal", "publish", "Docs").stderr
     # A display order with sections hides the pages that it omits.
     v2, (product,) = node.client("apigatewayv2"), first["includedPortalProductArns"]
     named = {"PortalProductId": product.split("/")[-1]}
@@ -209,6 +209,7 @@ def test_a_seller_uses_the_console(node: Node, backend: str, tmp_path: pathlib.P
         tab.follow("Offer plan")
         tab.follow("Sign-in and webhook")
         submit("Set webhook", {"URL": f"http://127.0.0.1:{free_port()}/"}, "whsec_")
+        tab.follow("Cancel")
         tab.follow("Customers")
         submit("Invite customer", {"Email": "ada@example.com"}, "Send this link")
         key = subscribe(accept(tab.page.text(".result code")), gold)
