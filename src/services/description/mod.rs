@@ -27,7 +27,7 @@ pub(crate) use paths::GATEWAY_PATH;
 use security::Security;
 use source::{Picked, Source};
 use turnpike_control::wire::Error;
-use turnpike_control::{Control, stage_path};
+use turnpike_control::{ApiAddress, Control, stage_path};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::json::members;
 use turnpike_model::rest::{LocationType, Verb};
@@ -45,8 +45,17 @@ pub(crate) fn describe(
     api: &ApiId,
     stage: &StageName,
 ) -> Result<Description, Error> {
+    describe_at(control, api, stage, control.settings.endpoint(api.as_str()))
+}
+
+/// Describes a stage whose API has this address.
+pub(crate) fn describe_at(
+    control: &Control,
+    api: &ApiId,
+    stage: &StageName,
+    mut endpoint: ApiAddress,
+) -> Result<Description, Error> {
     let source = Source::read(control, api, stage)?;
-    let mut endpoint = control.settings.endpoint(api.as_str());
     if source.websocket().is_some() {
         endpoint = endpoint.of_websocket();
     }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use indexmap::IndexMap;
 use serde::Serialize;
 
-use crate::description::{Description, describe};
+use crate::description::{Description, describe_at};
 use turnpike_catalog::{Document, EncodedDocument, Error, keys};
-use turnpike_control::Context;
 use turnpike_control::wire::{self, Call};
+use turnpike_control::{ApiAddress, Context};
 use turnpike_mapping::query::encoded;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::portal::{EndpointPage, Product, ProductPage};
@@ -74,7 +74,16 @@ fn exported(context: &Context, api: &ApiId, stage: &StageName) -> Result<Descrip
         false => (format!("/restapis/{id}/stages/{name}/exports/oas30"), String::new()),
     };
     context.authorize_call(&Call { method: "GET".to_owned(), path, query, ..Call::default() })?;
-    describe(&context.control, api, stage)
+    let settings = &context.control.settings;
+    // The default address is at AWS, where the code samples would send customers' keys.
+    let local = || ApiAddress {
+        scheme: "http",
+        host: format!("localhost:{}", settings.gateway_port),
+        path: format!("/_aws/execute-api/{api}"),
+    };
+    let endpoint =
+        settings.public_url.as_ref().map_or_else(local, |url| url.endpoint(api.as_str()));
+    describe_at(&context.control, api, stage, endpoint)
 }
 
 impl Draft {

@@ -103,7 +103,7 @@ def test_a_site_shows_only_what_is_published(create, product: Product, api: str)
         ("/", ["Shop", "All about pets", "2 endpoints · 1 guide"]),
         (product.path, ["<em>pets</em>", "Felines", "Canines", "/cats", "Python SDK"]),
         (guide, ["Start &lt;here&gt;", "<strong>key</strong>"]),
-        (cats, ["List cats", "Purring only", f"{api}.execute-api"]),
+        (cats, ["List cats", "Purring only", f"/_aws/execute-api/{api}/live"]),
         (dogs, ["Hounds", "Woof", "https://zoo.test/v1/dogs"]),
         ("/search?q=PURRING+cats", ["1 result", cats]),
         ("/search?q=key", [guide]),
@@ -166,7 +166,7 @@ def test_pages_document_http_and_websocket_apis(site: Node, create, product: Pro
     portal = create(product).publish()
     visitor = portal.visitor()
     assert problem(portal) == "PUBLISHED"
-    assert http in visitor.get(route).text and f"wss://{socket}" in visitor.get(chat).text
+    assert http in visitor.get(route).text and "ws://localhost:" in visitor.get(chat).text
     assert chat in visitor.get("/search?q=whisper").links
     assert visitor.get(f"{product.path}/downloads/{http}/$default/openapi.json").status == 200
 
