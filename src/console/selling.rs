@@ -2,12 +2,13 @@
 
 use serde_json::{Value, json};
 
-use turnpike_model::json::scalar;
+use turnpike_model::json::{scalar, text};
 
 /// The columns of a usage export: each heading, and its member in a row of the admin API.
-pub const USAGE_COLUMNS: [(&str, &str); 7] = [
+pub const USAGE_COLUMNS: [(&str, &str); 8] = [
     ("customer", "customerId"),
     ("email", "email"),
+    ("email_verified", "emailVerified"),
     ("name", "name"),
     ("plan", "planId"),
     ("plan_name", "planName"),
@@ -30,6 +31,16 @@ pub fn new_portal(name: &str) -> Value {
         "endpointConfiguration": {"none": {}},
         "portalContent": {"displayName": name, "theme": {"customColors": colors}},
     })
+}
+
+/// Sets `label` in a customer or a request. Anyone can claim an address at some providers, so the
+/// label marks an address that is not verified.
+pub fn add_label(row: &mut Value) {
+    row["label"] = match (text(&row["email"]), row["emailVerified"] == true) {
+        ("", _) => "(no address)".into(),
+        (email, true) => email.into(),
+        (email, false) => format!("(unverified) {email}").into(),
+    };
 }
 
 /// The rows of a usage export as CSV.

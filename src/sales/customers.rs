@@ -68,14 +68,18 @@ impl Sales {
 
     fn set_suspended(&self, portal: &str, id: &str, is_suspended: bool) -> Result<Change<()>> {
         let mut account = self.account(portal, id)?;
-        if account.is_suspended() == is_suspended {
+        if [account.is_suspended(), account.record.was_suspended] == [is_suspended; 2] {
             return Ok(Change::new(Edit::new(), ()));
         }
         let (enabled, updated) = (!is_suspended, self.clock.seconds());
         let key = ApiKey { enabled, updated, ..self.account_key(&account) };
         account.record.was_suspended = is_suspended;
         account.record.session_generation += 1;
-        Ok(Change::new(account.save(self.save_account_key(&account, &key)), ()))
+        let mut edit = self.save_account_key(&account, &key);
+        if is_suspended {
+            edit = account.end_invitation(edit);
+        }
+        Ok(Change::new(account.save(edit), ()))
     }
 
     pub(crate) fn deletion(&self, mut account: Account) -> Result<Edit> {

@@ -75,6 +75,9 @@ impl Sales {
             if let Some(provider) = &change.provider {
                 let secret = provider.as_ref().and_then(|it| it.client_secret.as_deref());
                 edit = self.save_secret(edit, portal, CLIENT_SECRET, secret);
+                let old = settings.provider.as_ref().map(|it| (&it.issuer, &it.client_id));
+                let new = provider.as_ref().map(|it| (&it.issuer, &it.client_id));
+                settings.provider_generation += u64::from(old != new);
                 settings.provider = provider.as_ref().map(|it| Provider {
                     issuer: it.issuer.clone(),
                     client_id: it.client_id.clone(),

@@ -91,7 +91,8 @@ impl Sales {
         self.change(|| {
             let mut account = self.active_account(portal, customer)?;
             account.record.password_hash = Some(password_hash.to_owned());
-            Ok(end_sessions(account, Edit::new(), "ChangePortalPassword"))
+            let edit = account.end_invitation(Edit::new());
+            Ok(end_sessions(account, edit, "ChangePortalPassword"))
         })
         .await
     }
@@ -125,7 +126,7 @@ impl Sales {
         self.change(|| {
             if let Some(account) = self.indexed_account(&index)? {
                 account.check_active()?;
-                return Ok(Change::new(Edit::new(), account.customer()));
+                return self.follow_address(account, identity);
             }
             let (mut account, mut edit) = self.account_for_new(portal, identity)?;
             account.check_active()?;
@@ -141,6 +142,24 @@ impl Sales {
             Ok(end_sessions(account, edit, "SignUpToPortal"))
         })
         .await
+    }
+
+    /// Adopts an address that the provider has verified since, unless another customer owns it.
+    fn follow_address(
+        &self,
+        mut account: Account,
+        identity: &Identity,
+    ) -> Result<Change<Customer>> {
+        let verified = identity.email.as_deref().filter(|_| identity.email_verified);
+        let email = match verified.and_then(|email| checked_email(email).ok()) {
+            Some(email) if self.account_by_email(&account.portal, &email)?.is_none() => email,
+            _ => return Ok(Change::new(Edit::new(), account.customer())),
+        };
+        let edit = Edit::new().discard(&account.email_entry());
+        let action = account.action("ChangePortalEmail", json!({"email": email}));
+        (account.record.email, account.record.owns_email) = (email, true);
+        let edit = edit.create(&account.email_entry(), &account.owner());
+        Ok(Change::new(account.save(edit), account.customer()).by(action))
     }
 
     /// Chooses the account for an identity that signs in for the first time.

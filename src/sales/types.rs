@@ -12,6 +12,8 @@ use turnpike_model::rest::UsagePlan;
 pub struct Settings {
     /// The OpenID Connect provider at which customers sign in.
     pub provider: Option<Provider>,
+    /// The number of times that the provider or its client has changed. Each change ends all sessions.
+    pub provider_generation: u64,
     /// Whether users of the provider can become customers without an invitation.
     pub open_sign_up: bool,
     /// Number of seconds for which the old key of a roll continues to work.
@@ -22,7 +24,13 @@ pub struct Settings {
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { provider: None, open_sign_up: true, grace_period: 86_400, webhook: None }
+        Self {
+            provider: None,
+            provider_generation: 0,
+            open_sign_up: true,
+            grace_period: 86_400,
+            webhook: None,
+        }
     }
 }
 

@@ -11,9 +11,10 @@ use crate::cli::usage::all;
 use turnpike_model::json::{items, text, without_nulls};
 
 const DAY: u32 = 86_400;
-const COLUMNS: [(&str, &str); 5] = [
+const COLUMNS: [(&str, &str); 6] = [
     ("ID", "/id"),
     ("EMAIL", "/email"),
+    ("VERIFIED", "/emailVerified"),
     ("NAME", "/name"),
     ("STATUS", "/status"),
     ("CREATED", "/created"),
@@ -107,12 +108,18 @@ impl Customer {
         let search = format!("{customers}?email={}&", encoded(wanted));
         let mut found = all(remote, &search, "customers").await?;
         found.retain(|it| text(&it["email"]).to_lowercase() == wanted.to_lowercase());
-        let ids: Vec<_> = found.iter().map(|it| text(&it["id"])).collect();
-        match ids[..] {
-            [id] => Ok(format!("{customers}/{id}")),
-            [] => bail!("no customer has the address {wanted}; see `turnpike portal customers`"),
-            _ => bail!("several customers have the address {wanted}; specify {}", ids.join(" or ")),
+        if let Some(owner) = found.iter().find(|it| it["emailVerified"] == true) {
+            return Ok(format!("{customers}/{}", text(&owner["id"])));
         }
+        let ids: Vec<_> = found.iter().map(|it| text(&it["id"])).collect();
+        if ids.is_empty() {
+            bail!("no customer has the address {wanted}; see `turnpike portal customers`");
+        }
+        bail!(
+            "no customer has verified the address {wanted}, so it may belong to someone else; to \
+             continue, specify the ID {}",
+            ids.join(" or ")
+        )
     }
 
     /// The path of the subscription with this status and plan. Without a plan, the customer must
@@ -174,8 +181,14 @@ pub(super) async fn list(remote: &Remote, portal: &Portal, search: Option<&str>)
 pub(super) async fn pending(remote: &Remote, portal: &Portal) -> Outcome {
     let target = format!("{}/subscriptions?", portal.path(remote).await?);
     let pending = all(remote, &target, "subscriptions").await?;
-    let columns =
-        [("EMAIL", "/email"), ("PLAN", "/planId"), ("NAME", "/planName"), ("REQUESTED", "/since")];
+    let columns = [
+        ("CUSTOMER", "/customerId"),
+        ("EMAIL", "/email"),
+        ("VERIFIED", "/emailVerified"),
+        ("PLAN", "/planId"),
+        ("NAME", "/planName"),
+        ("REQUESTED", "/since"),
+    ];
     let text = table(&columns, &pending, "no pending requests");
     Ok((json!({"subscriptions": pending}), text))
 }

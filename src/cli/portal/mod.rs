@@ -89,7 +89,7 @@ enum Command {
     Suspend(Customer),
     /// End a customer's suspension.
     Resume(Customer),
-    /// Delete a customer with all keys and subscriptions.
+    /// Delete a customer with all keys, subscriptions and usage. Export the usage first.
     DeleteCustomer(Customer),
     /// Export the number of requests for each customer and plan.
     ///

@@ -18,6 +18,7 @@ pub(super) async fn export(remote: &Remote, portal: &Portal, days: &Days, is_csv
     let columns = [
         ("CUSTOMER", "/customerId"),
         ("EMAIL", "/email"),
+        ("VERIFIED", "/emailVerified"),
         ("PLAN", "/planId"),
         ("PLAN NAME", "/planName"),
         ("REQUESTS", "/requests"),

@@ -51,7 +51,13 @@ pub(super) fn admit(
     if customer.status == CustomerStatus::Suspended {
         return Err(Failure::suspended());
     }
-    Ok(Response::redirect(next).with_cookie(&session::start(visit.jar(), customer, method)))
+    let generation = visit.sales.settings(&visit.site.portal)?.provider_generation;
+    Ok(Response::redirect(next).with_cookie(&session::start(
+        visit.jar(),
+        customer,
+        method,
+        generation,
+    )))
 }
 
 /// A page with one centered card, and the failure of the last attempt.

@@ -55,6 +55,7 @@ struct Session {
     customer: String,
     generation: u64,
     method: String,
+    provider_generation: u64,
     csrf: CsrfToken,
 }
 
@@ -71,7 +72,9 @@ impl Reader {
         let session: Session = jar.get(&SESSION)?;
         let customer = sales.customer(jar.portal, &session.customer).ok()??;
         let method = SignInMethod::of(sales, jar.portal, publication).ok()?;
-        (customer.session_generation == session.generation && method.identifier() == session.method)
+        let provider_generation = sales.settings(jar.portal).ok()?.provider_generation;
+        let current = (customer.session_generation, method.identifier(), provider_generation);
+        (current == (session.generation, session.method, session.provider_generation))
             .then_some(Self { customer, csrf: session.csrf })
     }
 
@@ -82,11 +85,17 @@ impl Reader {
 }
 
 /// Returns the `Set-Cookie` value that starts a session.
-pub(crate) fn start(jar: Jar<'_>, customer: &Customer, method: &SignInMethod) -> String {
+pub(crate) fn start(
+    jar: Jar<'_>,
+    customer: &Customer,
+    method: &SignInMethod,
+    provider_generation: u64,
+) -> String {
     let session = Session {
         customer: customer.id.clone(),
         generation: customer.session_generation,
         method: method.identifier(),
+        provider_generation,
         csrf: CsrfToken::random(),
     };
     jar.set(&SESSION, &session)

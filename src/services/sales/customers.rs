@@ -97,6 +97,7 @@ impl SellerCall<'_> {
             let mut shown = show::subscription(&pending.subscription);
             shown["customerId"] = json!(pending.customer.id);
             shown["email"] = json!(pending.customer.email);
+            shown["emailVerified"] = json!(pending.customer.email_verified);
             shown["replaces"] = json!(pending.replaces);
             shown
         });
@@ -123,6 +124,7 @@ impl SellerCall<'_> {
             json!({
                 "customerId": customer.id,
                 "email": customer.email,
+                "emailVerified": customer.email_verified,
                 "name": customer.name,
                 "planId": plan.id,
                 "planName": plan.name,

@@ -112,6 +112,7 @@ impl<'a> SellerCall<'a> {
             if !catalog.read(|documents| documents.exists(&keys::portal(self.portal))) {
                 return Err(Error::not_found(format!("Portal {} does not exist.", self.portal)));
             }
+            self.check_releases(operation).await?;
             let sales =
                 Sales::new(catalog.clone(), clock.clone()).settling_within(settings.settle_within);
             let body = self.run(&sales, operation).await.map_err(|Failure(error)| error)?;
@@ -150,6 +151,20 @@ impl<'a> SellerCall<'a> {
             }
         }
         show::customer(sales, portal, &self.find_customer(sales)?)
+    }
+
+    /// A node of 0.2.0 rejects customers' keys, so no sale may start while one is running.
+    async fn check_releases(&self, operation: SellerOperation) -> Result<(), Error> {
+        if !matches!(operation, SellerOperation::Offer | SellerOperation::Invite) {
+            return Ok(());
+        }
+        let outdated = crate::wafv2::outdated_nodes(self.control.catalog.cluster()).await;
+        outdated.first().map_or(Ok(()), |node| {
+            Err(Error::conflict(format!(
+                "Node {node} runs a release without portals, and would reject customers' keys. \
+                 Upgrade all nodes, and then try again."
+            )))
+        })
     }
 
     /// Handing out a plan needs the permission that CreateUsagePlanKey needs.

@@ -6,7 +6,7 @@ use super::Outcome;
 use turnpike_sales::{Customer, Offer, Sales, Settings, Subscription};
 
 pub(super) fn settings(sales: &Sales, portal: &str) -> Outcome {
-    let Settings { provider, open_sign_up, grace_period, webhook } = sales.settings(portal)?;
+    let Settings { provider, open_sign_up, grace_period, webhook, .. } = sales.settings(portal)?;
     let status = sales.webhook_status(portal)?;
     Ok(json!({
         "provider": provider.map(|it| {

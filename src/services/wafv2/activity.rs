@@ -106,9 +106,9 @@ where
     replies.flat_map(|json| serde_json::from_str::<Vec<T>>(&json).unwrap_or_default()).collect()
 }
 
-/// The members that respond, and whose release ignores web ACLs. The release level does not
-/// distinguish them, but they do not know this module's messages.
-pub(super) async fn outdated_nodes(cluster: &Cluster) -> Vec<NodeId> {
+/// The members that respond, and whose release ignores web ACLs and portals. The release level
+/// does not distinguish them, but they do not know this module's messages.
+pub(crate) async fn outdated_nodes(cluster: &Cluster) -> Vec<NodeId> {
     let sent = others(cluster).map(async |node| {
         let reply = cluster.send(node, GetSamples::default(), RESPONSE_TIMEOUT).await;
         reply.is_err_and(|error| error.is_unknown_message()).then_some(node)

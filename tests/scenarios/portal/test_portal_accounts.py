@@ -6,10 +6,11 @@ from collections.abc import Iterator
 import pytest
 
 from clocks import Clocks
-from conftest import Node, fetch, nodes
+from conftest import Node, eventually, fetch, nodes, replace
 from consoles import Visitor as Operator
 from portal_accounts import BEHIND_PROXY, PASSWORD, Client, Store
 from portals import Page, Portal
+from releases import PREVIOUS, needs_previous
 
 WRONG = "The email address or password is incorrect."
 
@@ -69,6 +70,42 @@ def test_an_invitation_works_once_and_opening_it_changes_nothing(store: Store) -
     assert client.is_signed_in()
     assert other.submit(stale, "/invitation", {"password": PASSWORD}).status == 404
     assert other.get(url).status == 404 and not other.is_signed_in()
+
+
+def test_a_new_password_and_a_suspension_end_an_invitation(store: Store) -> None:
+    client = store.customer()
+    for change in [
+        lambda: client.act("/account/settings", current=PASSWORD, password=PASSWORD + "!"),
+        lambda: [
+            store.admin("POST", f"customers/{client.id}/{it}") for it in ("suspend", "resume")
+        ],
+    ]:
+        url = store.admin("POST", "invitations", email=client.email)["url"]
+        assert store.client().get(url).status == 200
+        change()
+        assert store.client().get(url).status == 404
+
+
+def test_a_suspension_outlives_a_disabled_account_key(store: Store) -> None:
+    path, client = f"customers/{store.customer().id}", store.node.client()
+    key = store.admin("GET", path)["accountKeyId"]
+    client.update_api_key(apiKey=key, patchOperations=replace("/enabled", "false"))
+    store.admin("POST", f"{path}/suspend")
+    client.delete_api_key(apiKey=key)
+    assert store.admin("GET", path)["status"] == "suspended"
+
+
+@needs_previous
+def test_no_sale_starts_while_the_previous_release_runs(tmp_path: pathlib.Path) -> None:
+    with nodes(tmp_path, 1) as (new,):
+        portal = Portal(new)
+        old = Node(tmp_path, 2, join=new.address("cluster"), binary=PREVIOUS).start()
+        try:
+            old.wait_ready()
+            invite = lambda: new.command("portal", "invite", portal.id, "ada@example.com").stderr
+            eventually(lambda: "Node 2 runs a release without portals" in invite())
+        finally:
+            old.kill()
 
 
 def test_keys_share_a_quota_from_subscription_to_cancellation(store: Store) -> None:

@@ -148,6 +148,21 @@ def test_only_a_verified_address_takes_an_invitation(
     assert client.is_signed_in() and status == ("active" if is_invited else "invited")
 
 
+def test_an_address_counts_only_once_it_is_verified(store: Store) -> None:
+    client, claims = store.client(), {"sub": "late", "email": "late@example.com"}
+    sign_in(client, claims)
+    client.act(f"/account/plans/{store.pro}/subscribe")
+    command = lambda *words: store.node.command("portal", words[0], store.portal.id, *words[1:])
+    assert "late@example.com false" in " ".join(command("pending").stdout.split())
+    assert "has verified the address" in command("approve", "late@example.com").stderr
+    for email in ["late@example.com", "moved@example.com"]:
+        sign_in(store.client(), claims | {"email": email, "email_verified": True})
+        (customer,) = store.admin("GET", f"customers?email={email}")["customers"]
+        assert customer["emailVerified"] and customer["subscriptions"]
+    assert store.admin("GET", "customers?email=late")["customers"] == []
+    assert command("approve", "moved@example.com").returncode == 0
+
+
 def test_sign_ups_are_limited_but_known_customers_are_not(store: Store) -> None:
     client = store.client()
     pages = [sign_in(client, {"sub": f"flood {number}"}) for number in range(11)]
@@ -162,6 +177,9 @@ def test_a_new_provider_ends_sessions_and_passwords(node: Node, provider: Provid
     form = stranger.get("/sign-in")
     connect(store, f"{provider.url}/own")
     assert not client.is_signed_in()
+    store.admin("PUT", "settings", provider=None)
+    assert not client.is_signed_in()
+    connect(store, f"{provider.url}/own")
     page = stranger.submit(form, "/sign-in", {"email": client.email, "password": PASSWORD})
     assert page.status == 403 and not stranger.is_signed_in()
     page = sign_in(client, {"email": client.email, "email_verified": True})

@@ -79,7 +79,9 @@ def test_publishing_follows_the_stage(node: Node, backend: str) -> None:
     assert endpoints(url) == before
 
     deploy(node, backend, "Things", [*paths[2:], "/new"], api)
-    assert "The page for GET /things0 is left out" in node.command("portal", "publish", "Docs").stderr
+    assert (
+        "The page for GET /things0 is left out" in node.command("portal", "publish", "Docs").stderr
+    )
     # A display order with sections hides the pages that it omits.
     v2, (product,) = node.client("apigatewayv2"), first["includedPortalProductArns"]
     named = {"PortalProductId": product.split("/")[-1]}

@@ -2,7 +2,7 @@
 
 use super::{NAME, admin, open, plan_field, read};
 use crate::pages::prelude::*;
-use crate::selling::usage_csv;
+use crate::selling::{add_label, usage_csv};
 
 const CUSTOMER: &str = "/portals/{portalId}/customers/{customerId}";
 const SUBSCRIPTION: &str = "~/customers/{customerId}/subscriptions/{plan}";
@@ -15,8 +15,10 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page<'_>> {
     let Some(found) = read(&mut page, "GetCustomers GET ~/customers", query).await? else {
         return Ok(page);
     };
+    let mut rows = found.list("customers").to_vec();
+    rows.iter_mut().for_each(add_label);
     let columns = [
-        Link("Email", "email", "./{id}"),
+        Link("Email", "label", "./{id}"),
         Text("Name", "name"),
         Badge("Status", "status"),
         Shown("Plans", "subscriptions", plan_names),
@@ -25,7 +27,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page<'_>> {
     let advice = "No customers found. Invite a customer, or set a sign-in provider.";
     page.plain(html! {
         (view::filters(visit, &[("q", "Email starts with", &[])]))
-        (view::table(visit, &columns, found.list("customers"), advice))
+        (view::table(visit, &columns, &rows, advice))
         (view::more(visit, found.str("position")))
     });
     page.action(export(visit));
@@ -76,10 +78,11 @@ pub(crate) async fn pending(visit: &Visit) -> Result<Page<'_>> {
     };
     let mut rows = found.list("subscriptions").to_vec();
     for row in &mut rows {
+        add_label(row);
         row["request"] = format!("{}/{}", row.str("customerId"), row.str("planId")).into();
     }
     let columns = [
-        Link("Customer", "email", CUSTOMER),
+        Link("Customer", "label", CUSTOMER),
         Link("Usage plan", "planName", "/plans/{planId}"),
         Time("Requested", "since"),
         Act("Approve", "request", "approve"),
@@ -96,9 +99,9 @@ pub(crate) async fn pending(visit: &Visit) -> Result<Page<'_>> {
     Ok(page)
 }
 
-/// Adds the forms that approve and reject a request, which has `email` and `planName`.
+/// Adds the forms that approve and reject a request, which has `label` and `planName`.
 fn decisions(page: &mut Page<'_>, customer: &str, plan: &str, request: &Value) {
-    let about = format!("{} requests the plan {}.", request.str("email"), request.str("planName"));
+    let about = format!("{} requests the plan {}.", request.str("label"), request.str("planName"));
     let replaces = " It replaces the customer's subscriptions that share a stage with it.";
     for (verb, more) in [("approve", replaces), ("reject", "")] {
         let line = format!(
@@ -113,14 +116,16 @@ fn decisions(page: &mut Page<'_>, customer: &str, plan: &str, request: &Value) {
 /// One customer, with subscriptions, usage and keys.
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let (portal, _) = open(visit).await?;
-    let customer = visit.get(&admin("GetCustomer GET ~/customers/{customerId}")).await?;
-    let mut page = Page::new(visit, customer.str("email"))
+    let mut customer = visit.get(&admin("GetCustomer GET ~/customers/{customerId}")).await?;
+    add_label(&mut customer);
+    let mut page = Page::new(visit, customer.str("label"))
         .below("Portals", "/portals")
         .below(portal.str(NAME), "/portals/{portalId}")
         .below("Customers", "..");
     let delete = "DeleteCustomer DELETE ~/customers/{customerId} \
         | delete-customer {portalId} {customerId}";
-    page.action(Form::delete("customer", customer.str("email"), &admin(delete)));
+    let about = "The customer's usage is deleted too, so export it first. You cannot undo this.";
+    page.action(Form::delete("customer", customer.str("id"), &admin(delete)).about(about));
     let (verb, about) = match customer.str("status") {
         "suspended" => ("resume", "The customer's keys and sign-in work again."),
         _ => ("suspend", "The customer's keys and sessions stop working until you resume."),
@@ -165,7 +170,7 @@ async fn subscriptions(page: &mut Page<'_>, customer: &Value) {
         page.table("Pending requests", Vec::new(), &columns, &pending, "");
     }
     let name = pending.iter().find(|it| it["planId"] == visit.on()).map(|it| &it["planName"]);
-    let request = json!({"email": customer["email"], "planName": name});
+    let request = json!({"label": customer["label"], "planName": name});
     decisions(page, customer.str("id"), visit.on(), &request);
     let columns = [
         plan,
@@ -188,5 +193,5 @@ async fn subscriptions(page: &mut Page<'_>, customer: &Value) {
         format!("Cancel DELETE {SUBSCRIPTION} | cancel {{portalId}} {{customerId}} {{plan}}");
     let cancel = Form::new("cancel", "End subscription", &admin(&line))
         .about("The customer's keys lose access to the plan's stages.");
-    page.offer(cancel.with(chosen).confirm(customer.str("email")));
+    page.offer(cancel.with(chosen).confirm(customer.str("id")));
 }

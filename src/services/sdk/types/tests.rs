@@ -205,15 +205,15 @@ fn models_keep_their_names_and_shapes_in_a_merge() {
         spelled(&types),
         [
             "Pet { name?: text }",
-            "ListResponse = [ListResponseItem]",
-            "SearchResponse = ListResponse",
             "ListResponseItem { id?: integer }",
+            "ListResponse = [ListResponseItem]",
             "SearchResponseItem = ListResponseItem",
+            "SearchResponse = ListResponse",
             "MODELa0b9105fab7d = ListResponse",
             "SearchResponse = boolean",
             "MODELa0b9105fab7dItem = ListResponseItem",
         ]
     );
     let given = types.names(&[]);
-    assert_eq!([&given[2], &given[6]], ["SearchResponse2", "SearchResponse"]);
+    assert_eq!([&given[4], &given[6]], ["SearchResponse2", "SearchResponse"]);
 }
