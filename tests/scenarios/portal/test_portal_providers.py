@@ -157,7 +157,7 @@ def test_an_address_counts_only_once_it_is_verified(store: Store) -> None:
     assert "has verified the address" in command("approve", "late@example.com").stderr
     for email in ["late@example.com", "moved@example.com"]:
         sign_in(store.client(), claims | {"email": email, "email_verified": True})
-        (customer,) = store.admin("GET", f"customers?email={email}")["customers"]
+        (customer,) = store.admin("GET", f"customers?email={email.split('@')[0]}")["customers"]
         assert customer["emailVerified"] and customer["subscriptions"]
     assert store.admin("GET", "customers?email=late")["customers"] == []
     assert command("approve", "moved@example.com").returncode == 0

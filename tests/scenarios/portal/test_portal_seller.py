@@ -134,7 +134,7 @@ def test_customers_are_managed_by_name(node: Node, backend: str) -> None:
 
     subscribe(customer, large)
     assert re.search(
-        r"ada@example.com +\w+ +Large", node.command("portal", "pending", "Atlas").stdout
+        r"ada@example.com +true +\w+ +Large", node.command("portal", "pending", "Atlas").stdout
     )
     assert held(portal(node, "reject", *ada)) == {"Small": "active"}
     subscribe(customer, large)
