@@ -110,8 +110,10 @@ fn merge(deployed: Operation, described: Operation) -> Operation {
         typed.add(Parameter { required: false, added: true, ..parameter });
     }
     if let (Body::Optional, Body::Model { content_type, value, .. }) = (&typed.body, described.body)
+        && content_type.contains("json")
     {
-        typed.body = Body::Model { content_type, value, required: false };
+        // Existing programs send this content type, even if the document has a more specific one.
+        typed.body = Body::Model { content_type: JSON.to_owned(), value, required: false };
     }
     if typed.answer == Type::Any {
         typed.answer = described.answer;

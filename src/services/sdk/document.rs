@@ -64,7 +64,10 @@ impl<'a> OperationReader<'a> {
         }
         let body = self.resolve(&own["requestBody"]);
         if let Some((content_type, value)) = self.content(body, &named("request")) {
-            let (content_type, required) = (content_type.to_owned(), body["required"] == true);
+            let is_open = matches!(content_type, "*/*" | "application/*");
+            let content_type = if is_open { JSON } else { content_type }.to_owned();
+            let required = body["required"] == true;
+            operation.encodes_body = content_type != JSON;
             operation.body = Body::Model { content_type, value, required };
         }
         let successes = members(&own["responses"]).filter(|(status, _)| status.starts_with('2'));

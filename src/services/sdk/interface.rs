@@ -35,6 +35,8 @@ pub(super) struct Operation {
     pub(super) deprecated: bool,
     pub(super) parameters: Vec<Parameter>,
     pub(super) body: Body,
+    /// Whether a body is encoded for its content type. Programs that use GetSdk rely on JSON.
+    pub(super) encodes_body: bool,
     pub(super) answer: Type,
     /// The credentials that callers need, in words.
     pub(super) needs: Vec<&'static str>,
@@ -160,6 +162,7 @@ impl Operation {
             deprecated: false,
             parameters: Vec::new(),
             body: if has_body { Body::Optional } else { Body::None },
+            encodes_body: false,
             answer: Type::Any,
             needs: Vec::new(),
             untyped: None,

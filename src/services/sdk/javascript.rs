@@ -90,6 +90,9 @@ fn function(name: &str, operation: &Operation, types: &Types) -> String {
         let added = operation.parameters.iter().filter(|parameter| parameter.added);
         let _ = write!(names, ", optional: {}", list(added));
     }
+    if operation.encodes_body {
+        let _ = write!(names, ", contentType: {}", quote(operation.content_type()));
+    }
     if !styles.is_empty() {
         let _ = write!(names, ",\n            styles: [{}]", styles.join(", "));
     }

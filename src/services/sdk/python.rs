@@ -195,8 +195,7 @@ impl Writer<'_> {
             {path},
             {{{query}**extra_query}},
             {{{headers}**extra_headers}},
-            {content_type},
-            {body},
+            {content},
         )",
             answer = self.spell(&operation.answer, "models"),
             summary = docstring(operation, &arguments),
@@ -204,9 +203,18 @@ impl Writer<'_> {
             path = path(operation, &arguments),
             query = entries(&arguments, Place::Query),
             headers = entries(&arguments, Place::Header),
-            content_type = quote(operation.content_type()),
-            body = if matches!(operation.body, Body::None) { "None" } else { "body" },
+            content = content(operation),
         );
+    }
+}
+
+/// The arguments for the content type and the body.
+fn content(operation: &Operation) -> String {
+    let content_type = quote(operation.content_type());
+    match operation.body {
+        Body::None => format!("{content_type}, None"),
+        _ if operation.encodes_body => format!("*_encoded({content_type}, body)"),
+        _ => format!("{content_type}, body"),
     }
 }
 

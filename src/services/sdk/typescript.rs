@@ -157,10 +157,14 @@ impl Writer {
         text.push_str(&documentation(Some(&operation.documentation()), "  "));
         let _ = writeln!(text, "  async {name}({arguments}): Promise<Answer<{answer}>> {{");
         let content_type = quote(operation.content_type());
-        let body = if matches!(operation.body, Body::None) { "" } else { "\n      body," };
+        let content = match operation.body {
+            Body::None => format!("contentType: {content_type}"),
+            _ if operation.encodes_body => format!("...(await encoded({content_type}, body))"),
+            _ => format!("contentType: {content_type},\n      body"),
+        };
         let _ = writeln!(
             text,
-            "    const call: Call = {{\n      verb: {},\n      path: {},\n      query: {},\n      headers: {},\n      contentType: {content_type},{body}\n    }};\n    return send(this.#config, INVOKE_URL, call, extra);\n  }}",
+            "    const call: Call = {{\n      verb: {},\n      path: {},\n      query: {},\n      headers: {},\n      {content},\n    }};\n    return send(this.#config, INVOKE_URL, call, extra);\n  }}",
             quote(operation.verb.as_str()),
             given.path(operation),
             given.object(Place::Query),

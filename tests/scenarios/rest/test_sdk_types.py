@@ -2,6 +2,7 @@
 
 import email.utils
 import importlib
+import io
 import json
 import os
 import re
@@ -9,10 +10,12 @@ import shutil
 import subprocess
 import sys
 import time
+import zipfile
 
 import pytest
 
 from conftest import KEY, SECRET
+from portals import Portal, Product
 from sdks import RUN_MODULE, RUN_SCRIPTS, node_version, run, unpack
 
 HOSTILE = '*/ """ \\N \u202e\n@deprecated\ntype: int\n```\npanic!()\n```\n>>> 1\n\n    panic!()\n\\'
@@ -47,6 +50,14 @@ SENT = [row[-1] for row in STYLES]
 VALUES = [row[3][1] for row in STYLES]
 ORDERS = {"type": "array", "items": {"properties": {"id": {"type": "integer"}}}}
 SEARCH = {"limit": 5, "status": "open", "tags": ["z", "a,b"], "ids": [2, 1]}
+FIELDS = {"a": [1, "x y"]}
+#: An operation, its content type, a body, and a pattern for the text that a portal's client sends.
+BODIES = [
+    ("form", "application/x-www-form-urlencoded", FIELDS, "a=1&a=x%20y"),
+    ("parts", "multipart/form-data", FIELDS, r'(--\S+)\r\n.*name="a"\r\n\r\nx y\r\n\1--\s*'),
+    ("xml", "application/xml", "<a/>", "<a/>"),
+    ("patch", "application/merge-patch+json", FIELDS, r'{"a":\[1,"x y"]}'),
+]
 REFUSAL = (
     r"The API responded with status 403: Forbidden \(request ID [-0-9a-f]{36}\) \(retry after 7 s\)"
 )
@@ -95,6 +106,9 @@ def document(backend):
         parameter.update({"name": "v", "in": place, "required": True})
         path = f"/s{number}" + ("/{v}" if place == "path" else "")
         paths[path] = operation("get", f"style{number}", [parameter])
+    for name, media_type, _, _ in BODIES:
+        described = {"content": {media_type: {"schema": {"type": "object"}}}}
+        paths[f"/{name}"] = operation("post", name, [], requestBody=described)
     key = {"type": "apiKey", "in": "header", "name": "x-api-key"}
     signature = {**key, "name": "Authorization", "x-amazon-apigateway-authtype": "awsSigv4"}
     order = {"description": HOSTILE, "properties": {"id": {"type": "integer"}}}
@@ -113,25 +127,48 @@ def document(backend):
 
 @pytest.fixture(scope="module")
 def sdk(one, backend, tmp_path_factory):
-    """Unpacks a client of the document's REST API, or of its HTTP API."""
+    """Unpacks a client of the document's REST API, or of its HTTP API, or of a portal."""
     body = json.dumps(document(backend))
     rest = one.client().import_rest_api(body=body)["id"]
     one.client().create_deployment(restApiId=rest, stageName="prod")
     http = one.client("apigatewayv2").import_api(Body=body)["ApiId"]
     one.client("apigatewayv2").create_stage(ApiId=http, StageName="prod", AutoDeploy=True)
+    product = Product(one.client("apigatewayv2"))
+    for path, item in document(backend)["paths"].items():
+        product.endpoint(rest, "prod", next(iter(item)).upper(), path)
+    portal = Portal(one, [product]).publish()
 
     def unpacked(kind, api="rest"):
+        if api == "portal":
+            visitor, folder = portal.visitor(), tmp_path_factory.mktemp(kind)
+            link = next(it for it in visitor.get(product.path).links if it.endswith(f"{kind}.zip"))
+            zipfile.ZipFile(io.BytesIO(visitor.get(link).body)).extractall(folder)
+            return next(folder.iterdir())
         name = {} if kind == "javascript" else {"packageName": f"shop_{api}"}
         identifier = {"rest": rest, "http": http}[api]
         return unpack(one, identifier, kind, tmp_path_factory.mktemp(kind), **name)
 
-    return unpacked
+    yield unpacked
+    portal.delete()
 
 
 def sent(echo):
     """The text of the parameter `v` in a request to the backend."""
     headers = {name.lower(): values for name, values in echo["headers"].items()}
     return headers["v"][0] if "v" in headers else re.sub(r"^/s\d+", "", echo["path"])
+
+
+def content_type(echo):
+    return next(it[0] for name, it in echo["headers"].items() if name.lower() == "content-type")
+
+
+def check_portal(echoes):
+    """Checks the requests of a portal's client for `STYLES` and `BODIES`."""
+    assert [sent(echo) for echo in echoes[: len(STYLES)]] == [row[-1] for row in STYLES]
+    for echo, (_, media_type, _, pattern) in zip(echoes[len(STYLES) :], BODIES, strict=True):
+        found, _, boundary = content_type(echo).partition("; boundary=")
+        assert found == media_type and re.fullmatch(pattern, echo["body"], re.DOTALL), echo
+        assert found != "multipart/form-data" or echo["body"].startswith(f"--{boundary}\r\n")
 
 
 def in_an_hour():
@@ -182,12 +219,23 @@ def test_python_sends_typed_values_and_explains_errors(sdk, backend, monkeypatch
     client = importlib.import_module("shop_http").Client()
     assert client.list(extra_query={"status": "open"}).data["path"] == "/?status=open"
     assert client.list(status="open").data["path"] == "/?status=open"
+    for name, *_ in BODIES:
+        echo = getattr(client, name)(body={"a": 1}).data
+        assert (content_type(echo), echo["body"]) == ("application/json", '{"a":1}')
+
+    monkeypatch.syspath_prepend(sdk("python", "portal"))
+    direct = importlib.import_module("shop_client").Client(invoke_url=f"http://{backend}")
+    calls = [getattr(direct, f"style{number}")(v=value) for number, value in enumerate(VALUES)]
+    calls += [getattr(direct, name)(body=body) for name, _, body, _ in BODIES]
+    check_portal([answer.data for answer in calls])
+    with pytest.raises(TypeError, match="must be a string or bytes"):
+        direct.xml(body=FIELDS)
 
 
 def test_mypy_checks_calls(sdk, tmp_path):
     program = tmp_path / "program.py"
     program.write_text("""
-import shop_http, shop_rest
+import shop_client, shop_http, shop_rest
 client = shop_rest.Client()
 first: int = client.list(limit=5, status="open", tags=["a"], ids=(1, 2)).data[0]["id"]
 client.list(status="lost")  # wrong
@@ -197,7 +245,7 @@ client.create(dry=True, body={"id": 1})
 shop_http.Client().create(dry=True, body={"id": 1})
 shop_http.Client().create(dry=5)  # wrong
 """)
-    path = os.pathsep.join(str(sdk("python", api)) for api in ("rest", "http"))
+    path = os.pathsep.join(str(sdk("python", api)) for api in ("rest", "http", "portal"))
     command = [sys.executable, "-m", "mypy", "--strict", "--cache-dir", os.devnull, program]
     rejected_lines(command, program, cwd=tmp_path, env={**os.environ, "MYPYPATH": path})
 
@@ -223,12 +271,14 @@ def test_typescript_is_typed(sdk, backend, tmp_path):
         pytest.skip("the TypeScript compiler is not installed")
     folder = sdk("typescript")
     shutil.copy(sdk("typescript", "http") / "client.ts", folder / "http.ts")
+    shutil.copy(sdk("typescript", "portal") / "client.ts", folder / "portal.ts")
     text = (folder / "client.ts").read_text()
     assert "   * List the orders — newest first\n" in text and " @deprecated" not in text
     program = folder / "program.ts"
     program.write_text(f"""
 import {{ Client, type {invented_name(text)} as Old, type ListResponse }} from "./client";
 import {{ Client as Http }} from "./http";
+import "./portal";
 const orders: Old = (await new Client().list({{ limit: 5, status: "open", tags: ["a"] }})).data;
 const same: ListResponse = orders;
 new Client().list({{ status: "lost" }}); // wrong
@@ -251,6 +301,8 @@ new Http().create({{ id: 1 }}, {{ dry: 5 }}); // wrong
         {"name": f"style{number}", "arguments": [{"v": value}], "config": direct}
         for number, value in enumerate(VALUES)
     ]
+    bodies = [{"name": row[0], "arguments": [row[2]], "config": direct} for row in BODIES]
+    check_portal([answer["data"] for answer in results("portal.js", calls + bodies)])
     keys = {"credentials": {"accessKeyId": KEY, "secretAccessKey": SECRET}}
     calls.append({"name": "signed", "arguments": [SEARCH], "config": keys})
     for wait in ("7", in_an_hour()):
@@ -276,6 +328,9 @@ def test_javascript_keeps_the_interface_of_aws(sdk, backend, tmp_path):
         }
         for number, row in enumerate(STYLES)
     ]
+    bodies = [{"name": f"{row[0]}Post", "body": row[2], "config": direct} for row in BODIES]
+    results = run(["node", main, sdk("javascript", "portal")], calls + bodies)
+    check_portal([answer["data"] for answer in results])
     keys = {"accessKey": KEY, "secretKey": SECRET}
     calls.append({"name": "signedGet", "params": SEARCH, "config": keys})
     calls += [
@@ -301,6 +356,8 @@ def test_rust_keeps_its_untyped_functions(sdk):
         "/// List the orders — newest first\n",
     ):
         assert part in client
+    portal = (sdk("rust", "portal") / "src" / "client.rs").read_text()
+    assert 'encoded("multipart/form-data", body)?' in portal and "::encoded(" not in client
     models = (source / "models.rs").read_text()
     assert f"pub type {invented_name(models)} = ListResponse;" in models
     if shutil.which("rustdoc") is None:

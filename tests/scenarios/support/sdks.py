@@ -30,7 +30,9 @@ SCRIPTS = [
 RUN_SCRIPTS = """
 const fs = require('fs'), path = require('path'), vm = require('vm');
 const [root, calls] = process.argv.slice(2);
-const context = vm.createContext({ fetch, AbortController, Blob, console, setTimeout, clearTimeout });
+const context = vm.createContext({
+    fetch, AbortController, Blob, FormData, Response, console, setTimeout, clearTimeout
+});
 for (const file of %s) {
     vm.runInContext(fs.readFileSync(path.join(root, file), 'utf8'), context, { filename: file });
 }

@@ -39,13 +39,18 @@ apigClientFactory.newClient = function (config) {
             var place = entry[0], name = entry[1];
             values[place][name] = utils.serialize(place, name, values[place][name], entry[2], entry[3]);
         });
-        return apiGatewayClient.makeRequest({
-            verb: verb,
-            path: pathComponent + uritemplate(path).expand(values.path),
-            headers: values.headers,
-            queryParams: values.query,
-            body: body
-        }, authType, additionalParams, config.apiKey).catch(function (error) {
+        function send(content) {
+            return apiGatewayClient.makeRequest({
+                verb: verb,
+                path: pathComponent + uritemplate(path).expand(values.path),
+                headers: values.headers,
+                queryParams: values.query,
+                contentType: content.type,
+                body: content.body
+            }, authType, additionalParams, config.apiKey);
+        }
+        var sent = names.contentType ? utils.encodeBody(names.contentType, body).then(send) : send({ body: body });
+        return sent.catch(function (error) {
             throw error.response ? utils.describeError(error) : error;
         });
     }

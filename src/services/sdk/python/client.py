@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Literal, Union
 
 from . import models
-from ._runtime import Answer, Credentials, Scalar, Sender, Value, _Styled, segment
+from ._runtime import Answer, Credentials, Scalar, Sender, Value, _encoded, _Styled, segment
 
 INVOKE_URL = {invoke_url}
 

@@ -11,6 +11,7 @@ import re
 import urllib.error
 import urllib.parse
 import urllib.request
+import uuid
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, Union
@@ -170,6 +171,27 @@ def content(body: Any) -> bytes | None:
     if isinstance(body, str):
         return body.encode()
     return json.dumps(body, ensure_ascii=False, separators=(",", ":")).encode()
+
+
+def _encoded(content_type: str, body: Any) -> tuple[str, Any]:
+    """Encodes a mapping as a form or as multipart data. Other formats than JSON need a string or bytes."""
+    if body is None or isinstance(body, (str, bytes)) or "json" in content_type:
+        return content_type, body
+    if isinstance(body, Mapping) and content_type.startswith("application/x-www-form-urlencoded"):
+        return content_type, "&".join(filter(None, (serialize(name, body[name], "form") for name in body)))
+    if not (isinstance(body, Mapping) and content_type.startswith("multipart/form-data")):
+        raise TypeError(f"A body of type {content_type} must be a string or bytes")
+    boundary, data = uuid.uuid4().hex, b""
+    for name, value in body.items():
+        name = re.sub(r'["\r\n]', lambda found: quote(found.group()), name)
+        head = f'--{boundary}\r\nContent-Disposition: form-data; name="{name}"'
+        for one in value if isinstance(value, (list, tuple)) else [value]:
+            if isinstance(one, bytes):
+                file = f'; filename="{name}"\r\nContent-Type: application/octet-stream'
+                data += f"{head}{file}\r\n\r\n".encode() + one + b"\r\n"
+            elif one is not None:
+                data += f"{head}\r\n\r\n{text(one)}\r\n".encode()
+    return f"multipart/form-data; boundary={boundary}", data + f"--{boundary}--\r\n".encode()
 
 
 def sign(

@@ -78,12 +78,19 @@ impl Writer<'_> {
         if !members.is_empty() {
             arguments.push(format!("params: &{parameters}"));
         }
-        let body = self.body(operation, &mut arguments);
+        let mut body = self.body(operation, &mut arguments);
+        let (mut content_type, mut encoding) = (quote(operation.content_type()), String::new());
+        if operation.encodes_body && !content_type.contains("json") {
+            encoding = format!(
+                "\n        let (content_type, body) = super::parameter::encoded({content_type}, body)?;"
+            );
+            (content_type, body) = ("&content_type".to_owned(), "body");
+        }
         text.push('\n');
         text.push_str(&documentation(Some(&operation.documentation()), "    "));
         let _ = writeln!(
             text,
-            "    pub fn {name}({arguments}) -> Result<Answer<{answer}>, Error> {{
+            "    pub fn {name}({arguments}) -> Result<Answer<{answer}>, Error> {{{encoding}
         self.http.send(Call {{
             verb: {verb},
             path: [{path}].concat(),
@@ -99,7 +106,6 @@ impl Writer<'_> {
             path = path(operation, members),
             query = list(members, Place::Query),
             headers = list(members, Place::Header),
-            content_type = quote(operation.content_type()),
         );
     }
 

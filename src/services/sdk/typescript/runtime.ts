@@ -175,6 +175,31 @@ async function bytesOf(body: unknown): Promise<Uint8Array<ArrayBuffer> | undefin
   return new TextEncoder().encode(JSON.stringify(body)) as Uint8Array<ArrayBuffer>;
 }
 
+/** Encodes an object as a form or as multipart data. Other formats than JSON need a string or bytes. */
+async function encoded(contentType: string, body: unknown): Promise<{ contentType: string; body: unknown }> {
+  const isBytes = (one: unknown) => one instanceof Uint8Array || one instanceof ArrayBuffer || one instanceof Blob;
+  if (body === undefined || typeof body === "string" || isBytes(body) || contentType.includes("json")) {
+    return { contentType, body };
+  }
+  if (hasFields(body) && contentType.startsWith("application/x-www-form-urlencoded")) {
+    const pairs = Object.entries(body).map(([name, value]) => serialize(name, value, "form"));
+    return { contentType, body: pairs.filter(Boolean).join("&") };
+  }
+  if (!hasFields(body) || !contentType.startsWith("multipart/form-data")) {
+    throw new TypeError(`A body of type ${contentType} must be a string or bytes`);
+  }
+  const form = new FormData();
+  for (const [name, value] of Object.entries(body)) {
+    for (const one of Array.isArray(value) ? value : [value]) {
+      if (one instanceof Blob) form.append(name, one);
+      else if (isBytes(one)) form.append(name, new Blob([one as ArrayBuffer]), name);
+      else if (one !== undefined && one !== null) form.append(name, hasFields(one) ? JSON.stringify(one) : String(one));
+    }
+  }
+  const whole = new Response(form);
+  return { contentType: whole.headers.get("content-type") ?? contentType, body: await whole.arrayBuffer() };
+}
+
 function hex(bytes: ArrayBuffer): string {
   return Array.from(new Uint8Array(bytes), (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

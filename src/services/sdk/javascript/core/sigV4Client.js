@@ -46,7 +46,7 @@ apiGateway.core.headersOf = function (request, config) {
         }
     });
     if (!known['content-type'] && request.body !== undefined) {
-        headers['Content-Type'] = config.defaultContentType || 'application/json';
+        headers['Content-Type'] = request.contentType || config.defaultContentType || 'application/json';
     }
     if (!known.accept) {
         headers.Accept = config.defaultAcceptType || 'application/json';

@@ -64,6 +64,35 @@ apiGateway.core.utils = {
         var serialized = prefix + items.join(prefix || '&');
         return place === 'headers' ? serialized : { encoded: serialized };
     },
+    /* Encodes an object as a form or as multipart data. Other formats than JSON need a string or bytes. */
+    encodeBody: function (type, body) {
+        function is(kind, one) { return Object.prototype.toString.call(one) === '[object ' + kind + ']'; }
+        if (/json/.test(type) || !(is('Object', body) || Array.isArray(body))) {
+            return Promise.resolve({ type: type, body: body });
+        }
+        if (is('Object', body) && /^application\/x-www-form-urlencoded/.test(type)) {
+            var pairs = Object.keys(body).map(function (name) {
+                return (apiGateway.core.utils.serialize('query', name, body[name], 'form', true) || {}).encoded;
+            });
+            return Promise.resolve({ type: type, body: pairs.filter(Boolean).join('&') });
+        }
+        if (Array.isArray(body) || !/^multipart\/form-data/.test(type)) {
+            return Promise.reject(new TypeError('A body of type ' + type + ' must be a string or bytes'));
+        }
+        var form = new FormData();
+        Object.keys(body).forEach(function (name) {
+            [].concat(body[name]).forEach(function (one) {
+                if (is('ArrayBuffer', one) || ArrayBuffer.isView(one)) {
+                    form.append(name, new Blob([one]), name);
+                } else if (one !== undefined && one !== null) {
+                    form.append(name, is('Object', one) ? JSON.stringify(one) : one);
+                }
+            });
+        });
+        var whole = new Response(form);
+        var withBoundary = whole.headers.get('content-type');
+        return whole.arrayBuffer().then(function (bytes) { return { type: withBoundary, body: new Uint8Array(bytes) }; });
+    },
     /* Adds the details of a response to its error. The error's `message` stays as axios words it. */
     describeError: function (error) {
         function messageOf(data) {

@@ -1,10 +1,12 @@
-//! Serializes parameters as OpenAPI specifies.
+//! Serializes parameters and forms as OpenAPI specifies.
 #![allow(dead_code)]
+
+use std::hash::{BuildHasher, Hasher};
 
 use serde::Serialize;
 use serde_json::Value;
 
-use super::http::Error;
+use super::http::{Error, Payload};
 use super::sign::encode;
 
 /// A parameter value with OpenAPI's `style` and `explode`.
@@ -83,4 +85,40 @@ impl Parameter {
             _ => items.join("&"),
         })
     }
+}
+
+/// Encodes an object as a form or as multipart data. Other formats need a string or bytes.
+pub(crate) fn encoded(content_type: &str, body: Payload) -> Result<(String, Option<Vec<u8>>), Error> {
+    let text = match body {
+        Payload::Json(Value::String(text)) => text,
+        Payload::Json(Value::Object(form)) if content_type.starts_with("application/x-www-form-urlencoded") => {
+            let pairs = fields(&form).map(|(name, value)| format!("{}={}", encode(name), encode(&value)));
+            pairs.collect::<Vec<_>>().join("&")
+        }
+        Payload::Json(Value::Object(form)) if content_type.starts_with("multipart/form-data") => {
+            let random = std::collections::hash_map::RandomState::new().build_hasher().finish();
+            let (boundary, mut text) = (format!("boundary-{random:016x}"), String::new());
+            for (name, value) in fields(&form) {
+                let name = name.replace('"', "%22").replace('\r', "%0D").replace('\n', "%0A");
+                text += &format!("--{boundary}\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n");
+            }
+            text += &format!("--{boundary}--\r\n");
+            return Ok((format!("multipart/form-data; boundary={boundary}"), Some(text.into_bytes())));
+        }
+        Payload::Json(_) => {
+            let problem = format!("a body of type {content_type} must be a string or bytes");
+            return Err(Error::Json(serde::ser::Error::custom(problem)));
+        }
+        other => return Ok((content_type.to_owned(), other.bytes()?)),
+    };
+    Ok((content_type.to_owned(), Some(text.into_bytes())))
+}
+
+/// The fields of a form. An array has one field for each item.
+fn fields(form: &serde_json::Map<String, Value>) -> impl Iterator<Item = (&str, String)> {
+    form.iter().flat_map(|(name, value)| {
+        let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        let items = items.iter().filter(|item| !item.is_null());
+        items.map(move |item| (name.as_str(), item.as_str().map_or_else(|| item.to_string(), str::to_owned)))
+    })
 }
