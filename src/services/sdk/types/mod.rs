@@ -94,7 +94,9 @@ impl Types {
         let schemas: Vec<Value> =
             models.iter().map(|model| schema(model).unwrap_or_default()).collect();
         let named = models.iter().map(|model| model.name.as_str()).zip(&schemas);
-        let mut types = Reader::new(named).finish();
+        let mut reader = Reader::new(named);
+        reader.keeps_required = true;
+        let mut types = reader.finish();
         for (declaration, model) in types.declarations.iter_mut().zip(models) {
             if model.description.is_some() {
                 declaration.description.clone_from(&model.description);

@@ -26,6 +26,9 @@ pub(in crate::sdk) struct Reader<'a> {
     /// declared once.
     declared: HashMap<*const Value, usize>,
     definitions: HashMap<(usize, String), usize>,
+    /// Whether required `readOnly` and `writeOnly` fields stay required, as existing programs expect
+    /// of a deployment's models.
+    pub(super) keeps_required: bool,
 }
 
 impl<'a> Reader<'a> {
@@ -103,7 +106,8 @@ impl<'a> Reader<'a> {
             let mut longer = words.to_vec();
             longer.extend(names::words(name));
             let value = self.value(schema, model, &longer);
-            let required = parts.required.contains(name);
+            let required = parts.required.contains(name)
+                && (self.keeps_required || !self.is_one_way(schema, model));
             fields.push(Field {
                 name: name.to_owned(),
                 value,
@@ -112,6 +116,16 @@ impl<'a> Reader<'a> {
             });
         }
         Shape::Object { fields, open: parts.open }
+    }
+
+    /// Whether a property, or a schema that it refers to, is only in requests or only in responses.
+    fn is_one_way(&self, schema: &Value, model: usize) -> bool {
+        let marked = |it: &Value| it["readOnly"] == true || it["writeOnly"] == true;
+        let parts = schema["allOf"].as_array().into_iter().flatten();
+        parts.chain([schema]).any(|part| {
+            let target = part["$ref"].as_str().and_then(|it| self.resolve(it, model));
+            marked(part) || target.is_some_and(|index| marked(self.sources[index].0))
+        })
     }
 
     /// The members of an object, from all that it is made of; `false` if something of it is no

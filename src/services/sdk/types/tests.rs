@@ -217,3 +217,15 @@ fn models_keep_their_names_and_shapes_in_a_merge() {
     let given = types.names(&[]);
     assert_eq!([&given[4], &given[6]], ["SearchResponse2", "SearchResponse"]);
 }
+
+#[test]
+fn fields_of_one_direction_are_optional_in_a_document() {
+    let id = json!({"readOnly": true});
+    let properties =
+        json!({"a": {"$ref": "#/components/schemas/Id"}, "b": {"writeOnly": true}, "c": {}});
+    let user = json!({"properties": properties, "required": ["a", "b", "c"]});
+    let types = Reader::new([("User", &user), ("Id", &id)].into_iter()).finish();
+    assert_eq!(spelled(&types)[0], "User { a?: Id, b?: any, c: any }");
+    let types = Types::read(&models(&[("User", user), ("Id", id)]));
+    assert_eq!(spelled(&types)[0], "User { a: Id, b: any, c: any }");
+}
