@@ -102,6 +102,15 @@ fn merge(deployed: Operation, described: Operation) -> Operation {
         if described.gateway_path.is_some() && parameter.style(Place::Path).is_some() {
             continue;
         }
+        if untyped.conflicts_with(&parameter) {
+            continue;
+        }
+        // Existing programs write the prefix of these styles themselves.
+        for (_, style) in &mut parameter.places {
+            if matches!(style.name, "label" | "matrix") {
+                style.name = "simple";
+            }
+        }
         let known = untyped.parameters.iter().find(|known| known.name == parameter.name);
         if parameter.required && known.is_none_or(|known| !known.required) {
             let description = parameter.description.as_deref().unwrap_or_default();

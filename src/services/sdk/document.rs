@@ -58,7 +58,9 @@ impl<'a> OperationReader<'a> {
             let Some(parameter) = self.parameter(self.resolve(parameter), named) else { continue };
             let is_variable =
                 || operation.names_in(Place::Path).any(|it| it.name == parameter.name);
-            if parameter.style(Place::Path).is_none() || is_variable() {
+            if (parameter.style(Place::Path).is_none() || is_variable())
+                && !operation.conflicts_with(&parameter)
+            {
                 operation.add(parameter);
             }
         }

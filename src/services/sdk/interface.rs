@@ -175,6 +175,14 @@ impl Operation {
         operation
     }
 
+    /// Whether an argument of the same name is sent only in other places than `parameter`.
+    pub(super) fn conflicts_with(&self, parameter: &Parameter) -> bool {
+        self.parameters.iter().any(|known| {
+            known.name == parameter.name
+                && parameter.places.iter().all(|(place, _)| known.style(*place).is_none())
+        })
+    }
+
     /// Adds a parameter, or merges it into the parameter that has the same name.
     pub(super) fn add(&mut self, parameter: Parameter) {
         let Some(known) = self.parameters.iter_mut().find(|known| known.name == parameter.name)

@@ -46,7 +46,9 @@ STYLES = [
     ("header", None, None, (LIST[0], ["z", "a b"]), "z,a b"),
     ("header", None, True, OBJECT, "G=2,R=1"),
 ]
-SENT = [row[-1] for row in STYLES]
+#: GetSdk keeps the simple style in paths.
+SIMPLE = {str(LIST): "/z,a%2Cb", str(OBJECT): "/G=2,R=1"}
+SENT = [SIMPLE[str(row[3])] if row[1] in ("label", "matrix") else row[-1] for row in STYLES]
 VALUES = [row[3][1] for row in STYLES]
 ORDERS = {"type": "array", "items": {"properties": {"id": {"type": "integer"}}}}
 SEARCH = {"limit": 5, "status": "open", "tags": ["z", "a,b"], "ids": [2, 1]}
@@ -97,6 +99,7 @@ def document(backend):
             **operation("post", "create", [query("dry", {"type": "boolean"})], requestBody=body),
         },
         "/signed": operation("get", "signed", search, security=[{"sigv4": []}]),
+        "/twice/{id}": operation("get", "twice", [query("id", {"type": "string"})]),
         "/keyed": operation("get", "keyed", [], security=[{"api_key": []}]),
     }
     for number, (place, style, explode, (schema, _), _) in enumerate(STYLES):
@@ -128,20 +131,23 @@ def document(backend):
 @pytest.fixture(scope="module")
 def sdk(one, backend, tmp_path_factory):
     """Unpacks a client of the document's REST API, or of its HTTP API, or of a portal."""
-    body = json.dumps(document(backend))
-    rest = one.client().import_rest_api(body=body)["id"]
+    described = document(backend)
+    body = json.dumps(described)
+    # A REST API rejects a name that is used in two places.
+    del described["paths"]["/twice/{id}"]
+    rest = one.client().import_rest_api(body=json.dumps(described))["id"]
     one.client().create_deployment(restApiId=rest, stageName="prod")
     http = one.client("apigatewayv2").import_api(Body=body)["ApiId"]
     one.client("apigatewayv2").create_stage(ApiId=http, StageName="prod", AutoDeploy=True)
     product = Product(one.client("apigatewayv2"))
     for path, item in document(backend)["paths"].items():
-        product.endpoint(rest, "prod", next(iter(item)).upper(), path)
+        product.endpoint(http, "prod", next(iter(item)).upper(), path)
     portal = Portal(one, [product]).publish()
 
     def unpacked(kind, api="rest"):
         if api == "portal":
             visitor, folder = portal.visitor(), tmp_path_factory.mktemp(kind)
-            link = next(it for it in visitor.get(product.path).links if it.endswith(f"{kind}.zip"))
+            link = next(it for it in visitor.get(product.path).links if f"/prod/{kind}" in it)
             zipfile.ZipFile(io.BytesIO(visitor.get(link).body)).extractall(folder)
             return next(folder.iterdir())
         name = {} if kind == "javascript" else {"packageName": f"shop_{api}"}
@@ -222,12 +228,14 @@ def test_python_sends_typed_values_and_explains_errors(sdk, backend, monkeypatch
     for name, *_ in BODIES:
         echo = getattr(client, name)(body={"a": 1}).data
         assert (content_type(echo), echo["body"]) == ("application/json", '{"a":1}')
+    assert client.twice(id=1).data["path"] == "/"
 
     monkeypatch.syspath_prepend(sdk("python", "portal"))
     direct = importlib.import_module("shop_client").Client(invoke_url=f"http://{backend}")
     calls = [getattr(direct, f"style{number}")(v=value) for number, value in enumerate(VALUES)]
     calls += [getattr(direct, name)(body=body) for name, _, body, _ in BODIES]
     check_portal([answer.data for answer in calls])
+    assert direct.twice(id=1).data["path"] == "/twice/1"
     with pytest.raises(TypeError, match="must be a string or bytes"):
         direct.xml(body=FIELDS)
 
