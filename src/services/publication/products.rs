@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use indexmap::IndexMap;
 use serde::Serialize;
+use serde_json::Value;
 
-use crate::description::{Description, describe_at};
+use crate::description::{Description, GATEWAY_PATH, describe_at};
 use turnpike_catalog::{Document, EncodedDocument, Error, keys};
 use turnpike_control::wire::{self, Call};
 use turnpike_control::{ApiAddress, Context};
@@ -130,7 +131,8 @@ impl Draft {
             return 0;
         }
         let methods: Vec<_> = pages.iter().map(|page| (page.path.clone(), page.verb)).collect();
-        let (document, before) = (description.only(&methods), self.found.len());
+        let (mut document, before) = (description.only(&methods), self.found.len());
+        apply_overrides(&mut document, &pages);
         let reference = Reference::new(&document);
         let mut add = |verb, path: &str, title: &str, tag: &str| {
             for page in pages.extract_if(.., |page| page.verb == verb && page.path == path) {
@@ -177,6 +179,32 @@ impl Draft {
         }
         let sections = sections.into_iter().map(|(name, endpoints)| Section { name, endpoints });
         PublishedProduct { sections: sections.collect(), ..self.product }
+    }
+}
+
+/// Writes the pages' texts into their operations, so that downloads do not have the replaced texts.
+fn apply_overrides(document: &mut Value, pages: &[EndpointPage]) {
+    for (path, item) in document["paths"].as_object_mut().into_iter().flatten() {
+        let Some(item) = item.as_object_mut() else { continue };
+        let mut has_own_texts = true;
+        for (key, operation) in item.iter_mut().filter(|(_, it)| it.is_object()) {
+            let path = operation[GATEWAY_PATH].as_str().unwrap_or(path);
+            let verb = Verb::parse(&key.to_ascii_uppercase()).unwrap_or(Verb::Any);
+            let own: Vec<_> =
+                pages.iter().filter(|it| it.verb == verb && it.path == path).collect();
+            // A page without the override still shows the original text.
+            let text = |name: &str| own.iter().map(|it| it.overrides.get(name)).min().flatten();
+            for (name, field) in [("operationName", "summary"), ("body", "description")] {
+                if let Some(text) = text(name) {
+                    operation[field] = text.as_str().into();
+                }
+            }
+            has_own_texts &= text("body").is_some();
+        }
+        // The path's texts describe the operations that have no description.
+        if has_own_texts {
+            item.retain(|key, _| key != "summary" && key != "description");
+        }
     }
 }
 

@@ -75,7 +75,7 @@ def api(site: Node) -> str:
         site,
         {
             "/cats": {"summary": "List cats", "description": "Purring only", "tags": ["Felines"]},
-            "/dogs": {"summary": "List dogs", "tags": ["Canines"]},
+            "/dogs": {"summary": "List dogs", "description": "Barking", "tags": ["Canines"]},
             "/internal": {"summary": "Unpublished payroll"},
         },
     )
@@ -116,10 +116,13 @@ def test_a_site_shows_only_what_is_published(create, product: Product, api: str)
         assert page.headers["X-Content-Type-Options"] == "nosniff"
     downloads = [link for link in visitor.get(product.path).links if "/downloads/" in link]
     assert list(visitor.get(downloads[0]).json()["paths"]) == ["/cats", "/dogs"]
+    operation = visitor.get(downloads[0]).json()["paths"]["/dogs"]["get"]
+    assert (operation["summary"], operation["description"]) == ("Hounds", "Woof")
     for link in downloads[1:]:
         archive = zipfile.ZipFile(io.BytesIO(visitor.get(link).body))
         code = b"".join(map(archive.read, archive.namelist()))
         assert b"/cats" in code and b"/internal" not in code, link
+        assert b"Woof" in code and b"Barking" not in code and b"List dogs" not in code, link
     for path in ["/none", f"{product.path}/pages/none", downloads[1] + "x", "/assets/0/site.css"]:
         assert visitor.get(path).status == 404, path
     head, whole = visitor.request("HEAD", "/"), visitor.get("/")
