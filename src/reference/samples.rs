@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::document::{Credential, Encoding, Location, Operation};
 use crate::highlight::Syntax;
 use crate::request::{self, Request};
+use crate::schema::{Direction, Schema};
 use turnpike_model::json::{items, members};
 use turnpike_model::rest::Verb;
 
@@ -21,11 +22,31 @@ pub(crate) struct Call {
     url: String,
     request: Request,
     signed: bool,
+    /// Whether the body is the content of a file.
+    is_upload: bool,
+    /// The multipart fields that are files.
+    files: Vec<String>,
 }
 
 impl Call {
     pub(crate) fn new(operation: &Operation<'_>, base_url: &str) -> Result<Self, request::Error> {
-        let mut request = request::build(operation, &operation.example_request())?;
+        let values = operation.example_request();
+        let mut request = request::build(operation, &values)?;
+        if operation.path() == "/$default" {
+            request.target = request.target.replacen("$default", "", 1);
+        }
+        let (mut is_upload, mut files) = (false, Vec::new());
+        if let Some((body, media_type)) = operation.body().zip(values.media_type.as_deref()) {
+            let schema = body.schema(media_type);
+            let properties = schema.properties(Direction::Request).into_iter();
+            files.extend(properties.filter(|it| is_file(&it.1)).map(|it| it.0.to_owned()));
+            is_upload = Encoding::of(media_type) == Encoding::Text
+                && (is_file(&schema) || media_type == "application/octet-stream");
+            if is_upload {
+                request.body.clear();
+                request.add(Location::Header, "Content-Type", media_type)?;
+            }
+        }
         let mut signed = false;
         for scheme in operation.security().into_iter().next().unwrap_or_default() {
             signed |= scheme.credential == Credential::Signature;
@@ -47,7 +68,7 @@ impl Call {
             request.body.clear();
             request.headers.retain(|(name, _)| name != "Content-Type");
         }
-        Ok(Self { url: format!("{base_url}{}", request.target), request, signed })
+        Ok(Self { url: format!("{base_url}{}", request.target), request, signed, is_upload, files })
     }
 
     /// The samples for an HTTP request.
@@ -126,7 +147,13 @@ impl Call {
         }
         lines.extend(self.header_flags());
         for (name, value) in &request.fields {
-            lines.push(format!("--form-string {}", shell(&format!("{name}={value}"))));
+            lines.push(match self.files.contains(name) {
+                true => format!("--form {}", shell(&format!("{name}=@file"))),
+                false => format!("--form-string {}", shell(&format!("{name}={value}"))),
+            });
+        }
+        if self.is_upload {
+            lines.push("--data-binary @file".to_owned());
         }
         if !request.body.is_empty() {
             lines.push(format!("--data-raw {}", shell(&request.body)));
@@ -137,6 +164,9 @@ impl Call {
     fn javascript(&self) -> String {
         let request = &self.request;
         let mut code = String::new();
+        if self.is_upload || request.fields.iter().any(|(name, _)| self.files.contains(name)) {
+            code += "import { readFile } from \"node:fs/promises\";\n\n";
+        }
         if self.signed {
             code += "import { AwsClient } from \"aws4fetch\";\n\nconst aws = new AwsClient({\n  \
                      accessKeyId: process.env.AWS_ACCESS_KEY_ID,\n  \
@@ -147,7 +177,11 @@ impl Call {
             code += "const form = new FormData();\n";
         }
         for (name, value) in &request.fields {
-            code += &format!("form.append({}, {});\n", quote(name), quote(value));
+            let value = match self.files.contains(name) {
+                true => "new Blob([await readFile(\"file\")]), \"file\"".to_owned(),
+                false => quote(value),
+            };
+            code += &format!("form.append({}, {value});\n", quote(name));
         }
         let fetch = if self.signed { "aws.fetch" } else { "fetch" };
         code += &format!("const response = await {fetch}({}, {{\n", quote(&self.url));
@@ -162,6 +196,8 @@ impl Call {
             code += &format!("  body: {},\n", quote(&request.body));
         } else if !request.fields.is_empty() {
             code += "  body: form,\n";
+        } else if self.is_upload {
+            code += "  body: await readFile(\"file\"),\n";
         }
         code + "});\nconsole.log(response.status, await response.text());"
     }
@@ -189,12 +225,23 @@ impl Call {
         } else if !request.fields.is_empty() {
             code += "    files=[\n";
             for (name, value) in &request.fields {
-                code += &format!("        ({}, (None, {})),\n", quote(name), quote(value));
+                let value = match self.files.contains(name) {
+                    true => "open(\"file\", \"rb\")".to_owned(),
+                    false => format!("(None, {})", quote(value)),
+                };
+                code += &format!("        ({}, {value}),\n", quote(name));
             }
             code += "    ],\n";
+        } else if self.is_upload {
+            code += "    data=open(\"file\", \"rb\").read(),\n";
         }
         code + ")\nprint(response.status_code, response.text)"
     }
+}
+
+/// Whether a schema describes a file or a list of files.
+fn is_file(schema: &Schema<'_>) -> bool {
+    schema.child("items").as_ref().unwrap_or(schema).get("format") == "binary"
 }
 
 /// Returns `false` if a JavaScript literal would round a number or set a prototype.

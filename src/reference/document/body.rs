@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::budget::EXAMPLE_BYTES;
 use crate::example;
-use crate::schema::Direction;
+use crate::schema::{Direction, Schema};
 use turnpike_model::json::{members, text};
 
 /// Maximum number of media types that are read for one body.
@@ -62,8 +62,17 @@ impl<'a> Body<'a> {
     /// A given or generated example for [`crate::request::Values::body`]. It can be empty.
     pub fn example(&self, media_type: &str) -> String {
         example::first(self.document, &self.content[media_type], Direction::Request, EXAMPLE_BYTES)
-            .and_then(|value| example_text(media_type, &value))
+            .and_then(|value| match example_text(media_type, &value) {
+                None if media_type.contains("xml") => {
+                    Some(example::xml(&self.schema(media_type), &value))
+                }
+                text => text,
+            })
             .unwrap_or_default()
+    }
+
+    pub(crate) fn schema(&self, media_type: &str) -> Schema<'a> {
+        Schema::new(self.document, &self.content[media_type]["schema"])
     }
 }
 

@@ -3,6 +3,7 @@
 mod scalar;
 #[cfg(test)]
 mod tests;
+mod xml;
 
 use serde_json::{Map, Value};
 
@@ -10,6 +11,7 @@ use crate::budget::{Budget, deepest};
 use crate::schema::{Direction, Schema, resolve};
 use turnpike_model::json::{items, members};
 use turnpike_model::work::Meter;
+pub(crate) use xml::xml;
 
 /// Maximum number of named examples that are shown for one body.
 const MAX_EXAMPLES: usize = 8;

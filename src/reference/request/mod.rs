@@ -84,13 +84,17 @@ impl Request {
         if name.is_empty() || !name.bytes().all(token) {
             return Err(Error::HeaderName(name.to_owned()));
         }
-        if !value.bytes().all(|byte| matches!(byte, b'\t' | b' '..=b'~')) {
+        if !is_header_value(value) {
             return Err(Error::HeaderValue(name.to_owned()));
         }
         self.headers.retain(|(known, _)| !known.eq_ignore_ascii_case(name));
         self.headers.push((name.to_owned(), value.trim().to_owned()));
         Ok(())
     }
+}
+
+fn is_header_value(value: &str) -> bool {
+    value.bytes().all(|byte| matches!(byte, b'\t' | b' '..=b'~'))
 }
 
 /// Builds the request for an operation. Its path always matches the operation's path template.
@@ -177,9 +181,15 @@ impl Operation<'_> {
         let body = self.body().filter(|_| !matches!(self.verb(), Verb::Get | Verb::Head));
         let media_type = body.and_then(|body| body.media_types().first().copied());
         let method = if body.is_some() { Verb::Post } else { Verb::Get };
+        // A header with an example that cannot be sent is omitted, unless it is required.
+        let entry = |it: Parameter<'_>| {
+            let example = it.example();
+            let is_valid = it.location != Location::Header || is_header_value(&example);
+            (it.required || is_valid).then(|| (it.key(), example))
+        };
         Values {
             method: (self.verb() == Verb::Any).then_some(method),
-            parameters: Meter::default().run(|| shown.map(|it| (it.key(), it.example())).collect()),
+            parameters: Meter::default().run(|| shown.filter_map(entry).collect()),
             media_type: media_type.map(str::to_owned),
             body: body.zip(media_type).map(|(body, it)| body.example(it)).unwrap_or_default(),
         }

@@ -103,3 +103,25 @@ fn bodies_follow_their_media_type() {
     let expected = "--B\r\nContent-Disposition: form-data; name=\"a%22%0A\"\r\n\r\nb\r\n--B--\r\n";
     assert_eq!(body.replace(boundary, "B"), expected);
 }
+
+#[test]
+fn samples_send_what_the_operation_describes() {
+    let body = |media_type: &str, schema: Value| json!({"requestBody": {"content": {media_type: {"schema": schema}}}});
+    let file = json!({"type": "string", "format": "binary"});
+    let id = json!({"example": 1, "xml": {"attribute": true}});
+    let pet =
+        json!({"xml": {"name": "pet"}, "properties": {"id": id, "tag": {"example": ["<", "b"]}}});
+    let header = json!({"parameters": [{"name": "X-Name", "in": "header", "example": "é"}]});
+    for (operation, expected) in [
+        (header, "--url 'http://a/'"),
+        (body("application/xml", pet), r#"'<pet id="1"><tag>&lt;</tag><tag>b</tag></pet>'"#),
+        (body("image/png", file.clone()), "'Content-Type: image/png' \\\n  --data-binary @file"),
+        (body("multipart/form-data", json!({"properties": {"f": file}})), "--form 'f=@file'"),
+    ] {
+        let document = json!({"paths": {"/$default": {"post": operation}}});
+        let call =
+            crate::samples::Call::new(&Reference::new(&document).operations()[0], "http://a");
+        let curl = call.expect("a request").http().remove(0).2;
+        assert!(curl.ends_with(expected), "{curl}");
+    }
+}
