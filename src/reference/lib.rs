@@ -21,7 +21,7 @@ pub use document::{
     Body, Credential, Group, Location, Operation, Parameter, Reference, Scheme, Shape,
 };
 pub use highlight::text_block;
-pub use markdown::{markdown, plain_text};
+pub use markdown::{markdown, markdown_page, plain_text};
 pub use view::{Options, badge, document_page};
 
 /// The style sheet for [`markdown`], [`badge`] and [`Operation::render`].

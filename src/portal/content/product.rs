@@ -8,7 +8,10 @@ use crate::paths;
 use crate::response::Response;
 use crate::visit::Visit;
 use turnpike_model::portal_site::{PublishedProduct, Section};
-use turnpike_reference::markdown;
+use turnpike_reference::{markdown, markdown_page};
+
+/// The IDs of the elements around a Markdown page.
+const OWN_IDS: &[&str] = &["content"];
 
 pub(crate) fn overview(visit: &Visit<'_>, product: &str) -> Option<Response> {
     let product = visit.site.product(product)?;
@@ -17,7 +20,7 @@ pub(crate) fn overview(visit: &Visit<'_>, product: &str) -> Option<Response> {
             p .eyebrow { (product.overview.as_ref().map_or("Overview", |page| &page.title)) }
             h1 { (product.name) }
             @if let Some(text) = &product.description { .lead { (markdown(text, 2)) } }
-            @if let Some(page) = &product.overview { (markdown(&page.body, 2)) }
+            @if let Some(page) = &product.overview { (markdown_page(&page.body, 2, OWN_IDS)) }
             @for section in &product.sections { (endpoints(product, section)) }
             (downloads::list(visit, product))
         }
@@ -35,7 +38,7 @@ pub(crate) fn page(visit: &Visit<'_>, product: &str, page: &str) -> Option<Respo
         article .text {
             p .eyebrow { (product.name) }
             h1 { (page.title) }
-            (markdown(if repeats_title { rest } else { &page.body }, 2))
+            (markdown_page(if repeats_title { rest } else { &page.body }, 2, OWN_IDS))
         }
     };
     Some(navigation::page(visit, product, (&page.title, &paths::page(product, page)), content))

@@ -6,6 +6,8 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::HashMap;
+
 use maud::{Markup, PreEscaped, Render, html};
 use pulldown_cmark::{Alignment, CodeBlockKind, Event, LinkType, Options, Parser, Tag, TagEnd};
 
@@ -31,10 +33,20 @@ fn parser(text: &str) -> Parser<'_> {
 /// An image becomes a link, unless it is a raster image in a `data:` URL. Headings start at the
 /// level `top_heading` and skip no level.
 pub fn markdown(text: &str, top_heading: u8) -> Markup {
+    render(text, top_heading, None)
+}
+
+/// Renders like [`markdown`], and gives headings the IDs that GitHub gives them. A heading whose
+/// ID is in `reserved` gets a number, as a repeated heading does.
+pub fn markdown_page(text: &str, top_heading: u8, reserved: &[&str]) -> Markup {
+    render(text, top_heading, Some(reserved.iter().map(|id| ((*id).to_owned(), 0)).collect()))
+}
+
+fn render(text: &str, top_heading: u8, ids: Option<HashMap<String, usize>>) -> Markup {
     if text.trim().is_empty() {
         return html! {};
     }
-    let mut writer = Writer { top_heading: top_heading.max(1).into(), ..Writer::default() };
+    let mut writer = Writer { top_heading: top_heading.max(1).into(), ids, ..Writer::default() };
     let mut events = parser(text);
     while writer.out.len() < MAX_OUTPUT
         && let Some(event) = events.next()
@@ -111,6 +123,10 @@ struct Writer {
     top_heading: usize,
     /// The source levels of the headings that contain the current position.
     headings: Vec<usize>,
+    /// The IDs in use, each with the number of its repetitions. `None` if headings get no IDs.
+    ids: Option<HashMap<String, usize>>,
+    /// The position for the open heading's ID in `out`, and the heading's text so far.
+    anchor: Option<(usize, String)>,
     alignments: Vec<Alignment>,
     column: usize,
 }
@@ -120,6 +136,11 @@ impl Writer {
     const HEAD_END: &str = "</tr></thead>";
 
     fn event(&mut self, event: Event<'_>, events: &mut Parser<'_>) {
+        match (&event, &mut self.anchor) {
+            (Event::Text(part) | Event::Code(part), Some((_, text))) => text.push_str(part),
+            (Event::End(TagEnd::Heading(_)), _) => self.identify_heading(),
+            _ => {}
+        }
         match event {
             Event::Start(Tag::CodeBlock(kind)) => {
                 let json = matches!(kind, CodeBlockKind::Fenced(name) if &*name == "json");
@@ -187,7 +208,24 @@ impl Writer {
         let shown = (self.top_heading + self.headings.len()).min(6);
         self.headings.push(level);
         self.out += &format!("<h{shown}>");
+        self.anchor = Some((self.out.len() - 1, String::new()));
         ["</h1>", "</h2>", "</h3>", "</h4>", "</h5>", "</h6>"][shown - 1]
+    }
+
+    fn identify_heading(&mut self) {
+        let (Some((position, text)), Some(ids)) = (self.anchor.take(), &mut self.ids) else {
+            return;
+        };
+        let mut slug = text.to_lowercase().replace(' ', "-");
+        slug.retain(|letter| letter.is_alphanumeric() || "-_".contains(letter));
+        let mut id = slug.clone();
+        while id.is_empty() || ids.contains_key(&id) {
+            let count = ids.entry(slug.clone()).or_default();
+            *count += 1;
+            id = format!("{slug}-{count}");
+        }
+        self.out.insert_str(position, &format!(" id=\"{id}\""));
+        ids.insert(id, 0);
     }
 
     fn cell(&mut self) -> &'static str {

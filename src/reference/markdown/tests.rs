@@ -85,3 +85,11 @@ fn nesting_and_size_are_bounded() {
 fn plain_text_has_no_markup() {
     assert_eq!(plain_text("# A\n\nun*believ*able [b](/c)\n- `d`\n- e"), "A unbelievable b d e");
 }
+
+#[test]
+fn headings_of_a_page_have_unique_ids() {
+    let html =
+        markdown_page("# *Get* a `key`!\n# É\"\n# é\n# é-1\n# Content\n# ?", 2, &["content"]).0;
+    let ids: Vec<_> = html.split('"').skip(3).step_by(2).collect();
+    assert_eq!(ids, ["get-a-key", "é", "é-1", "é-1-1", "content-1", "-1"]);
+}

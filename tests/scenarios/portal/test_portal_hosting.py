@@ -92,7 +92,7 @@ def problem(portal: Portal) -> str:
 
 
 def test_a_site_shows_only_what_is_published(create, product: Product, api: str) -> None:
-    guide = product.page("Start <here>", "Get a **key**. <script>alert(1)</script>")
+    guide = product.page("Start <here>", "Get a **key**. <script>alert(1)</script>\n# Content")
     cats = product.endpoint(api, "live", "GET", "/cats")
     overrides = {"OperationName": "Hounds", "Body": "Woof", "Endpoint": "https://zoo.test/v1/dogs"}
     dogs = product.endpoint(api, "live", "GET", "/dogs", DisplayContent={"Overrides": overrides})
@@ -102,7 +102,7 @@ def test_a_site_shows_only_what_is_published(create, product: Product, api: str)
     for path, texts in [
         ("/", ["Shop", "All about pets", "2 endpoints · 1 guide"]),
         (product.path, ["<em>pets</em>", "Felines", "Canines", "/cats", "Python SDK"]),
-        (guide, ["Start &lt;here&gt;", "<strong>key</strong>"]),
+        (guide, ["Start &lt;here&gt;", "<strong>key</strong>", '<h2 id="content-1">']),
         (cats, ["List cats", "Purring only", f"/_aws/execute-api/{api}/live"]),
         (dogs, ["Hounds", "Woof", "https://zoo.test/v1/dogs"]),
         ("/search?q=PURRING+cats", ["1 result", cats]),
