@@ -68,6 +68,7 @@ mod codec;
 mod disk;
 mod frames;
 mod samples;
+mod state_lock;
 
 #[cfg(test)]
 mod simulation;

@@ -27,6 +27,7 @@ use crate::network::{Deadline, Handlers, Network, Peers, Proposed, Report};
 use crate::raft::{Command, Member, Membership, Raft, Vote};
 use crate::secrets::Secrets;
 use crate::state::State;
+use crate::state_lock::StateLock;
 use crate::store::{LogStore, Position};
 use crate::{Index, NodeId};
 
@@ -54,7 +55,7 @@ pub(crate) struct Inner {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) blobs: Arc<BlobStore>,
     pub(crate) raft: OnceLock<Raft>,
-    pub(crate) state: Arc<RwLock<State>>,
+    pub(crate) state: Arc<StateLock<State>>,
     pub(crate) position: Arc<RwLock<Position>>,
     pub(crate) feed: Arc<Feed>,
     pub(crate) processed: watch::Sender<Index>,

@@ -20,11 +20,12 @@ use crate::feed::{Changed, Feed};
 use crate::level;
 use crate::raft::{LogId, Membership, Outcome, RaftTypes, SnapshotMeta, StorageError};
 use crate::state::{Frozen, State};
+use crate::state_lock::StateLock;
 
 /// The state machine.
 pub(crate) struct Machine {
     snapshots: Arc<Snapshots>,
-    state: Arc<RwLock<State>>,
+    state: Arc<StateLock<State>>,
     feed: Arc<Feed>,
     position: Arc<RwLock<Position>>,
 }
@@ -53,7 +54,7 @@ impl Machine {
     /// Reads the last snapshot. The log after it is applied when Raft starts.
     pub(super) fn open(
         snapshots: Arc<Snapshots>,
-    ) -> io::Result<(Self, Arc<RwLock<State>>, Arc<Feed>)> {
+    ) -> io::Result<(Self, Arc<StateLock<State>>, Arc<Feed>)> {
         let (position, state) = match snapshots.current()? {
             Some(mut file) => {
                 let (meta, state) = snapshots::read(&mut file, snapshots.level())?;
@@ -62,7 +63,7 @@ impl Machine {
             None => (Position::default(), State::default()),
         };
         let feed = Feed::new(state.applied());
-        let state = Arc::new(RwLock::new(state));
+        let state = Arc::new(StateLock::new(state));
         let position = Arc::new(RwLock::new(position));
         let machine =
             Self { snapshots, feed: Arc::clone(&feed), state: Arc::clone(&state), position };
@@ -202,7 +203,7 @@ impl RaftStateMachine<RaftTypes> for Machine {
 /// yet.
 ///
 /// Documents are shared, not copied, so that the lock is held briefly.
-fn freeze(state: &RwLock<State>, position: &RwLock<Position>) -> Option<(Frozen, Position)> {
+fn freeze(state: &StateLock<State>, position: &RwLock<Position>) -> Option<(Frozen, Position)> {
     let position = position.read().clone();
     let state = state.read();
     (state.applied() == position.applied.map_or(0, |id| id.index))
@@ -211,7 +212,7 @@ fn freeze(state: &RwLock<State>, position: &RwLock<Position>) -> Option<(Frozen,
 
 /// Creates a snapshot while commits go on.
 pub(crate) struct Builder {
-    state: Arc<RwLock<State>>,
+    state: Arc<StateLock<State>>,
     position: Arc<RwLock<Position>>,
     snapshots: Arc<Snapshots>,
 }

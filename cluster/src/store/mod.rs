@@ -20,6 +20,7 @@ use crate::disk::{Disk, Engine, damaged};
 use crate::feed::Feed;
 use crate::level::Level;
 use crate::state::State;
+use crate::state_lock::StateLock;
 
 use durable_index::DurableIndex;
 use flusher::Flusher;
@@ -32,7 +33,7 @@ use snapshots::Snapshots;
 pub(crate) struct Stores {
     pub(crate) log: LogStore,
     pub(crate) machine: Machine,
-    pub(crate) state: Arc<RwLock<State>>,
+    pub(crate) state: Arc<StateLock<State>>,
     pub(crate) feed: Arc<Feed>,
     /// The last applied entry, and the committed membership.
     pub(crate) position: Arc<RwLock<Position>>,

@@ -1,0 +1,77 @@
+//! The lock of the replicated state. A thread that reads may read again.
+//!
+//! A fair lock makes a new reader wait behind a waiting writer. If the reader's thread already
+//! reads, the writer waits for that thread, and the node stops forever. Callers cannot avoid such
+//! reads, because they are hidden in accessors like [`Cluster::level`](crate::Cluster::level).
+
+use std::cell::Cell;
+use std::ops::Deref;
+
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+thread_local! {
+    /// The number of read guards that this thread holds.
+    static READS: Cell<usize> = const { Cell::new(0) };
+}
+
+/// A fair read-write lock whose reads can be nested.
+pub(crate) struct StateLock<T>(RwLock<T>);
+
+/// Shared access. The guard cannot move to another thread.
+pub(crate) struct ReadGuard<'a, T>(RwLockReadGuard<'a, T>);
+
+impl<T> StateLock<T> {
+    pub(crate) fn new(value: T) -> Self {
+        Self(RwLock::new(value))
+    }
+
+    /// Only a nested read overtakes a waiting writer, so readers cannot starve writers.
+    pub(crate) fn read(&self) -> ReadGuard<'_, T> {
+        let is_nested = READS.replace(READS.get() + 1) > 0;
+        ReadGuard(if is_nested { self.0.read_recursive() } else { self.0.read() })
+    }
+
+    pub(crate) fn write(&self) -> RwLockWriteGuard<'_, T> {
+        self.0.write()
+    }
+}
+
+impl<T> Deref for ReadGuard<'_, T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+impl<T> Drop for ReadGuard<'_, T> {
+    fn drop(&mut self) {
+        READS.set(READS.get() - 1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, mpsc};
+    use std::thread;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_nested_read_does_not_wait_for_a_writer() {
+        let (lock, (done, result)) = (Arc::new(StateLock::new(1)), mpsc::channel());
+        thread::spawn(move || {
+            let (outer, shared) = (lock.read(), Arc::clone(&lock));
+            let writer = thread::spawn(move || *shared.write() += 1);
+            while lock.0.try_read().is_some() {
+                thread::yield_now();
+            }
+            let nested = *lock.read();
+            drop(outer);
+            writer.join().expect("the writer ends");
+            done.send((nested, *lock.read())).expect("the test waits");
+        });
+        assert_eq!(result.recv_timeout(Duration::from_secs(60)), Ok((1, 2)));
+    }
+}
