@@ -36,6 +36,27 @@ impl Target<'_> {
             ))),
         }
     }
+
+    /// Gives the stages that deploy automatically the API's annotations. Annotations do not affect
+    /// requests, so they need no new deployment.
+    pub(super) async fn refresh_annotations(&self, api: &ApiId) -> Result<(), Error> {
+        let edit = self.read(|documents| {
+            let stages = waiting(documents, api)?;
+            let served = stages.iter().filter_map(|stage| stage.value.served().shown().deployment);
+            Ok(served.fold(Edit::new(), |edit, id| {
+                let copy = keys::api_deployed_annotations(api, &id);
+                edit.require(&keys::api_snapshot(api, &id)).copy(
+                    documents,
+                    &keys::api_annotations(api),
+                    &copy,
+                )
+            }))
+        })?;
+        if edit.keys().next().is_some() {
+            self.commit(edit).await?;
+        }
+        Ok(())
+    }
 }
 
 /// Makes the automatic deployment that calls have deferred, or were cut short before. It waits for

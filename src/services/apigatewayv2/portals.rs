@@ -176,7 +176,7 @@ impl Target<'_> {
         let domain = portal.domain.iter().flatten();
         let endpoint = domain
             .fold(Members::new(), |all, (name, text)| all.set(name, text.as_str()))
-            .set("portalDefaultDomainName", address.host)
+            .set("portalDefaultDomainName", address.host.split(':').next().unwrap_or_default())
             .set("portalDomainHostedZoneId", HOSTED_ZONE);
         let theme = Members::new()
             .set("customColors", json!(portal.colors))

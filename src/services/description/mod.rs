@@ -4,8 +4,8 @@
 //! A description combines the stage's deployment, the annotations that imports left in it, and
 //! documentation parts. Unlike an export, it has no integration or other internal detail.
 
+mod methods;
 mod models;
-mod operations;
 mod parts;
 mod paths;
 mod security;

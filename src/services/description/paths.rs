@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use serde_json::{Map, Value, json};
 
-use super::operations;
+use super::methods;
 use super::parts::Parts;
 use super::security::Security;
 use super::source::Source;
@@ -37,9 +37,9 @@ pub(super) fn describe(
         };
         let original = imported.and_then(|it| it.original_path.as_deref()).filter(is_free);
         let shown = original.unwrap_or(path);
-        let mut operation = operations::describe(shown, method, imported, converter);
+        let mut operation = methods::describe(shown, method, imported, converter);
         parts.document(path, method.verb, &mut operation);
-        operations::complete_responses(&mut operation);
+        methods::complete_responses(&mut operation);
         // Validation rejects an empty body. An HTTP API validates every body that has a model.
         let validator = method.request_validator_id.as_deref().unwrap_or_default();
         if (source.v2.is_some() || validators.contains(validator))

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use serde_json::{Map, Value, json};
 
-use super::operations::{identity, locate};
+use super::methods::{identity, locate};
 use super::parts::Parts;
 use super::source::Source;
 use crate::openapi::annotations::fields::{is_name_character, pick};

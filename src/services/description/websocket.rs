@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::security::Security;
-use super::{models, operations};
+use super::{methods, models};
 use crate::openapi::annotations::Converter;
 use turnpike_control::wire::Members;
 use turnpike_model::http::{Route, Snapshot};
@@ -46,7 +46,7 @@ pub(super) fn describe(
         "routeSelectionExpression": snapshot.api.route_selection_expression,
         "routes": routes.collect::<Vec<_>>(),
         "connect": {
-            "parameters": operations::parameters(&[], &Flags::new(), &connect.request_parameters),
+            "parameters": methods::parameters(&[], &Flags::new(), &connect.request_parameters),
             "security": security.requirements(&connect, &Value::Null),
         },
     })

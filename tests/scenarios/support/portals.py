@@ -65,7 +65,8 @@ class Portal:
         }
         made = self.client.create_portal(**defaults | members)
         self.id, self.arn = made["PortalId"], made["PortalArn"]
-        self.host = made["EndpointConfiguration"]["PortalDefaultDomainName"]
+        name = made["EndpointConfiguration"]["PortalDefaultDomainName"]
+        self.host = f"{name}:{node.address('gateway').rpartition(':')[2]}"
         self.url = f"http://{self.host}"
 
     def get(self) -> dict:

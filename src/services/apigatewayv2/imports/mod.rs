@@ -116,14 +116,19 @@ impl Target<'_> {
         });
         let key = keys::api_annotations(api);
         let previous = self.control.catalog.read(|documents| Previous::pick(documents, key));
-        let Difference { edit, changes } = Difference::between(before, &after, unchanged)
-            .with_annotations(previous.change(|_| annotations)?, &after.api.name);
+        let difference = Difference::between(before, &after, unchanged);
+        let changes_api = !difference.changes.is_empty();
+        let Difference { edit, changes } =
+            difference.with_annotations(previous.change(|_| annotations)?, &after.api.name);
         let (status, members) = if v1.is_dry_run() {
             (200, Members::new().set("name", after.api.name.as_str()).set("changes", changes))
         } else {
             if !changes.is_empty() {
                 self.commit(edit.and(links)).await?;
-                self.deploy_by_itself(api).await?;
+                match changes_api {
+                    true => self.deploy_by_itself(api).await?,
+                    false => self.refresh_annotations(api).await?,
+                }
             }
             (201, self.api_members(&after.api))
         };
