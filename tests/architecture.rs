@@ -85,7 +85,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "network repair state",
             "blob_store identity raft",
             "disk frames",
-            "clock codec documents feed level samples secret start_error transaction",
+            "clock codec documents feed level samples secret start_error state_lock transaction",
             "self",
         ],
     ),
