@@ -61,6 +61,8 @@
 //! | `usageplans/{plan}/joined` | the id of the API key that was added to the plan last |
 //! | `usageplans/{plan}/keys/{key}` | the membership of an API key in the plan |
 //! | `usage/{plan}/{key}/{year}-{month}` | the key's usage of the plan, by days |
+//! | `migrations/{source}/records/{name}` | the record of a resource that `turnpike migrate` has copied |
+//! | `migrations/{source}/usage/{plan}/{key}/{month}` | the part of a key's usage that was imported |
 //! | `openday` | the current quota day |
 //! | `throttling` | the scope of throttles, and the account's limit |
 //! | `restapis/{api}/flushes/{stage}` | number of flushes of the stage's caches |
@@ -158,6 +160,7 @@ mod identities;
 mod invocations;
 mod key;
 mod layers;
+mod migrations;
 mod monitoring;
 mod portals;
 mod rest;
@@ -181,6 +184,7 @@ pub use identities::*;
 pub use invocations::*;
 pub use key::{Key, Prefix};
 pub use layers::*;
+pub use migrations::*;
 pub use monitoring::*;
 pub use portals::*;
 pub use rest::*;

@@ -22,6 +22,7 @@ use turnpike_model::id::UsagePlanId;
 use turnpike_services::apigatewayv2::add_portal_stage;
 use turnpike_services::conversion::conversion;
 use turnpike_services::lambda::supplied_layers;
+use turnpike_services::migration;
 use turnpike_services::sales::{SellerCall, SellerOperation as Seller};
 use turnpike_services::{apigateway, lambda, wafv2};
 
@@ -72,6 +73,7 @@ const CLUSTER_STATUS: Permission = Status("GetClusterStatus");
 const OPERATE: Permission = Audited("OperateCluster");
 const DEPLOYMENTS: Permission = Read("GetDeployments");
 const DEPLOY: Permission = Audited("ManageDeployments");
+const IMPORT: Permission = Audited("ImportResources");
 const SALES: Permission = Read("GetPortalSales");
 const SELL: Permission = Audited("ManagePortalSales");
 const TRUST_STORE: Handler =
@@ -225,6 +227,15 @@ pub(super) const ROUTES: &[Route] = &[
         Buffered(|it| {
             Box::pin(add_portal_stage(&it.shared.control, &it.call, it.name("portal"), it.stage()))
         })),
+    Signed(Get, "/_turnpike/migrations", Read("GetMigration"),
+        Buffered(|it| Box::pin(ready(Ok(migration::describe_target(&it.shared.control, &it.call)))))),
+    Signed(Get, "/_turnpike/migrations/{source}", Read("GetMigration"),
+        Buffered(|it| Box::pin(migration::list_records(&it.shared.control, &it.call, it.name("source"))))),
+    Signed(Put, "/_turnpike/migrations/{source}", IMPORT,
+        Buffered(|it| Box::pin(migration::put_records(&it.shared.control, &it.call, it.name("source"))))),
+    Signed(Put, "/_turnpike/migrations/{source}/usage/{plan}", IMPORT, Buffered(|it| {
+        Box::pin(migration::import_usage(&it.shared.control, &it.call, it.name("source"), it.name("plan")))
+    })),
     Signed(Get, "/_turnpike/conversions/{api}", Read("ConvertApi"),
         Buffered(|it| Box::pin(conversion(&it.shared.control, &it.call, it.name("api"))))),
     Signed(Post, "/_turnpike/templates/eval", Read("TestTemplate"),

@@ -38,12 +38,12 @@ impl Target<'_> {
         // Ids are never values any more: there is nothing to choose.
         body.boolean("generateDistinctId")?;
         let key = ApiKey {
-            id: ApiKeyId::random(),
+            id: self.new_id(ApiKeyId::random(), ApiKeyId::new, keys::api_key)?,
             name: name(body.text("name")?)?,
             description: description(body.text("description")?)?,
             customer_id: customer_id(body.text("customerId")?)?,
             enabled: body.boolean("enabled")?.unwrap_or_default(),
-            created: now,
+            created: self.creation_time()?,
             updated: now,
             stage_keys: self.stage_keys()?,
             labels: Vec::new(),

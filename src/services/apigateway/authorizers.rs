@@ -47,7 +47,9 @@ impl Target<'_> {
         let text = |name: &str| body.non_empty(name);
         let kind = option("authorizer type", &kind.unwrap_or_default(), AuthorizerType::NAMES)?;
         let mut authorizer = Authorizer {
-            id: AuthorizerId::random(),
+            id: self.new_id(AuthorizerId::random(), AuthorizerId::new, |id| {
+                keys::authorizer(api, id)
+            })?,
             name: name.unwrap_or_default(),
             kind,
             provider_arns: body.texts("providerARNs")?.unwrap_or_default(),

@@ -44,7 +44,11 @@ impl Target<'_> {
         let created = self.control.clock.seconds();
         let expires = created + VALID_SECONDS;
         let (pem, key) = generate(created, expires).map_err(|_| Error::internal())?;
-        let id = ClientCertificateId::random();
+        let id = self.new_id(
+            ClientCertificateId::random(),
+            ClientCertificateId::new,
+            keys::client_certificate,
+        )?;
         let certificate = ClientCertificate { id, description, pem, created, expires, tags };
         let edit =
             Edit::new().create(&keys::client_certificate(&certificate.id), &certificate).create(

@@ -23,13 +23,13 @@ impl Target<'_> {
     /// stage. With `canarySettings` only the stage's canary moves to it. If it names a stage, every
     /// node serves the deployment when the call is answered.
     pub(super) async fn create_deployment(&self, api: &ApiId) -> Result<Answer, Error> {
-        let body = self.body;
-        let now = self.control.clock.seconds();
+        let (body, now) = (self.body, self.control.clock.seconds());
         let description = body.non_empty("description")?;
+        let key = |id: &DeploymentId| keys::deployment(api, id);
         let deployment = Deployment {
-            id: DeploymentId::random(),
+            id: self.new_id(DeploymentId::random(), DeploymentId::new, key)?,
             description: bounded(description, "description", MAX_DESCRIPTION)?,
-            created: now,
+            created: self.creation_time()?,
         };
         let name = body.text("stageName")?;
         let canary = body.object("canarySettings")?;

@@ -25,7 +25,13 @@ impl Target<'_> {
         let location = read_location(&location.unwrap_or_default()).map_err(Error::bad_request)?;
         let properties = self.body.text("properties")?.unwrap_or_default();
         check_properties(&properties)?;
-        let part = DocumentationPart { id: DocumentationPartId::random(), location, properties };
+        let part = DocumentationPart {
+            id: self.new_id(DocumentationPartId::random(), DocumentationPartId::new, |id| {
+                keys::documentation_part(api, id)
+            })?,
+            location,
+            properties,
+        };
         let claim = keys::documentation_location(api, &part.location);
         self.read(|documents| {
             self.find_api(documents, api)?;

@@ -81,9 +81,10 @@ impl Target<'_> {
         let default_address =
             if is_private { IpAddressType::Dualstack } else { IpAddressType::Ipv4 };
         let certificates = domain_certificates::read(body)?;
+        let id = self.chosen_id()?.unwrap_or_else(|| lowercase_alphanumeric(10));
         let domain = DomainName {
             name,
-            id: is_private.then(|| lowercase_alphanumeric(10)),
+            id: is_private.then_some(id),
             endpoints,
             ip_address_type: address
                 .as_deref()

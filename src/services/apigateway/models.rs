@@ -38,7 +38,7 @@ impl Target<'_> {
         }
         let description = body.non_empty("description")?;
         let model = Model {
-            id: lowercase_alphanumeric(6),
+            id: self.chosen_id()?.unwrap_or_else(|| lowercase_alphanumeric(6)),
             name,
             content_type,
             description: bounded(description, "description", MAX_DESCRIPTION)?,

@@ -22,7 +22,9 @@ impl Target<'_> {
     pub(super) async fn create_request_validator(&self, api: &ApiId) -> Result<Answer, Error> {
         let body = self.body;
         let validator = RequestValidator {
-            id: RequestValidatorId::random(),
+            id: self.new_id(RequestValidatorId::random(), RequestValidatorId::new, |id| {
+                keys::request_validator(api, id)
+            })?,
             name: checked_name(body.text("name")?)?,
             validate_body: body.boolean("validateRequestBody")?.unwrap_or_default(),
             validate_parameters: body.boolean("validateRequestParameters")?.unwrap_or_default(),

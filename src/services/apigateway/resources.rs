@@ -26,8 +26,11 @@ impl Target<'_> {
     ) -> Result<Answer, Error> {
         let part = self.body.required("pathPart", "Resource's path part must be specified")?;
         check_part(&part)?;
-        let resource =
-            Resource { id: ResourceId::random(), parent: Some(parent.clone()), path_part: part };
+        let resource = Resource {
+            id: self.new_id(ResourceId::random(), ResourceId::new, |id| keys::resource(api, id))?,
+            parent: Some(parent.clone()),
+            path_part: part,
+        };
         let path = self.read(|documents| {
             let found = find_resource(documents, api, parent)?;
             check_parent(&found.value.path_part)?;

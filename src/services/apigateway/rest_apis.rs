@@ -11,7 +11,7 @@ use turnpike_control::wire::{
     Answer, Error, Input, Members, Op, Operation, Page, as_boolean, operations, patched,
 };
 use turnpike_identity::policy::ResourcePolicy;
-use turnpike_model::id::{ApiId, ResourceId, lowercase_alphanumeric};
+use turnpike_model::id::{ApiId, lowercase_alphanumeric};
 use turnpike_model::rest::{
     ApiKeySource, Endpoint, EndpointAccessMode, EndpointType, IpAddressType, Model, Resource,
     RestApi,
@@ -50,11 +50,11 @@ impl Target<'_> {
         let read = |size| fitting(size).ok_or_else(|| Error::bad_request(BAD_COMPRESSION));
         let compression = body.integer("minimumCompressionSize")?.map(read).transpose()?;
         let mut api = RestApi {
-            id: ApiId::random(),
+            id: self.new_api_id()?,
             name,
             description: bounded(description, "description", MAX_DESCRIPTION)?,
             version: bounded(body.non_empty("version")?, "version", MAX_NAME)?,
-            created: self.control.clock.seconds(),
+            created: self.creation_time()?,
             api_key_source: source
                 .as_deref()
                 .and_then(ApiKeySource::parse)
@@ -70,7 +70,7 @@ impl Target<'_> {
                 .unwrap_or_default(),
             tags: super::tagging::read(body)?,
             region: self.control.home_of(self.call),
-            root: ResourceId::random_root(),
+            root: self.new_root_id()?,
         };
         let root = Resource { id: api.root.clone(), parent: None, path_part: String::new() };
         let edit = match body.non_empty("cloneFrom")?.map(ApiId::new) {

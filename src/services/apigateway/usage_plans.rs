@@ -22,7 +22,7 @@ impl Target<'_> {
         let now = self.control.clock.seconds();
         let quota = self.quota()?.complete(None, quota_time(self.control)?)?;
         let plan = UsagePlan {
-            id: UsagePlanId::random(),
+            id: self.new_id(UsagePlanId::random(), UsagePlanId::new, keys::usage_plan)?,
             name: body.required("name", "Usage Plan name must be specified")?,
             description: body.non_empty("description")?,
             product_code: None,

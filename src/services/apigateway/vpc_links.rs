@@ -33,7 +33,7 @@ impl Target<'_> {
         }
         let description = self.body.non_empty("description")?;
         let link = VpcLink {
-            id: VpcLinkId::random(),
+            id: self.new_id(VpcLinkId::random(), VpcLinkId::new, keys::vpc_link)?,
             name: bounded(Some(name), "name", MAX_NAME)?.unwrap_or_default(),
             description: bounded(description, "description", MAX_DESCRIPTION)?,
             target_arns,

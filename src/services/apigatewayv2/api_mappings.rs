@@ -20,8 +20,9 @@ impl Target<'_> {
     /// Unlike version 1 it needs a stage, and takes keys of several segments. Every node serves the
     /// API at the domain name when the call is answered.
     pub(super) async fn create_api_mapping(&self, name: &str) -> Result<Answer, Error> {
+        let random = || lowercase_alphanumeric(BasePathMapping::ID_LENGTH);
         let mut mapping = BasePathMapping {
-            id: Some(lowercase_alphanumeric(BasePathMapping::ID_LENGTH)),
+            id: Some(self.chosen_id()?.unwrap_or_else(random)),
             domain: String::new(),
             base_path: String::new(),
             api: ApiId::new(self.body.required("apiId", "ApiId must be specified")?),
@@ -33,6 +34,9 @@ impl Target<'_> {
         }
         let (mapping, edit) = self.read(|documents| {
             mapping.domain = domain_names::find(documents, name)?.value.label();
+            if find(documents, name, mapping.id()).is_ok() {
+                return Err(Error::conflict(format!("The ID {} is already in use.", mapping.id())));
+            }
             check(documents, &mapping)?;
             let edit = mappings::create(documents, &mapping, TAKEN)?;
             Ok((mapping, edit))

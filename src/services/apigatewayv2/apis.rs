@@ -31,7 +31,7 @@ impl Target<'_> {
         if protocol == Protocol::Http {
             self.require_level("HTTP APIs")?;
         }
-        let mut api = new(protocol, name, self.control.clock.seconds());
+        let mut api = Api { id: self.new_api_id()?, ..new(protocol, name, self.creation_time()?) };
         api.tags = tagging::read(self.body)?;
         api.region = self.control.home_of(self.call);
         self.apply_to_api(&mut api)?;

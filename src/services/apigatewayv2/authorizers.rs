@@ -32,6 +32,8 @@ impl Target<'_> {
     /// The issuer of a `JWT` authorizer must answer. Names are taken once in an API.
     pub(super) async fn create_authorizer(&self, api: &ApiId) -> Result<Answer, Error> {
         let mut authorizer = read(&self.owner(api)?, self.body)?;
+        authorizer.id =
+            self.new_id(authorizer.id, AuthorizerId::new, |id| keys::api_authorizer(api, id))?;
         http_authorizers::find_keys(self.control, &mut authorizer).await?;
         let edit = self.read(|documents| {
             find_api(documents, api)?;

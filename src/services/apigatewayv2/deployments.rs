@@ -24,9 +24,11 @@ impl Target<'_> {
     /// every node serves the deployment when the call is answered.
     pub(super) async fn create_deployment(&self, api: &ApiId) -> Result<Answer, Error> {
         let mut deployment = Deployment {
-            id: DeploymentId::random(),
+            id: self.new_id(DeploymentId::random(), DeploymentId::new, |id| {
+                keys::api_deployment(api, id)
+            })?,
             description: None,
-            created: self.control.clock.seconds(),
+            created: self.creation_time()?,
             auto_deployed: false,
         };
         Changes(self.body).text("description", &mut deployment.description, MAX_DESCRIPTION)?;

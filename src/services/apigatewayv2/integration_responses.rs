@@ -23,7 +23,10 @@ impl Target<'_> {
         api: &ApiId,
         integration: &IntegrationId,
     ) -> Result<Answer, Error> {
-        let response = read(self.body)?;
+        let mut response = read(self.body)?;
+        response.id = self.new_id(response.id, IntegrationResponseId::new, |id| {
+            keys::integration_response(api, integration, id)
+        })?;
         let edit = self.read(|documents| {
             let parent = find_integration(documents, api, integration)?.value;
             check(&find_api(documents, api)?.value, &parent, &response)?;

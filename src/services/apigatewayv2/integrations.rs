@@ -37,7 +37,9 @@ impl Target<'_> {
     /// No route uses it before one names it as its target.
     pub(super) async fn create_integration(&self, api: &ApiId) -> Result<Answer, Error> {
         let owner = self.owner(api)?;
-        let integration = read(&owner, self.body, self.control.settings.longest_integration)?;
+        let mut integration = read(&owner, self.body, self.control.settings.longest_integration)?;
+        integration.id =
+            self.new_id(integration.id, IntegrationId::new, |id| keys::integration(api, id))?;
         let edit = self.read(|documents| {
             find_api(documents, api)?;
             check_number(documents, &keys::integrations(api), "integrations", MAX_INTEGRATIONS)?;

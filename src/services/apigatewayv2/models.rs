@@ -23,7 +23,8 @@ const MAX_SCHEMA: usize = 32_768;
 impl Target<'_> {
     /// Names are taken once in an API: routes refer to models by name.
     pub(super) async fn create_model(&self, api: &ApiId) -> Result<Answer, Error> {
-        let model = read(&self.owner(api)?, self.body)?;
+        let mut model = read(&self.owner(api)?, self.body)?;
+        model.id = self.new_id(model.id, ModelId::new, |id| keys::api_model(api, id))?;
         let edit = self.read(|documents| {
             find_api(documents, api)?;
             check_number(documents, &keys::api_models(api), "models", MAX_MODELS)?;

@@ -24,7 +24,9 @@ impl Target<'_> {
     ) -> Result<Answer, Error> {
         let key = self.body.non_empty("routeResponseKey")?;
         let mut response = RouteResponse {
-            id: RouteResponseId::random(),
+            id: self.new_id(RouteResponseId::random(), RouteResponseId::new, |id| {
+                keys::route_response(api, route, id)
+            })?,
             key: key.ok_or_else(|| missing("routeResponseKey"))?,
             model_selection_expression: None,
             response_models: None,

@@ -25,6 +25,7 @@ impl Target<'_> {
     /// and models must exist.
     pub(super) async fn create_route(&self, api: &ApiId) -> Result<Answer, Error> {
         let mut route = new(self.body.text("routeKey")?.ok_or_else(|| missing("routeKey"))?);
+        route.id = self.new_id(route.id, RouteId::new, |id| keys::route(api, id))?;
         let edit = self.read(|documents| {
             let owner = find_api(documents, api)?.value;
             apply(&owner, &mut route, self.body)?;

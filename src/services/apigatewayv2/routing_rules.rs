@@ -23,7 +23,10 @@ impl Target<'_> {
     /// Takes rules in every routing mode, so that they can be ready before the mode is changed.
     pub(super) async fn create_routing_rule(&self, name: &str) -> Result<Answer, Error> {
         self.require_level("routing rules")?;
-        let rule = self.given_rule(name, lowercase_alphanumeric(RoutingRule::ID_LENGTH))?;
+        let label = self.as_v1().label(name);
+        let random = lowercase_alphanumeric(RoutingRule::ID_LENGTH);
+        let id = self.new_id(random, |id| id, |id| keys::routing_rule(&label, id))?;
+        let rule = self.given_rule(name, id)?;
         let edit = self.read(|documents| {
             if documents.exists(&keys::routing_rule(&rule.domain, &rule.id)) {
                 // The next attempt draws another ID.

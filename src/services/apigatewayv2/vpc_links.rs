@@ -22,7 +22,7 @@ impl Target<'_> {
     pub(super) async fn create_vpc_link(&self) -> Result<Answer, Error> {
         self.require_level("V2 VPC links")?;
         let link = VpcLink {
-            id: VpcLinkId::random(),
+            id: self.new_id(VpcLinkId::random(), VpcLinkId::new, keys::vpc_link_v2)?,
             name: bounded("name", self.body.required("name", "Name must be specified")?, MAX_NAME)?,
             created: self.control.clock.seconds(),
             subnets: self.network_ids("subnetIds")?,

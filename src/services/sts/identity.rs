@@ -5,14 +5,15 @@ use turnpike_control::wire::Members;
 use turnpike_control::wire::query::Output;
 
 impl Target<'_> {
-    /// Terraform and the CLI begin with it.
+    /// Terraform and the CLI begin with it. They ignore the cluster's ID, which is for migrations.
     pub(super) fn get_caller_identity(&self) -> Output {
         let caller = &self.caller.principal;
         Ok(Some(
             Members::new()
                 .set("Arn", caller.arn.as_str())
                 .set("UserId", caller.id.as_str())
-                .set("Account", caller.account.as_str()),
+                .set("Account", caller.account.as_str())
+                .set("TurnpikeCluster", format!("{:x}", self.control.catalog.cluster().cluster())),
         ))
     }
 

@@ -135,7 +135,8 @@ pub(crate) fn needs(context: &Context, tags: &str, describe: fn(&Context) -> Val
     };
     let keys: Keys = Arc::new(move |key: &str| view.condition(key));
     let all = needed(&context.call, &context.input.members.typed().0, &arns, tags, path);
-    Ok(all.into_iter().map(|(action, arn)| Need::new(action, arn).with_keys(&keys)).collect())
+    let all = all.into_iter().map(|(action, arn)| Need::new(action, arn).with_keys(&keys));
+    Ok(all.chain(crate::imported_ids::need(context)).collect())
 }
 
 /// The actions that a call needs, each with the ARN of its resource. `path` is its operation's.
