@@ -20,6 +20,16 @@ impl Environment {
         Self(variables.collect())
     }
 
+    /// The variables that select a named profile, and nothing else. The process's keys, region and
+    /// endpoints are meant for another account, and would take precedence over the profile.
+    pub fn of_profile(name: &str) -> Self {
+        let Self(mut variables) = Self::of_this_process();
+        let kept = ["HOME", "AWS_CONFIG_FILE", "AWS_SHARED_CRED", "AWS_EC2_", "AWS_CONTAINER_"];
+        variables.retain(|name, _| kept.iter().any(|start| name.starts_with(start)));
+        variables.insert("AWS_PROFILE".to_owned(), name.to_owned());
+        Self(variables)
+    }
+
     /// Sets the endpoint of all services to an emulator's URL, if there is one. An emulator accepts
     /// any keys, so placeholders replace the search for credentials unless keys are set.
     #[must_use]

@@ -156,6 +156,11 @@ impl Aws {
         Self(Arc::new(inner))
     }
 
+    /// The region in the settings, or else the one that [`Self::new`] was given.
+    pub fn region(&self) -> &str {
+        &self.0.region
+    }
+
     /// A client without connections, for signed calls from the current thread.
     pub fn client(&self) -> http1::Client {
         http1::Client::new(Arc::clone(&self.0.tls))

@@ -71,6 +71,7 @@ pub use backends::{Limits, Reach};
 pub use endpoint::address;
 pub(crate) use endpoint::domain_name;
 pub use memory::BodyMemory;
+pub use mirror::compare;
 pub use monitoring::explain;
 pub use monitoring::monitor::Monitor;
 pub use monitoring::sampler::Sampler;

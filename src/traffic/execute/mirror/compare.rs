@@ -15,7 +15,7 @@ use turnpike_observe::mirror_figures::{Difference, Kind, MAX_DIFFERENCES, Mirror
 use turnpike_observe::route_figures::Served;
 
 /// Keeps the parts of a response that are compared.
-pub(super) fn response(
+pub fn response(
     settings: &Mirror,
     served: Served,
     headers: &Headers,
@@ -64,7 +64,7 @@ fn content(response: &MirroredResponse) -> Option<Content> {
 
 /// The result of comparing one pair of responses.
 #[derive(Debug, Default)]
-pub(super) struct Round {
+pub struct Round {
     found: BTreeSet<Difference>,
     /// Differences that the base shows as well, against itself or against the canary.
     noise: BTreeSet<Difference>,
@@ -75,7 +75,7 @@ type Decoded<'a> = (&'a MirroredResponse, Option<Content>);
 
 impl Round {
     /// Compares the canary's response with the base's. `before` is an earlier response of the base.
-    pub(super) fn of(
+    pub fn of(
         settings: &Mirror,
         is_safe: bool,
         before: Option<&MirroredResponse>,
@@ -98,6 +98,16 @@ impl Round {
         );
         noise.retain(|it| it.kind.is_regression());
         Self { found, noise, is_body_skipped: base.1.is_none() || canary.1.is_none() }
+    }
+
+    /// The differences, most severe first.
+    pub fn differences(&self) -> &BTreeSet<Difference> {
+        &self.found
+    }
+
+    /// Whether a body was missing, too large or in an unknown encoding.
+    pub fn is_body_skipped(&self) -> bool {
+        self.is_body_skipped
     }
 
     /// Whether the canary's response is worse.

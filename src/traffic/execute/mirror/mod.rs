@@ -7,7 +7,7 @@
 //! prove a fault on a route that has had a single request. Other methods are never repeated.
 
 mod capture;
-mod compare;
+pub mod compare;
 mod load;
 mod replay;
 mod structure;
