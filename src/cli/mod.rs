@@ -40,6 +40,7 @@ mod logs;
 #[cfg(test)]
 mod manual;
 mod members;
+mod migrate;
 mod outbound;
 mod output;
 mod petstore;
@@ -92,6 +93,7 @@ enum Sub {
     Cluster(cluster::Arguments),
     Import(import::Arguments),
     Export(export::Arguments),
+    Migrate(migrate::Arguments),
     Convert(convert::Arguments),
     Docs(docs::Arguments),
     Logs(logs::Arguments),
@@ -171,6 +173,7 @@ fn carry_out(
         Sub::Cluster(arguments) => block_on(cluster::run(arguments)),
         Sub::Import(arguments) => block_on(import::run(arguments)),
         Sub::Export(arguments) => block_on(export::run(&arguments)),
+        Sub::Migrate(arguments) => block_on(Box::pin(arguments.run())),
         Sub::Convert(arguments) => block_on(convert::run(&arguments)),
         Sub::Docs(arguments) => block_on(docs::run(&arguments)),
         Sub::Logs(arguments) => logs::run(&arguments),

@@ -3,8 +3,10 @@
 //! Much of the text comes from API callers and other users. Every function here neutralizes the
 //! characters that a terminal or a spreadsheet would interpret, so commands pass text unchanged.
 
+use std::cell::Cell;
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
 use serde::Serialize;
@@ -14,6 +16,9 @@ use turnpike_observe::log_event::{is_control, plain_json};
 
 /// The control characters that lay text out.
 const LAYOUT: &[char] = &['\n', '\t'];
+
+/// Interval between two lines of progress in a log.
+const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Whether a part of an answer got lost, and not because nobody wanted to read on.
 static INCOMPLETE: AtomicBool = AtomicBool::new(false);
@@ -100,6 +105,18 @@ pub(super) fn mention(line: impl AsRef<str>) {
     let _ = writeln!(io::stderr(), "{}", printable(line.as_ref(), LAYOUT));
 }
 
+/// Asks a question on the terminal, and returns whether the answer is yes.
+pub(super) fn confirm(question: &str) -> anyhow::Result<bool> {
+    anyhow::ensure!(
+        io::stdin().is_terminal(),
+        "can't ask for confirmation without a terminal; review the changes and add --yes"
+    );
+    write!(io::stderr(), "{question} [y/N] ")?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    Ok(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
+}
+
 /// Prints an error with its causes.
 pub(super) fn complain(error: &anyhow::Error) {
     mention(format!("turnpike: {error:#}"));
@@ -108,11 +125,23 @@ pub(super) fn complain(error: &anyhow::Error) {
 /// What is under way, in one line that changes: on a terminal alone, and gone when it is done.
 pub(super) struct Progress {
     terminal: bool,
+    /// The time of the start, or of the last line that was logged.
+    logged: Cell<Instant>,
 }
 
 impl Progress {
     pub(super) fn new() -> Self {
-        Self { terminal: io::stderr().is_terminal() }
+        Self { terminal: io::stderr().is_terminal(), logged: Instant::now().into() }
+    }
+
+    /// Shows how far a long task is. Without a terminal, it prints a line at intervals.
+    pub(super) fn show_or_log(&self, line: &str) {
+        // A line that wraps cannot be replaced.
+        self.show(format!("{line:.79}"));
+        if !self.terminal && self.logged.get().elapsed() >= LOG_INTERVAL {
+            self.logged.set(Instant::now());
+            mention(printable(line, &[]));
+        }
     }
 
     /// Shows how far it is.

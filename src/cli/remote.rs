@@ -119,6 +119,11 @@ impl Remote {
         &self.endpoint
     }
 
+    /// The credentials and the session token.
+    pub(super) fn credentials(&self) -> (Credentials, Option<String>) {
+        (self.credentials.clone(), self.token.clone())
+    }
+
     /// The same with temporary credentials.
     pub(super) fn in_session(self, token: Option<String>) -> Self {
         Self { token, ..self }

@@ -6,8 +6,6 @@ mod publish;
 mod source;
 mod usage_plan;
 
-use std::io::{IsTerminal, Write};
-
 use anyhow::{Context, bail, ensure};
 use serde_json::{Value, json};
 
@@ -205,7 +203,10 @@ async fn apply(
     }
     // A new API replaces nothing, so the one-command form needs no confirmation for it.
     let is_confirmed = arguments.yes || (known.is_none() && arguments.adapts());
-    ensure!(is_confirmed || ask()?, "the import was canceled; nothing was changed");
+    ensure!(
+        is_confirmed || output::confirm("Apply these changes?")?,
+        "the import was canceled; nothing was changed"
+    );
     let api = remote.send_document(verb, &target, body).await?;
     Ok((planned, api))
 }
@@ -325,18 +326,6 @@ async fn find(
         );
     }
     Ok(found.pop())
-}
-
-fn ask() -> anyhow::Result<bool> {
-    let mut terminal = std::io::stderr();
-    if !std::io::stdin().is_terminal() {
-        bail!("can't ask for confirmation without a terminal; review the changes and add --yes");
-    }
-    write!(terminal, "Apply these changes? [y/N] ")?;
-    terminal.flush()?;
-    let mut answer = String::new();
-    std::io::stdin().read_line(&mut answer)?;
-    Ok(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
 }
 
 /// What would change, for people: a line each, with a sign before it.

@@ -1,0 +1,180 @@
+//! REST, HTTP and WebSocket APIs. An API's draft is one item, and each of its stages is another.
+
+mod stages;
+
+mod deployments;
+
+mod draft;
+
+mod auto_deploy;
+mod parts;
+mod version;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Result, ensure};
+use serde_json::Value;
+
+use crate::arns;
+use crate::compare::fingerprint;
+use crate::item::Item;
+use crate::report::Level;
+use crate::run::Run;
+use crate::tags::{remove_system_tags, report_stack};
+use deployments::Deployments;
+use turnpike_model::json::text;
+use version::{Place, Protocol};
+pub(crate) use version::{imported, normalize_creation_time};
+
+/// An API, as read from the source.
+pub(crate) struct Api {
+    place: Place,
+    name: String,
+    stack: Option<String>,
+    /// The draft, unless it was skipped.
+    draft: Option<Value>,
+    stages: Vec<Value>,
+    deployments: Deployments,
+    /// The cluster's API with the same ID.
+    present: Option<Value>,
+}
+
+impl Api {
+    pub(crate) fn id(&self) -> &str {
+        &self.place.id
+    }
+
+    /// The draft, the stages and the exports, in which other modules look for references.
+    pub(crate) fn definitions(&self) -> impl Iterator<Item = &Value> {
+        self.draft.iter().chain(&self.stages).chain(self.deployments.exports())
+    }
+
+    /// The ARNs in the definitions. A stage's variables are also substituted into them.
+    pub(crate) fn references(&self) -> BTreeSet<String> {
+        let mut all: BTreeSet<_> =
+            self.definitions().flat_map(|it| arns::find(&it.to_string())).collect();
+        for arn in all.extract_if(.., |arn| arn.contains("${stageVariables.")).collect::<Vec<_>>() {
+            all.extend(self.stages.iter().map(|stage| stages::substituted(&arn, stage)));
+        }
+        all
+    }
+}
+
+/// The IDs of the APIs that earlier runs have copied.
+pub(crate) fn recorded(run: &Run<'_>) -> BTreeSet<String> {
+    Protocol::ALL.iter().flat_map(|protocol| run.records.ids(protocol.kind())).collect()
+}
+
+/// Reads the chosen APIs from the source.
+pub(crate) async fn read(run: &Run<'_>) -> Result<Vec<Api>> {
+    let (mut sources, mut targets) = (Vec::new(), BTreeMap::new());
+    for list in ["/restapis", "/v2/apis"] {
+        sources.extend(run.source.list(list).await?.into_iter().map(|api| (Place::of(&api), api)));
+        targets.extend(
+            run.target.list(list).await?.into_iter().map(|api| (Place::of(&api).path(), api)),
+        );
+    }
+    for protocol in Protocol::ALL {
+        run.report_deleted(protocol.kind(), |id| {
+            let place = Place { protocol, id: id.to_owned() };
+            targets.contains_key(&place.path()) && !sources.iter().any(|(it, _)| it.id == id)
+        });
+    }
+    let is_named =
+        |(place, api): &(Place, Value), name: &String| place.id == *name || api["name"] == **name;
+    for name in &run.options.apis {
+        ensure!(
+            sources.iter().any(|it| is_named(it, name)),
+            "the source has no API with the ID or name {name}"
+        );
+    }
+    sources.retain(|it| {
+        run.options.apis.is_empty() || run.options.apis.iter().any(|name| is_named(it, name))
+    });
+    let (mut all, count) = (Vec::new(), sources.len());
+    for (index, (place, api)) in sources.into_iter().enumerate() {
+        let about = Item::about(place.protocol.kind(), &place.id, text(&api["name"]));
+        (run.progress)(&format!("reading {} ({} of {count})", about.label(), index + 1));
+        let present = targets.remove(&place.path());
+        all.extend(run.read(&about, read_api(run, &about, place, api, present).await)?);
+    }
+    Ok(all)
+}
+
+async fn read_api(
+    run: &Run<'_>,
+    about: &Item,
+    place: Place,
+    mut api: Value,
+    present: Option<Value>,
+) -> Result<Api> {
+    let (name, stack) = (text(&api["name"]).to_owned(), remove_system_tags(api.get_mut("tags")));
+    let stages = stages::list(run.source, &place).await?;
+    let mut deployments = Deployments::in_cluster(run, &place, present.is_some()).await?;
+    let has_moved = present.is_some()
+        && run.records.get(&about.record_name()).is_some_and(|it| !it.is_pending());
+    let is_skipped =
+        run.options.skip_drafts && has_moved && stages.iter().all(|it| deployments.is_current(it));
+    let mut draft = None;
+    if !is_skipped {
+        draft = Some(parts::read(run.source, &place, api, about).await?);
+        deployments.read_source(run, &place, &stages, about).await?;
+    }
+    Ok(Api { place, name, stack, draft, stages, deployments, present })
+}
+
+/// Copies an API's draft and then its stages. Returns whether the cluster has the API.
+pub(crate) async fn copy(run: &Run<'_>, api: Api) -> Result<bool> {
+    let Api { place, name, stack, draft, stages, deployments, present } = api;
+    let about = Item::about(place.protocol.kind(), &place.id, &name);
+    if let Some(mut source) = draft {
+        run.renames.apply(&mut source);
+        let target = match present {
+            Some(api) => {
+                run.read(&about, parts::read(run.target, &place, api, &about).await)?.map(Some)
+            }
+            None => Some(None),
+        };
+        let Some(target) = target else { return Ok(false) };
+        let item = Item::new(about.kind, &place.id, &name, source, target);
+        report_stack(&item, stack);
+        report_endpoint(&item);
+        let write = async || {
+            draft::write(run, &item, &place, &item.source, item.target.clone()).await?;
+            parts::read_cluster(run, &place, &item).await
+        };
+        if !run.sync(&item, write).await? {
+            return Ok(false);
+        }
+        // After a conflict, the cluster's draft is not the one that the source has deployed.
+        let record = run.records.get(&place.record_name());
+        if !run.options.dry_run && record.is_none_or(|it| it.source != fingerprint(&item.source)) {
+            return Ok(true);
+        }
+    } else {
+        run.count(about.kind, |counts| &mut counts.unchanged);
+    }
+    run.read(&about, stages::copy(run, &place, &name, stages, &deployments).await)?;
+    Ok(true)
+}
+
+fn report_endpoint(item: &Item) {
+    match text(&item.source["api"]["endpointConfiguration"]["types"][0]) {
+        "EDGE" => item.report(
+            Level::Note,
+            "The API is edge-optimized, but no CDN is in front of the cluster, so requests have no CloudFront headers.",
+            "Put a CDN in front of the cluster if you need one.",
+        ),
+        "PRIVATE" => item.report(
+            Level::Warning,
+            "The API is private, and its policy may name VPC endpoints that the cluster does not know.",
+            "See the manual's section on private APIs before you send requests.",
+        ),
+        _ => {}
+    }
+    let text = item.source["parts"].to_string();
+    if text.contains(r#""authorizationType":"AWS_IAM""#) {
+        let advice = "Create users in the cluster, or let it verify AWS callers; see the manual's page on identities.";
+        item.report(Level::Warning, "Some methods require IAM signatures, and the cluster cannot verify the source's access keys.", advice);
+    }
+}

@@ -1,0 +1,229 @@
+//! API keys, with their values and their memberships in usage plans.
+//!
+//! Values stay in memory. They are not part of an [`Item`], so they reach no record and no report.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::Result;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use serde_json::{Value, json};
+
+use crate::apis::imported;
+use crate::item::Item;
+use crate::members::{Members, without};
+use crate::patch::Patch;
+use crate::report::Level;
+use crate::run::Run;
+use crate::side::{GATEWAY, Rejected, Side, found};
+use crate::tags::remove_system_tags;
+use turnpike_model::json::{items, take, text};
+
+const KIND: &str = "API key";
+// botocore: apigateway ApiKey
+const API_KEY: Members = Members {
+    moved: "id value name customerId description enabled createdDate stageKeys tags",
+    computed: "lastUpdatedDate",
+};
+/// The number of keys that are written at a time. The cluster commits them together.
+const CONCURRENCY: usize = 32;
+/// The tag of the keys that belong to the customers of a portal in another cluster.
+const PORTAL_TAG: &str = "turnpike:portal";
+
+/// A key whose member `plans` has the IDs of the moved plans that it is in.
+struct Key {
+    members: Value,
+    value: String,
+}
+
+/// Copies the keys of the moved plans and APIs, or all keys if all APIs move. Deletes the copies of
+/// keys that the source has deleted, because those are revoked.
+pub(crate) async fn copy(run: &Run<'_>, apis: &BTreeSet<String>, plans: &[Value]) -> Result<()> {
+    (run.progress)("reading the API keys");
+    let mut plans: BTreeSet<_> = plans.iter().map(|plan| text(&plan["id"]).to_owned()).collect();
+    let selected = plans.clone();
+    // A key's fingerprint must not depend on the APIs that this run was given.
+    plans.extend(run.records.ids("usage plan"));
+    let (mut sources, mut targets) =
+        (read(run.source, &plans).await?, read(run.target, &plans).await?);
+    for id in run.records.ids(KIND).iter().filter(|id| !sources.contains_key(*id)) {
+        revoke(run, id, targets.contains_key(id)).await?;
+    }
+    let customers =
+        sources.extract_if(.., |_, key| key.members["tags"].get(PORTAL_TAG).is_some()).count();
+    if customers > 0 {
+        let item = Item::about("portal", "customers", "");
+        let message =
+            format!("{customers} API keys belong to the customers of portals, and did not move.");
+        item.report(
+            Level::Warning,
+            message,
+            "To move customers between clusters, restore a backup.",
+        );
+        run.add_findings(&item);
+    }
+    let is_selected = |key: &Key| {
+        let has_moved =
+            |stage: &Value| apis.contains(text(stage).split('/').next().unwrap_or_default());
+        run.options.apis.is_empty()
+            || items(&key.members["plans"]).iter().any(|plan| selected.contains(text(plan)))
+            || items(&key.members["stageKeys"]).iter().any(has_moved)
+    };
+    let pairs = sources.into_iter().map(|(id, source)| (targets.remove(&id), id, source));
+    let pairs = pairs.filter(|(target, _, source)| {
+        is_selected(source) || target.as_ref().is_some_and(is_selected)
+    });
+    let copies = stream::iter(pairs).map(|(target, id, source)| sync(run, id, source, target));
+    copies.buffer_unordered(CONCURRENCY).try_collect().await
+}
+
+async fn read(side: &Side, plans: &BTreeSet<String>) -> Result<BTreeMap<String, Key>> {
+    let key = |key: Value| (text(&key["id"]).to_owned(), normalized(key));
+    let mut all: BTreeMap<_, _> =
+        side.list("/apikeys?includeValues=true").await?.into_iter().map(key).collect();
+    for plan in plans {
+        let members = found(side.list(&format!("/usageplans/{plan}/keys")).await)?;
+        for member in members.unwrap_or_default() {
+            let key = all.get_mut(text(&member["id"]));
+            key.and_then(|key| key.members["plans"].as_array_mut())
+                .into_iter()
+                .for_each(|it| it.push(json!(plan)));
+        }
+    }
+    Ok(all)
+}
+
+fn normalized(key: Value) -> Key {
+    let mut members = API_KEY.known(key);
+    remove_system_tags(members.get_mut("tags"));
+    crate::apis::normalize_creation_time(&mut members);
+    members["plans"] = json!([]);
+    Key { value: text(&take(&mut members, "value")).to_owned(), members }
+}
+
+async fn sync(run: &Run<'_>, id: String, source: Key, target: Option<Key>) -> Result<()> {
+    let has_other_value = target.as_ref().is_some_and(|target| target.value != source.value);
+    let mut target = target.map(|target| target.members);
+    if let Some(target) = target.as_mut().filter(|_| has_other_value) {
+        target["value"] = "another value".into();
+    }
+    let name = text(&source.members["name"]).replace(&source.value, "…");
+    let mut item = Item::new(KIND, &id, &name, source.members, target);
+    // An interruption can leave a key without its plans. Its record is missing then.
+    let is_unfinished = |target: &Value| {
+        crate::compare::is_same(
+            "",
+            &without(&item.source, &["plans"]),
+            &without(target, &["plans"]),
+        )
+    };
+    if !run.options.dry_run
+        && item.target.as_ref().is_some_and(is_unfinished)
+        && run.records.get(&item.record_name()).is_none()
+    {
+        run.records.set(run.target, &item.record_name(), Some(Default::default())).await?;
+    }
+    item.is_atomic = true;
+    if source.value.is_empty() {
+        item.report(
+            Level::Error,
+            "The source did not return the key's value.",
+            "Check the source's permissions.",
+        );
+        run.count(KIND, |counts| &mut counts.failed);
+        run.add_findings(&item);
+        return Ok(());
+    }
+    let redacted = |error: anyhow::Error| match error.downcast::<Rejected>() {
+        Ok(error) => {
+            Rejected { message: error.message.replace(&source.value, "…"), ..error }.into()
+        }
+        Err(error) => error,
+    };
+    run.sync(&item, async || {
+        write(run, &item, &source.value, has_other_value).await.map_err(redacted)
+    })
+    .await
+    .map(drop)
+}
+
+async fn write(run: &Run<'_>, item: &Item, value: &str, has_other_value: bool) -> Result<Value> {
+    let (path, source) = (format!("/apikeys/{}", item.id), &item.source);
+    if has_other_value {
+        run.target.call(GATEWAY, "DELETE", &path, &Value::Null).await?;
+    }
+    let mut present = match item.target.clone().filter(|_| !has_other_value) {
+        Some(present) => present,
+        None => {
+            let mut body = without(source, &["stageKeys", "plans"]);
+            body["value"] = value.into();
+            normalized(
+                run.target
+                    .call(GATEWAY, "POST", &imported("/apikeys", &item.id, source), &body)
+                    .await?,
+            )
+            .members
+        }
+    };
+    let mut plans = items(&present["plans"]).to_vec();
+    if !crate::compare::is_same("", &without(source, &["plans"]), &without(&present, &["plans"])) {
+        let mut patch = Patch::new(source, &present);
+        patch.scalars("name description customerId enabled");
+        patch.set("stageKeys", |stage| ("stages".to_owned(), stage.into()));
+        patch.send(run, item, &path).await?;
+        item.check("A tag", run.copy_tags(&path, &source["tags"], &present["tags"]).await)?;
+        present = normalized(run.target.get(GATEWAY, &path).await?).members;
+    }
+    // Leaving comes first, because a key cannot be in two plans of the same stage.
+    for plan in plans.extract_if(.., |plan| !items(&source["plans"]).contains(plan)) {
+        let membership = format!("/usageplans/{}/keys/{}", text(&plan), item.id);
+        run.target.call(GATEWAY, "DELETE", &membership, &Value::Null).await?;
+    }
+    for plan in items(&source["plans"]) {
+        let (members, body) = (
+            format!("/usageplans/{}/keys", text(plan)),
+            json!({"keyId": item.id, "keyType": "API_KEY"}),
+        );
+        let part = format!("The membership in plan {}", text(plan));
+        if !plans.contains(plan)
+            && item.check(&part, run.target.call(GATEWAY, "POST", &members, &body).await)?.is_some()
+        {
+            plans.push(plan.clone());
+        }
+    }
+    plans.sort_by(|a, b| text(a).cmp(text(b)));
+    present["plans"] = plans.into();
+    Ok(present)
+}
+
+/// Deletes the copy of a key that the source's list did not have.
+async fn revoke(run: &Run<'_>, id: &str, is_in_cluster: bool) -> Result<()> {
+    let (item, path) = (Item::about(KIND, id, ""), format!("/apikeys/{id}"));
+    // A list can skip a key if other keys change between its pages.
+    if is_in_cluster
+        && run
+            .read(&item, found(run.source.get(GATEWAY, &path).await))?
+            .is_none_or(|it| it.is_some())
+    {
+        return Ok(());
+    }
+    if !run.options.dry_run {
+        if is_in_cluster
+            && run
+                .read(&item, run.target.call(GATEWAY, "DELETE", &path, &Value::Null).await)?
+                .is_none()
+        {
+            return Ok(());
+        }
+        run.records.set(run.target, &item.record_name(), None).await?;
+    }
+    if is_in_cluster {
+        run.count(KIND, |counts| &mut counts.deleted);
+        item.report(
+            Level::Note,
+            "The key was deleted at the source, so its copy is deleted too.",
+            "No action is needed.",
+        );
+        run.add_findings(&item);
+    }
+    Ok(())
+}

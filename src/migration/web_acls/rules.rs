@@ -1,0 +1,105 @@
+//! Reduces a web ACL or a rule group to what the cluster can enforce.
+//!
+//! The cluster's own engine decides, in this process, so a dry run needs no resource in the cluster.
+
+use serde_json::Value;
+
+use crate::item::Item;
+use crate::members::without;
+use crate::report::Level;
+use crate::run::Run;
+use turnpike_model::json::{items, take, text};
+use turnpike_model::waf::{Kind, Referenced, Resource};
+use turnpike_waf::check;
+
+/// The settings that the cluster does not store.
+const SETTINGS: [&str; 3] = ["DataProtectionConfig", "MonetizationConfig", "AnalyticsConfig"];
+/// The members that list the rule groups of AWS Firewall Manager.
+const MANAGED: [&str; 2] =
+    ["PreProcessFirewallManagerRuleGroups", "PostProcessFirewallManagerRuleGroups"];
+
+/// Removes and reports the parts of `item.source` that the cluster would reject. Returns the
+/// resource with its unsupported rules, whose labels the rules of other resources may depend on.
+pub(super) fn keep_enforceable(
+    item: &mut Item,
+    kind: Kind,
+    summary: &Value,
+    referenced: &Referenced,
+) -> Resource {
+    let settings = SETTINGS.into_iter().filter(|name| !take(&mut item.source, name).is_null());
+    let settings: Vec<_> = settings.map(str::to_owned).collect();
+    if !settings.is_empty() {
+        let advice = "Turn off sampled requests if the rules inspect sensitive data.";
+        item.report_all(Level::Warning, "The cluster lacks these settings.", settings, advice);
+    }
+    let mut omitted = Vec::new();
+    for group in MANAGED.map(|name| take(&mut item.source, name)).iter().flat_map(items) {
+        omitted.push(format!("{} belongs to AWS Firewall Manager", text(&group["Name"])));
+    }
+    let mut resource = Resource {
+        kind,
+        id: text(&summary["Id"]).to_owned(),
+        name: item.id.clone(),
+        arn: text(&summary["ARN"]).to_owned(),
+        lock_token: String::new(),
+        tags: Default::default(),
+        definition: without(&item.source, &["Name", "tags"])
+            .as_object()
+            .cloned()
+            .unwrap_or_default(),
+    };
+    if item.source["Rules"].is_array() {
+        omitted.extend(remove_invalid(&mut resource, referenced));
+        let skipped = check(&resource, referenced).map(|it| it.unenforced).unwrap_or_default();
+        omitted.extend(skipped.iter().map(|it| format!("{} uses {}", it.rule, it.feature)));
+        let rules = resource.definition.get("Rules").map(items).unwrap_or_default();
+        let is_kept = |rule: &&Value| !skipped.iter().any(|it| rule["Name"] == it.rule);
+        item.source["Rules"] = rules.iter().filter(is_kept).cloned().collect();
+    }
+    if !omitted.is_empty() {
+        let message = "The cluster cannot evaluate these rules, so the resource moves without them. \
+                       Their requests go on to the remaining rules and the default action.";
+        let advice =
+            "Replace them with supported rules, or keep a firewall in front of the cluster.";
+        item.report_all(Level::Error, message, omitted, advice);
+    }
+    resource
+}
+
+/// Removes the rules that make a resource invalid, such as a reference to another account's rule
+/// group, and describes them.
+fn remove_invalid(resource: &mut Resource, referenced: &Referenced) -> Vec<String> {
+    let with = |rules: &[Value]| {
+        let mut trial = resource.clone();
+        trial.definition.insert("Rules".to_owned(), rules.into());
+        trial
+    };
+    if check(resource, referenced).is_ok() || check(&with(&[]), referenced).is_err() {
+        return Vec::new();
+    }
+    let (mut kept, mut omitted) = (Vec::new(), Vec::new());
+    for rule in resource.definition.get("Rules").map(items).unwrap_or_default() {
+        kept.push(rule.clone());
+        if let Err(why) = check(&with(&kept), referenced) {
+            kept.pop();
+            omitted.push(format!("{} is rejected: {why}", text(&rule["Name"])));
+        }
+    }
+    *resource = with(&kept);
+    omitted
+}
+
+/// Replaces the ARNs of moved resources, and the account in fully qualified labels.
+pub(super) fn rename(run: &Run<'_>, value: &mut Value) {
+    match value {
+        Value::String(text) => {
+            *text = match text.strip_prefix(&format!("awswaf:{}:", run.from.id)) {
+                Some(rest) => format!("awswaf:{}:{rest}", run.to.id),
+                None => run.renames.applied(text),
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(|item| rename(run, item)),
+        Value::Object(members) => members.values_mut().for_each(|member| rename(run, member)),
+        _ => {}
+    }
+}
