@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use turnpike_model::json::take;
 
-/// The member in which [`known`] lists the names that it does not know.
+/// The member in which [`Members::known`] lists the names that it does not know.
 const UNKNOWN: &str = "$unknown";
 
 /// The members of one of AWS's types. A scenario compares the lists with botocore's models.
