@@ -24,7 +24,7 @@ pub use highlight::text_block;
 pub use markdown::{markdown, markdown_page, plain_text};
 pub use view::{Options, badge, document_page};
 
-/// The style sheet for [`markdown`], [`badge`] and [`Operation::render`].
+/// The style sheet for [`markdown()`], [`badge`] and [`Operation::render`].
 ///
 /// All its classes start with `ref-`. A page can set the colors `--accent`, `--background`,
 /// `--error`, `--header`, `--navigation` and `--text` on `:root`.
