@@ -15,6 +15,17 @@ pub(crate) struct Process {
     child: Child,
     pid: u32,
     output: Option<Lines<BufReader<ChildStdout>>>,
+    _group: Option<Group>,
+}
+
+/// A process group, killed when this is dropped.
+struct Group(u32);
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        let group = format!("-{}", self.0);
+        let _ = std::process::Command::new("kill").args(["-KILL", "--", &group]).output();
+    }
 }
 
 impl Process {
@@ -27,7 +38,14 @@ impl Process {
         let mut child = command.spawn().with_context(|| format!("cannot start {name}"))?;
         let pid = child.id().with_context(|| format!("{name} ended at once"))?;
         let output = child.stdout.take().map(|output| BufReader::new(output).lines());
-        Ok(Process { child, pid, output })
+        Ok(Process { child, pid, output, _group: None })
+    }
+
+    /// Like [`spawn`](Self::spawn), for a program whose children must be killed with it.
+    pub(crate) fn spawn_group(mut command: Command, log: &Path) -> anyhow::Result<Process> {
+        command.process_group(0);
+        let process = Process::spawn(command, log)?;
+        Ok(Process { _group: Some(Group(process.pid)), ..process })
     }
 
     /// The process ID.
@@ -90,7 +108,8 @@ impl Process {
         self.signal("-CONT").await
     }
 
-    async fn signal(&self, signal: &str) -> anyhow::Result<()> {
+    /// Sends a signal, which is named as `kill` expects it.
+    pub(crate) async fn signal(&self, signal: &str) -> anyhow::Result<()> {
         let sent = Command::new("kill").arg(signal).arg(self.pid.to_string()).status().await;
         anyhow::ensure!(
             sent.context("cannot run kill")?.success(),

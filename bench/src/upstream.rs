@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 
@@ -33,6 +34,18 @@ pub(crate) const TEXT_BODY: usize = 60_000;
 static TEXT: LazyLock<Vec<u8>> = LazyLock::new(|| {
     let item = |at: usize| format!("{{\"id\":1{:09}}}", at.pow(5) % 999_999_937);
     response(&format!("[{}]", (0..TEXT_BODY / 18).map(item).collect::<Vec<_>>().join(",")))
+});
+
+/// The path whose response reports the length of the request's body.
+pub(crate) const UPLOAD_PATH: &str = "/upload";
+/// The path whose response is delayed by [`DELAY`].
+pub(crate) const SLOW_PATH: &str = "/slow";
+const DELAY: Duration = Duration::from_millis(20);
+/// The start of the paths of Lambda's `Invoke`. The function's response contains the usual body.
+pub(crate) const INVOKE_PATH: &str = "/2015-03-31/functions/";
+static INVOKED: LazyLock<Vec<u8>> = LazyLock::new(|| {
+    let headers = json!({ "Content-Type": "application/json" });
+    response(&json!({ "statusCode": 200, "headers": headers, "body": body("/") }).to_string())
 });
 
 /// Length of the queue of new connections: a gateway may open thousands at once.
@@ -121,6 +134,13 @@ async fn serve(mut stream: TcpStream) -> anyhow::Result<()> {
                 stream.write_all(&LARGE).await?;
             } else if request.path == TEXT_PATH {
                 stream.write_all(&TEXT).await?;
+            } else if request.path == SLOW_PATH {
+                tokio::time::sleep(DELAY).await;
+                stream.write_all(&usual).await?;
+            } else if request.path == UPLOAD_PATH {
+                stream.write_all(&answer(&format!("{UPLOAD_PATH}/{}", request.body))).await?;
+            } else if request.path.starts_with(INVOKE_PATH) {
+                stream.write_all(&INVOKED).await?;
             } else {
                 stream.write_all(&answer(request.path)).await?;
             }
@@ -144,6 +164,8 @@ struct Request<'a> {
     path: &'a str,
     /// Head and body together.
     length: usize,
+    /// Length of the body.
+    body: usize,
 }
 
 /// Parses one request from the start of `bytes`; returns nothing while it is incomplete.
@@ -163,14 +185,18 @@ fn request(bytes: &[u8]) -> anyhow::Result<Option<Request<'_>>> {
     }
     let length = head.checked_add(body).context("the request is too long")?;
     let path = parsed.path.unwrap_or("/");
-    Ok((length <= bytes.len()).then_some(Request { path, length }))
+    Ok((length <= bytes.len()).then_some(Request { path, length, body }))
 }
 
 fn answer(path: &str) -> Vec<u8> {
+    response(&body(path))
+}
+
+fn body(path: &str) -> String {
     let start = format!("{{\"path\":{},\"fill\":\"", serde_json::Value::from(path));
     let size = if path == LARGE_PATH { LARGE_BODY } else { BODY };
     let fill = "x".repeat(size.saturating_sub(start.len() + 2));
-    response(&format!("{start}{fill}\"}}"))
+    format!("{start}{fill}\"}}")
 }
 
 fn response(body: &str) -> Vec<u8> {

@@ -5,7 +5,6 @@
 
 mod callgrind;
 mod parts;
-mod pools;
 mod report;
 
 use std::collections::BTreeMap;
@@ -18,13 +17,12 @@ use serde_json::json;
 use tokio::net::TcpStream;
 
 use crate::gateway::admin::Api;
-use crate::jobs::{Fixture, Kind, Site, web_acl};
-use crate::load::{Client, Clients};
+use crate::jobs::{Fixture, Kind, Site, api, web_acl};
+use crate::load::{Call, Client, Clients};
 use crate::options::{self, Common};
 use crate::output::{self, Format};
 use crate::{push, sockets, websocket};
 use callgrind::{Callgrind, Profile};
-use pools::Pool;
 use report::{Count, Counts, TOLERANCE};
 
 /// Number of callers, each with one request at a time.
@@ -133,8 +131,8 @@ async fn count_all(options: &Options) -> anyhow::Result<Vec<(String, Count)>> {
     let callgrind = Callgrind::new().await?;
     let fixture = Fixture::start(options.common.turnpike.as_deref()).await?;
     output::remark("starting a node under callgrind");
-    let (pool, mut command) = (Pool::start(&fixture).await?, callgrind.command(&fixture.program));
-    command.env("TURNPIKE_DNS_SERVER", pool.dns.to_string());
+    let mut command = callgrind.command(&fixture.program);
+    command.env("TURNPIKE_DNS_SERVER", fixture.pool.dns.to_string());
     let site = fixture.site_by(command).await?;
     let (pid, each) = (site.node.process.pid(), options.requests / CALLERS);
     callgrind.tell(pid, "instrumentation on").await?;
@@ -142,7 +140,7 @@ async fn count_all(options: &Options) -> anyhow::Result<Vec<(String, Count)>> {
     for job in options::chosen(&options.jobs) {
         let name = options::name(job);
         let counting = async {
-            let mut callers = Callers::of(*job, &fixture, &site, &pool).await?;
+            let mut callers = Callers::of(*job, &fixture, &site).await?;
             cheapest_round(&mut callers, each, &callgrind, pid).await
         };
         let counted = tokio::time::timeout(JOB_TIMEOUT, counting).await.context(name.clone())?;
@@ -195,12 +193,17 @@ enum Callers {
 }
 
 impl Callers {
-    async fn of(job: Job, fixture: &Fixture, site: &Site, pool: &Pool) -> anyhow::Result<Callers> {
+    async fn of(job: Job, fixture: &Fixture, site: &Site) -> anyhow::Result<Callers> {
         let (call, node) = (|kind| fixture.call(kind, site, site.listeners), site.listeners.plain);
+        let (admin, upstream) = (site.node.addresses.admin, fixture.upstream.address);
+        let plain_of = async |authority: String| {
+            let api = api::deploy_without_key(&site.admin, authority).await?;
+            anyhow::Ok(Call::get(api.url_of(node, "plain")))
+        };
         let call = match job {
             Job::Plain => call(Kind::Plain)?,
-            Job::Pool => pool.named(site).await?,
-            Job::DeclaredPool => pool.declared(site).await?,
+            Job::Pool => plain_of(fixture.pool.named()).await?,
+            Job::DeclaredPool => plain_of(fixture.pool.declared(admin).await?).await?,
             Job::Keyed => call(Kind::Keyed)?,
             Job::Full => call(Kind::Full)?,
             Job::Signed => call(Kind::Signed)?,
@@ -211,8 +214,9 @@ impl Callers {
             Job::Traced => call(Kind::Traced)?,
             Job::NoWebAcl => web_acl::call(&site.api, node),
             Job::WebAcl => {
-                let (admin, upstream) = (site.node.addresses.admin, fixture.upstream.address);
-                web_acl::call(&web_acl::deploy(admin, node, upstream).await?, node)
+                let api = api::deploy_without_key(&site.admin, upstream).await?;
+                web_acl::protect(&api, admin, node).await?;
+                web_acl::call(&api, node)
             }
             Job::Tls => call(Kind::Tls)?,
             Job::Http2 => call(Kind::Http2)?,

@@ -41,16 +41,6 @@ fn description(upstream: impl Display) -> String {
         };
         json!({ "get": method("GET"), "post": method("POST") })
     };
-    let item = json!({
-        "type": "object",
-        "required": ["name", "price"],
-        "properties": { "name": { "type": "string", "maxLength": 40 }, "price": { "type": "number", "minimum": 0 } },
-    });
-    let model = json!({
-        "type": "object",
-        "required": ["items"],
-        "properties": { "items": { "type": "array", "maxItems": 100, "items": item } },
-    });
     json!({
         "openapi": "3.0.1",
         "info": { "title": "phases", "version": "1" },
@@ -58,7 +48,7 @@ fn description(upstream: impl Display) -> String {
             "all": { "validateRequestBody": true, "validateRequestParameters": true },
         },
         "components": {
-            "schemas": { "Items": model },
+            "schemas": { "Items": model() },
             "securitySchemes": {
                 "key": { "type": "apiKey", "name": "x-api-key", "in": "header" },
                 "sigv4": {
@@ -77,6 +67,10 @@ fn description(upstream: impl Display) -> String {
         "paths": {
             "/plain": forward("/", json!([])),
             "/large": forward(upstream::LARGE_PATH, json!([])),
+            "/post": forward(upstream::UPLOAD_PATH, json!([])),
+            "/upload": forward(upstream::UPLOAD_PATH, json!([])),
+            "/slow": forward(upstream::SLOW_PATH, json!([])),
+            "/lambda": { "get": { "x-amazon-apigateway-integration": lambda() } },
             "/keyed": forward("/", json!([{ "key": [] }])),
             "/signed": forward("/", json!([{ "sigv4": [] }])),
             "/jwt": forward("/", json!([{ "pool": [] }])),
@@ -84,6 +78,30 @@ fn description(upstream: impl Display) -> String {
         },
     })
     .to_string()
+}
+
+/// The model of [`body`].
+fn model() -> Value {
+    let item = json!({
+        "type": "object",
+        "required": ["name", "price"],
+        "properties": { "name": { "type": "string", "maxLength": 40 }, "price": { "type": "number", "minimum": 0 } },
+    });
+    json!({
+        "type": "object",
+        "required": ["items"],
+        "properties": { "items": { "type": "array", "maxItems": 100, "items": item } },
+    })
+}
+
+/// A Lambda proxy integration. The upstream stands in for Lambda.
+fn lambda() -> Value {
+    let function = "arn:aws:lambda:us-east-1:000000000000:function:bench";
+    let uri = format!(
+        "arn:aws:apigateway:us-east-1:lambda:path{}{function}/invocations",
+        upstream::INVOKE_PATH
+    );
+    json!({ "type": "aws_proxy", "httpMethod": "POST", "uri": uri })
 }
 
 /// A method that requires a parameter, validates the body, and renders a template for the request

@@ -1,9 +1,11 @@
 //! The kinds of requests that are measured, and a node that serves all of them.
 
 pub(crate) mod api;
+pub(crate) mod browser;
 mod http_api;
 mod issuer;
 pub(crate) mod monitored;
+mod pools;
 pub(crate) mod signature;
 pub(crate) mod web_acl;
 
@@ -20,7 +22,11 @@ use crate::gateway::turnpike::{self, Addresses, Launch, Node};
 use crate::load::{Call, SERVER_NAME};
 use crate::upstream::Upstream;
 use issuer::Issuer;
+use pools::Pool;
 use signature::Signer;
+
+/// Maximum length of a body that gateways read whole before they forward it, in bytes.
+const BUFFERED: usize = 64 * 1024;
 
 /// What all gateways of a run have in common: cores, upstream, certificate and issuer of tokens.
 pub(crate) struct Fixture {
@@ -30,6 +36,8 @@ pub(crate) struct Fixture {
     pub(crate) cores: Cores,
     /// The backend of all gateways.
     pub(crate) upstream: Upstream,
+    /// That backend and two more.
+    pub(crate) pool: Pool,
     /// A certificate with a P-256 key, which is beside it with the extension `key`.
     pub(crate) certificate: PathBuf,
     issuer: Issuer,
@@ -43,13 +51,14 @@ impl Fixture {
         let (program, cores) = (turnpike::program(program)?, Cores::choose(None, None)?);
         let directory = tempfile::tempdir().context("cannot make a temporary directory")?;
         let upstream = Upstream::start(&cores.load, directory.path()).await?;
+        let pool = Pool::start(upstream.address.port(), &cores.load, directory.path()).await?;
         std::fs::create_dir(directory.path().join("tls"))?;
         let certificate = directory.path().join("tls/default.crt");
         let made = rcgen::generate_simple_self_signed([SERVER_NAME.to_owned()])?;
         std::fs::write(&certificate, made.cert.pem())?;
         std::fs::write(certificate.with_extension("key"), made.signing_key.serialize_pem())?;
         let issuer = Issuer::start().await?;
-        Ok(Fixture { program, cores, upstream, certificate, issuer, directory })
+        Ok(Fixture { program, cores, upstream, pool, certificate, issuer, directory })
     }
 
     /// Starts a node with one worker on the gateways' core.
@@ -57,10 +66,39 @@ impl Fixture {
         self.site_by(cores::pinned(&self.program, &self.cores.gateway)).await
     }
 
+    /// Like [`site`](Self::site), with the API that one kind of request needs.
+    pub(crate) async fn site_for(&self, kind: Kind) -> anyhow::Result<Site> {
+        let mut site = self.site().await?;
+        let (admin, node) = (&site.admin, site.node.addresses);
+        if kind == Kind::Pool {
+            site.api =
+                api::deploy_without_key(admin, self.pool.declared(node.admin).await?).await?;
+        } else if kind == Kind::Mix {
+            let balancer = self.pool.declared(node.admin).await?;
+            site.api = monitored::deploy(admin, balancer, monitored::LOGGED).await?;
+            site.key = admin.key(&site.api).await?;
+            web_acl::protect(&site.api, node.admin, node.gateway).await?;
+        }
+        Ok(site)
+    }
+
     /// Like [`site`](Self::site), by a command that ends with the turnpike program.
-    pub(crate) async fn site_by(&self, mut command: Command) -> anyhow::Result<Site> {
-        // Variables, which earlier releases ignore. The upstream stands in for a collector.
-        command.env("TURNPIKE_TRACES_TO", format!("http://{}", self.upstream.address));
+    pub(crate) async fn site_by(&self, command: Command) -> anyhow::Result<Site> {
+        self.site_with(command, 1).await
+    }
+
+    /// Like [`site_by`](Self::site_by), with this number of workers.
+    pub(crate) async fn site_with(
+        &self,
+        mut command: Command,
+        workers: u32,
+    ) -> anyhow::Result<Site> {
+        // Variables, which earlier releases ignore. The upstream stands in for a collector, and for
+        // Lambda.
+        for name in ["TURNPIKE_TRACES_TO", "AWS_ENDPOINT_URL_LAMBDA"] {
+            command.env(name, format!("http://{}", self.upstream.address));
+        }
+        command.env("AWS_ACCESS_KEY_ID", "bench").env("AWS_SECRET_ACCESS_KEY", "bench");
         command.env("RUST_LOG", std::env::var("RUST_LOG").as_deref().unwrap_or("warn"));
         let directory = tempfile::tempdir().context("cannot make a temporary directory")?;
         let launch = Launch {
@@ -70,7 +108,7 @@ impl Fixture {
             join: None,
             secret: turnpike::SECRET,
             cores: &self.cores.gateway,
-            workers: 1,
+            workers,
             root: Some(signature::ROOT),
         };
         let tls = format!("--tls-certificates={}/tls", self.directory.path().display());
@@ -92,9 +130,12 @@ impl Fixture {
         let get = |path: &str| Call::get(site.api.url_of(to.plain, path));
         let post = |path| Call { body: Some(api::body()), ..get(&format!("{path}{}", api::QUERY)) };
         let host = format!("{SERVER_NAME}:{}", to.tls.port());
-        let url = format!("https://{host}{}", site.api.path_of("plain"));
-        let tls =
-            Call { trust: Some(self.certificate.clone()), host: Some(host), ..Call::get(url) };
+        let tls = |path: &str| Call {
+            trust: Some(self.certificate.clone()),
+            host: Some(host.clone()),
+            ..Call::get(format!("https://{host}{}", site.api.path_of(path)))
+        };
+        let key = format!("x-api-key: {}", site.key.value);
         let with = |header, path| Call { header: vec![header], ..get(path) };
         let token = format!("Authorization: {}", self.issuer.token);
         let route = |path| match &site.http_api {
@@ -102,9 +143,21 @@ impl Fixture {
             Err(error) => Err(anyhow::anyhow!("cannot create an HTTP API: {error:#}")),
         };
         Ok(match kind {
-            Kind::Plain => get("plain"),
+            Kind::Plain | Kind::Pool => get("plain"),
+            Kind::Post(bytes @ ..=BUFFERED) => Call { body_bytes: Some(bytes), ..get("post") },
+            Kind::Post(bytes) => Call { body_bytes: Some(bytes), ..get("upload") },
+            Kind::Reconnect => Call { reconnect: true, ..get("plain") },
+            Kind::Browser => {
+                Call { header: browser::headers(), ..get(&format!("plain{}", browser::QUERY)) }
+            }
+            Kind::Slow => get("slow"),
+            Kind::Lambda => get("lambda"),
+            Kind::Mix => Call {
+                header: vec![key, browser::AGENT.to_owned()],
+                ..tls(&format!("keyed{}", browser::QUERY))
+            },
             Kind::Large => get("large"),
-            Kind::Keyed => with(format!("x-api-key: {}", site.key.value), "keyed"),
+            Kind::Keyed => with(key, "keyed"),
             Kind::Posted => post("plain"),
             Kind::Full => post("full"),
             Kind::Signed => site.user.sign(get("signed"), "execute-api")?,
@@ -113,9 +166,9 @@ impl Fixture {
             Kind::HttpApiJwt => Call { header: vec![token], ..route("jwt")? },
             Kind::Logged => Call::get(site.logged.url_of(to.plain, "plain")),
             Kind::Traced => Call::get(site.traced.url_of(to.plain, "plain")),
-            Kind::Tls => tls,
-            Kind::Resumed => Call { reconnect: true, ..tls },
-            Kind::Http2 => Call { http2: true, ..tls },
+            Kind::Tls => tls("plain"),
+            Kind::Resumed => Call { reconnect: true, ..tls("plain") },
+            Kind::Http2 => Call { http2: true, ..tls("plain") },
         })
     }
 }
@@ -163,6 +216,20 @@ pub(crate) enum Kind {
     Plain,
     /// The same with a response of 1 MB.
     Large,
+    /// A POST request with a body of this number of bytes.
+    Post(usize),
+    /// Each on a new connection.
+    Reconnect,
+    /// With a browser's header fields and a query.
+    Browser,
+    /// To a backend that responds after 20 ms.
+    Slow,
+    /// To a pool of three targets.
+    Pool,
+    /// To a function, through a Lambda proxy integration.
+    Lambda,
+    /// With TLS, an API key, an access log, a web ACL and a pool.
+    Mix,
     /// With an API key, whose plan has a throttle and a quota.
     Keyed,
     /// The request of `Full`, which is only forwarded.

@@ -1,6 +1,6 @@
 //! Copies of the REST API whose requests are logged or traced.
 
-use std::net::SocketAddr;
+use std::fmt::Display;
 
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ pub(super) const TRACED: &[(&str, &str)] = &[("/tracingEnabled", "true")];
 /// Deploys the API once more, with these settings of its stage.
 pub(super) async fn deploy(
     admin: &Admin,
-    upstream: SocketAddr,
+    upstream: impl Display,
     settings: &[(&str, &str)],
 ) -> anyhow::Result<Api> {
     let api = api::deploy_without_key(admin, upstream).await?;

@@ -1,4 +1,4 @@
-//! A copy of the REST API behind a web ACL whose ten rules are all evaluated, and never match.
+//! A web ACL whose ten rules are all evaluated, and never match.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -8,8 +8,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use super::{api, signature};
-use crate::gateway::admin::{self, Admin, Api, STAGE};
+use super::{browser, signature};
+use crate::gateway::admin::{self, Api, STAGE};
 use crate::load::{Call, Clients};
 
 /// Number of blocks in the IP set.
@@ -19,26 +19,26 @@ const EFFECT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A plain request with the fields that the rules inspect.
 pub(crate) fn call(api: &Api, gateway: SocketAddr) -> Call {
-    let agent =
-        "User-Agent: Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0";
     let url = api.url_of(gateway, "plain?q=red%20shoes&page=2");
-    Call { header: vec![agent.to_owned()], ..Call::get(url) }
+    Call { header: vec![browser::AGENT.to_owned()], ..Call::get(url) }
 }
 
-/// Deploys the API once more, and returns when its web ACL blocks a request that a rule matches.
-pub(crate) async fn deploy(
-    node: SocketAddr,
-    gateway: SocketAddr,
-    upstream: SocketAddr,
-) -> anyhow::Result<Api> {
-    let api = api::deploy_without_key(&Admin::new(node)?, upstream).await?;
-    // The blocks are not adjacent, so they cannot be merged. They lie on both sides of the loopback
-    // network, so a lookup has to search them.
+/// The blocks of the IP set. They are not adjacent, so they cannot be merged. They lie on both sides
+/// of the loopback network, so a lookup has to search them.
+pub(crate) fn blocks() -> Vec<String> {
     let block = |at: u32| Ipv4Addr::from_bits((100 << 24) + at * 0x2300);
     let blocks = (0..).map(block).filter(|first| !first.is_loopback()).take(BLOCKS as usize);
-    let addresses: Vec<_> = blocks.map(|first| format!("{first}/24")).collect();
+    blocks.map(|first| format!("{first}/24")).collect()
+}
+
+/// Puts an API behind the web ACL, and returns when that blocks a request that a rule matches.
+pub(crate) async fn protect(
+    api: &Api,
+    node: SocketAddr,
+    gateway: SocketAddr,
+) -> anyhow::Result<()> {
     let set = json!({
-        "Name": "bench", "Scope": "REGIONAL", "IPAddressVersion": "IPV4", "Addresses": addresses,
+        "Name": "bench", "Scope": "REGIONAL", "IPAddressVersion": "IPV4", "Addresses": blocks(),
     });
     let set = create(node, "CreateIPSet", &set).await?;
     let acl = json!({
@@ -56,7 +56,7 @@ pub(crate) async fn deploy(
         while client.fetch().await?.0 != 403 {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        Ok(api)
+        Ok(())
     };
     tokio::time::timeout(EFFECT_TIMEOUT, blocking).await.context("the web ACL has no effect")?
 }

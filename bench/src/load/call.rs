@@ -25,6 +25,9 @@ pub(crate) struct Call {
     /// A JSON body to post with each request
     #[arg(long)]
     pub(crate) body: Option<String>,
+    /// Post a generated body of this number of bytes with each request
+    #[arg(long, value_name = "BYTES", conflicts_with = "body")]
+    pub(crate) body_bytes: Option<usize>,
     /// For https: the server's certificate for the name localhost, in PEM
     #[arg(long, value_name = "FILE")]
     pub(crate) trust: Option<PathBuf>,
@@ -56,10 +59,11 @@ impl Call {
                 .with_context(|| format!("cannot read {}", file.display()))?,
             None => EACH.to_owned(),
         };
+        let body = self.body_bytes.map(|bytes| "1".repeat(bytes)).or_else(|| self.body.clone());
         let target = |value: &str| {
             let headers: Vec<_> = self.header.iter().map(|one| one.replace(EACH, value)).collect();
             let url = self.url.replace(EACH, value);
-            Target::parse(&url, self.host.as_deref(), &headers, self.body.as_deref())
+            Target::parse(&url, self.host.as_deref(), &headers, body.as_deref())
         };
         let targets = values.lines().map(target).collect::<anyhow::Result<Vec<_>>>()?;
         let address = targets.first().context("the file of --each is empty")?.address;
@@ -74,6 +78,7 @@ impl Call {
         command.args(self.header.iter().flat_map(|header| ["--header", header]));
         command.args(self.host.iter().flat_map(|host| ["--host", host]));
         command.args(self.body.iter().flat_map(|body| ["--body", body]));
+        command.args(self.body_bytes.map(|bytes| format!("--body-bytes={bytes}")));
         command.args(self.http2.then_some("--http2")).args(self.reconnect.then_some("--reconnect"));
         for (flag, file) in [("--trust", &self.trust), ("--each", &self.each)] {
             if let Some(file) = file {

@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use futures_util::future::try_join_all;
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -65,7 +65,8 @@ pub(crate) struct Options {
     /// A process whose CPU time per response is reported; may be repeated
     #[arg(long, value_name = "PID")]
     watch: Vec<u32>,
-    /// First open and use all connections, print `ready`, and wait for the end of standard input
+    /// First open and use all connections, print `ready`, and wait for the end of standard input.
+    /// A line also starts the load, and the end of the input then ends a load with --rate
     #[arg(long)]
     on_cue: bool,
     /// Give up on a request after two seconds, and print the outcomes of each second
@@ -81,18 +82,26 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
         output::print(&serde_json::to_string(&seconds.await?)?);
         return Ok(());
     }
+    let mut ends_on_cue = false;
     if options.on_cue {
         let warming = try_join_all(clients.iter_mut().map(|client| client.repeat(WARM_UP)));
         timeout(WARM_UP_TIMEOUT, warming).await.context("no answer to the first requests")??;
         output::print("ready");
         // This blocks the runtime, which has nothing to do meanwhile.
-        std::io::copy(&mut std::io::stdin(), &mut std::io::sink())?;
+        ends_on_cue = std::io::stdin().read_line(&mut String::new())? > 0;
     }
     let (stopwatch, start) = (Stopwatch::start(&options.watch)?, Instant::now());
     let end = start + Duration::from_secs(options.seconds);
     let pace = Arc::new(
         options.rate.map_or_else(|| Pace::free(end), |rate| Pace::fixed(rate, start, end)),
     );
+    if ends_on_cue {
+        let pace = Arc::clone(&pace);
+        std::thread::spawn(move || {
+            let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+            pace.stop();
+        });
+    }
     let drive = |client| connection::drive(client, pace.clone(), end + RESPONSE_TIMEOUT);
     let done = clients.into_iter().map(drive).collect::<JoinSet<_>>().join_all().await;
     let (elapsed, cpu) = (start.elapsed(), stopwatch.used()?);
@@ -123,6 +132,8 @@ pub(crate) struct Found {
     pub(crate) p50: f64,
     /// The 99th percentile of the latency, in milliseconds.
     pub(crate) p99: f64,
+    /// The highest latency, in milliseconds.
+    pub(crate) max: f64,
 }
 
 /// The results of a load whose gateway was watched.
@@ -226,6 +237,17 @@ impl Ready {
         let (found, cpu_us) = measured.with_context(|| format!("requests failed: {document}"))?;
         Ok(Measured { found, cpu_us })
     }
+
+    /// Runs a load with a fixed rate until some work has ended.
+    pub(crate) async fn during(
+        mut self,
+        work: impl Future<Output = anyhow::Result<()>>,
+    ) -> anyhow::Result<Found> {
+        self.0.stdin.as_mut().context("it has no input")?.write_all(b"\n").await?;
+        work.await?;
+        let document = printed(self.0.wait_with_output().await)?;
+        found(&document).context("the load generator's JSON lacks a figure")
+    }
 }
 
 fn printed(output: std::io::Result<Output>) -> anyhow::Result<Value> {
@@ -266,6 +288,7 @@ fn found(document: &Value) -> Option<Found> {
         rate: document.get("answers_per_second")?.as_f64()?,
         p50: latency("p50")?,
         p99: latency("p99")?,
+        max: latency("max")?,
     })
 }
 

@@ -1,7 +1,7 @@
 //! When the next request is due: immediately, or on a fixed schedule.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use tokio::sync::Semaphore;
@@ -26,6 +26,7 @@ pub(crate) struct Schedule {
     due: Arc<Semaphore>,
     given: Arc<AtomicU64>,
     taken: Arc<AtomicU64>,
+    is_stopped: Arc<AtomicBool>,
 }
 
 impl Pace {
@@ -42,14 +43,16 @@ impl Pace {
             due: Arc::new(Semaphore::new(0)),
             given: Arc::default(),
             taken: Arc::default(),
+            is_stopped: Arc::default(),
         };
         let (interval, due) = (schedule.interval, schedule.due.clone());
         let (given, taken) = (schedule.given.clone(), schedule.taken.clone());
+        let is_stopped = schedule.is_stopped.clone();
         // The runtime's timers have a resolution of one millisecond, too coarse for a schedule; a
         // sleeping thread is late by some 60 µs.
         std::thread::spawn(move || {
             let mut next = start;
-            while next < end {
+            while next < end && !is_stopped.load(Ordering::Relaxed) {
                 std::thread::sleep(next.saturating_duration_since(Instant::now()));
                 given.fetch_add(1, Ordering::Relaxed);
                 due.add_permits(1);
@@ -66,6 +69,13 @@ impl Pace {
             due.close();
         });
         Pace::Fixed(schedule)
+    }
+
+    /// Ends a fixed schedule early.
+    pub(crate) fn stop(&self) {
+        if let Pace::Fixed(schedule) = self {
+            schedule.is_stopped.store(true, Ordering::Relaxed);
+        }
     }
 
     /// Waits until a request is due and returns when it was; nothing if the time is over.

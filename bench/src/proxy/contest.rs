@@ -192,7 +192,7 @@ pub(crate) mod tests {
     /// A sample of 1,000 requests, each at this cost in microseconds.
     pub(crate) fn sample(cost: u64) -> Sample {
         Sample {
-            found: Found { answers: 1000, rate: 500.0, p50: 1.0, p99: 2.0, failures: 0 },
+            found: Found { answers: 1000, rate: 500.0, p50: 1.0, p99: 2.0, ..Found::default() },
             cpu: Duration::from_micros(cost * 1000),
             elapsed: Duration::from_secs(2),
         }

@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use serde_json::Value;
 
 use crate::jobs::api::QUERY;
-use crate::jobs::{Fixture, Kind};
+use crate::jobs::{Fixture, Kind, browser};
 use crate::load::{Call, Clients};
 use crate::upstream;
 
@@ -19,20 +19,28 @@ pub(super) async fn check(fixture: &Fixture, kind: Kind, call: &Call) -> anyhow:
     let path = match kind {
         Kind::Large => upstream::LARGE_PATH,
         Kind::Posted => &format!("/{QUERY}"),
+        Kind::Post(bytes) => &format!("{}/{bytes}", upstream::UPLOAD_PATH),
+        Kind::Browser | Kind::Mix => &format!("/{}", browser::QUERY),
         _ => "/",
     };
     let direct = Call::get(format!("http://{}{path}", fixture.upstream.address));
     compare(kind, &fetch(call).await?, &fetch(&direct).await?.1)?;
+    let header = call.header.iter().map(|header| format!("{header}0")).collect();
+    let unauthorized = Call { header, ..call.clone() };
     let wrong = match kind {
-        Kind::Keyed | Kind::Signed | Kind::Jwt | Kind::HttpApiJwt => {
-            let header = call.header.iter().map(|header| format!("{header}0")).collect();
-            Call { header, ..call.clone() }
+        Kind::Keyed | Kind::Signed | Kind::Jwt | Kind::HttpApiJwt => vec![unauthorized],
+        Kind::Mix => {
+            let url = call.url.replace(browser::QUERY, "?debug=1");
+            vec![unauthorized, Call { url, ..call.clone() }]
         }
-        Kind::Full => Call { body: Some("{}".to_owned()), ..call.clone() },
-        _ => return Ok(()),
+        Kind::Full => vec![Call { body: Some("{}".to_owned()), ..call.clone() }],
+        _ => Vec::new(),
     };
-    let (status, _) = fetch(&wrong).await?;
-    anyhow::ensure!((400..500).contains(&status), "a wrong request was answered with {status}");
+    for wrong in wrong {
+        let (status, _) = fetch(&wrong).await?;
+        let is_rejected = (400..500).contains(&status);
+        anyhow::ensure!(is_rejected, "a wrong request was answered with {status}");
+    }
     Ok(())
 }
 

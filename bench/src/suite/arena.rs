@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 
+use super::goals;
 use super::job::Job;
-use super::peers::{Peer, Proxy};
+use super::peers::{Peer, Proxy, Setup};
 use super::results::Costs;
 use crate::jobs::{Fixture, Kind, Site};
 use crate::load::{Call, Load, Measured, Ready};
@@ -41,6 +42,11 @@ impl Arena {
         self.rounds.div_ceil(3)
     }
 
+    /// Number of rounds of a duel.
+    pub(super) fn rounds_of(&self, job: Job, peer: Peer) -> u32 {
+        if goals::depend_on(job, peer) { self.rounds } else { self.few_rounds() }
+    }
+
     /// The proxies that do a job.
     pub(super) fn proxies(&self, job: Job) -> impl Iterator<Item = Peer> {
         self.peers.iter().copied().filter(move |peer| peer.does(job))
@@ -60,7 +66,8 @@ impl Arena {
         site: &Site,
     ) -> anyhow::Result<(Proxy, Side)> {
         let paths = [site.api.path_of("plain")];
-        let proxy = peer.start(&self.peers_in, &self.fixture, site, &paths).await?;
+        let proxy =
+            peer.start(&self.peers_in, &self.fixture, site, Setup::For(kind), &paths).await?;
         let call = self.fixture.call(kind, site, proxy.listeners)?;
         let side = Side { pids: vec![proxy.process.pid()], call, connections: CONNECTIONS };
         self.prepare(peer, &side).await?;

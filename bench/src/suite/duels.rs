@@ -3,11 +3,11 @@
 use super::arena::{Arena, CONNECTIONS, Side};
 use super::job::Job;
 use super::results::{Costs, Duel, OPEN, Results};
-use super::{answers, goals, peers};
+use super::{answers, peers};
 use crate::gateway::keys;
 use crate::jobs::Kind;
 
-/// Number of connections of [`Job::Crowd`].
+/// Number of connections of [`Job::Crowd`] and [`Job::Slow`].
 const CROWD: u32 = 2000;
 
 /// Runs the duels of a job on a new node.
@@ -17,11 +17,11 @@ pub(super) async fn run(
     kind: Kind,
     results: &mut Results,
 ) -> anyhow::Result<()> {
-    let site = arena.fixture.site().await?;
-    if kind == Kind::Keyed {
+    let site = arena.fixture.site_for(kind).await?;
+    if matches!(kind, Kind::Keyed | Kind::Mix) {
         keys::import(&site.admin, 0..peers::KEYS, std::slice::from_ref(&site.key.plan)).await?;
     }
-    let connections = if job == Job::Crowd { CROWD } else { CONNECTIONS };
+    let connections = if matches!(job, Job::Crowd | Job::Slow) { CROWD } else { CONNECTIONS };
     let ours = Side { connections, ..arena.side(kind, &site)? };
     answers::check(&arena.fixture, kind, &ours.call).await?;
     let duel = |peer, costs| Duel { job, title: job.title(), peer, costs };
@@ -39,7 +39,7 @@ pub(super) async fn run(
         return Ok(());
     }
     for peer in arena.proxies(job) {
-        let rounds = if goals::depend_on(job, peer) { arena.rounds } else { arena.few_rounds() };
+        let rounds = arena.rounds_of(job, peer);
         let costs = async {
             let (_proxy, side) = arena.proxy(peer, kind, &site).await?;
             answers::check(&arena.fixture, kind, &side.call).await?;

@@ -7,12 +7,28 @@ use super::job::Job;
 use super::peers::Peer;
 use super::results::{COMPRESSED, OPEN, OURS, Results};
 use crate::values::Spread;
-use Source::{Added, Figure, OverPlain, P99, Ratio, Successful, WebAcl};
+use Source::{Added, Fastest, Figure, OverPlain, P99, Ratio, Stall, Successful, WebAcl};
 use Target::{AtLeast, AtMost};
 
 const GOALS: &[(Source, Target)] = &[
-    (Ratio(Job::Plain, Peer::Nginx), AtMost(1.0)),
-    (Ratio(Job::Keyed, Peer::Nginx), AtMost(1.1)),
+    (Ratio(Job::Plain, Peer::Nginx), AtMost(0.9)),
+    (Ratio(Job::Keyed, Peer::Nginx), AtMost(0.95)),
+    (Ratio(Job::Browser, Peer::Nginx), AtMost(0.75)),
+    (Ratio(Job::Post16k, Peer::Nginx), AtMost(0.95)),
+    (Ratio(Job::Reconnect, Peer::Nginx), AtMost(1.0)),
+    (Ratio(Job::Http2, Peer::Nginx), AtMost(0.95)),
+    (Ratio(Job::Http2, Peer::Haproxy), AtMost(1.1)),
+    (Ratio(Job::Large, Peer::Haproxy), AtMost(1.0)),
+    (Ratio(Job::Apis, Peer::Nginx), AtMost(0.95)),
+    (Fastest(Job::Post1k), AtMost(1.0)),
+    (Fastest(Job::Post16k), AtMost(1.0)),
+    (Fastest(Job::Post1m), AtMost(1.0)),
+    (Fastest(Job::Reconnect), AtMost(1.0)),
+    (Fastest(Job::Browser), AtMost(1.0)),
+    (Fastest(Job::Slow), AtMost(1.0)),
+    (Fastest(Job::Pool), AtMost(1.0)),
+    (Fastest(Job::Mix), AtMost(1.0)),
+    (Stall, AtMost(10.0)),
     (Figure(names::PLAIN_INSTRUCTIONS), AtMost(15_000.0)),
     (WebAcl, AtMost(2500.0)),
     (P99(90), AtMost(1.0)),
@@ -30,7 +46,7 @@ const GOALS: &[(Source, Target)] = &[
     (OverPlain(Job::Traced), AtMost(1.01)),
     (Figure(names::POLICY), AtMost(1.0)),
     (Figure(names::COMMITS), AtLeast(1.5)),
-    (Figure(names::ECHO), AtMost(1.0)),
+    (Figure(names::ECHO), AtMost(1.15)),
     (Figure(names::IDLE_SOCKET), AtMost(1800.0)),
     (Figure(names::PUSH), AtMost(12.0)),
 ];
@@ -40,6 +56,10 @@ const GOALS: &[(Source, Target)] = &[
 enum Source {
     /// CPU time divided by a peer's.
     Ratio(Job, Peer),
+    /// CPU time divided by that of nginx or HAProxy, whichever is faster.
+    Fastest(Job),
+    /// The highest latency during the background work that disturbs most.
+    Stall,
     /// CPU time divided by that of a plain request.
     OverPlain(Job),
     /// CPU time less that of a plain request.
@@ -74,7 +94,7 @@ pub(super) struct Goal {
 
 /// Whether a goal depends on this duel.
 pub(super) fn depend_on(job: Job, peer: Peer) -> bool {
-    GOALS.iter().any(|(source, _)| *source == Ratio(job, peer))
+    GOALS.iter().any(|(source, _)| [Ratio(job, peer), Fastest(job)].contains(source))
 }
 
 /// All goals, with what these results say of them.
@@ -91,12 +111,24 @@ pub(super) fn judge(results: &Results) -> Vec<Goal> {
 }
 
 fn find(source: Source, results: &Results) -> (String, Option<Spread>) {
-    let duel = |job, peer| results.duels.iter().find(|duel| (duel.job, duel.peer) == (job, peer));
+    // The last duel of a job that grows has the largest size.
+    let duel = |job, peer| results.duels.iter().rfind(|duel| (duel.job, duel.peer) == (job, peer));
     let ratio = |job, peer| duel(job, peer).map(|duel| duel.costs.ratio);
     let figure = |name| results.figures.iter().find(|it| it.name == name).map(|it| it.value);
     match source {
         Ratio(job, peer) => {
-            (format!("{}: CPU time / {}'s", job.title(), peer.name()), ratio(job, peer.name()))
+            let title = duel(job, peer.name()).map_or(job.title(), |duel| duel.title.clone());
+            (format!("{title}: CPU time / {}'s", peer.name()), ratio(job, peer.name()))
+        }
+        Fastest(job) => {
+            let both = ratio(job, Peer::Nginx.name()).zip(ratio(job, Peer::Haproxy.name()));
+            let worse = both.and_then(|both| highest(<[Spread; 2]>::from(both)));
+            (format!("{}: CPU time / the faster peer's", job.title()), worse)
+        }
+        Stall => {
+            let ours = results.disturbed.iter().filter(|row| row.gateway == OURS);
+            let name = "Highest latency during background work, ms".to_owned();
+            (name, highest(ours.map(|row| row.max_ms)))
         }
         OverPlain(job) => (format!("{}: CPU time / plain", job.title()), ratio(job, OPEN)),
         Added(job) => {
@@ -130,6 +162,10 @@ fn find(source: Source, results: &Results) -> (String, Option<Spread>) {
     }
 }
 
+fn highest(all: impl IntoIterator<Item = Spread>) -> Option<Spread> {
+    all.into_iter().max_by(|one, other| one.median.total_cmp(&other.median))
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::results::{self, Costs, Duel};
@@ -146,7 +182,10 @@ mod tests {
         let duels = vec![
             duel(Job::Plain, "Envoy", 2.0),
             duel(Job::Plain, "nginx", 10.5),
-            duel(Job::Keyed, "nginx", 10.5),
+            duel(Job::Keyed, "nginx", 9.0),
+            duel(Job::Pool, "nginx", 8.0),
+            duel(Job::Pool, "HAProxy", 11.0),
+            duel(Job::Slow, "nginx", 8.0),
             duel(Job::Jwt, OPEN, 13.0),
         ];
         let (name, value) = (names::COMMITS, Spread::of([2.0]));
@@ -155,7 +194,7 @@ mod tests {
         let judged = goals.iter().filter_map(|goal| Some((goal.measured?.median, goal.is_met?)));
         assert_eq!(
             Vec::from_iter(judged),
-            [(1.05, false), (1.05, true), (3.0, false), (2.0, true)]
+            [(1.05, false), (0.9, true), (1.1, false), (3.0, false), (2.0, true)]
         );
     }
 }

@@ -34,6 +34,34 @@ pub(super) enum Job {
     Http2,
     /// 2,000 connections
     Crowd,
+    /// POST of 1 KB
+    #[value(name = "post-1k")]
+    #[serde(rename = "post-1k")]
+    Post1k,
+    /// POST of 16 KB
+    #[value(name = "post-16k")]
+    #[serde(rename = "post-16k")]
+    Post16k,
+    /// POST of 1 MB
+    #[value(name = "post-1m")]
+    #[serde(rename = "post-1m")]
+    Post1m,
+    /// A new connection for each request
+    Reconnect,
+    /// A browser's request
+    Browser,
+    /// A 20 ms backend, 2,000 in flight
+    Slow,
+    /// A pool of three targets
+    Pool,
+    /// Lambda proxy; peers only forward
+    Lambda,
+    /// TLS, key, log, web ACL and pool
+    Mix,
+    /// Two workers compared with one
+    Workers,
+    /// Latency during background work
+    Disturbed,
     /// Latency at half and nine tenths of nginx's capacity
     Latency,
     /// Twice each gateway's capacity
@@ -91,6 +119,15 @@ impl Job {
             Job::Tls => Kind::Tls,
             Job::Resumed => Kind::Resumed,
             Job::Http2 => Kind::Http2,
+            Job::Post1k => Kind::Post(1 << 10),
+            Job::Post16k => Kind::Post(16 << 10),
+            Job::Post1m => Kind::Post(1 << 20),
+            Job::Reconnect => Kind::Reconnect,
+            Job::Browser => Kind::Browser,
+            Job::Slow => Kind::Slow,
+            Job::Pool => Kind::Pool,
+            Job::Lambda => Kind::Lambda,
+            Job::Mix => Kind::Mix,
             _ => return None,
         })
     }

@@ -1,10 +1,12 @@
 //! `suite`: all jobs beside all peers, with the goals and their targets. `bench/run` calls it.
 
 mod commands;
+mod disturbed;
 mod duels;
 mod growth;
 mod latency;
 mod overload;
+mod workers;
 
 mod answers;
 mod arena;
@@ -121,6 +123,8 @@ async fn measure(
     }
     match job {
         Job::Latency => Box::pin(latency::run(arena, results)).await,
+        Job::Workers => Box::pin(workers::run(arena, results)).await,
+        Job::Disturbed => Box::pin(disturbed::run(arena, results)).await,
         Job::Overload => Box::pin(overload::run(arena, results)).await,
         Job::Steps => commands::steps(options.steps.as_deref(), results),
         Job::Apis | Job::Routes | Job::Keys | Job::Connections | Job::Nodes => {

@@ -10,7 +10,7 @@ use tokio::process::Command;
 
 use super::job::Job;
 use crate::gateway::{self, keys};
-use crate::jobs::{Fixture, Listeners, Site};
+use crate::jobs::{Fixture, Kind, Listeners, Site, web_acl};
 use crate::process::{self, Process};
 use crate::{cores, options};
 
@@ -18,6 +18,19 @@ use crate::{cores, options};
 pub(super) const KEYS: u32 = 1000;
 /// Timeout for a proxy to listen.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The jobs that are compared with nginx and HAProxy only.
+const REAL_TRAFFIC: [Job; 9] = [
+    Job::Post1k,
+    Job::Post16k,
+    Job::Post1m,
+    Job::Reconnect,
+    Job::Browser,
+    Job::Slow,
+    Job::Pool,
+    Job::Lambda,
+    Job::Mix,
+];
 
 /// A peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -30,6 +43,15 @@ pub(super) enum Peer {
     Node,
     Etcd,
     Fastwebsockets,
+}
+
+/// What a proxy is configured for. Only nginx and HAProxy distinguish these.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Setup {
+    /// A kind of request.
+    For(Kind),
+    /// Plain requests and reloads, for which nginx needs its master process.
+    Reloads,
 }
 
 impl Peer {
@@ -49,10 +71,11 @@ impl Peer {
     /// Whether it is a proxy that can do this job. Caddy and http-proxy have no rate limits. The
     /// latter has no HTTP/2, and Node renews no TLS tickets, which our client uses only once.
     /// The routes of Envoy and Caddy here are lists, unfair for many APIs. Only nginx and Envoy
-    /// are configured to compress.
+    /// are configured to compress, and only nginx and HAProxy for the jobs in [`REAL_TRAFFIC`].
     pub(super) fn does(self, job: Job) -> bool {
         match self {
             Peer::Nginx => true,
+            _ if REAL_TRAFFIC.contains(&job) => self == Peer::Haproxy,
             Peer::Envoy => job != Job::Apis,
             _ if job == Job::Overload => false,
             Peer::Haproxy => true,
@@ -87,7 +110,7 @@ impl Peer {
     }
 
     /// A proxy's configuration, and its arguments, of which the last names the configuration.
-    fn setup(self) -> Option<(&'static str, &'static str)> {
+    fn files(self) -> Option<(&'static str, &'static str)> {
         Some(match self {
             Peer::Nginx => (include_str!("../../peers/nginx.conf"), "-e stderr -p . -c nginx.conf"),
             Peer::Haproxy => (include_str!("../../peers/haproxy.cfg"), "-db -f haproxy.cfg"),
@@ -107,12 +130,21 @@ impl Peer {
         programs: &Path,
         fixture: &Fixture,
         site: &Site,
+        setup: Setup,
         paths: &[String],
     ) -> anyhow::Result<Proxy> {
-        let (template, arguments) = self.setup().context("this peer is no proxy")?;
+        let (template, arguments) = self.files().context("this peer is no proxy")?;
         let [plain, tls] = gateway::free_addresses()?;
         let keys: Vec<_> = (0..KEYS).map(keys::value).chain([site.key.value.clone()]).collect();
-        let values: [(&str, &[String]); 9] = [
+        let is_mix = setup == Setup::For(Kind::Mix);
+        // A line that starts with one of these placeholders is dropped unless its condition holds.
+        let only_if = |condition| Vec::from_iter(bool::then(condition, String::new));
+        let values: [(&str, &[String]); _] = [
+            ("@IF_MIX@", &only_if(is_mix)),
+            ("@IF_POOL@", &only_if(is_mix || setup == Setup::For(Kind::Pool))),
+            ("@UNLESS_RELOADS@", &only_if(setup != Setup::Reloads)),
+            ("@BLOCK@", &if is_mix { web_acl::blocks() } else { Vec::new() }),
+            ("@API@", &[site.api.path_of("")]),
             ("@PORT@", &[plain.port().to_string()]),
             ("@TLS_PORT@", &[tls.port().to_string()]),
             ("@UPSTREAM@", &[fixture.upstream.address.port().to_string()]),
@@ -125,14 +157,15 @@ impl Peer {
         ];
         let directory = tempfile::tempdir().context("cannot make a temporary directory")?;
         let (home, file) = (directory.path(), arguments.rsplit(' ').next().unwrap_or_default());
-        for (name, template) in [(file, template), ("keys", "@KEY@\n"), ("paths", "@PATH@\n")] {
+        let lists = [("keys", "@KEY@\n"), ("paths", "@PATH@\n"), ("blocks", "@BLOCK@\n")];
+        for (name, template) in lists.into_iter().chain([(file, template)]) {
             std::fs::write(home.join(name), fill(template, &values))?;
         }
         let mut command = cores::pinned(&self.program(programs), &fixture.cores.gateway);
         command.args(arguments.split(' ')).current_dir(home);
         command.env("XDG_CONFIG_HOME", home).env("XDG_DATA_HOME", home);
         let log = home.join("log");
-        let mut process = Process::spawn(command, &log)?;
+        let mut process = Process::spawn_group(command, &log)?;
         for address in [plain, tls] {
             process.listening(address, READY_TIMEOUT).await.with_context(|| process::tail(&log))?;
         }

@@ -7,10 +7,15 @@ use serde_json::{Value, json};
 use super::arena::CONNECTIONS;
 use super::chart;
 use super::goals::{self, Goal, Target};
-use super::results::{Duel, Figure, Latency, OURS, Overload, Results};
+use super::results::{Disturbed, Duel, Figure, Latency, OURS, Overload, Results};
 use super::slope::{self, Series};
 use crate::values::{Spread, short};
 use crate::{options, output, table};
+
+const GROWTH: &str = "The slope is the scaling exponent at the largest sizes: 0 is constant, and 1 is linear. \
+    If a cost is expected to grow, its fixed part is subtracted first. \
+    A bold slope means that the cost grows faster than necessary.\n\n\
+    ![Growth](growth.svg)";
 
 /// Writes all files, in the place of those of an earlier run.
 pub(super) fn save(results: &Results, directory: &Path) -> anyhow::Result<()> {
@@ -66,6 +71,12 @@ pub(super) fn page(results: &Results) -> String {
         results.latencies.iter().map(latency).collect(),
     );
     section(
+        "Latency during background work",
+        "Each gateway receives 2,000 requests per second, and has one core for all its threads.",
+        &["gateway", "work", "p99 ms", "maximum ms", "failed requests"],
+        results.disturbed.iter().map(disturbed).collect(),
+    );
+    section(
         "Overload",
         "Clients give up after two seconds. Outcomes are in percent of the gateway's capacity, and \
          exclude the onset of the overload unless stated otherwise.",
@@ -80,10 +91,7 @@ pub(super) fn page(results: &Results) -> String {
     );
     section(
         "Growth",
-        "The slope is the scaling exponent at the largest sizes: 0 is constant, and 1 is linear. \
-         If a cost is expected to grow, its fixed part is subtracted first. \
-         A bold slope means that the cost grows faster than necessary.\n\n\
-         ![Growth](growth.svg)",
+        GROWTH,
         &["sizes", "cost", "at these sizes", "slope", "needed"],
         results.growth.iter().map(series).collect(),
     );
@@ -127,6 +135,10 @@ fn latency(one: &Latency) -> Vec<String> {
         range(one.p99_ms),
         short(one.cpu_us.median),
     ]
+}
+
+fn disturbed(Disturbed { gateway, work, p99_ms, max_ms, failed }: &Disturbed) -> Vec<String> {
+    vec![(*gateway).into(), (*work).into(), range(*p99_ms), range(*max_ms), failed.to_string()]
 }
 
 const OVERLOAD_COLUMNS: [&str; 10] = [

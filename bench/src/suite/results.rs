@@ -25,6 +25,7 @@ pub(super) struct Results {
     pub(super) peers: BTreeMap<&'static str, String>,
     pub(super) duels: Vec<Duel>,
     pub(super) latencies: Vec<Latency>,
+    pub(super) disturbed: Vec<Disturbed>,
     pub(super) overloads: Vec<Overload>,
     pub(super) figures: Vec<Figure>,
     pub(super) growth: Vec<Series>,
@@ -93,6 +94,17 @@ pub(super) struct Latency {
     pub(super) p50_ms: Spread,
     pub(super) p99_ms: Spread,
     pub(super) cpu_us: Spread,
+}
+
+/// One gateway at a fixed rate, while it does other work.
+#[derive(Serialize)]
+pub(super) struct Disturbed {
+    pub(super) gateway: &'static str,
+    pub(super) work: &'static str,
+    pub(super) p99_ms: Spread,
+    pub(super) max_ms: Spread,
+    /// Number of failed requests in all rounds.
+    pub(super) failed: u64,
 }
 
 /// One gateway alone, to which more than its capacity is offered.

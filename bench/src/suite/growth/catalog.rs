@@ -15,6 +15,7 @@ use crate::load::EACH;
 use crate::suite::answers;
 use crate::suite::arena::Side;
 use crate::suite::job::Job;
+use crate::suite::peers::Setup;
 use crate::suite::results::Duel;
 use crate::suite::slope::{CONSTANT, LINEAR};
 
@@ -67,12 +68,14 @@ async fn beside_peers(
 ) -> anyhow::Result<()> {
     let (arena, job) = (study.arena, Job::Apis);
     for peer in arena.proxies(job) {
-        let proxy = peer.start(&arena.peers_in, &arena.fixture, site, paths).await?;
+        let setup = Setup::For(Kind::Plain);
+        let proxy = peer.start(&arena.peers_in, &arena.fixture, site, setup, paths).await?;
         let mut side = Side { pids: vec![proxy.process.pid()], ..ours.clone() };
         side.call.url = each_path(proxy.listeners.plain);
         answers::check(&arena.fixture, Kind::Plain, &side.call).await.context(peer.name())?;
         arena.prepare(peer, &side).await?;
-        let costs = arena.duel(ours, &side, arena.few_rounds()).await.context(peer.name())?;
+        let costs =
+            arena.duel(ours, &side, arena.rounds_of(job, peer)).await.context(peer.name())?;
         study.results.duels.push(Duel { job, title: title.to_owned(), peer: peer.name(), costs });
     }
     Ok(())

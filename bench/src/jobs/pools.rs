@@ -1,13 +1,12 @@
-//! The plain job's API in front of three upstreams: by their host name, and as a target group.
+//! Three upstreams, which a node reaches by their host name or as a target group.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
 use std::time::Duration;
 
 use tokio::net::UdpSocket;
 
-use crate::jobs::signature::{element, query};
-use crate::jobs::{Fixture, Site, api};
-use crate::load::Call;
+use super::signature::{element, query};
 use crate::upstream::Upstream;
 
 /// The pool's addresses. The fixture's upstream has the first.
@@ -17,19 +16,18 @@ const HOSTS: [Ipv4Addr; 3] =
 const POLL: Duration = Duration::from_millis(500);
 
 /// The upstreams that the fixture lacks, and a DNS server that resolves every name to all of them.
-pub(super) struct Pool {
+pub(crate) struct Pool {
     /// The DNS server's address.
-    pub(super) dns: SocketAddr,
+    pub(crate) dns: SocketAddr,
     port: u16,
     _upstreams: Vec<Upstream>,
 }
 
 impl Pool {
-    /// Starts the upstreams and the DNS server.
-    pub(super) async fn start(fixture: &Fixture) -> anyhow::Result<Pool> {
-        let (port, mut upstreams) = (fixture.upstream.address.port(), Vec::new());
+    /// Starts the DNS server, and the other upstreams on the port of the first one.
+    pub(super) async fn start(port: u16, cores: &str, directory: &Path) -> anyhow::Result<Pool> {
+        let mut upstreams = Vec::new();
         for host in &HOSTS[1..] {
-            let (cores, directory) = (&fixture.cores.load, fixture.directory.path());
             upstreams.push(Upstream::start_at((*host, port).into(), cores, directory).await?);
         }
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await?;
@@ -46,16 +44,17 @@ impl Pool {
         Ok(Pool { dns, port, _upstreams: upstreams })
     }
 
-    /// A request to an API that reaches the upstreams by their host name.
-    pub(super) async fn named(&self, site: &Site) -> anyhow::Result<Call> {
-        plain(site, &format!("pool.test:{}", self.port)).await
+    /// The host name and port of the upstreams.
+    pub(crate) fn named(&self) -> String {
+        format!("pool.test:{}", self.port)
     }
 
-    /// A request to an API that reaches them through a load balancer, once all are healthy.
-    pub(super) async fn declared(&self, site: &Site) -> anyhow::Result<Call> {
+    /// Creates a load balancer on the node with this admin address. Returns its host name when all
+    /// upstreams are healthy.
+    pub(crate) async fn declared(&self, node: SocketAddr) -> anyhow::Result<String> {
         let elb = async |action: &str, members: &[(&str, &str)]| {
             let service = ("elasticloadbalancing", "2015-12-01");
-            query(site.node.addresses.admin, service, action, members).await
+            query(node, service, action, members).await
         };
         let port = self.port.to_string();
         let (name, http, port) = (("Name", "bench"), ("Protocol", "HTTP"), ("Port", &*port));
@@ -74,19 +73,13 @@ impl Pool {
             ("DefaultActions.member.1.TargetGroupArn", group.1),
         ];
         elb("CreateListener", &listener).await?;
-        let call = plain(site, element(&balancer, "DNSName")?).await?;
         while elb("DescribeTargetHealth", &[group]).await?.matches(">healthy<").count()
             < HOSTS.len()
         {
             tokio::time::sleep(POLL).await;
         }
-        Ok(call)
+        Ok(element(&balancer, "DNSName")?.to_owned())
     }
-}
-
-async fn plain(site: &Site, authority: &str) -> anyhow::Result<Call> {
-    let api = api::deploy_without_key(&site.admin, authority).await?;
-    Ok(Call::get(api.url_of(site.listeners.plain, "plain")))
 }
 
 /// The response to a DNS query (RFC 1035, 4.1): [`HOSTS`] for type A, and no records otherwise.
