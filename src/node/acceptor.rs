@@ -1,14 +1,11 @@
-//! The worker threads of a listener, and its new connections until HTTP is spoken on them.
+//! Takes a new connection through the steps before HTTP: the PROXY header and TLS.
 
 use std::io;
-use std::net::TcpListener;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix_service::{fn_factory, fn_service};
-use actix_web::dev::{Server, ServerHandle};
-use actix_web::rt::spawn;
+use futures_util::future::LocalBoxFuture;
 use tokio::net::TcpStream;
 
 use super::config::{Config, Options, Proxies};
@@ -20,8 +17,8 @@ use super::proxies::ProxyCheck;
 use super::shared::Shared;
 use super::tls::{self, Handshakes};
 use turnpike_http::client_stream::ClientStream;
-use turnpike_http::server::{self, Proxied, ReadTimeouts, Shedder, Timeouts};
-use turnpike_http::usage::{self, OpenConnection};
+use turnpike_http::server::{self, Opened, Proxied, ReadTimeouts, Shedder, Timeouts, WorkerSetup};
+use turnpike_http::usage;
 use turnpike_traffic::ingress::Listener;
 
 /// Timeout for the head of a request.
@@ -36,9 +33,6 @@ const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
 const OPERATOR_IDLE: Duration = Duration::from_secs(60);
 /// Maximum idle time of a connection; a little under AWS's 310 s.
 const KEEP_ALIVE: Duration = Duration::from_secs(300);
-/// Connections of one worker. WebSocket connections are among them only while they are being
-/// opened.
-const CONNECTIONS: usize = 25_000;
 
 /// How long callers of APIs may take.
 const CALLERS: ReadTimeouts =
@@ -74,50 +68,26 @@ impl Acceptor {
         Self { role, tls, proxies, shed_delay, shared, threads, reserve: Arc::new(reserve) }
     }
 
-    /// Serves a socket with this number of threads. When they stop, requests have `drain` to end.
-    pub(super) fn start(
-        self,
-        socket: TcpListener,
-        workers: usize,
-        drain: Duration,
-    ) -> io::Result<ServerHandle> {
-        let builder = Server::build()
-            .workers(workers)
-            .max_concurrent_connections(CONNECTIONS)
-            .shutdown_timeout(drain.as_secs())
-            .disable_signals();
-        let (stopping, port) = (builder.graceful_shutdown_signal(), socket.local_addr()?.port());
-        let name = format!("{:?}", self.role);
-        let service = move || {
-            let (this, stopping) = (self.clone(), stopping.clone());
-            async move {
-                let worker = Rc::new(this.worker(port).await?);
-                let stopped = Rc::clone(&worker);
-                spawn(async move {
-                    stopping.notified().await;
-                    stopped.server.stop();
-                });
-                Ok::<_, ()>(fn_service(move |socket| Rc::clone(&worker).accept(socket)))
-            }
-        };
-        let server = builder.listen(name, socket, move || fn_factory(service.clone()))?.run();
-        let handle = server.handle();
-        spawn(server);
-        Ok(handle)
+    /// Sets up the workers of the listener on this port.
+    pub(super) fn setup(self, port: u16) -> WorkerSetup {
+        Arc::new(move || Box::pin(self.clone().worker(port)))
     }
 
-    async fn worker(self, port: u16) -> Result<Worker, ()> {
+    async fn worker(self, port: u16) -> io::Result<Box<dyn server::Worker>> {
         let Self { role, tls, proxies, shed_delay, shared, threads, reserve } = self;
         if role.serves_apis() {
             usage::count_this_thread();
             Shedder::start(shed_delay, turnpike_observe::process::thread_cpu_time, count_shed);
         }
         let read = if role.serves_apis() { CALLERS } else { OPERATORS };
-        let listener = Rc::new(role.listener(&shared, threads, port, tls.is_some()).await?);
+        let listener = role.listener(&shared, threads, port, tls.is_some()).await;
+        let listener =
+            Rc::new(listener.map_err(|()| io::Error::other("failed to set up the routes"))?);
         let timeouts = Timeouts { read, idle: KEEP_ALIVE };
         let server = server::Server::new(timeouts, shared.clock.clone());
         let proxies = ProxyCheck::new(proxies, role.serves_apis());
-        Ok(Worker { reserve, proxies, handshakes: tls.map(Handshakes::new), server, listener })
+        let handshakes = tls.map(Handshakes::new);
+        Ok(Box::new(Worker { reserve, proxies, handshakes, server, listener }))
     }
 }
 
@@ -132,23 +102,28 @@ struct Worker {
     listener: Rc<Listener>,
 }
 
-impl Worker {
-    /// Accepts a connection, and serves it to its end.
-    fn accept(self: Rc<Self>, socket: TcpStream) -> impl Future<Output = io::Result<()>> {
-        Shedder::count_connection();
-        // What is refused is closed at once.
-        let admitted = self.reserve.admits(&socket).then_some(socket).ok_or_else(no_files);
-        async move {
-            let mut socket = admitted?;
-            let _open = OpenConnection::count();
-            socket.set_nodelay(true)?;
-            let proxied = self.proxied(&mut socket).await?;
-            let stream = self.secure(socket, proxied.as_deref()).await?;
-            self.listener.serve(&self.server, stream, proxied).await;
-            Ok(())
-        }
+impl server::Worker for Worker {
+    fn admits(&self, connection: &std::net::TcpStream) -> bool {
+        self.reserve.admits(connection)
     }
 
+    fn open(&self, mut socket: TcpStream) -> LocalBoxFuture<'_, io::Result<Opened>> {
+        Box::pin(async move {
+            let proxied = self.proxied(&mut socket).await?;
+            Ok((self.secure(socket, proxied.as_deref()).await?, proxied))
+        })
+    }
+
+    fn serve(&self, (stream, proxied): Opened) -> LocalBoxFuture<'_, ()> {
+        self.listener.serve(&self.server, stream, proxied)
+    }
+
+    fn stop(&self) {
+        self.server.stop();
+    }
+}
+
+impl Worker {
     async fn proxied(&self, socket: &mut TcpStream) -> io::Result<Option<Box<Proxied>>> {
         let Some(proxies) = &self.proxies else { return Ok(None) };
         tokio::select! {
@@ -176,11 +151,6 @@ impl Worker {
             () = self.server.stopping() => Err(io::ErrorKind::ConnectionAborted.into()),
         }
     }
-}
-
-/// Why a connection is refused while few files are left.
-fn no_files() -> io::Error {
-    io::Error::other("the node has too many files open")
 }
 
 fn count_shed(requests: u64) {

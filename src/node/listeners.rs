@@ -5,7 +5,6 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use actix_web::dev::ServerHandle;
 use futures_util::future::join_all;
 
 use super::acceptor::Acceptor;
@@ -15,6 +14,7 @@ use super::portals::Sites;
 use super::service_proxy::Local;
 use super::shared::Shared;
 use super::{Config, Error, Options, acme, outbound, tls};
+use turnpike_http::server::Workers;
 
 /// Where a node listens.
 #[derive(Clone, Copy, Debug)]
@@ -135,8 +135,8 @@ fn failed((what, flag): Name) -> impl Fn(io::Error) -> Error {
 /// The servers of a node.
 pub(super) struct Servers {
     /// Those that serve requests to APIs: they are drained first.
-    traffic: Vec<ServerHandle>,
-    others: Vec<ServerHandle>,
+    traffic: Vec<Workers>,
+    others: Vec<Workers>,
     feeds: Feeds,
 }
 
@@ -165,6 +165,8 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     /// Maximum number of connections that wait to be accepted. Linux caps it at `somaxconn`.
     const BACKLOG: i32 = 4096;
     let socket = TcpListener::bind(address)?;
+    // Connections inherit this option, which saves a system call for each.
+    rustix::net::sockopt::set_tcp_nodelay(&socket, true)?;
     rustix::net::listen(&socket, BACKLOG)?;
     Ok(socket)
 }
@@ -225,7 +227,8 @@ pub(super) fn serve(
         let workers = if role == Role::Gateway { config.workers } else { 1 };
         let acceptor =
             Acceptor::new(role, tls.cloned(), config, options, shared.clone(), threads.clone());
-        let server = acceptor.start(socket, workers, config.drain).map_err(failed(name))?;
+        let setup = acceptor.setup(bound(name, &socket)?.port());
+        let server = Workers::start(&setup, socket, workers, config.drain).map_err(failed(name))?;
         if role.serves_apis() { traffic.push(server) } else { others.push(server) }
     }
     // An authority asks these listeners.

@@ -10,6 +10,7 @@ mod proxies;
 mod service;
 mod timeouts;
 mod tunnel;
+mod workers;
 
 use std::rc::Rc;
 
@@ -27,6 +28,7 @@ pub use proxies::{
 pub use service::{Answer, Client, Opening, Received, Service, bad_request, whole};
 pub use timeouts::{ReadTimeouts, Timeouts};
 pub use tunnel::Inbound;
+pub use workers::{Opened, Worker, WorkerSetup, Workers};
 
 /// The HTTP server of one worker thread. It shares nothing with those of others.
 pub struct Server {

@@ -1,0 +1,322 @@
+//! The worker threads of a listener. Workers accept connections themselves, and take them in turn.
+//!
+//! `SO_REUSEPORT` would spare the handover. It is not used, because it distributes a few connections
+//! unevenly, and lets any process of the same user take a share of them.
+
+use std::io;
+use std::net::{TcpListener, TcpStream};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+
+use actix::Arbiter;
+use futures_util::future::{LocalBoxFuture, pending};
+use rustix::io::Errno;
+use rustix::net::{SocketFlags, accept_with};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use tokio::sync::{mpsc, watch};
+use tokio::task::coop::{consume_budget, unconstrained};
+use tokio::task::spawn_local;
+use tokio::time::{sleep, timeout};
+
+use super::overload::Shedder;
+use super::proxies::Proxied;
+use crate::client_stream::ClientStream;
+use crate::usage::OpenConnection;
+
+/// Number of workers that accept connections. The second one accepts while the first is busy, and
+/// each further one would be woken in vain.
+const ACCEPTING: usize = 2;
+/// Maximum number of connections of one worker. WebSocket connections count only while they are being
+/// opened.
+const MAX_CONNECTIONS: usize = 25_000;
+/// Maximum number of threads for the blocking work of a listener's workers.
+const MAX_HELPERS: usize = 512;
+/// Pause after a failure to accept a connection, which is mostly a lack of files.
+const ERROR_PAUSE: Duration = Duration::from_millis(500);
+/// Interval at which the numbers of connections are checked, when they are waited for.
+const POLL: Duration = Duration::from_millis(10);
+
+/// A connection on which HTTP can start, and its trusted proxy if it has one.
+pub type Opened = (ClientStream, Option<Box<Proxied>>);
+
+/// Sets up the current thread as a worker.
+pub type WorkerSetup =
+    Arc<dyn Fn() -> LocalBoxFuture<'static, io::Result<Box<dyn Worker>>> + Send + Sync>;
+
+/// What one thread does with its connections.
+// Not a type parameter, so that the event loop is compiled with this crate's optimizations.
+pub trait Worker {
+    /// Whether a new connection is kept. Otherwise, it is closed at once.
+    fn admits(&self, connection: &TcpStream) -> bool;
+
+    /// Runs the steps before HTTP, such as the TLS handshake.
+    fn open(&self, connection: tokio::net::TcpStream) -> LocalBoxFuture<'_, io::Result<Opened>>;
+
+    /// Serves a connection until it ends or is upgraded.
+    fn serve(&self, opened: Opened) -> LocalBoxFuture<'_, ()>;
+
+    /// Ends each connection as soon as its requests have their responses.
+    fn stop(&self);
+}
+
+/// The running workers of a listener.
+pub struct Workers {
+    team: Arc<Team>,
+    threads: Vec<Arbiter>,
+    drain: Duration,
+}
+
+/// What the workers share.
+struct Team {
+    members: Vec<Member>,
+    /// Number of connections that were offered to a worker.
+    turn: AtomicUsize,
+    is_stopping: watch::Sender<bool>,
+}
+
+#[repr(align(128))]
+struct Member {
+    /// Number of its connections, including those in its queue. This bounds the queue.
+    connections: AtomicUsize,
+    queue: mpsc::UnboundedSender<TcpStream>,
+}
+
+impl Workers {
+    /// Serves a socket with this number of threads. When they stop, requests have `drain` to end.
+    pub fn start(
+        setup: &WorkerSetup,
+        socket: TcpListener,
+        workers: usize,
+        drain: Duration,
+    ) -> io::Result<Self> {
+        socket.set_nonblocking(true)?;
+        let socket = Arc::new(socket);
+        let (queues, receivers): (Vec<_>, Vec<_>) =
+            (0..workers).map(|_| mpsc::unbounded_channel()).unzip();
+        let member = |queue| Member { connections: AtomicUsize::new(0), queue };
+        let members = queues.into_iter().map(member).collect();
+        let team =
+            Arc::new(Team { members, turn: 0.into(), is_stopping: watch::Sender::new(false) });
+        let (started, results) = std::sync::mpsc::channel();
+        let mut threads = Vec::new();
+        for (index, queue) in receivers.into_iter().enumerate() {
+            let mut runtime = tokio::runtime::Builder::new_current_thread();
+            let runtime =
+                runtime.enable_all().max_blocking_threads(MAX_HELPERS.div_ceil(workers)).build()?;
+            let (setup, team, started) = (Arc::clone(setup), Arc::clone(&team), started.clone());
+            let socket = (index < ACCEPTING).then(|| Arc::clone(&socket));
+            let thread = Arbiter::with_tokio_rt(|| runtime);
+            thread.spawn_fn(move || {
+                spawn_local(async move {
+                    let thread = setup().await.map(|worker| Thread { team, index, worker });
+                    let _ = started.send(thread.and_then(|thread| thread.start(socket, queue)));
+                });
+            });
+            threads.push(thread);
+        }
+        drop(started);
+        for _ in 0..workers {
+            results.recv().map_err(io::Error::other)??;
+        }
+        Ok(Self { team, threads, drain })
+    }
+
+    /// Closes the socket and ends the threads. If `gracefully`, requests in flight finish first.
+    pub async fn stop(&self, gracefully: bool) {
+        self.team.is_stopping.send_replace(true);
+        let draining = async {
+            while self.team.members.iter().any(|it| it.connections.load(Relaxed) > 0) {
+                sleep(POLL).await;
+            }
+        };
+        if gracefully {
+            let _ = timeout(self.drain, draining).await;
+        }
+        for thread in &self.threads {
+            thread.stop();
+        }
+    }
+}
+
+impl Team {
+    /// Counts a new connection for the next worker that has room, and returns that worker.
+    async fn next_with_room(&self) -> usize {
+        loop {
+            for _ in &self.members {
+                let index = self.turn.fetch_add(1, Relaxed) % self.members.len();
+                let more = |count| (count < MAX_CONNECTIONS).then_some(count + 1);
+                if self.members[index].connections.fetch_update(Relaxed, Relaxed, more).is_ok() {
+                    return index;
+                }
+            }
+            sleep(POLL).await;
+        }
+    }
+
+    async fn stopping(&self) {
+        if self.is_stopping.subscribe().wait_for(|is_stopping| *is_stopping).await.is_err() {
+            pending().await
+        }
+    }
+}
+
+/// One worker, on its own thread.
+struct Thread {
+    team: Arc<Team>,
+    index: usize,
+    worker: Box<dyn Worker>,
+}
+
+/// A connection that its worker counts.
+struct Counted(Rc<Thread>);
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.0.team.members[self.0.index].connections.fetch_sub(1, Relaxed);
+    }
+}
+
+impl Thread {
+    fn start(
+        self,
+        socket: Option<Arc<TcpListener>>,
+        mut queue: mpsc::UnboundedReceiver<TcpStream>,
+    ) -> io::Result<()> {
+        #[expect(deprecated, reason = "the successor is unsafe, and a listener owns its file")]
+        let socket = socket.map(|it| AsyncFd::with_interest(it, Interest::READABLE)).transpose()?;
+        let this = Rc::new(self);
+        let receiving = Rc::clone(&this);
+        spawn_local(async move {
+            while let Some(connection) = queue.recv().await {
+                receiving.serve(connection);
+            }
+        });
+        spawn_local(async move {
+            let accepting = async {
+                match socket {
+                    Some(socket) => this.accept_all(&socket).await,
+                    None => pending().await,
+                }
+            };
+            tokio::select! {
+                biased;
+                () = this.team.stopping() => {}
+                () = accepting => {}
+            }
+            this.worker.stop();
+        });
+        Ok(())
+    }
+
+    async fn accept_all(self: &Rc<Self>, socket: &AsyncFd<Arc<TcpListener>>) {
+        loop {
+            // Only this worker's own connections count against its turn, so that a busy worker
+            // does not keep the others waiting.
+            let accepting = socket.async_io(Interest::READABLE, |socket| accept(socket));
+            let connection = match unconstrained(accepting).await {
+                Ok(connection) if self.worker.admits(&connection) => connection,
+                Err(error) if Errno::from_io_error(&error) != Some(Errno::CONNABORTED) => {
+                    tracing::error!(%error, "failed to accept a connection");
+                    sleep(ERROR_PAUSE).await;
+                    continue;
+                }
+                Ok(_) | Err(_) => {
+                    consume_budget().await;
+                    continue;
+                }
+            };
+            match self.team.next_with_room().await {
+                own if own == self.index => {
+                    self.serve(connection);
+                    consume_budget().await;
+                }
+                // This fails only when the threads have been told to stop.
+                other => drop(self.team.members[other].queue.send(connection)),
+            }
+        }
+    }
+
+    /// Serves a connection that is already counted.
+    fn serve(self: &Rc<Self>, connection: TcpStream) {
+        Shedder::count_connection();
+        let counted = Counted(Rc::clone(self));
+        spawn_local(async move {
+            let (counted, _open) = (counted, OpenConnection::count());
+            let worker = &counted.0.worker;
+            let Ok(connection) = tokio::net::TcpStream::from_std(connection) else { return };
+            if let Ok(opened) = worker.open(connection).await {
+                worker.serve(opened).await;
+            }
+        });
+    }
+}
+
+/// Accepts a connection without blocking.
+fn accept(socket: &TcpListener) -> io::Result<TcpStream> {
+    Ok(accept_with(socket, SocketFlags::NONBLOCK | SocketFlags::CLOEXEC)?.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+
+    /// Sends its number, and echoes one byte.
+    struct Numbered(u8);
+
+    impl Worker for Numbered {
+        fn admits(&self, _: &TcpStream) -> bool {
+            true
+        }
+
+        fn open(&self, socket: tokio::net::TcpStream) -> LocalBoxFuture<'_, io::Result<Opened>> {
+            Box::pin(async { Ok((ClientStream::Plain(socket), None)) })
+        }
+
+        fn serve(&self, (mut stream, _): Opened) -> LocalBoxFuture<'_, ()> {
+            Box::pin(async move {
+                stream.write_u8(self.0).await.unwrap();
+                if let Ok(byte) = stream.read_u8().await {
+                    stream.write_u8(byte).await.unwrap();
+                }
+            })
+        }
+
+        fn stop(&self) {}
+    }
+
+    #[test]
+    fn workers_take_connections_in_turn_and_finish_them_before_they_stop() {
+        let started = AtomicUsize::new(0);
+        let setup: WorkerSetup = Arc::new(move || {
+            let worker: Box<dyn Worker> = Box::new(Numbered(started.fetch_add(1, Relaxed) as u8));
+            Box::pin(async { Ok(worker) })
+        });
+        actix::System::new().block_on(async {
+            let socket = TcpListener::bind("127.0.0.1:0").unwrap();
+            let address = socket.local_addr().unwrap();
+            let workers = Workers::start(&setup, socket, 3, Duration::from_secs(600)).unwrap();
+            let (mut clients, mut counts) = (Vec::new(), BTreeMap::<u8, u32>::new());
+            for _ in 0..6 {
+                let mut client = tokio::net::TcpStream::connect(address).await.unwrap();
+                *counts.entry(client.read_u8().await.unwrap()).or_default() += 1;
+                clients.push(client);
+            }
+            assert_eq!(Vec::from_iter(counts), [(0, 2), (1, 2), (2, 2)]);
+            let finishing = async {
+                while tokio::net::TcpStream::connect(address).await.is_ok() {}
+                for client in &mut clients {
+                    client.write_u8(7).await.unwrap();
+                    assert_eq!(client.read_u8().await.unwrap(), 7);
+                }
+            };
+            tokio::join!(biased; workers.stop(true), finishing);
+        });
+    }
+}
