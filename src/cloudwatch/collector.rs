@@ -1,6 +1,6 @@
 //! Sums up the samples of this node's requests, for the store and for `turnpike top`.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -69,26 +69,15 @@ impl Collector {
     pub(crate) fn collect(&mut self, now: i64) {
         let second = std::mem::replace(&mut self.second, now).clamp(now - 1, now);
         self.recent.retain(|second, _| (now - RECENT..=now).contains(second));
-        let samples = samples::take();
-        let mut by_source: HashMap<_, (&Arc<Source>, Vec<_>)> = HashMap::new();
-        for run in
-            samples.iter().flat_map(|all| all.chunk_by(|a, b| Arc::ptr_eq(&a.source, &b.source)))
-        {
-            let source = &run[0].source;
-            let (_, own) = by_source
-                .entry(Arc::as_ptr(source))
-                .or_insert_with(|| (source, Default::default()));
-            own.extend(run.iter().map(|sample| sample.values));
-        }
-        for (source, samples) in by_source.into_values() {
+        for (source, samples) in samples::take_lists() {
             if !self.store.has_room() {
                 counter_of(SAMPLES_DROPPED).increment(samples.len() as u64);
                 continue;
             }
             let values = Values::of_samples(samples);
-            self.store.add(source, second, &values);
+            self.store.add(&source, second, &values);
             if source.stage.is_some() {
-                self.recent.entry(second).or_default().push((Arc::clone(source), values));
+                self.recent.entry(second).or_default().push((source, values));
             }
         }
     }

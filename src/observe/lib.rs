@@ -11,6 +11,7 @@ pub mod map_order;
 pub mod method_metrics;
 pub mod metrics;
 pub mod mirror_figures;
+pub mod per_thread;
 pub mod plan_metrics;
 pub mod process;
 pub mod queue;

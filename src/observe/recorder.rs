@@ -10,8 +10,8 @@ use std::time::Duration;
 use indexmap::IndexMap;
 use metrics::atomics::AtomicU64;
 use metrics::{
-    Counter, Gauge, Histogram, HistogramFn, Key, KeyName, Label, Metadata, SetRecorderError,
-    SharedString, Unit,
+    Counter, CounterFn, Gauge, Histogram, HistogramFn, Key, KeyName, Label, Metadata,
+    SetRecorderError, SharedString, Unit,
 };
 use metrics_exporter_prometheus::LabelSet;
 use metrics_exporter_prometheus::formatting::{
@@ -21,6 +21,7 @@ use metrics_util::registry::{Registry, Storage};
 use parking_lot::Mutex;
 
 use super::metrics::{ALL, CPU, Kind, Metric};
+use super::per_thread::Striped;
 
 /// Time for which the series of what was deleted are still shown.
 pub const KEPT_AFTER_DELETION: Duration = Duration::from_secs(5 * 60);
@@ -248,7 +249,7 @@ impl Recorder {
             }
         };
         let registry = &self.0.registry;
-        registry.visit_counters(|key, value| add(key, Part::Text(line(key, value.load(Acquire)))));
+        registry.visit_counters(|key, value| add(key, Part::Text(line(key, value.get()))));
         registry.visit_gauges(|key, value| {
             add(key, Part::Text(line(key, f64::from_bits(value.load(Acquire)))))
         });
@@ -298,7 +299,7 @@ impl metrics::Recorder for Recorder {
 struct Values;
 
 impl Storage<Key> for Values {
-    type Counter = Arc<AtomicU64>;
+    type Counter = Arc<Count>;
     type Gauge = Arc<AtomicU64>;
     type Histogram = Arc<Durations>;
 
@@ -315,12 +316,39 @@ impl Storage<Key> for Values {
     }
 }
 
-/// A histogram of durations.
+/// The value of a counter.
 #[derive(Default)]
-struct Durations {
+struct Count(Striped<AtomicU64>);
+
+impl Count {
+    fn get(&self) -> u64 {
+        self.0.parts().map(|part| part.load(Relaxed)).sum()
+    }
+}
+
+impl CounterFn for Count {
+    fn increment(&self, value: u64) {
+        self.0.part().fetch_add(value, Relaxed);
+    }
+
+    fn absolute(&self, value: u64) {
+        let others: u64 = self.0.parts().skip(1).map(|part| part.load(Relaxed)).sum();
+        self.0.first().fetch_max(value.saturating_sub(others), Relaxed);
+    }
+}
+
+/// The durations that one part of a histogram has recorded.
+#[derive(Default)]
+struct Buckets {
     /// The number of durations in each bucket; the last one has those above all bounds.
     counts: [AtomicU64; BOUNDS.len() + 1],
     nanoseconds: AtomicU64,
+}
+
+/// A histogram of durations.
+#[derive(Default)]
+struct Durations {
+    buckets: Striped<Buckets>,
     /// The latest trace in each bucket, once there is any.
     exemplars: Mutex<Option<Box<[Option<Exemplar>; BOUNDS.len() + 1]>>>,
 }
@@ -331,17 +359,19 @@ fn bucket_of(seconds: f64) -> usize {
 
 impl HistogramFn for Durations {
     fn record(&self, seconds: f64) {
-        self.counts[bucket_of(seconds)].fetch_add(1, Relaxed);
-        self.nanoseconds.fetch_add((seconds * 1e9) as u64, Relaxed);
+        let part = self.buckets.part();
+        part.counts[bucket_of(seconds)].fetch_add(1, Relaxed);
+        part.nanoseconds.fetch_add((seconds * 1e9) as u64, Relaxed);
     }
 }
 
 impl Durations {
     fn read(&self, key: &Key, format: Format) -> Box<Reading> {
+        let parts = || self.buckets.parts();
         Box::new(Reading {
             series: line(key, ""),
-            counts: self.counts.each_ref().map(|count| count.load(Relaxed)),
-            seconds: self.nanoseconds.load(Relaxed) as f64 / 1e9,
+            counts: std::array::from_fn(|at| parts().map(|it| it.counts[at].load(Relaxed)).sum()),
+            seconds: parts().map(|it| it.nanoseconds.load(Relaxed) as f64).sum::<f64>() / 1e9,
             exemplars: self.exemplars.lock().clone().filter(|_| format == Format::OpenMetrics),
         })
     }

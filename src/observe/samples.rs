@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use foldhash::HashMap;
 use parking_lot::Mutex;
 
 use super::metrics::{SAMPLES_DROPPED, counter_of};
@@ -14,7 +15,19 @@ const MAX_WAITING: usize = 1 << 20;
 /// The value of what was not measured.
 pub const ABSENT: u32 = u32::MAX;
 
-type Waiting = Arc<Mutex<Vec<Sample>>>;
+type Waiting = Arc<Mutex<Lists>>;
+
+/// The samples of one thread.
+#[derive(Default)]
+struct Lists {
+    /// By the address of their source. So a sample does not write its source's reference count,
+    /// which all threads share.
+    by_source: HashMap<usize, List>,
+    samples: usize,
+}
+
+/// A source, and the values of its samples.
+pub type List = (Arc<Source>, Vec<[u32; 7]>);
 
 static IS_ON: AtomicBool = AtomicBool::new(false);
 static THREADS: Mutex<Vec<Waiting>> = Mutex::new(Vec::new());
@@ -85,20 +98,40 @@ pub fn micros(duration: Option<Duration>) -> u32 {
 
 /// Hands a sample to the collector, or drops and counts it if that has fallen behind.
 pub fn record(sample: Sample) {
+    record_for(&sample.source, sample.values);
+}
+
+/// Like [`record`], without a clone of the source.
+pub fn record_for(source: &Arc<Source>, values: [u32; 7]) {
     WAITING.with(|waiting| match &mut *waiting.lock() {
-        waiting if waiting.len() < MAX_WAITING => waiting.push(sample),
+        Lists { by_source, samples: samples @ ..MAX_WAITING } => {
+            let list = by_source.entry(Arc::as_ptr(source).addr());
+            list.or_insert_with(|| (Arc::clone(source), Vec::new())).1.push(values);
+            *samples += 1;
+        }
         _ => counter_of(SAMPLES_DROPPED).increment(1),
     });
 }
 
-/// Takes the samples of all threads.
-pub fn take() -> Vec<Vec<Sample>> {
+/// Takes the samples of all threads, in one list for each source.
+pub fn take_lists() -> Vec<List> {
     let mut taken = Vec::new();
     THREADS.lock().retain(|waiting| {
         let is_alive = Arc::strong_count(waiting) > 1;
-        let room = Vec::with_capacity(waiting.lock().len() * 5 / 4);
-        taken.push(std::mem::replace(&mut *waiting.lock(), room));
+        taken.push(std::mem::take(&mut *waiting.lock()).by_source);
         is_alive
     });
-    taken
+    let mut all = taken.pop().unwrap_or_default();
+    for (address, (source, mut values)) in taken.into_iter().flatten() {
+        all.entry(address).or_insert((source, Vec::new())).1.append(&mut values);
+    }
+    all.into_values().collect()
+}
+
+/// Like [`take_lists`], with the source in each sample.
+pub fn take() -> Vec<Vec<Sample>> {
+    let samples = |(source, all): List| {
+        all.into_iter().map(|values| Sample { source: Arc::clone(&source), values }).collect()
+    };
+    take_lists().into_iter().map(samples).collect()
 }

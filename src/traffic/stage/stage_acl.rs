@@ -141,7 +141,7 @@ impl StageAcl {
                 Action::Block(_) => 1,
                 Action::Count(_) => 2,
             }] = 1;
-            samples::record(samples::Sample { source: Arc::clone(source), values });
+            samples::record_for(source, values);
         }
         observer.sampler.as_ref()?.weight(now)
     }

@@ -10,7 +10,7 @@ use turnpike_observe::route_metrics::SocketCount;
 use turnpike_observe::samples::Measure::{
     self, Bytes, ClientErrors, Count, Latency, Requests, ServerErrors, Time,
 };
-use turnpike_observe::samples::{self, ABSENT, Sample, Source, micros};
+use turnpike_observe::samples::{self, ABSENT, Source, micros};
 
 const REST: &[(&str, Measure)] = &[
     ("Count", Requests),
@@ -90,7 +90,7 @@ fn record(context: &Context, values: [u32; 7]) {
     let detail = context.method().filter(|method| method.staged.has_own_metrics);
     let source =
         stage.metrics(side).source(detail).get_or_init(|| Arc::new(source(stage, side, detail)));
-    samples::record(Sample { source: Arc::clone(source), values });
+    samples::record_for(source, values);
 }
 
 /// Requests to a canary count for their stage, and once more for `STAGE/Canary`.
