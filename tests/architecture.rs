@@ -58,6 +58,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "server client websocket",
             "reply event_loop client_stream certificates",
+            "splice",
             "body headers presence uri usage",
             "self",
         ],
@@ -106,7 +107,12 @@ const GENERAL: &[(&str, &[&str])] = &[
     ("turnpike-cluster", &[]),
     (
         "turnpike-http",
-        &["turnpike_identity::certificate", "turnpike_identity::pem", "turnpike_observe::clock"],
+        &[
+            "turnpike_identity::certificate",
+            "turnpike_identity::pem",
+            "turnpike_observe::clock",
+            "turnpike_observe::per_thread",
+        ],
     ),
 ];
 

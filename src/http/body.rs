@@ -116,7 +116,7 @@ impl Body {
         if length.is_some_and(|length| length > limit) {
             return Ok(Self::Stream { length, bytes });
         }
-        let mut start = BytesMut::new();
+        let mut start = room_for(length);
         while start.len() as u64 <= limit {
             match bytes.next().await {
                 Some(piece) => start.extend_from_slice(&piece?),
@@ -139,7 +139,7 @@ impl Body {
                 Err(BodyError::TooLong { limit })
             }
             Self::Stream { length, mut bytes } => {
-                let mut whole = BytesMut::new();
+                let mut whole = room_for(length);
                 while let Some(piece) = bytes.next().await {
                     let piece = piece?;
                     fits(whole.len() + piece.len())?;
@@ -154,6 +154,11 @@ impl Body {
             }
         }
     }
+}
+
+/// A buffer that need not grow for a short body of this length.
+fn room_for(length: Option<u64>) -> BytesMut {
+    BytesMut::with_capacity(length.unwrap_or(0).min(MAX_UNCOUNTED as u64) as usize)
 }
 
 struct Bounded {

@@ -16,6 +16,7 @@ mod reply;
 mod body;
 mod headers;
 mod presence;
+mod splice;
 mod uri;
 pub mod usage;
 
@@ -23,4 +24,5 @@ pub use body::{Body, BodyError, ByteStream, MAX_UNCOUNTED};
 pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name};
 pub use presence::Presence;
 pub use reply::Reply;
+pub use splice::observe_lengths;
 pub use uri::RequestUri;

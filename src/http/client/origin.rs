@@ -1,5 +1,15 @@
 //! The origin of an endpoint: scheme, host and port.
 
+use std::cell::RefCell;
+use std::sync::Arc;
+
+/// Number of origins that a thread keeps copies of.
+const COPIES: usize = 61;
+
+thread_local! {
+    static COPIED: RefCell<[Option<Arc<Origin>>; COPIES]> = const { RefCell::new([const { None }; COPIES]) };
+}
+
 /// Scheme, host and port of an endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Origin {
@@ -14,6 +24,18 @@ pub struct Origin {
 }
 
 impl Origin {
+    /// A copy for a call on this thread. Cloning a shared `Arc` would make all workers write the same
+    /// reference count.
+    #[inline]
+    pub fn for_this_thread(&self) -> Arc<Self> {
+        COPIED.with_borrow_mut(|copies| {
+            match &mut copies[std::ptr::from_ref(self).addr() % COPIES] {
+                Some(copy) if **copy == *self => Arc::clone(copy),
+                other => Arc::clone(other.insert(Arc::new(self.clone()))),
+            }
+        })
+    }
+
     /// Splits a URI into its origin and the rest, path and query. `None` if the URI has no valid
     /// origin.
     pub fn parse(uri: &str) -> Option<(Self, &str)> {

@@ -5,6 +5,6 @@ pub(crate) mod outbox;
 mod read_buffer;
 mod timer;
 
-pub(crate) use outbox::{Batched, Transport};
-pub(crate) use read_buffer::SharedBuffer;
+pub(crate) use outbox::{Batched, Transport, end_of_turn};
+pub(crate) use read_buffer::{HEAD_READ, ReadBuffer, body_read};
 pub(crate) use timer::LazyTimer;

@@ -11,15 +11,20 @@ use std::pin::Pin;
 use std::rc::{Rc, Weak};
 use std::task::{Context, Poll, Waker, ready};
 
+use bytes::Bytes;
 use rustix::net::SendFlags;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::task::coop::unconstrained;
 
+use crate::splice::Sink;
+
 /// Maximum number of buffers that a thread keeps for later messages.
 const MAX_SPARE: usize = 256;
 /// Maximum size of such a buffer, in bytes.
 const MAX_SPARE_BYTES: usize = 16 * 1024;
+/// Length of a message at which nothing more is appended to it, in bytes.
+const MAX_APPENDED: usize = 32 * 1024;
 
 thread_local! {
     /// `None` while the thread has no sender. Each stream then sends when it is next polled.
@@ -88,6 +93,19 @@ fn give_back(mut buffer: Vec<u8>) {
         }
         Some(_) | None => {}
     });
+}
+
+/// Waits until the tasks that are ready now have run. Unlike `yield_now`, it makes no system call.
+pub(crate) async fn end_of_turn() {
+    let mut has_waited = false;
+    poll_fn(|task| {
+        if std::mem::replace(&mut has_waited, true) {
+            return Poll::Ready(());
+        }
+        task.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
 }
 
 /// The task that sends. It is woken by the first message of a turn, and so runs behind all tasks
@@ -194,6 +212,42 @@ impl<S: Transport> Batched<S> {
     /// Looks at the stream below.
     pub(crate) fn inspect<T>(&self, look: impl FnOnce(&S) -> T) -> T {
         look(&self.0.borrow().stream)
+    }
+
+    /// Uses the socket, if it is plain and the last message is sent.
+    pub(crate) fn with_plain<T>(&self, action: impl FnOnce(&TcpStream) -> T) -> Option<T> {
+        self.0.borrow().stream.plain().filter(|_| self.has_sent()).map(action)
+    }
+
+    /// See [`Sink::forward`]. The stream must be plain.
+    pub(crate) fn forward(&self, sink: &Sink, piece: Bytes) -> io::Result<Bytes> {
+        let length = piece.len();
+        let forwarded = self.with_plain(|socket| sink.forward(piece, socket));
+        let rest = forwarded.ok_or_else(|| io::Error::other("the socket has unsent bytes"))??;
+        S::count_sent(length - rest.len());
+        Ok(rest)
+    }
+
+    /// Adds bytes to the message that is sent at the end of the turn. A long message, or one that the
+    /// socket has not taken, is sent first.
+    pub(crate) fn poll_append(
+        &mut self,
+        task: &mut Context<'_>,
+        slices: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        if !self.is_queued() || self.0.borrow().message.len() >= MAX_APPENDED {
+            ready!(self.0.borrow_mut().poll_send(task))?;
+            self.send_later(buffer());
+        }
+        let inner = &mut *self.0.borrow_mut();
+        inner.reader.get_or_insert_with(|| task.waker().clone());
+        slices.iter().for_each(|slice| inner.message.extend_from_slice(slice));
+        Poll::Ready(Ok(slices.iter().map(|slice| slice.len()).sum()))
+    }
+
+    /// Whether a message waits for the end of the turn.
+    pub(crate) fn is_queued(&self) -> bool {
+        matches!(self.0.borrow().state, State::Queued)
     }
 
     /// The stream below; `None` if a message would be lost.

@@ -21,6 +21,7 @@ use turnpike_http::client::pool::Pools;
 use turnpike_model::balancer::TargetStatus;
 use turnpike_observe::clock::Clock;
 
+pub(crate) use route::LocalRoute;
 pub use route::{Route, Via};
 
 /// This node's load balancers and target groups. Cheap to clone.
@@ -63,7 +64,7 @@ impl Balancers {
 
     /// The origin by which calls reach the listener with this ARN, if the cluster has it.
     pub fn listener(&self, arn: &str) -> Option<Arc<Origin>> {
-        self.0.table.load().listeners.get(arn).cloned()
+        self.0.table.load().listeners.get(arn).map(|origin| origin.for_this_thread())
     }
 
     /// This node's view of all targets of all groups.

@@ -14,6 +14,7 @@ use turnpike_http::{Body, Headers, Known};
 use turnpike_model::balancer::{
     Action, Listener, LoadBalancer, Pattern, Protocol, Request, name_in_host,
 };
+use turnpike_observe::per_thread::Local;
 
 /// How an integration may name a load balancer of the cluster.
 #[derive(Debug, PartialEq)]
@@ -32,6 +33,13 @@ pub enum Route {
     /// To the targets of a group.
     Pool(Arc<Pool>),
     /// Nowhere: the listener has responded.
+    Answer(Box<http1::Answer>),
+}
+
+/// A [`Route`] for a call on this thread.
+pub(crate) enum LocalRoute {
+    Direct,
+    Pool(Local<Pool>),
     Answer(Box<http1::Answer>),
 }
 
@@ -68,7 +76,7 @@ impl Balancer {
         port: u16,
         call: &mut http1::Call,
         source: Option<IpAddr>,
-    ) -> Result<Route, String> {
+    ) -> Result<LocalRoute, String> {
         let LoadBalancer { name, listeners, .. } = &self.document;
         let Some(at) = listeners.iter().position(|listener| listener.port == port) else {
             let ports: Vec<_> = listeners.iter().map(|listener| listener.port).collect();
@@ -81,7 +89,7 @@ impl Balancer {
             (Action::Forward(_), true) => 0,
             _ => match select(listener, call, source) {
                 Ok(position) => position,
-                Err(answer) => return Ok(Route::Answer(answer)),
+                Err(answer) => return Ok(LocalRoute::Answer(answer)),
             },
         };
         let Some(group) = choose(&self.groups[at][position]) else {
@@ -97,7 +105,7 @@ impl Balancer {
                 call.origin = Arc::new(Origin { secure, ..Origin::clone(&call.origin) });
             }
         }
-        Ok(Route::Pool(Arc::clone(&group.pool)))
+        Ok(LocalRoute::Pool(Local::of(&group.pool)))
     }
 }
 
@@ -110,6 +118,20 @@ impl Balancers {
         call: &mut http1::Call,
         source: Option<IpAddr>,
     ) -> Result<Route, String> {
+        Ok(match self.route_locally(via, call, source)? {
+            LocalRoute::Direct => Route::Direct,
+            LocalRoute::Pool(pool) => Route::Pool(Arc::clone(Local::shared(&pool))),
+            LocalRoute::Answer(answer) => Route::Answer(answer),
+        })
+    }
+
+    /// Like [`route`](Self::route), for a call on this thread.
+    pub(crate) fn route_locally(
+        &self,
+        via: &Via,
+        call: &mut http1::Call,
+        source: Option<IpAddr>,
+    ) -> Result<LocalRoute, String> {
         let table = self.0.table.load();
         let mut origin = &call.origin;
         if let Via::Name(name) = via {
@@ -121,7 +143,7 @@ impl Balancers {
         if let Some(balancer) = table.balancers.get(&origin.host) {
             return balancer.route(origin.port, call, source);
         }
-        let Some(name) = name_in_host(&origin.host) else { return Ok(Route::Direct) };
+        let Some(name) = name_in_host(&origin.host) else { return Ok(LocalRoute::Direct) };
         match table.balancers.get(&origin.host.trim_end_matches('.').to_ascii_lowercase()) {
             Some(balancer) => balancer.route(origin.port, call, source),
             None => Err(format!("there is no load balancer named {name}")),

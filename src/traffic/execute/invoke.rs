@@ -30,6 +30,7 @@ use turnpike_model::id::StageName;
 use turnpike_model::rest::{self, Authorizer, IntegrationType, Snapshot, Strings};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::execution_log::ExecutionLog;
+use turnpike_observe::per_thread::Local;
 
 /// Timeout for a test: the longest timeout of an integration, and a second for the rest of its
 /// response.
@@ -183,7 +184,8 @@ impl Invoker {
         Box::pin(async move {
             let (routed, path_parameters) = trial.route(self.clock.since_epoch(), &self.tls)?;
             let log = ExecutionLog::new(routed.request.id.to_string(), self.clock.clone());
-            let mut outcome = Outcome::new(&self.owner, &routed.request, Instant::now());
+            let mut outcome =
+                Outcome::new(&Local::of(&self.owner), &routed.request, Instant::now());
             outcome.begin_log(log);
             outcome.context_mut().located(&routed.stage, Side::Base, None);
             outcome.context_mut().routed(&routed.request, &routed.method, path_parameters);
@@ -239,9 +241,9 @@ impl Invoker {
                 Body::Empty,
             );
             let log = ExecutionLog::new(request.id.to_string(), self.clock.clone());
-            let mut outcome = Outcome::new(&self.owner, &request, Instant::now());
+            let mut outcome = Outcome::new(&Local::of(&self.owner), &request, Instant::now());
             outcome.begin_log(log);
-            outcome.context_mut().located(&Arc::new(stage), Side::Base, None);
+            outcome.context_mut().located(&Local::of(&Arc::new(stage)), Side::Base, None);
             outcome.context_mut().give(sample.context);
             let compiled = CompiledAuthorizer::new(authorizer, &sample.variables);
             let arn = policy::method_arn(outcome.context(), &path);
@@ -315,7 +317,8 @@ impl Trial {
             Body::Whole(self.sample.body.into())
         };
         let request = Request::new(head, body);
-        Ok((Routed { request, stage: Arc::new(stage), method, path: path.into() }, path_parameters))
+        let (stage, method) = (Local::of(&Arc::new(stage)), Local::of(&method));
+        Ok((Routed { request, stage, method, path: path.into() }, path_parameters))
     }
 }
 

@@ -66,6 +66,7 @@ use transform::compression;
 use turnpike_http::{Body, Known, Presence, Reply};
 use turnpike_iam::CallerCache;
 use turnpike_observe::clock::Clock;
+use turnpike_observe::per_thread::Local;
 
 pub use backends::{Limits, Reach};
 pub use endpoint::address;
@@ -90,7 +91,7 @@ pub struct Callers {
 pub struct Execute {
     directory: Directory,
     backends: Backends,
-    owner: Arc<Owner>,
+    owner: Local<Owner>,
     monitor: Rc<Monitor>,
     callers: Callers,
 }
@@ -107,7 +108,7 @@ impl Execute {
         callers: Callers,
     ) -> Self {
         let (backends, monitor) = (Backends::new(reach, clock, limits), Rc::new(monitor));
-        Self { directory, backends, owner, monitor, callers }
+        Self { directory, backends, owner: Local::of(&owner), monitor, callers }
     }
 
     /// A task that closes this worker's idle connections to backends when they are no longer usable.

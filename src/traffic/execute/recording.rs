@@ -16,7 +16,7 @@ use super::monitoring::monitor::Monitor;
 use super::monitoring::{diagnosis, samples, trial};
 use super::state::Outcome;
 use crate::message::Refusal;
-use turnpike_http::{Body, BodyError, ByteStream, Reply};
+use turnpike_http::{Body, BodyError, ByteStream, Reply, observe_lengths};
 
 /// Records the outcome of a request.
 #[inline(always)]
@@ -42,8 +42,11 @@ pub(super) fn record_later(monitor: &Rc<Monitor>, mut outcome: Outcome, reply: &
     let Body::Stream { length, bytes } = reply.body.take() else { return };
     outcome.responded();
     let (monitor, outcome) = (Rc::clone(monitor), Some(outcome));
-    let recorded = Recorded { bytes, monitor, outcome, status: reply.status, length, sent: 0 };
-    reply.body = Body::Stream { length, bytes: Box::pin(recorded) };
+    let status = reply.status;
+    let bytes = observe_lengths(bytes, |bytes| {
+        Box::pin(Recorded { bytes, monitor, outcome, status, length, sent: 0 })
+    });
+    reply.body = Body::Stream { length, bytes };
 }
 
 struct Recorded {

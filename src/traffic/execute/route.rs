@@ -1,7 +1,6 @@
 //! Finds the method of the API; path and verb are matched together.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use http::{HeaderName, Method, StatusCode};
 
@@ -10,6 +9,7 @@ use crate::message::{Details, Refusal, Request};
 use crate::stage::CompiledMethod;
 use turnpike_http::Known;
 use turnpike_model::rest::GatewayResponseType;
+use turnpike_observe::per_thread::Local;
 
 /// Replaces the request's verb ("known issues" of the developer guide).
 pub(super) const METHOD_OVERRIDE: HeaderName = HeaderName::from_static("x-http-method-override");
@@ -25,7 +25,7 @@ pub(super) fn find(mut located: Located, outcome: &mut Outcome) -> Result<Box<Ro
 pub(super) fn look_up(
     located: &mut Located,
     outcome: &mut Outcome,
-) -> Result<Arc<CompiledMethod>, Refusal> {
+) -> Result<Local<CompiledMethod>, Refusal> {
     let Located { request, stage, side, path, .. } = located;
     let deployed = stage.deployed(*side);
     let found = match &deployed.http {
@@ -45,7 +45,7 @@ pub(super) fn look_up(
                 .ok_or_else(|| unknown_route(request))?
         }
     };
-    let method = Arc::clone(found.method);
+    let method = Local::of(found.method);
     outcome.context_mut().routed(request, &method, found.parameters);
     outcome.decided("route", |context| {
         let parameters: Vec<String> = context

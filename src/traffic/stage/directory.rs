@@ -11,6 +11,7 @@ use super::compiled::CompiledStage;
 use super::domain_names::DomainNames;
 use super::measurement::Measured;
 use turnpike_model::id::{ApiId, StageName};
+use turnpike_observe::per_thread::Local;
 
 /// Number of tables that the APIs are spread over. A stage that comes or goes has one of them copied.
 const SHARDS: usize = 256;
@@ -50,6 +51,11 @@ impl Directory {
     /// A stage as it is served now.
     pub fn find(&self, api: &str, stage: &str) -> Option<Arc<CompiledStage>> {
         self.apis.0[shard_of(api)].load().get(api)?.get(stage)?.load_full()
+    }
+
+    /// Like [`find`](Self::find), for a request on this thread.
+    pub(crate) fn find_locally(&self, api: &str, stage: &str) -> Option<Local<CompiledStage>> {
+        self.apis.0[shard_of(api)].load().get(api)?.get(stage)?.load().as_ref().map(Local::of)
     }
 
     /// All stages that are served now.

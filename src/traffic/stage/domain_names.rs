@@ -18,6 +18,7 @@ use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{
     BasePathMapping, DomainName, EndpointAccessMode, RoutingMode, RoutingRule, name_in_label,
 };
+use turnpike_observe::per_thread::Local;
 
 /// All custom domain names that this node serves. Clones share their contents.
 #[derive(Clone, Default)]
@@ -104,6 +105,15 @@ impl DomainNames {
         host: &str,
         endpoint: impl FnOnce() -> Option<&'e str>,
     ) -> Option<Arc<BasePaths>> {
+        self.find_locally(host, endpoint).map(|found| Arc::clone(Local::shared(&found)))
+    }
+
+    /// Like [`find`](Self::find), for a request on this thread.
+    pub(crate) fn find_locally<'e>(
+        &self,
+        host: &str,
+        endpoint: impl FnOnce() -> Option<&'e str>,
+    ) -> Option<Local<BasePaths>> {
         let hosts = self.hosts.load();
         if hosts.exact.is_empty() && hosts.wild.is_empty() && hosts.private.is_empty() {
             return None;
@@ -115,7 +125,7 @@ impl DomainNames {
             return Some(found);
         }
         let covered = || hosts.wild.get(host.split_once('.')?.1);
-        hosts.exact.get(&*host).or_else(covered).map(Arc::clone)
+        hosts.exact.get(&*host).or_else(covered).map(Local::of)
     }
 
     /// The hosts and path prefixes that lead to a stage for every caller. Wildcard names, private
@@ -177,10 +187,10 @@ impl Hosts {
 
     /// The private domain name that serves a host for the callers of a VPC endpoint.
     #[inline(never)]
-    fn associated(&self, host: &str, endpoint: &str) -> Option<Arc<BasePaths>> {
+    fn associated(&self, host: &str, endpoint: &str) -> Option<Local<BasePaths>> {
         let is_associated =
             |access: &PrivateAccess| access.endpoints.iter().any(|id| id == endpoint);
-        self.private(host).find(|found| found.private().is_some_and(is_associated)).map(Arc::clone)
+        self.private(host).find(|found| found.private().is_some_and(is_associated)).map(Local::of)
     }
 
     fn set_private(&mut self, label: &str, base_paths: Option<BasePaths>) {

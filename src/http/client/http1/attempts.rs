@@ -7,7 +7,6 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::rc::Rc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -22,8 +21,8 @@ use super::lane::{Lane, Lease, Slot};
 use super::response::{self, Terms};
 use super::waiting::Waiting;
 use super::{Answer, Call, Client, Error, Exchange, SLOW, TICK};
+use crate::Body;
 use crate::client::pool::Failure;
-use crate::{Body, ByteStream};
 
 /// Maximum number of times that a request is sent: it may be the request itself that crashes the
 /// endpoint (RFC 9110, 9.2.2).
@@ -49,7 +48,7 @@ pub(super) struct Attempts<'a> {
     pub(super) progress: Progress,
 }
 
-/// A target, with its number of responses when the wait for it began.
+/// A target, with its latest response when the wait for it began.
 type Awaited = (Rc<Slot>, u64);
 
 /// The progress of the attempts.
@@ -64,7 +63,7 @@ pub(super) struct Progress {
 #[derive(Default)]
 struct Rare {
     /// The caller's body, until it is being sent.
-    body: Cell<Option<ByteStream>>,
+    body: Cell<Option<Body>>,
     /// Number of times that the request was sent again.
     resent: Cell<u8>,
     /// The target that the second attempt waits for.
@@ -77,7 +76,7 @@ struct Rare {
 
 impl Progress {
     /// Keeps the caller's body for the attempt that gets a connection.
-    pub(super) fn stream(&self, body: ByteStream) {
+    pub(super) fn keep(&self, body: Body) {
         self.rare().body.set(Some(body));
     }
 
@@ -125,8 +124,7 @@ impl Attempts<'_> {
 
     #[inline]
     fn wait_for(&self, slot: &Rc<Slot>, side: usize) {
-        let responses = slot.target.responses.load(Relaxed);
-        self.progress.awaited(side).set(Some((Rc::clone(slot), responses)));
+        self.progress.awaited(side).set(Some((Rc::clone(slot), slot.target.latest_response())));
     }
 
     /// Records a failed exchange, and decides whether the request is sent again.
@@ -181,7 +179,7 @@ impl Attempts<'_> {
         first = first.or_else(next);
         if first.is_none() && timeout(CONNECT_TIMEOUT, self.lane.pool.resolve()).await != Ok(false)
         {
-            error = if self.exchange.pool.is_some() { error } else { self.unknown_host() };
+            error = if self.exchange.chosen_pool().is_some() { error } else { self.unknown_host() };
         }
         let (next_at, mut opening) = (Cell::new(Instant::now()), FuturesUnordered::new());
         // In the order of their start.
@@ -351,8 +349,8 @@ impl Attempts<'_> {
         (silence >= SLOW.min(self.call.timeout / 4)).then_some((awaited.0, silence))
     }
 
-    fn is_silent(&self, (slot, responses): &Awaited) -> bool {
-        slot.target.responses.load(Relaxed) == *responses && !self.exchange.is_uploading()
+    fn is_silent(&self, (slot, latest): &Awaited) -> bool {
+        slot.target.latest_response() == *latest && !self.exchange.is_uploading()
     }
 
     /// Ends the attempts that still wait.
@@ -371,7 +369,7 @@ fn blame(error: &Error) -> Option<Failure> {
 
 /// Whether a request may be sent twice: its body is whole, and its verb is idempotent.
 #[inline]
-fn is_repeatable(call: &Call) -> bool {
+pub(super) fn is_repeatable(call: &Call) -> bool {
     let whole = matches!(call.body, Body::Empty | Body::Whole(_));
     whole
         && matches!(

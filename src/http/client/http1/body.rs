@@ -1,14 +1,16 @@
 //! Response bodies: how their end is determined, and their bytes piece by piece.
 
 use std::io;
+use std::rc::Rc;
 
 use bytes::{Buf, Bytes};
 use http::{Method, StatusCode};
 
+use super::Error;
 use super::connection::Connection;
 use super::wire::Head;
-use super::{Error, take};
 use crate::Known;
+use crate::splice::Link;
 
 /// Maximum length of a chunk's size line with its extensions, and of all trailers together, in
 /// bytes.
@@ -64,6 +66,8 @@ impl Framing {
 pub(super) struct Reading {
     pub(super) connection: Box<Connection>,
     left: Left,
+    /// Set if the body may bypass user space.
+    pub(super) link: Option<Rc<Link>>,
 }
 
 #[derive(Clone, Copy)]
@@ -83,7 +87,8 @@ impl Reading {
             Framing::Chunked => Left::NextChunk,
             Framing::UntilClose => Left::UntilClose,
         };
-        Self { connection, left }
+        let may_splice = matches!(framing, Framing::Length(_)) && connection.is_plain();
+        Self { connection, left, link: may_splice.then(Rc::default) }
     }
 
     pub(super) fn is_at_end(&self) -> bool {
@@ -128,7 +133,8 @@ impl Reading {
                         self.left = Left::Bytes(0);
                         return Ok(None);
                     }
-                    return Ok(Some(self.connection.buffer.split().freeze()));
+                    let buffer = &mut self.connection.buffer;
+                    return Ok(Some(buffer.take(buffer.len())));
                 }
             }
         }
@@ -137,7 +143,7 @@ impl Reading {
     /// Reads more, or finds the end of the connection. Many servers end TLS without `close_notify`,
     /// and curl and nginx accept that (RFC 9112, 9.8).
     async fn is_closed(&mut self) -> Result<bool, Error> {
-        match self.connection.read_some().await {
+        match self.connection.read_some(0).await {
             Err(Error::Network(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(true),
             read => Ok(read? == 0),
         }
@@ -146,12 +152,16 @@ impl Reading {
     /// The next bytes, at most `left`.
     async fn piece(&mut self, left: u64) -> Result<Bytes, Error> {
         if self.connection.buffer.is_empty() {
-            self.connection.expect(left);
-            self.connection.read_more().await?;
+            if let Some(link) = &self.link
+                && let Some(placeholder) = self.connection.fill(link, left).await?
+            {
+                return Ok(placeholder);
+            }
+            self.connection.read_more(left).await?;
         }
         let here = self.connection.buffer.len();
         let length = usize::try_from(left).map_or(here, |left| left.min(here));
-        Ok(take(&mut self.connection.buffer, length))
+        Ok(self.connection.buffer.take(length))
     }
 
     async fn chunk_size(&mut self) -> Result<u64, Error> {
@@ -166,7 +176,7 @@ impl Reading {
                     return Ok(size);
                 }
                 Ok(httparse::Status::Partial) if self.connection.buffer.len() <= MAX_CHUNK_LINE => {
-                    self.connection.read_more().await?;
+                    self.connection.read_more(0).await?;
                 }
                 Ok(_) | Err(_) => return Err(Error::Malformed("invalid chunk size")),
             }
@@ -175,7 +185,7 @@ impl Reading {
 
     async fn expect_line_end(&mut self) -> Result<(), Error> {
         while self.connection.buffer.len() < 2 {
-            self.connection.read_more().await?;
+            self.connection.read_more(0).await?;
         }
         if !self.connection.buffer.starts_with(b"\r\n") {
             return Err(Error::Malformed("a chunk is longer than its declared size"));
@@ -197,7 +207,7 @@ impl Reading {
                 buffer.advance(end + 1);
                 return Ok(if is_empty { Left::Bytes(0) } else { Left::Trailers(read + end + 1) });
             }
-            self.connection.read_more().await?;
+            self.connection.read_more(0).await?;
         }
     }
 }

@@ -1,7 +1,6 @@
 //! A connection to an endpoint, plain or TLS, with the bytes that were read from it and not yet
 //! used.
 
-use std::cell::Cell;
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
@@ -10,7 +9,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use rustix::net::RecvFlags;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -20,32 +19,22 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::upload::Upload;
-use super::{Call, Error, Tunnel, take, wire};
-use crate::event_loop::{Batched, SharedBuffer, Transport, outbox};
-use crate::{Body, ByteStream};
+use super::{Call, Error, Tunnel, wire};
+use crate::Body;
+use crate::event_loop::{Batched, HEAD_READ, ReadBuffer, Transport, body_read, outbox};
+use crate::splice::{Link, Sink};
 
 /// Timeout for connecting to an endpoint.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum length of a request body that is copied behind its head, in bytes: one buffer costs the
 /// kernel less than two.
-const MAX_COPIED: usize = 4 * 1024;
-/// Initial size of the read buffer, in bytes: enough for a typical response with its body.
-const BUFFER: usize = 8 * 1024;
-/// Maximum room for one read of a long body, in bytes.
-const MAX_READ: usize = 128 * 1024;
+pub(super) const MAX_COPIED: usize = 4 * 1024;
 /// Maximum length of a response's head, in bytes.
 pub(super) const MAX_HEAD: usize = 64 * 1024;
 
-thread_local! {
-    static SPARE: Cell<Option<BytesMut>> = const { Cell::new(None) };
-}
-const SHARED: SharedBuffer = SharedBuffer(&SPARE);
-
 pub(super) struct Connection {
     stream: Batched<Stream>,
-    pub(super) buffer: BytesMut,
-    /// Whether the buffer is larger than an idle connection should keep it.
-    has_grown: bool,
+    pub(super) buffer: ReadBuffer,
     /// Whether the whole request was sent. Otherwise the connection can't be reused.
     in_step: bool,
     /// The rest of the request, which is sent whenever the response is read.
@@ -65,8 +54,7 @@ impl Connection {
     /// A connection on which nothing was said yet. It is boxed, because it is handed on often.
     pub(super) fn new(stream: Stream) -> Box<Self> {
         let stream = Batched::new(stream);
-        let buffer = BytesMut::new();
-        Box::new(Self { stream, buffer, has_grown: false, in_step: true, upload: None })
+        Box::new(Self { stream, buffer: ReadBuffer::default(), in_step: true, upload: None })
     }
 
     /// Opens a connection to an address, which is the proxy's if there is a tunnel. It has the
@@ -127,18 +115,22 @@ impl Connection {
         self.is_quiet() && self.stream.inspect(is_empty)
     }
 
-    /// Starts to send a request, whose body is `streamed` unless the call has it in memory. Reading
+    /// Starts to send a request, whose body is the call's unless it was `taken` out. Reading
     /// the response continues the upload.
     #[inline]
-    pub(super) fn start(&mut self, call: &Call, streamed: Option<ByteStream>) {
+    pub(super) fn start(&mut self, call: &Call, taken: Option<Body>) {
         let mut out = outbox::buffer();
         wire::write_head(call, &mut out);
-        let upload = match (&call.body, streamed) {
-            (body, Some(bytes)) => Upload::streamed(out, bytes, body.length().unwrap_or_default()),
+        let upload = match (&call.body, taken) {
+            (_, Some(Body::Stream { length, bytes })) => {
+                let sink = self.is_plain().then(|| Sink::of(&bytes)).flatten();
+                Upload::streamed(out, (bytes, length.unwrap_or_default()), sink)
+            }
+            (_, Some(Body::Whole(bytes))) => Upload::whole(out, bytes),
             (Body::Whole(bytes), None) if bytes.len() > MAX_COPIED => {
                 Upload::whole(out, bytes.clone())
             }
-            (body, None) => {
+            (body, _) => {
                 if let Body::Whole(bytes) = body {
                     out.extend_from_slice(bytes);
                 }
@@ -178,14 +170,7 @@ impl Connection {
             if self.buffer.len() > MAX_HEAD {
                 return Err(too_long());
             }
-            let reading = poll_fn(|task| {
-                let polled = self.poll_read(task);
-                if polled.is_pending() {
-                    SHARED.take_back(&mut self.buffer);
-                }
-                polled
-            });
-            if reading.await? == 0 {
+            if poll_fn(|task| self.poll_read(HEAD_READ, task)).await? == 0 {
                 return Err(Error::Network(io::ErrorKind::UnexpectedEof.into()));
             }
         }
@@ -194,47 +179,52 @@ impl Connection {
     /// Reads this number of bytes, which must be small.
     pub(super) async fn read_exactly(&mut self, length: usize) -> Result<Bytes, Error> {
         while self.buffer.len() < length {
-            self.expect((length - self.buffer.len()) as u64);
-            self.read_more().await?;
+            let missing = length - self.buffer.len();
+            if missing < length {
+                self.buffer.reserve(missing);
+            }
+            self.read_more(missing as u64).await?;
         }
-        Ok(take(&mut self.buffer, length))
+        Ok(self.buffer.take(length))
     }
 
-    /// Makes room for this number of bytes, so that a long body takes few reads.
-    #[inline]
-    pub(super) fn expect(&mut self, bytes: u64) {
-        self.has_grown |= bytes > BUFFER as u64;
-        self.buffer.reserve(bytes.min(MAX_READ as u64) as usize);
+    /// Whether bytes are read from the socket as they are.
+    pub(super) fn is_plain(&self) -> bool {
+        self.stream.inspect(|stream| stream.plain().is_some())
     }
 
-    /// Gives up an empty buffer: to other connections, unless a long body has made it larger.
-    #[inline]
-    pub(super) fn shrink(&mut self) {
-        if self.buffer.is_empty() && std::mem::take(&mut self.has_grown) {
-            self.buffer = BytesMut::new();
+    /// See [`Link::poll_fill`]. Only the usual read continues an upload.
+    pub(super) async fn fill(&mut self, link: &Link, limit: u64) -> Result<Option<Bytes>, Error> {
+        if self.upload.is_some() {
+            return Ok(None);
         }
-        SHARED.take_back(&mut self.buffer);
+        let filling = poll_fn(|task| {
+            let filled = self.stream.with_plain(|socket| link.poll_fill(socket, limit, task));
+            filled.unwrap_or(Poll::Ready(None))
+        });
+        filling.await.transpose().map_err(Error::Network)
     }
 
-    /// Reads what is available. The end of the stream is an error.
-    pub(super) async fn read_more(&mut self) -> Result<(), Error> {
-        match self.read_some().await? {
+    /// Reads what is available, when this many bytes are known to come. The end of the stream is an
+    /// error.
+    pub(super) async fn read_more(&mut self, expected: u64) -> Result<(), Error> {
+        match self.read_some(expected).await? {
             0 => Err(Error::Network(io::ErrorKind::UnexpectedEof.into())),
             _ => Ok(()),
         }
     }
 
     /// Reads what is available; 0 at the end of the stream.
-    pub(super) async fn read_some(&mut self) -> Result<usize, Error> {
-        poll_fn(|task| self.poll_read(task)).await
+    pub(super) async fn read_some(&mut self, expected: u64) -> Result<usize, Error> {
+        poll_fn(|task| self.poll_read(body_read(expected), task)).await
     }
 
     #[inline(always)]
-    fn poll_read(&mut self, task: &mut Context<'_>) -> Poll<Result<usize, Error>> {
+    fn poll_read(&mut self, limit: usize, task: &mut Context<'_>) -> Poll<Result<usize, Error>> {
         if self.upload.is_some() {
             let _ = self.poll_upload(task)?;
         }
-        SHARED.poll_read(&mut self.stream, (&mut self.buffer, BUFFER), task).map_err(Error::Network)
+        self.buffer.poll_read(&mut self.stream, limit, task).map_err(Error::Network)
     }
 
     fn poll_upload(&mut self, task: &mut Context<'_>) -> Poll<Result<(), Error>> {

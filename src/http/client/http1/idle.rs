@@ -78,7 +78,7 @@ impl IdleConnections {
         now: Instant,
         announced: Option<Duration>,
     ) {
-        connection.shrink();
+        connection.buffer.release();
         let kept = announced.map_or(self.timeout, |time| {
             time.saturating_sub(ANNOUNCED_MARGIN).max(time / 2).min(self.timeout)
         });

@@ -272,8 +272,8 @@ impl Slot {
 impl Lease {
     #[inline]
     pub(super) fn new(slot: Rc<Slot>) -> Self {
-        slot.target.attempts.fetch_add(1, Relaxed);
-        slot.pool.in_flight.fetch_add(1, Relaxed);
+        slot.target.start_attempt();
+        slot.pool.in_flight.add(1);
         Self(slot)
     }
 }
@@ -281,8 +281,8 @@ impl Lease {
 impl Drop for Lease {
     #[inline]
     fn drop(&mut self) {
-        self.0.target.ended.fetch_add(1, Relaxed);
-        self.0.pool.in_flight.fetch_sub(1, Relaxed);
+        self.0.target.end_attempt();
+        self.0.pool.in_flight.add(-1);
     }
 }
 

@@ -26,18 +26,19 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use futures_util::stream;
 use http::{Method, StatusCode};
 use rustls::ClientConfig;
 use tokio::time::Instant;
 
 use super::pool::{Pool, Pools};
 use super::{Denied, EndpointTls, Origin, Tunnel};
-use crate::event_loop::LazyTimer;
+use crate::event_loop::{LazyTimer, end_of_turn};
 use crate::{Body, BodyError, Headers, Presence};
-use attempts::{Attempts, Progress};
-use connection::Connection;
+use attempts::{Attempts, Progress, is_repeatable};
+use connection::{Connection, MAX_COPIED};
 use lane::Lanes;
+use turnpike_observe::per_thread::Local;
 use waiting::Waiting;
 
 pub use response::is_event_stream;
@@ -99,6 +100,8 @@ pub struct Exchange {
     pub caller: Option<Weak<dyn Presence>>,
     /// If set, it gets the target and the result of each attempt.
     pub attempts: Option<RefCell<Vec<(SocketAddr, String)>>>,
+    consumes_body: bool,
+    local_pool: Option<Local<Pool>>,
     failures: Cell<u8>,
     ended: Cell<Option<Instant>>,
     waiting: Option<Rc<Waiting>>,
@@ -109,6 +112,42 @@ impl Exchange {
     #[inline]
     pub fn new(is_buffered: bool) -> Self {
         Self { is_buffered, ..Self::default() }
+    }
+
+    /// Lets the client take a body that is sent only once out of the call. Its memory is then free
+    /// while the response is awaited.
+    #[inline]
+    pub fn consume_body(&mut self) {
+        self.consumes_body = true;
+    }
+
+    /// Takes the body that only one attempt can have. The call keeps the body's length.
+    #[inline]
+    fn take_body(&mut self, call: &mut Call) -> Option<Body> {
+        match &mut call.body {
+            Body::Stream { length, bytes } => {
+                let (waiting, bytes) = Waiting::watch(bytes);
+                self.waiting = Some(waiting);
+                Some(Body::Stream { length: *length, bytes })
+            }
+            Body::Whole(bytes) if self.consumes_body && bytes.len() > MAX_COPIED => {
+                let length = Some(bytes.len() as u64);
+                let emptied = Body::Stream { length, bytes: Box::pin(stream::empty()) };
+                (!is_repeatable(call)).then(|| std::mem::replace(&mut call.body, emptied))
+            }
+            Body::Empty | Body::Whole(_) => None,
+        }
+    }
+
+    /// Like setting [`pool`](Self::pool), without a write to the pool's reference count.
+    #[inline]
+    pub fn use_pool(&mut self, pool: Local<Pool>) {
+        self.local_pool = Some(pool);
+    }
+
+    #[inline]
+    fn chosen_pool(&self) -> Option<&Arc<Pool>> {
+        self.local_pool.as_ref().map(Local::shared).or(self.pool.as_ref())
     }
 
     /// Number of attempts that have got no response.
@@ -246,17 +285,21 @@ impl Client {
         exchange: &mut Exchange,
         started: Instant,
     ) -> Result<Answer, Error> {
-        let lane = self.lanes.of(call, exchange.pool.as_ref());
-        if lane.pool.in_flight() >= self.max_requests {
+        if !is_repeatable(call) {
+            // Such a request is sent right after the check of its connection. Waiting first still
+            // sends it together with the other requests of this turn. No wait may follow before its
+            // attempt starts, or all of them would see the same number in flight.
+            end_of_turn().await;
+        }
+        let lane = self.lanes.of(call, exchange.chosen_pool());
+        if lane.pool.in_flight.has_reached(self.max_requests) {
             lane.pool.rejected.fetch_add(1, Relaxed);
             return Err(Error::Overloaded(lane.pool.name.clone(), self.max_requests));
         }
         lane.requests.update(|count| count + 1);
         let progress = Progress::default();
-        if let Body::Stream { bytes, .. } = &mut call.body {
-            let (waiting, bytes) = Waiting::watch(bytes);
-            exchange.waiting = Some(waiting);
-            progress.stream(bytes);
+        if let Some(body) = exchange.take_body(call) {
+            progress.keep(body);
         }
         let slow = started
             + if call.timeout.as_secs() >= 2 * SLOW.as_secs() { SLOW } else { call.timeout / 2 };
@@ -313,10 +356,4 @@ impl Client {
         self.lanes.pools.settings().destinations.check(way.0)?;
         Connection::open(way, call, &self.tls, accepted).await
     }
-}
-
-/// Splits the first `length` bytes off a buffer that has at least that many.
-#[inline]
-fn take(buffer: &mut BytesMut, length: usize) -> Bytes {
-    buffer.split_to(length).freeze()
 }

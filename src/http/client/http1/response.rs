@@ -2,7 +2,6 @@
 //! went.
 
 use std::rc::Rc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -17,7 +16,7 @@ use super::waiting::Waiting;
 use super::wire::Head;
 use super::{Answer, Call, Error, Exchange};
 use crate::client::pool::Failure;
-use crate::{Body, BodyError, Headers, Known};
+use crate::{Body, BodyError, ByteStream, Headers, Known};
 
 /// Maximum length of a response body that is read before the response is returned, in bytes. So its
 /// connection is free at once, and the request can be sent again if the body breaks off.
@@ -65,7 +64,7 @@ pub(super) async fn receive(
 ) -> Result<Answer, Error> {
     let head = connection.read_head().await?;
     let (target, framing) = (&lease.0.target, Framing::of(&terms.call.method, &head)?);
-    target.responses.fetch_add(1, Relaxed);
+    target.responded(Instant::now());
     terms.exchange.note(target.address, || format!("status {}", head.status.as_u16()));
     let announced = head.idle_timeout();
     let Head { status, headers, keep_alive } = head;
@@ -92,12 +91,14 @@ pub fn is_event_stream(headers: &Headers) -> bool {
 
 /// A body that is long, or whose length is unknown.
 async fn long_body(
-    connection: Box<Connection>,
+    mut connection: Box<Connection>,
     framing: Framing,
     mut ending: Ending,
     headers: &Headers,
     Terms { call, exchange, started }: Terms<'_>,
 ) -> Result<Body, Error> {
+    // The body may wait for a slow reader.
+    connection.buffer.release();
     ending.keep_alive &= framing != Framing::UntilClose;
     let length = if let Framing::Length(length) = framing { Some(length) } else { None };
     let is_whole = exchange.is_buffered && !is_event_stream(headers);
@@ -112,13 +113,16 @@ async fn long_body(
     let waiting = exchange.waiting.clone();
     let spent = started.elapsed().saturating_sub(Waiting::of(&waiting));
     let time = if is_whole { call.timeout.saturating_sub(spent) } else { call.timeout };
+    let link = reading.link.clone();
     let rest = Rest { reading, ending, time, is_whole, waiting };
     let rest = try_unfold(Some(rest), |rest| async {
         let Some(rest) = rest else { return Ok(None) };
         rest.next().await
     });
     let start = stream::iter((!start.is_empty()).then(|| Ok(start.freeze())));
-    Ok(Body::Stream { length, bytes: Box::pin(start.chain(rest)) })
+    let bytes: ByteStream = Box::pin(start.chain(rest));
+    link.inspect(|link| link.register(&bytes));
+    Ok(Body::Stream { length, bytes })
 }
 
 /// The part of a body that is streamed.

@@ -9,6 +9,8 @@ use bytes::{Buf, Bytes};
 use tokio::io::AsyncWrite;
 
 use super::Error;
+use crate::event_loop::{Batched, Transport};
+use crate::splice::Sink;
 use crate::{BodyError, ByteStream};
 
 /// What is left to send of a request.
@@ -17,24 +19,29 @@ pub(super) struct Upload {
     parts: [Bytes; 2],
     /// The later pieces, and their length in bytes.
     source: Option<(ByteStream, u64)>,
+    sink: Option<Sink>,
 }
 
 impl Upload {
     /// A request whose body is in memory.
     pub(super) fn whole(head: Vec<u8>, body: Bytes) -> Box<Self> {
-        Box::new(Self { parts: [head.into(), body], source: None })
+        Box::new(Self { parts: [head.into(), body], source: None, sink: None })
     }
 
     /// A request whose body is still arriving.
-    pub(super) fn streamed(head: Vec<u8>, body: ByteStream, length: u64) -> Box<Self> {
-        Box::new(Self { parts: [head.into(), Bytes::new()], source: Some((body, length)) })
+    pub(super) fn streamed(
+        head: Vec<u8>,
+        source: (ByteStream, u64),
+        sink: Option<Sink>,
+    ) -> Box<Self> {
+        Box::new(Self { parts: [head.into(), Bytes::new()], source: Some(source), sink })
     }
 
     /// Sends what it can. A body that turns out longer than announced must not run into the next
     /// request on the connection.
     pub(super) fn poll(
         &mut self,
-        stream: &mut (impl AsyncWrite + Unpin),
+        stream: &mut Batched<impl Transport>,
         task: &mut Context<'_>,
     ) -> Poll<Result<(), Error>> {
         let other_length = || Error::RequestBody(BodyError::other_length());
@@ -56,7 +63,10 @@ impl Upload {
             match ready!(body.as_mut().poll_next(task)).transpose()? {
                 Some(next) => {
                     *left = left.checked_sub(next.len() as u64).ok_or_else(other_length)?;
-                    *piece = next;
+                    *piece = match &self.sink {
+                        Some(sink) => stream.forward(sink, next).map_err(Error::Network)?,
+                        None => next,
+                    };
                 }
                 None if *left == 0 => return Poll::Ready(Ok(())),
                 None => return Poll::Ready(Err(other_length())),

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures_util::{Stream, stream};
 use tokio::time::Instant;
 
-use crate::{BodyError, ByteStream};
+use crate::{BodyError, ByteStream, observe_lengths};
 
 /// The time in which no byte of the body was available.
 #[derive(Default)]
@@ -26,7 +26,7 @@ impl Waiting {
     pub(super) fn watch(bytes: &mut ByteStream) -> (Rc<Self>, ByteStream) {
         let waiting = Rc::new(Self::default());
         let bytes = std::mem::replace(bytes, Box::pin(stream::empty()));
-        (Rc::clone(&waiting), Box::pin(Watched { bytes, waiting }))
+        (Rc::clone(&waiting), observe_lengths(bytes, |bytes| Box::pin(Watched { bytes, waiting })))
     }
 
     /// The time so far, which is none for a call without a streamed body.

@@ -6,6 +6,7 @@
 
 mod discovery;
 mod dns;
+mod in_flight;
 mod registry;
 mod target;
 #[cfg(test)]
@@ -14,14 +15,15 @@ mod tests;
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::sync::atomic::{AtomicU32, AtomicU64};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::{Acquire, Release};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use in_flight::InFlight;
 pub use registry::{Pools, Settings};
 pub(super) use target::{Failure, Rank};
 pub use target::{Health, Target};
@@ -76,7 +78,7 @@ pub struct Pool {
     wanted: Arc<Notify>,
     /// Signals the end of a lookup.
     resolved: Notify,
-    pub(super) in_flight: AtomicU32,
+    pub(super) in_flight: InFlight,
     /// Number of requests that were sent a second time, since its reader has last reset it.
     pub retries: AtomicU64,
     /// The same for requests that were rejected because too many were in flight.
@@ -241,7 +243,7 @@ impl Pool {
     /// Number of attempts in flight on this node.
     #[inline]
     pub fn in_flight(&self) -> u32 {
-        self.in_flight.load(Relaxed)
+        self.in_flight.get()
     }
 }
 

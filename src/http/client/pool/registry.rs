@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::dns::Resolver;
+use super::in_flight::InFlight;
 use super::{Endpoint, Policy, Pool};
 use crate::client::{Destinations, Origin};
 
@@ -86,7 +87,7 @@ impl Pools {
             resolver: Arc::clone(&self.0.resolver),
             wanted: Arc::default(),
             resolved: tokio::sync::Notify::new(),
-            in_flight: 0.into(),
+            in_flight: InFlight::default(),
             retries: 0.into(),
             rejected: 0.into(),
         });

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::Endpoint;
+use turnpike_observe::per_thread::Striped;
 
 /// Number of consecutive failures after which a target is ejected.
 pub(super) const MAX_FAILURES: u32 = 5;
@@ -31,19 +32,25 @@ pub struct Target {
     pub endpoint: Endpoint,
     /// The address.
     pub address: SocketAddr,
-    /// Number of attempts that have started.
-    pub(in crate::client) attempts: AtomicU64,
-    /// That number at the last [`Self::take_counts`].
+    attempts: Striped<Attempts>,
+    /// The number of started attempts at the last [`Self::take_counts`].
     reported: AtomicU64,
     failures: AtomicU64,
     ejections: AtomicU64,
-    /// Number of attempts that have ended.
-    pub(in crate::client) ended: AtomicU64,
-    /// Number of responses, of any status.
-    pub(in crate::client) responses: AtomicU64,
+    created: Instant,
+    /// The millisecond of the latest response, counted from 1. Unlike a count of responses, it
+    /// changes too rarely for workers to contend for it.
+    responded: AtomicU64,
     /// Whether `state` has nothing to say, so that requests need not lock it.
     is_plain: AtomicBool,
     state: Mutex<State>,
+}
+
+/// Numbers of attempts.
+#[derive(Default)]
+struct Attempts {
+    started: AtomicU64,
+    ended: AtomicU64,
 }
 
 /// The verdict of active checks.
@@ -126,12 +133,12 @@ impl Target {
         Self {
             endpoint: endpoint.clone(),
             address,
-            attempts: AtomicU64::default(),
+            attempts: Striped::default(),
             reported: AtomicU64::default(),
             failures: AtomicU64::default(),
             ejections: AtomicU64::default(),
-            ended: AtomicU64::default(),
-            responses: AtomicU64::default(),
+            created: Instant::now(),
+            responded: AtomicU64::default(),
             is_plain: AtomicBool::default(),
             state: Mutex::new(State { is_first, ..State::default() }),
         }
@@ -140,13 +147,42 @@ impl Target {
     /// Number of attempts in flight on this node.
     #[inline]
     pub fn in_flight(&self) -> u64 {
-        let ended = self.ended.load(Relaxed);
-        self.attempts.load(Relaxed).saturating_sub(ended)
+        let ended = self.attempts.parts().map(|part| part.ended.load(Relaxed)).sum();
+        self.started().saturating_sub(ended)
+    }
+
+    fn started(&self) -> u64 {
+        self.attempts.parts().map(|part| part.started.load(Relaxed)).sum()
+    }
+
+    #[inline]
+    pub(in crate::client) fn start_attempt(&self) {
+        self.attempts.part().started.fetch_add(1, Relaxed);
+    }
+
+    #[inline]
+    pub(in crate::client) fn end_attempt(&self) {
+        self.attempts.part().ended.fetch_add(1, Relaxed);
+    }
+
+    /// Records a response of any status.
+    #[inline]
+    pub(in crate::client) fn responded(&self, now: Instant) {
+        let millisecond = (now - self.created).as_millis() as u64 + 1;
+        if self.latest_response() < millisecond {
+            self.responded.store(millisecond, Relaxed);
+        }
+    }
+
+    /// A number that changes when the target responds.
+    #[inline]
+    pub(in crate::client) fn latest_response(&self) -> u64 {
+        self.responded.load(Relaxed)
     }
 
     /// The numbers of attempts, failed attempts and ejections since the last call.
     pub fn take_counts(&self) -> [u64; 3] {
-        let attempts = self.attempts.load(Relaxed);
+        let attempts = self.started();
         let new = attempts.saturating_sub(self.reported.fetch_max(attempts, Relaxed));
         [new, self.failures.swap(0, Relaxed), self.ejections.swap(0, Relaxed)]
     }
@@ -183,7 +219,7 @@ impl Target {
 
     /// Whether [`Self::take_counts`] has something to return.
     pub(super) fn has_counts(&self) -> bool {
-        self.attempts.load(Relaxed) > self.reported.load(Relaxed) || self.failures.load(Relaxed) > 0
+        self.started() > self.reported.load(Relaxed) || self.failures.load(Relaxed) > 0
     }
 
     /// Whether its host is reached by an address of the other family.

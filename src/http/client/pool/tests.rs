@@ -102,14 +102,14 @@ async fn targets_keep_their_state_and_drain_when_the_endpoints_change() {
     let pool = pool(3, Policy::default());
     let targets = pool.targets();
     fail(&pool, &targets[2], MAX_FAILURES);
-    targets[0].attempts.fetch_add(1, Relaxed);
+    targets[0].start_attempt();
     pool.set(endpoints(3..=4), Policy::default());
     assert_eq!(ranks(&pool), [Rank::Ejected, Rank::Good]);
     assert_eq!(
         pool.draining().iter().map(|it| it.address).collect::<Vec<_>>(),
         [targets[0].address]
     );
-    targets[0].ended.fetch_add(1, Relaxed);
+    targets[0].end_attempt();
     assert_eq!(pool.draining()[0].take_counts(), [1, 0, 0]);
     assert!(pool.draining().is_empty());
 }

@@ -7,28 +7,34 @@ use std::task::Poll;
 use futures_util::stream;
 
 use super::connection::{Connection, Socket};
-use crate::{Body, BodyError};
+use crate::splice::Link;
+use crate::{Body, BodyError, ByteStream, MAX_UNCOUNTED};
 
 /// The body of the request whose head was read last.
 pub(super) fn of<S: Socket>(shared: &Rc<RefCell<Connection<S>>>) -> Body {
     let mut connection = shared.borrow_mut();
-    if connection.framing().is_at_end() {
-        return Body::Empty;
-    }
     if let Some(bytes) = connection.take_whole_body() {
         return Body::Whole(bytes);
     }
+    if connection.framing().is_at_end() {
+        return Body::Empty;
+    }
     let (length, answered) = (connection.framing().left(), connection.answered());
     let (shared, reader) = (Rc::downgrade(shared), connection.new_reader());
+    let is_long = length.is_some_and(|length| length > MAX_UNCOUNTED as u64);
+    let link = (is_long && connection.is_plain()).then(Rc::<Link>::default);
+    let owned = link.clone();
     // Whoever keeps a body beyond its response must not get that of the next request.
     let pieces = stream::poll_fn(move |task| {
         let _held = &reader;
         match shared.upgrade().filter(|it| it.borrow().answered() == answered) {
-            Some(connection) => connection.borrow_mut().poll_body(task),
+            Some(connection) => connection.borrow_mut().poll_body(owned.as_deref(), task),
             None => Poll::Ready(Some(Err(BodyError::Broken(
                 "the response has already been sent".to_owned(),
             )))),
         }
     });
-    Body::Stream { length, bytes: Box::pin(pieces) }
+    let bytes: ByteStream = Box::pin(pieces);
+    link.inspect(|link| link.register(&bytes));
+    Body::Stream { length, bytes }
 }

@@ -1,14 +1,14 @@
 //! A client's socket, the bytes that were read from it and not yet used, and how long it is waited
 //! for.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::rc::{Rc, Weak};
 use std::task::{Context, Poll, Waker, ready};
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -16,20 +16,11 @@ use tokio::time::Instant;
 use super::framing::Framing;
 use super::head::{Fault, HeadReader, Terms};
 use crate::client_stream::ClientStream;
-use crate::event_loop::{Batched, LazyTimer, SharedBuffer, Transport};
+use crate::event_loop::{Batched, HEAD_READ, LazyTimer, ReadBuffer, Transport, body_read};
 use crate::server::service::Received;
 use crate::server::timeouts::{Part, Timeouts, WaitTimer};
+use crate::splice::{Link, Sink};
 use crate::{BodyError, MAX_UNCOUNTED, Presence};
-
-/// Room for one read of a head, in bytes: enough for a typical request with its body.
-const HEAD_READ: usize = 4 * 1024;
-/// Maximum room for one read of a body, in bytes.
-const BODY_READ: usize = 64 * 1024;
-
-thread_local! {
-    static SPARE: Cell<Option<BytesMut>> = const { Cell::new(None) };
-}
-const SHARED: SharedBuffer = SharedBuffer(&SPARE);
 
 /// What HTTP is spoken on.
 pub(in crate::server) trait Socket: AsyncRead + Transport {}
@@ -62,9 +53,7 @@ pub(super) enum NoRequest {
 
 pub(super) struct Connection<S> {
     stream: Batched<S>,
-    buffer: BytesMut,
-    /// Whether the buffer has become larger than an idle connection should keep it.
-    has_grown: bool,
+    buffer: ReadBuffer,
     head: HeadReader,
     framing: Framing,
     /// Number of requests that were answered.
@@ -79,6 +68,8 @@ pub(super) struct Connection<S> {
     sent_at: Option<Instant>,
     /// Whether the first byte of the next response was sent ahead.
     is_probed: bool,
+    /// Whether the client has closed its sending side.
+    has_ended: bool,
     /// Held by the reader of the request's body.
     reader: Weak<()>,
 }
@@ -101,8 +92,7 @@ impl<S: Socket> Connection<S> {
     pub(super) fn new(stream: S, timeouts: Timeouts) -> Self {
         Self {
             stream: Batched::new(stream),
-            buffer: BytesMut::new(),
-            has_grown: false,
+            buffer: ReadBuffer::default(),
             head: HeadReader::default(),
             framing: Framing::of_length(0),
             answered: 0,
@@ -112,6 +102,7 @@ impl<S: Socket> Connection<S> {
             idle_until: None,
             sent_at: None,
             is_probed: false,
+            has_ended: false,
             reader: Weak::new(),
         }
     }
@@ -156,7 +147,7 @@ impl<S: Socket> Connection<S> {
         let task = &mut Context::from_waker(Waker::noop());
         let has_closed =
             is_waiting && matches!(self.poll_read(HEAD_READ, task), Poll::Ready(Err(_)));
-        self.share_buffer();
+        self.buffer.release();
         has_closed
     }
 
@@ -182,31 +173,17 @@ impl<S: Socket> Connection<S> {
         task: &mut Context<'_>,
     ) -> Poll<Result<(Received, Terms), NoRequest>> {
         loop {
-            if self.buffer.is_empty() {
-                if std::mem::take(&mut self.has_grown) {
-                    self.buffer = BytesMut::new();
+            if !self.buffer.is_empty() {
+                let head = self.head.read(&mut self.buffer).inspect_err(|_| self.buffer.release());
+                if let Some(head) = head.map_err(NoRequest::Refused)? {
+                    (self.framing, self.idle_until, self.sent_at) = (head.framing, None, None);
+                    return Poll::Ready(Ok((head.request, head.terms)));
                 }
-            } else if let Some(head) =
-                self.head.read(&mut self.buffer).map_err(NoRequest::Refused)?
-            {
-                (self.framing, self.idle_until, self.sent_at) = (head.framing, None, None);
-                self.share_buffer();
-                return Poll::Ready(Ok((head.request, head.terms)));
             }
             match self.poll_read(HEAD_READ, task) {
                 Poll::Ready(read) => read.map_err(|_| NoRequest::Ended)?,
-                Poll::Pending => {
-                    self.share_buffer();
-                    return self.poll_head_timeout(task).map(Err);
-                }
+                Poll::Pending => return self.poll_head_timeout(task).map(Err),
             }
-        }
-    }
-
-    /// Leaves an empty buffer of the usual size to the thread's other connections.
-    fn share_buffer(&mut self) {
-        if !self.has_grown {
-            SHARED.take_back(&mut self.buffer);
         }
     }
 
@@ -232,40 +209,50 @@ impl<S: Socket> Connection<S> {
     }
 
     /// Reads what is available. The end of the stream is an error.
-    fn poll_read(&mut self, room: usize, task: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(self.stream.poll_answer(task));
-        self.has_grown |= self.buffer.len() + room > HEAD_READ;
-        if ready!(SHARED.poll_read(&mut self.stream, (&mut self.buffer, room), task))? == 0 {
+    fn poll_read(&mut self, limit: usize, task: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.stream.poll_answer(task).is_pending() {
+            self.buffer.release();
+            return Poll::Pending;
+        }
+        if ready!(self.buffer.poll_read(&mut self.stream, limit, task))? == 0 {
+            self.has_ended = true;
             return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into()));
         }
         self.wait_timer.received();
         Poll::Ready(Ok(()))
     }
 
-    /// The body, if it is short and has arrived with its head.
+    /// The body, if it is short and has arrived with its head. This must follow each head, because
+    /// it releases the thread's buffer.
     pub(super) fn take_whole_body(&mut self) -> Option<Bytes> {
         let here = self.buffer.len().min(MAX_UNCOUNTED) as u64;
-        self.framing.left().filter(|left| *left <= here)?;
-        self.framing.take(&mut self.buffer)
+        let is_whole = self.framing.left().is_some_and(|left| left <= here);
+        let body = is_whole.then(|| self.framing.take(&mut self.buffer)).flatten();
+        self.buffer.release();
+        body
     }
 
     /// Reads the next piece of the body.
     pub(super) fn poll_body(
         &mut self,
+        link: Option<&Link>,
         task: &mut Context<'_>,
     ) -> Poll<Option<Result<Bytes, BodyError>>> {
         let error = loop {
             match self.framing.take(&mut self.buffer) {
                 Some(piece) => return Poll::Ready(Some(Ok(piece))),
-                None if self.framing.is_at_end() => return Poll::Ready(None),
+                None if self.framing.is_at_end() => {
+                    self.buffer.release();
+                    return Poll::Ready(None);
+                }
                 None if self.framing.is_broken() => {
                     break BodyError::Broken("the chunked encoding is invalid".to_owned());
                 }
                 None => {}
             }
-            let room = self.framing.expected().clamp(HEAD_READ as u64, BODY_READ as u64);
-            match self.poll_read(room as usize, task) {
-                Poll::Ready(Ok(())) => {}
+            match self.poll_more(link, task) {
+                Poll::Ready(Ok(None)) => {}
+                Poll::Ready(Ok(Some(placeholder))) => return Poll::Ready(Some(Ok(placeholder))),
                 Poll::Ready(Err(error)) => break BodyError::Broken(error.to_string()),
                 Poll::Pending => {
                     ready!(self.wait_timer.poll_timeout(Part::Body, task));
@@ -277,9 +264,39 @@ impl<S: Socket> Connection<S> {
         Poll::Ready(Some(Err(error)))
     }
 
+    /// Moves more of the body into the link's pipe and returns its placeholder, or else reads it into
+    /// the buffer.
+    fn poll_more(
+        &mut self,
+        link: Option<&Link>,
+        task: &mut Context<'_>,
+    ) -> Poll<io::Result<Option<Bytes>>> {
+        if let Some((link, left)) = link.zip(self.framing.left())
+            && let Some(filled) =
+                self.stream.with_plain(|socket| link.poll_fill(socket, left, task))
+            && let Some(placeholder) = ready!(filled).transpose()?
+        {
+            crate::usage::received(placeholder.len());
+            self.framing.skip(placeholder.len() as u64);
+            self.wait_timer.received();
+            return Poll::Ready(Ok(Some(placeholder)));
+        }
+        self.poll_read(body_read(self.framing.expected()), task).map_ok(|()| None)
+    }
+
+    /// Whether bytes are written to the socket as they are.
+    pub(super) fn is_plain(&self) -> bool {
+        self.stream.inspect(|stream| stream.plain().is_some())
+    }
+
+    /// See [`Sink::forward`].
+    pub(super) fn forward(&mut self, sink: &Sink, piece: Bytes) -> io::Result<Bytes> {
+        self.stream.forward(sink, piece)
+    }
+
     /// Reads past the rest of the body.
     pub(super) fn poll_discard(&mut self, task: &mut Context<'_>) -> Poll<Result<(), BodyError>> {
-        while ready!(self.poll_body(task)).transpose()?.is_some() {}
+        while ready!(self.poll_body(None, task)).transpose()?.is_some() {}
         self.wait_timer.begin();
         Poll::Ready(Ok(()))
     }
@@ -325,12 +342,16 @@ impl<S: Socket> Connection<S> {
 /// finished: a socket that is closed with unread bytes is reset, and its last response may be lost
 /// (RFC 9112, 9.6).
 pub(super) async fn close<S: Socket>(shared: &RefCell<Connection<S>>) -> io::Result<()> {
+    // With nothing left to read, closing the socket does the same.
+    if shared.borrow().has_ended && shared.borrow().is_plain() {
+        return Ok(());
+    }
     poll_fn(|task| Pin::new(&mut shared.borrow_mut().stream).poll_shutdown(task)).await?;
     if shared.borrow().buffer.is_empty() && shared.borrow().framing.is_at_end() {
         return Ok(());
     }
     loop {
         shared.borrow_mut().buffer.clear();
-        poll_fn(|task| shared.borrow_mut().poll_read(BODY_READ, task)).await?;
+        poll_fn(|task| shared.borrow_mut().poll_read(HEAD_READ, task)).await?;
     }
 }

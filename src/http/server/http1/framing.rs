@@ -1,9 +1,10 @@
 //! Finds the data and the end of a request's body, by a strict reading: no bare LF ends a line, and
 //! what nobody reads is limited.
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, Bytes};
 
 use crate::FieldValue;
+use crate::event_loop::ReadBuffer;
 
 /// Maximum number of digits of a chunk's size. Some senders pad it with zeros, but not to more.
 const MAX_SIZE_DIGITS: usize = 16;
@@ -68,7 +69,7 @@ impl Framing {
     /// Takes the next data off the buffer. `None` if the body is at its end, is broken, or needs
     /// more bytes.
     #[inline]
-    pub(super) fn take(&mut self, buffer: &mut BytesMut) -> Option<Bytes> {
+    pub(super) fn take(&mut self, buffer: &mut ReadBuffer) -> Option<Bytes> {
         loop {
             let byte = *buffer.first()?;
             let (left, then) = match &mut self.next {
@@ -86,7 +87,7 @@ impl Framing {
             if *left == 0 {
                 self.next = then;
             }
-            return Some(buffer.split_to(length as usize).freeze());
+            return Some(buffer.take(length as usize));
         }
     }
 
@@ -100,6 +101,13 @@ impl Framing {
     #[inline]
     pub(super) fn expected(&self) -> u64 {
         if let Next::Length(left) | Next::Chunk(Chunk::Data(left)) = self.next { left } else { 0 }
+    }
+
+    /// Notes that bytes of a body with a length have bypassed the buffer.
+    pub(super) fn skip(&mut self, bytes: u64) {
+        if let Next::Length(left) = self.next {
+            *self = Self::of_length(left - bytes);
+        }
     }
 
     /// Whether the body has chunks, and has not ended.

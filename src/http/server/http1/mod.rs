@@ -96,13 +96,13 @@ impl Server {
             });
             let (reply, mut terms) = match next.await {
                 Ok((mut request, terms)) => {
+                    request.body = body::of(&connection);
                     if writer.has_rest() {
                         writer.send_rest().await.ok()?;
                     }
                     if terms.expects_continue {
                         writer.send_continue().await.ok()?;
                     }
-                    request.body = body::of(&connection);
                     request.caller = Some(Rc::<RefCell<Connection<S>>>::downgrade(&connection));
                     match service.answer(request, client).await {
                         Answer::Reply(reply) => (reply, terms),

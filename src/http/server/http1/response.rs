@@ -15,6 +15,7 @@ use super::connection::{Connection, Socket};
 use super::head::Terms;
 use crate::body::write_framing;
 use crate::event_loop::outbox;
+use crate::splice::Sink;
 use crate::{Body, BodyError, ByteStream, Known, Reply};
 use turnpike_observe::clock::Clock;
 
@@ -161,7 +162,12 @@ impl<'c, S: Socket> Writer<'c, S> {
         // A client that closes its sending side may still read. Only in a body without a length, which
         // may never end, does that mean that it has left, unless it had done so before.
         let may_close = left.is_some() || self.connection.borrow_mut().has_closed();
+        let may_splice = left.is_some() && self.connection.borrow().is_plain();
+        let sink = may_splice.then(|| Sink::of(&body)).flatten();
         let error = loop {
+            if sink.is_some() {
+                self.flush(&[]).await?;
+            }
             let next = match poll_immediate(body.next()).await {
                 Some(next) => next,
                 None => {
@@ -173,6 +179,10 @@ impl<'c, S: Socket> Writer<'c, S> {
                 Some(Ok(piece)) if piece.is_empty() => {}
                 Some(Ok(piece)) if left.is_none_or(|left| left >= piece.len() as u64) => {
                     left = left.map(|left| left - piece.len() as u64);
+                    let piece = match &sink {
+                        Some(sink) => self.connection.borrow_mut().forward(sink, piece)?,
+                        None => piece,
+                    };
                     self.write_piece(&piece, is_chunked).await?;
                 }
                 None if left.is_none_or(|left| left == 0) => {

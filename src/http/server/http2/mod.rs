@@ -6,6 +6,7 @@
 
 mod body;
 mod client_wait;
+mod coalesced;
 mod exchange;
 mod running;
 #[cfg(test)]
@@ -19,10 +20,12 @@ use hyper::rt::Executor;
 use hyper::server::conn::http2::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::AsyncRead;
 
 use super::service::{Client, Service};
 use super::timeouts::Timeouts;
+use crate::event_loop::Transport;
+use coalesced::Coalesced;
 use exchange::Exchange;
 use running::Running;
 
@@ -56,7 +59,7 @@ pub(super) fn serve<'s, S>(
     stopping: impl Future<Output = ()> + 's,
 ) -> LocalBoxFuture<'s, ()>
 where
-    S: AsyncRead + AsyncWrite + Unpin + 'static,
+    S: AsyncRead + Transport,
 {
     Box::pin(async move {
         let running = Rc::new(Running::default());
@@ -67,7 +70,7 @@ where
             timeouts: timeouts.read,
         });
         let answer = service_fn(move |request| Rc::clone(&exchange).answer(request));
-        let connection = builder().serve_connection(TokioIo::new(stream), answer);
+        let connection = builder().serve_connection(TokioIo::new(Coalesced::new(stream)), answer);
         let mut connection = Box::pin(connection);
         let has_ended = tokio::select! {
             ended = connection.as_mut() => {

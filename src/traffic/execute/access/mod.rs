@@ -54,20 +54,20 @@ async fn authorize(
     backends: &Backends,
     outcome: &mut Outcome,
 ) -> Result<(), Refusal> {
-    let Some(authorizer) = routed.method.authorizer.as_ref().map(Arc::clone) else {
+    let Some(authorizer) = &routed.method.authorizer else {
         let missing = Denied::Configuration("the method's authorizer is not deployed".to_owned());
         return Err(refused(&missing));
     };
     if !authorizer.model.kind.has_function() {
         policy::check_length(outcome.context(), &routed.path)?;
-        permission(routed, &authorizer, "", backends, outcome).await?;
+        permission(routed, authorizer, "", backends, outcome).await?;
         return resource_policy::admit(
             routed,
             "any caller with a token that the authorizer accepts",
             outcome,
         );
     }
-    authorize_by_policy(routed, &authorizer, backends, outcome).await
+    authorize_by_policy(routed, authorizer, backends, outcome).await
 }
 
 /// Asks an authorizer who the caller is and what it may do, unless that has been done.

@@ -1,7 +1,6 @@
 //! Custom domain names: whom their handshakes let in, and where their paths lead.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use http::StatusCode;
 
@@ -10,6 +9,7 @@ use super::target;
 use crate::execute::state::{Context, Form};
 use crate::message::{Details, Refusal, Request, TlsClient};
 use crate::stage::{BasePaths, CompiledStage, Destination, DomainNames, Side};
+use turnpike_observe::per_thread::Local;
 
 /// Finds the API, the stage and the path that host and path of a request name, in any form. If the
 /// host is a custom domain name, `base_paths` gets its mappings. Without a `context`, only public
@@ -18,13 +18,13 @@ pub(crate) fn find<'a>(
     names: &DomainNames,
     request: &'a Request,
     context: Option<&Context>,
-    base_paths: &'a mut Option<Arc<BasePaths>>,
+    base_paths: &'a mut Option<Local<BasePaths>>,
 ) -> Result<Address<'a>, Refusal> {
     let (host, path) = (&request.host, request.uri.path());
     if let Some(address) = of_host(host, path) {
         return Ok(address);
     }
-    *base_paths = names.find(host, || endpoint(context?));
+    *base_paths = names.find_locally(host, || endpoint(context?));
     match base_paths {
         Some(base_paths) => mapped(base_paths, request),
         None => of_other(names, host, path).ok_or_else(|| unknown(names, host)),

@@ -7,7 +7,6 @@ mod target;
 
 use std::borrow::Cow;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use http::StatusCode;
 
@@ -21,6 +20,7 @@ use turnpike_http::Known;
 use turnpike_mapping::path::normalized;
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::http::DEFAULT;
+use turnpike_observe::per_thread::Local;
 
 pub(super) use target::is_path;
 
@@ -80,14 +80,14 @@ fn find_stage(
     directory: &Directory,
     address: &Address<'_>,
     outcome: &mut Outcome,
-) -> Result<(Arc<CompiledStage>, Rc<str>), Refusal> {
+) -> Result<(Local<CompiledStage>, Rc<str>), Refusal> {
     let Address { api, stage: name, path, form } = address;
-    let found = match directory.find(api, name) {
+    let found = match directory.find_locally(api, name) {
         Some(stage) if stage.base.http.is_none() => return Ok((stage, Rc::from(*path))),
         Some(stage) => Some((stage, [if path.starts_with('/') { "" } else { "/" }, path].concat())),
         None => {
             let default = directory
-                .find(api, DEFAULT)
+                .find_locally(api, DEFAULT)
                 .filter(|stage| stage.base.http.is_some() && form.is_default_endpoint());
             default.map(|stage| (stage, ["/", name, path].concat()))
         }

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use tokio::time::Instant;
 
-use crate::balancers::{Route, Via};
+use crate::balancers::{LocalRoute, Via};
 use crate::execute::Backends;
 use crate::execute::failures::refuse;
 use crate::execute::monitoring::log_lines;
@@ -14,6 +14,7 @@ use crate::message::{Peer, Refusal};
 use crate::stage::{CompiledIntegration, TargetKind};
 use turnpike_http::Body;
 use turnpike_http::client::http1::{self, Exchange};
+use turnpike_observe::per_thread::Local;
 
 /// Makes the call. Unless the integration streams, a response without a length is read whole, so
 /// that one that breaks off is an error and not a truncated success.
@@ -30,15 +31,16 @@ pub(super) async fn call(
         exchange.is_buffered = !http.streams;
         if let Some(via) = &http.via {
             match route(via, call, routed, backends)? {
-                Route::Direct => {}
-                Route::Pool(pool) => exchange.pool = Some(pool),
-                Route::Answer(answer) => {
+                LocalRoute::Direct => {}
+                LocalRoute::Pool(pool) => exchange.use_pool(pool),
+                LocalRoute::Answer(answer) => {
                     outcome.integration_latency = Some(started.elapsed());
                     return Ok(*answer);
                 }
             }
         }
     }
+    exchange.consume_body();
     exchange.caller = outcome.caller.take();
     exchange.attempts = outcome.is_traced().then(RefCell::default);
     let result = backends.integrations.exchange(call, &mut exchange, started).await;
@@ -73,15 +75,15 @@ fn route(
     call: &mut http1::Call,
     routed: &Routed,
     backends: &Backends,
-) -> Result<Route, Refusal> {
+) -> Result<LocalRoute, Refusal> {
     if let Some(TargetKind::Private(private)) = routed.method.target().map(|target| &target.kind)
         && let Some(pool) = private.instances()
     {
-        return Ok(Route::Pool(pool));
+        return Ok(LocalRoute::Pool(Local::of(&pool)));
     }
     let source =
         if let Peer::Address(address) = routed.request.peer { Some(address) } else { None };
-    backends.balancers.route(via, call, source).map_err(Refusal::configuration)
+    backends.balancers.route_locally(via, call, source).map_err(Refusal::configuration)
 }
 
 /// Reads what must not be streamed of a long response.

@@ -6,7 +6,6 @@
 //! counter rejects a request, so retries and parallel calls within one trace are served.
 
 use std::hash::BuildHasher;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use foldhash::fast::FixedState;
@@ -49,7 +48,7 @@ pub(super) fn count(routed: &Routed, call: &mut Call) -> Result<(), Refusal> {
 fn is_repeated(routed: &Routed) -> bool {
     let header = routed.request.headers.last_text(Known::TraceId);
     let trace = header.and_then(|header| TraceContext::of_xray(header).trace);
-    let visit = FixedState::default().hash_one((trace, Arc::as_ptr(&routed.method)));
+    let visit = FixedState::default().hash_one((trace, std::ptr::from_ref(&*routed.method)));
     RECENT[visit as usize % VISITS].swap(visit, Ordering::Relaxed) == visit
 }
 

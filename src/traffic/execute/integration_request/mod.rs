@@ -39,7 +39,7 @@ pub(super) async fn prepare(
 ) -> Result<Prepared, Refusal> {
     let Accepted { mut routed, document } = accepted;
     let mut overrides = None;
-    let method = Arc::clone(&routed.method);
+    let method = routed.method.clone();
     let mut call = match &method.integration {
         CompiledIntegration::Http(http) => {
             let trace = trace_header(outcome.context());

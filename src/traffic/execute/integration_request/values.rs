@@ -262,7 +262,8 @@ pub(super) fn split_uri<'u>(
     let (origin, rest) = match host {
         // What comes before the path is the same in the rendered URI and in the compiled one.
         Host::Constant { origin, path, is_plain } => {
-            let (origin, rest) = (Arc::clone(origin), rendered.get(*path..).ok_or_else(invalid)?);
+            let (origin, rest) =
+                (origin.for_this_thread(), rendered.get(*path..).ok_or_else(invalid)?);
             if *is_plain {
                 return Ok((origin, target_of(rest), ""));
             }

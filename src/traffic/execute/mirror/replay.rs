@@ -4,7 +4,6 @@
 //! and the response cache, and it is not recorded in metrics, logs or traces.
 
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -29,6 +28,7 @@ use crate::usage::KeyCache;
 use turnpike_http::{Body, BodyError, FieldValue, Known, Reply};
 use turnpike_iam::CallerCache;
 use turnpike_model::rest::Mirror;
+use turnpike_observe::per_thread::Local;
 
 /// Maximum time until a response starts. It is above the default timeout of integrations.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(35);
@@ -53,7 +53,7 @@ pub(super) struct Original {
     packed_hash: Option<String>,
     is_inflated: bool,
     context: Context,
-    stage: Arc<CompiledStage>,
+    stage: Local<CompiledStage>,
     path: Rc<str>,
     form: Form,
 }
@@ -71,7 +71,7 @@ impl Original {
             packed_hash: request.packed_hash.clone(),
             is_inflated: request.is_inflated,
             context,
-            stage: Arc::clone(stage),
+            stage: stage.clone(),
             path: Rc::clone(path),
             form: *form,
         }
@@ -100,7 +100,7 @@ impl Original {
         let mut request = Request::new(head, body);
         request.packed_hash.clone_from(&self.packed_hash);
         request.is_inflated = self.is_inflated;
-        let (stage, path) = (Arc::clone(&self.stage), Rc::clone(&self.path));
+        let (stage, path) = (self.stage.clone(), Rc::clone(&self.path));
         let located = Located { request, stage, side, path, form: self.form };
         let mut outcome = Outcome::of(self.context.clone(), Instant::now());
         outcome.context_mut().changed_side(side);

@@ -184,6 +184,7 @@ mod tests {
     use crate::stage::tests::{Stages, canary, head, stage, trial};
     use turnpike_http::Body;
     use turnpike_model::rest::{Canary, Stage, Trial};
+    use turnpike_observe::per_thread::Local;
     use turnpike_observe::side_figures::SideFigures;
 
     #[test]
@@ -204,8 +205,8 @@ mod tests {
             (Side::Canary, Some(Refusal::timeout()), true),
         ] {
             let request = Request::new(head(1), Body::Empty);
-            let mut outcome = Outcome::new(&owner, &request, Instant::now());
-            outcome.context_mut().located(&stage, side, None);
+            let mut outcome = Outcome::new(&Local::of(&owner), &request, Instant::now());
+            outcome.context_mut().located(&Local::of(&stage), side, None);
             if was_called {
                 outcome.integration_latency = Some(Duration::ZERO);
             }

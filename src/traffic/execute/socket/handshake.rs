@@ -20,6 +20,7 @@ use crate::message::{Refusal, Request};
 use crate::stage::CONNECT;
 use turnpike_http::{Headers, Known, Name, Reply};
 use turnpike_model::connection::ConnectionId;
+use turnpike_observe::per_thread::Local;
 
 /// Maximum length of path and query in a handshake, in characters.
 const MAX_URL: usize = 4096;
@@ -149,8 +150,8 @@ impl Execute {
         outcome.routed_event(&route);
         throttle::pass_stage(&route.method, outcome).await?;
         check_parameters(outcome.context())?;
-        let (method, path) = (Arc::clone(&route.method), Rc::from("/"));
-        let routed = Box::new(Routed { request, stage: Arc::clone(&stage), method, path });
+        let (method, path) = (Local::of(&route.method), Rc::from("/"));
+        let routed = Box::new(Routed { request, stage: stage.clone(), method, path });
         let admitted = access::admit(routed, self.signers(), &self.backends, outcome).await?;
         let keyed = api_key::identify(admitted, &self.callers.keys, outcome)?;
         let keyed = throttle::pass_plan(keyed, outcome).await?;
@@ -162,8 +163,7 @@ impl Execute {
             return connected(outcome, Headers::default(), Vec::new());
         }
         let mut mapped =
-            perform(routed.request, Arc::clone(&stage), (&route, true), &self.backends, outcome)
-                .await?;
+            perform(routed.request, stage.clone(), (&route, true), &self.backends, outcome).await?;
         let groups = groups::take(&mut mapped.headers);
         outcome.decided("connection", |_| {
             format!("the integration returned status {}", mapped.status.as_u16())

@@ -13,7 +13,6 @@ mod message;
 mod record;
 
 use std::rc::Rc;
-use std::sync::Arc;
 
 use tokio::time::Instant;
 
@@ -26,6 +25,7 @@ use super::{Backends, Execute, integration, integration_request, integration_res
 use crate::message::{Refusal, Request};
 use crate::stage::{CompiledRoute, CompiledStage, Side};
 use turnpike_http::Body;
+use turnpike_observe::per_thread::Local;
 
 impl Execute {
     /// Starts an event of an open connection. Returns the outcome, and the request that stands for
@@ -40,11 +40,12 @@ impl Execute {
 
     /// The current stage of a connection, and the side of its canary that the connection is on now:
     /// a new deployment and a change of the canary apply to open connections as well.
-    fn stage_of(&self, outcome: &mut Outcome) -> Result<(Arc<CompiledStage>, Side), Refusal> {
+    fn stage_of(&self, outcome: &mut Outcome) -> Result<(Local<CompiledStage>, Side), Refusal> {
         let event = outcome.context().kind.event();
         let found = event.and_then(|event| {
             let connection = event.connection();
-            let stage = self.directory.find(connection.api.as_str(), connection.stage.as_str())?;
+            let stage =
+                self.directory.find_locally(connection.api.as_str(), connection.stage.as_str())?;
             let side = stage.side_of_connection(&connection.id);
             Some((stage, side))
         });
@@ -61,12 +62,12 @@ impl Execute {
 /// for a response (`wants_answer`), the integration need not have any.
 async fn perform(
     request: Request,
-    stage: Arc<CompiledStage>,
+    stage: Local<CompiledStage>,
     (route, wants_answer): (&CompiledRoute, bool),
     backends: &Backends,
     outcome: &mut Outcome,
 ) -> Result<Mapped, Refusal> {
-    let method = Arc::clone(&route.method);
+    let method = Local::of(&route.method);
     let document =
         outcome.context().kind.event().and_then(|event| event.document().ok()).map(Rc::clone);
     // Events have no path.

@@ -26,6 +26,7 @@ use turnpike_http::{FieldValue, Headers, Known, Presence, Reply};
 use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::execution_log::{ExecutionLog, Line};
 use turnpike_observe::method_metrics;
+use turnpike_observe::per_thread::Local;
 use turnpike_observe::request_traces::PhaseTrace;
 
 /// What an authorizer has said of the caller.
@@ -83,7 +84,7 @@ pub(crate) struct Outcome {
 
 impl Outcome {
     /// The outcome of a request that has just arrived.
-    pub(crate) fn new(owner: &Arc<Owner>, request: &Request, started: Instant) -> Self {
+    pub(crate) fn new(owner: &Local<Owner>, request: &Request, started: Instant) -> Self {
         Self::of(Context::new(owner, request), started)
     }
 
@@ -246,7 +247,7 @@ impl Outcome {
 
     /// Notes the route of a connection's event.
     pub(crate) fn routed_event(&mut self, route: &Arc<CompiledRoute>) {
-        self.context_mut().routed_event(&route.method);
+        self.context_mut().routed_event(&Local::of(&route.method));
         if let Some(log) = &mut self.log
             && route.hides_data
         {

@@ -18,11 +18,12 @@ use turnpike_aws::client::Place;
 use turnpike_http::client::http1;
 use turnpike_http::{Body, Headers};
 use turnpike_mapping::document::Document;
+use turnpike_observe::per_thread::Local;
 
 /// A request whose API and stage are known.
 pub(crate) struct Located {
     pub(crate) request: Request,
-    pub(crate) stage: Arc<CompiledStage>,
+    pub(crate) stage: Local<CompiledStage>,
     pub(crate) side: Side,
     /// The path within the stage, with a leading slash.
     pub(crate) path: Rc<str>,
@@ -52,8 +53,8 @@ impl Form {
 /// A request whose method is known. The phases hand it on in a box, which is cheaper to move.
 pub(crate) struct Routed {
     pub(crate) request: Request,
-    pub(crate) stage: Arc<CompiledStage>,
-    pub(crate) method: Arc<CompiledMethod>,
+    pub(crate) stage: Local<CompiledStage>,
+    pub(crate) method: Local<CompiledMethod>,
     /// The path within the stage, with a leading slash.
     pub(crate) path: Rc<str>,
 }

@@ -23,24 +23,25 @@ use turnpike_mapping::input::Parameters;
 use turnpike_mapping::query::Query;
 use turnpike_model::rest::Strings;
 use turnpike_observe::execution_log::Secrets;
+use turnpike_observe::per_thread::Local;
 
 pub(crate) use variables::{NAMES, PROTOCOL};
 
 /// What is known of a request so far.
 #[derive(Clone)]
 pub(crate) struct Context {
-    owner: Arc<Owner>,
+    owner: Local<Owner>,
     head: Rc<Head>,
     /// The head as it arrived, which signatures cover.
     received: Rc<Head>,
-    stage: Option<(Arc<CompiledStage>, Side)>,
+    stage: Option<(Local<CompiledStage>, Side)>,
     /// The path within the stage, if the request's own path names the API as well.
     path: Option<Rc<str>>,
-    method: Option<(Arc<CompiledMethod>, PathParameters)>,
+    method: Option<(Local<CompiledMethod>, PathParameters)>,
     /// What the method's authorizer said of the caller.
     authorized: Option<Rc<Authorized>>,
     /// The custom domain name that the request was sent to.
-    pub(crate) domain: Option<Arc<BasePaths>>,
+    pub(crate) domain: Option<Local<BasePaths>>,
     /// Who has presented a certificate, if the domain name asks for one.
     pub(crate) client: Option<Rc<TlsClient>>,
     /// Who has signed the request, if the method asks for a signature.
@@ -65,9 +66,9 @@ pub(crate) struct Context {
 
 impl Context {
     /// The context of a request of which only the head is known.
-    pub(crate) fn new(owner: &Arc<Owner>, request: &Request) -> Self {
+    pub(crate) fn new(owner: &Local<Owner>, request: &Request) -> Self {
         Self {
-            owner: Arc::clone(owner),
+            owner: owner.clone(),
             head: Rc::clone(request.head()),
             received: Rc::clone(request.head()),
             stage: None,
@@ -89,7 +90,7 @@ impl Context {
     }
 
     /// The context of a connection's event, which `request` stands for.
-    pub(crate) fn of_event(owner: &Arc<Owner>, request: &Request, event: SocketEvent) -> Self {
+    pub(crate) fn of_event(owner: &Local<Owner>, request: &Request, event: SocketEvent) -> Self {
         let Connection { authorized, caller, key, .. } = event.connection();
         let (authorized, caller, key) = (authorized.clone(), caller.clone(), key.clone());
         Self {
@@ -104,12 +105,12 @@ impl Context {
     /// Notes the stage, and the path within it if the request's own names the API as well.
     pub(crate) fn located(
         &mut self,
-        stage: &Arc<CompiledStage>,
+        stage: &Local<CompiledStage>,
         side: Side,
         path: Option<Rc<str>>,
     ) {
         self.path = path;
-        self.stage = Some((Arc::clone(stage), side));
+        self.stage = Some((stage.clone(), side));
     }
 
     /// Notes the request's distributed trace.
@@ -151,11 +152,11 @@ impl Context {
     pub(crate) fn routed(
         &mut self,
         request: &Request,
-        method: &Arc<CompiledMethod>,
+        method: &Local<CompiledMethod>,
         path: PathParameters,
     ) {
         self.head = Rc::clone(request.head());
-        self.method = Some((Arc::clone(method), path));
+        self.method = Some((method.clone(), path));
     }
 
     /// Notes that the request's head has changed.
@@ -169,8 +170,8 @@ impl Context {
     }
 
     /// Notes the route of a connection's event.
-    pub(crate) fn routed_event(&mut self, method: &Arc<CompiledMethod>) {
-        self.method = Some((Arc::clone(method), Vec::new()));
+    pub(crate) fn routed_event(&mut self, method: &Local<CompiledMethod>) {
+        self.method = Some((method.clone(), Vec::new()));
     }
 
     /// Notes what the authorizer said of the caller.

@@ -1,0 +1,25 @@
+"""--backend-max-requests also holds for requests that a worker reads in one turn."""
+
+import http.client
+import signal
+from collections import Counter
+from urllib.parse import urlsplit
+
+import pytest
+
+from conftest import nodes, serve
+
+
+@pytest.mark.parametrize("method", ["GET", "POST"])
+def test_a_burst_stays_within_the_limit(tmp_path, backend, method):
+    place = {"environment": {"TURNPIKE_BACKEND_MAX_REQUESTS": "5"}}
+    with nodes(tmp_path, 1, lambda _: place) as (node,):
+        integration = {"type": "http_proxy", "httpMethod": method, "uri": f"http://{backend}/wait"}
+        url = urlsplit(serve(node, {"/wait": {method: (integration, {})}})("/wait"))
+        connections = [http.client.HTTPConnection(url.netloc, timeout=30) for _ in range(20)]
+        node.process.send_signal(signal.SIGSTOP)
+        for connection in connections:
+            connection.request(method, url.path)
+        node.process.send_signal(signal.SIGCONT)
+        statuses = Counter(connection.getresponse().status for connection in connections)
+        assert statuses == {200: 5, 503: 15}
