@@ -204,7 +204,7 @@ pub(crate) fn program(named: Option<&Path>) -> anyhow::Result<PathBuf> {
             std::env::current_exe().context("cannot find this program")?.with_file_name("turnpike")
         }
     };
-    let hint = "build it with `cargo build --profile dist`, or name it with `--turnpike PATH`";
+    let hint = "build it with `cargo build --release`, or name it with `--turnpike PATH`";
     anyhow::ensure!(path.is_file(), "there is no {}: {hint}", path.display());
     Ok(path)
 }

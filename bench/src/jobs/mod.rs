@@ -66,9 +66,9 @@ impl Fixture {
         self.site_by(cores::pinned(&self.program, &self.cores.gateway)).await
     }
 
-    /// Like [`site`](Self::site), with the API that one kind of request needs.
-    pub(crate) async fn site_for(&self, kind: Kind) -> anyhow::Result<Site> {
-        let mut site = self.site().await?;
+    /// Like [`site`](Self::site), with a program and the API that one kind of request needs.
+    pub(crate) async fn site_for(&self, kind: Kind, program: &Path) -> anyhow::Result<Site> {
+        let mut site = self.site_by(cores::pinned(program, &self.cores.gateway)).await?;
         let (admin, node) = (&site.admin, site.node.addresses);
         if kind == Kind::Pool {
             site.api =

@@ -8,7 +8,7 @@ use super::goals;
 use super::job::Job;
 use super::peers::{Peer, Proxy, Setup};
 use super::results::Costs;
-use crate::jobs::{Fixture, Kind, Site};
+use crate::jobs::{Fixture, Kind, Site, browser};
 use crate::load::{Call, Load, Measured, Ready};
 
 /// Number of connections of a load, unless its job is about another.
@@ -17,6 +17,10 @@ pub(super) const CONNECTIONS: u32 = 64;
 /// The settings of a run.
 pub(super) struct Arena {
     pub(super) fixture: Fixture,
+    /// Another build of Turnpike to compare with.
+    pub(super) baseline: Option<PathBuf>,
+    /// Whether the loads train a profile-guided build.
+    pub(super) is_training: bool,
     /// The peers that are wanted and there.
     pub(super) peers: Vec<Peer>,
     /// The directory that they are in, as an absolute path.
@@ -89,8 +93,13 @@ impl Arena {
     }
 
     async fn ready(&self, side: &Side, rate: Option<u32>) -> anyhow::Result<Ready> {
-        let load = Load { connections: side.connections, seconds: self.seconds, rate };
-        load.prepare(&side.call, &side.pids, &self.fixture.cores.load).await
+        let (mut call, mut connections) = (side.call.clone(), side.connections);
+        if self.is_training {
+            call.header.extend(browser::SHORT_FIELDS.map(str::to_owned));
+            connections = connections.div_ceil(4);
+        }
+        let load = Load { connections, seconds: self.seconds, rate };
+        load.prepare(&call, &side.pids, &self.fixture.cores.load).await
     }
 
     /// Loads two gateways at the same time, so that whatever disturbs one disturbs the other.

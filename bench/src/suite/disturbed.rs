@@ -1,6 +1,7 @@
 //! Latency at a fixed rate while a node does background work, and while nginx reloads.
 //!
 //! A gateway has one core for all its threads, so the background work competes with the worker.
+//! Requests to a node have an API key of the plan that the imports fill, except during deployments.
 
 use std::time::{Duration, Instant};
 
@@ -30,13 +31,17 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Measures all disturbances.
 pub(super) async fn run(arena: &Arena, results: &mut Results) -> anyhow::Result<()> {
     let site = arena.fixture.site().await?;
-    let (admin, call) = (&site.admin, arena.side(Kind::Plain, &site)?.call);
+    let (admin, call) = (&site.admin, arena.side(Kind::Keyed, &site)?.call);
     let mut study = Study { arena, results, gateway: OURS, call };
     study.measure("nothing", async || Ok(())).await?;
 
     let integration = Integration::HttpProxy(format!("http://{}/", arena.fixture.upstream.address));
     let large = admin.create_large("large", &integration, ROUTES).await?;
+    admin.deploy(&large).await?;
+    // The load calls the API that is deployed, so that a worker may have to drop its old stage.
+    let keyed = std::mem::replace(&mut study.call, Call::get(large.url(site.listeners.plain)));
     study.measure("deploys 900 routes", async || admin.deploy(&large).await).await?;
+    study.call = keyed;
 
     call_each_route(arena, &site, &large).await?;
     let (client, page) =

@@ -17,14 +17,22 @@ pub(super) async fn run(
     kind: Kind,
     results: &mut Results,
 ) -> anyhow::Result<()> {
-    let site = arena.fixture.site_for(kind).await?;
-    if matches!(kind, Kind::Keyed | Kind::Mix) {
-        keys::import(&site.admin, 0..peers::KEYS, std::slice::from_ref(&site.key.plan)).await?;
-    }
     let connections = if matches!(job, Job::Crowd | Job::Slow) { CROWD } else { CONNECTIONS };
-    let ours = Side { connections, ..arena.side(kind, &site)? };
-    answers::check(&arena.fixture, kind, &ours.call).await?;
+    let start = async |program| {
+        let site = arena.fixture.site_for(kind, program).await?;
+        if matches!(kind, Kind::Keyed | Kind::Mix) {
+            keys::import(&site.admin, 0..peers::KEYS, std::slice::from_ref(&site.key.plan)).await?;
+        }
+        let side = Side { connections, ..arena.side(kind, &site)? };
+        answers::check(&arena.fixture, kind, &side.call).await?;
+        anyhow::Ok((site, side))
+    };
+    let (site, ours) = start(&arena.fixture.program).await?;
     let duel = |peer, costs| Duel { job, title: job.title(), peer, costs };
+    if let Some(program) = &arena.baseline {
+        let (_site, baseline) = start(program).await?;
+        results.duels.push(duel("baseline", arena.duel(&ours, &baseline, arena.rounds).await?));
+    }
     if matches!(
         kind,
         Kind::Full

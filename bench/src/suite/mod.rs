@@ -47,6 +47,9 @@ pub(crate) struct Options {
     /// Peers, separated by commas [default: all]
     #[arg(long, value_enum, value_delimiter = ',')]
     peers: Vec<Peer>,
+    /// Another turnpike program, such as an earlier build, to compare CPU time with
+    #[arg(long, value_name = "PATH")]
+    baseline: Option<PathBuf>,
     /// The directory that bench/peers/fetch has filled
     #[arg(long, value_name = "DIRECTORY", default_value = "target/bench/peers")]
     peers_in: PathBuf,
@@ -56,6 +59,10 @@ pub(crate) struct Options {
     /// What `cargo bench --bench templates --bench policies` has printed
     #[arg(long, value_name = "FILE")]
     steps: Option<PathBuf>,
+    /// Send other requests than the measured ones, to train a profile-guided build: they have a
+    /// browser's header fields, and use a quarter of the connections
+    #[arg(long)]
+    training: bool,
     /// Five rounds of one second, instead of nine of three
     #[arg(long)]
     quick: bool,
@@ -109,7 +116,8 @@ async fn arena(options: &Options, results: &mut Results) -> anyhow::Result<Arena
     let (rounds, seconds) = if options.quick { (5, 1) } else { (9, 3) };
     let (rounds, seconds) = (options.rounds.unwrap_or(rounds), options.seconds.unwrap_or(seconds));
     results.round_seconds = seconds;
-    Ok(Arena { fixture, peers, peers_in, rounds, seconds })
+    let (baseline, is_training) = (options.baseline.clone(), options.training);
+    Ok(Arena { fixture, baseline, is_training, peers, peers_in, rounds, seconds })
 }
 
 async fn measure(
