@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 
-use super::goals;
 use super::job::Job;
 use super::peers::{Peer, Proxy, Setup};
 use super::results::Costs;
@@ -44,11 +43,6 @@ impl Arena {
     /// Number of rounds of a figure that has no target.
     pub(super) fn few_rounds(&self) -> u32 {
         self.rounds.div_ceil(3)
-    }
-
-    /// Number of rounds of a duel.
-    pub(super) fn rounds_of(&self, job: Job, peer: Peer) -> u32 {
-        if goals::depend_on(job, peer) { self.rounds } else { self.few_rounds() }
     }
 
     /// The proxies that do a job.

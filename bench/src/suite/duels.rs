@@ -3,7 +3,7 @@
 use super::arena::{Arena, CONNECTIONS, Side};
 use super::job::Job;
 use super::results::{Costs, Duel, OPEN, Results};
-use super::{answers, peers};
+use super::{answers, goals, peers};
 use crate::gateway::keys;
 use crate::jobs::Kind;
 
@@ -47,7 +47,7 @@ pub(super) async fn run(
         return Ok(());
     }
     for peer in arena.proxies(job) {
-        let rounds = arena.rounds_of(job, peer);
+        let rounds = goals::rounds(arena, job, peer);
         let costs = async {
             let (_proxy, side) = arena.proxy(peer, kind, &site).await?;
             answers::check(&arena.fixture, kind, &side.call).await?;

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::arena::Arena;
 use super::commands::names;
 use super::job::Job;
 use super::peers::Peer;
@@ -92,9 +93,11 @@ pub(super) struct Goal {
     pub(super) is_met: Option<bool>,
 }
 
-/// Whether a goal depends on this duel.
-pub(super) fn depend_on(job: Job, peer: Peer) -> bool {
-    GOALS.iter().any(|(source, _)| [Ratio(job, peer), Fastest(job)].contains(source))
+/// Number of rounds of a duel: more if a goal depends on it.
+pub(super) fn rounds(arena: &Arena, job: Job, peer: Peer) -> u32 {
+    let sources = [Ratio(job, peer), Fastest(job)];
+    let has_goal = GOALS.iter().any(|(source, _)| sources.contains(source));
+    if has_goal { arena.rounds } else { arena.few_rounds() }
 }
 
 /// All goals, with what these results say of them.

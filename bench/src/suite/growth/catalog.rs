@@ -14,6 +14,7 @@ use crate::jobs::{Kind, Site};
 use crate::load::EACH;
 use crate::suite::answers;
 use crate::suite::arena::Side;
+use crate::suite::goals;
 use crate::suite::job::Job;
 use crate::suite::peers::Setup;
 use crate::suite::results::Duel;
@@ -75,7 +76,7 @@ async fn beside_peers(
         answers::check(&arena.fixture, Kind::Plain, &side.call).await.context(peer.name())?;
         arena.prepare(peer, &side).await?;
         let costs =
-            arena.duel(ours, &side, arena.rounds_of(job, peer)).await.context(peer.name())?;
+            arena.duel(ours, &side, goals::rounds(arena, job, peer)).await.context(peer.name())?;
         study.results.duels.push(Duel { job, title: title.to_owned(), peer: peer.name(), costs });
     }
     Ok(())
