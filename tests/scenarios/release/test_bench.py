@@ -150,7 +150,8 @@ def test_the_suite_judges_what_it_has_measured_and_names_what_it_has_skipped(
     tmp_path: pathlib.Path,
 ) -> None:
     # Without peers these jobs only check the node's answers, but for the first.
-    jobs = ["--jobs", "jwt,large,http2,post-16k,post-1m,browser,slow,lambda,mix", "--rounds", "1", "--seconds", "1"]
+    names = "jwt,large,http2,post-16k,post-1m,browser,slow,lambda,mix"
+    jobs = ["--jobs", names, "--rounds", "1", "--seconds", "1"]
     peers = ["--peers", "nginx", "--peers-in", tmp_path]
     report = measure("suite", *jobs, *peers, "--results", tmp_path)
     (goal,) = [goal for goal in report["goals"] if goal["is_met"] is not None]
