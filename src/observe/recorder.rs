@@ -40,13 +40,16 @@ static BOUND_LABELS: LazyLock<Vec<String>> = LazyLock::new(|| {
 });
 /// Size at which a piece of the page is full, in bytes.
 const PIECE: usize = 64 << 10;
+/// Number of registries that the series are spread over. A scrape locks one at a time, and a worker
+/// that registers a series waits for that one.
+const SHARDS: usize = 64;
 
 /// The series of all metrics. Clones share them.
 #[derive(Clone)]
 pub struct Recorder(Arc<Inner>);
 
 struct Inner {
-    registry: Registry<Key, Values>,
+    shards: [Registry<Key, Values>; SHARDS],
     /// Series whose subject does not exist, and when that was first seen.
     deleted: Mutex<HashMap<Key, Duration>>,
 }
@@ -144,7 +147,8 @@ impl<'a> Subject<'a> {
 
 impl Default for Recorder {
     fn default() -> Self {
-        Self(Arc::new(Inner { registry: Registry::new(Values), deleted: Mutex::default() }))
+        let shards = std::array::from_fn(|_| Registry::new(Values));
+        Self(Arc::new(Inner { shards, deleted: Mutex::default() }))
     }
 }
 
@@ -162,13 +166,17 @@ impl Recorder {
         Ok(recorder)
     }
 
+    fn shard(&self, key: &Key) -> &Registry<Key, Values> {
+        // A registry and its tables use the lowest and the highest bits.
+        &self.0.shards[(key.get_hash() >> 32) as usize % SHARDS]
+    }
+
     /// Removes the series whose subject has not existed for [`KEPT_AFTER_DELETION`]. `now` is the
     /// time of day.
     ///
     /// No count of anything that exists is lost: a series stays while somebody holds a handle to
     /// it, and nobody can get one while it is being removed.
     pub fn remove_deleted(&self, now: Duration, exists: impl Fn(Subject<'_>) -> bool) {
-        let registry = &self.0.registry;
         let mut deleted = self.0.deleted.lock();
         let mut found = HashMap::new();
         let mut note = |key: &Key| {
@@ -176,13 +184,17 @@ impl Recorder {
                 found.insert(key.clone(), deleted.get(key).copied().unwrap_or(now));
             }
         };
-        registry.visit_counters(|key, _| note(key));
-        registry.visit_gauges(|key, _| note(key));
-        registry.visit_histograms(|key, _| note(key));
+        for registry in &self.0.shards {
+            registry.visit_counters(|key, _| note(key));
+            registry.visit_gauges(|key, _| note(key));
+            registry.visit_histograms(|key, _| note(key));
+        }
         // The last state of a target that has gone would keep its alert firing.
-        registry.retain_gauges(|key, _| {
-            !(found.contains_key(key) && matches!(Subject::of(key), Some(Subject::Backend(..))))
-        });
+        for registry in &self.0.shards {
+            registry.retain_gauges(|key, _| {
+                !(found.contains_key(key) && matches!(Subject::of(key), Some(Subject::Backend(..))))
+            });
+        }
         let is_due = |since: Duration| now.saturating_sub(since) >= KEPT_AFTER_DELETION;
         let due: HashSet<Key> =
             found.extract_if(|_, since| is_due(*since)).map(|(key, _)| key).collect();
@@ -197,9 +209,11 @@ impl Recorder {
                     .is_none_or(|subject| (handles > 0 && subject.can_return()) || exists(subject))
         };
         // The registry has one reference itself.
-        registry.retain_counters(|key, value| stays(key, Arc::strong_count(value) - 1));
-        registry.retain_gauges(|key, value| stays(key, Arc::strong_count(value) - 1));
-        registry.retain_histograms(|key, value| stays(key, Arc::strong_count(value) - 1));
+        for registry in &self.0.shards {
+            registry.retain_counters(|key, value| stays(key, Arc::strong_count(value) - 1));
+            registry.retain_gauges(|key, value| stays(key, Arc::strong_count(value) - 1));
+            registry.retain_histograms(|key, value| stays(key, Arc::strong_count(value) - 1));
+        }
     }
 
     /// Replaces all series of an info metric. Each item has the values of one series' labels.
@@ -210,13 +224,16 @@ impl Recorder {
             let labels = metric.labels.iter().zip(values).map(|(name, it)| Label::new(*name, it));
             Key::from_parts(metric.name, labels.collect::<Vec<_>>())
         };
-        let (registry, keys) = (&self.0.registry, series.into_iter().map(key).collect::<Vec<_>>());
+        let keys: Vec<_> = series.into_iter().map(key).collect();
         for key in &keys {
-            registry.get_or_create_gauge(key, |value| value.store(1_f64.to_bits(), Relaxed));
+            self.shard(key).get_or_create_gauge(key, |value| value.store(1_f64.to_bits(), Relaxed));
         }
         let current: HashSet<_> = keys.iter().map(Key::get_hash).collect();
-        registry
-            .retain_gauges(|key, _| key.name() != metric.name || current.contains(&key.get_hash()));
+        for registry in &self.0.shards {
+            registry.retain_gauges(|key, _| {
+                key.name() != metric.name || current.contains(&key.get_hash())
+            });
+        }
     }
 
     /// Makes a trace the exemplar of its bucket, in the series with these values of the labels.
@@ -224,9 +241,8 @@ impl Recorder {
         let labels = metric.labels.iter().zip(values);
         let labels: Vec<_> =
             labels.map(|(name, value)| Label::new(*name, value.to_string())).collect();
-        if let Some(durations) =
-            self.0.registry.get_histogram(&Key::from_parts(metric.name, labels))
-        {
+        let key = Key::from_parts(metric.name, labels);
+        if let Some(durations) = self.shard(&key).get_histogram(&key) {
             let bucket = bucket_of(exemplar.took.as_secs_f64());
             durations.exemplars.lock().get_or_insert_default()[bucket] = Some(exemplar);
         }
@@ -248,12 +264,13 @@ impl Recorder {
                 parts.push(part);
             }
         };
-        let registry = &self.0.registry;
-        registry.visit_counters(|key, value| add(key, Part::Text(line(key, value.get()))));
-        registry.visit_gauges(|key, value| {
-            add(key, Part::Text(line(key, f64::from_bits(value.load(Acquire)))))
-        });
-        registry.visit_histograms(|key, it| add(key, Part::Histogram(it.read(key, format))));
+        for registry in &self.0.shards {
+            registry.visit_counters(|key, value| add(key, Part::Text(line(key, value.get()))));
+            registry.visit_gauges(|key, value| {
+                add(key, Part::Text(line(key, f64::from_bits(value.load(Acquire)))))
+            });
+            registry.visit_histograms(|key, it| add(key, Part::Histogram(it.read(key, format))));
+        }
         let end = if format == Format::OpenMetrics { "# EOF\n" } else { "" };
         let last = vec![Part::Text(format!("{} {cpu_seconds}\n{end}", CPU.name))];
         let metrics = ALL.iter().zip(parts.into_values()).chain([(&CPU, last)]);
@@ -283,15 +300,15 @@ impl metrics::Recorder for Recorder {
     fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
 
     fn register_counter(&self, key: &Key, _: &Metadata<'_>) -> Counter {
-        self.0.registry.get_or_create_counter(key, |value| Counter::from_arc(Arc::clone(value)))
+        self.shard(key).get_or_create_counter(key, |value| Counter::from_arc(Arc::clone(value)))
     }
 
     fn register_gauge(&self, key: &Key, _: &Metadata<'_>) -> Gauge {
-        self.0.registry.get_or_create_gauge(key, |value| Gauge::from_arc(Arc::clone(value)))
+        self.shard(key).get_or_create_gauge(key, |value| Gauge::from_arc(Arc::clone(value)))
     }
 
     fn register_histogram(&self, key: &Key, _: &Metadata<'_>) -> Histogram {
-        self.0.registry.get_or_create_histogram(key, |value| Histogram::from_arc(Arc::clone(value)))
+        self.shard(key).get_or_create_histogram(key, |value| Histogram::from_arc(Arc::clone(value)))
     }
 }
 

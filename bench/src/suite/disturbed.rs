@@ -11,7 +11,7 @@ use serde_json::json;
 use super::arena::{Arena, CONNECTIONS};
 use super::peers::{Peer, Setup};
 use super::results::{Disturbed, OURS, Results};
-use crate::gateway::admin::{self, Api, Integration};
+use crate::gateway::admin::{self, Integration};
 use crate::gateway::keys;
 use crate::jobs::{Kind, Site};
 use crate::load::{Call, Clients, EACH, Load};
@@ -23,6 +23,8 @@ const RATE: u32 = 2000;
 const MAX_SECONDS: u64 = 600;
 /// Number of routes of the large API, and of the locations that nginx reloads.
 const ROUTES: u32 = 900;
+/// Number of large APIs whose routes have metrics.
+const SCRAPED_APIS: u32 = 10;
 /// Number of API keys in one import.
 const KEYS: u32 = 10_000;
 /// Pause between two repetitions of some work.
@@ -43,12 +45,7 @@ pub(super) async fn run(arena: &Arena, results: &mut Results) -> anyhow::Result<
     study.measure("deploys 900 routes", async || admin.deploy(&large).await).await?;
     study.call = keyed;
 
-    call_each_route(arena, &site, &large).await?;
-    let (client, page) =
-        (admin::client()?, format!("http://{}/metrics", site.node.addresses.metrics));
-    let scrape =
-        async || Ok(client.get(&page).send().await?.error_for_status()?.bytes().await.map(drop)?);
-    study.measure("is scraped, with 900 routes", scrape).await?;
+    scraped(&mut study, &site, &integration).await?;
 
     let mut imported = 0;
     let import = async || {
@@ -114,12 +111,43 @@ impl Study<'_> {
     }
 }
 
-/// Calls each route of the large API once, so that all have metrics.
-async fn call_each_route(arena: &Arena, site: &Site, large: &Api) -> anyhow::Result<()> {
-    let file = arena.fixture.directory.path().join("routes");
+/// Measures scrapes of many series. Meanwhile, some routes get their first request, for which the
+/// worker registers their series.
+async fn scraped(
+    study: &mut Study<'_>,
+    site: &Site,
+    integration: &Integration,
+) -> anyhow::Result<()> {
+    let file = study.arena.fixture.directory.path().join("routes");
     std::fs::write(&file, (2..=ROUTES).map(|at| format!("bench-{at}/1\n")).collect::<String>())?;
-    let call = Call { each: Some(file), ..Call::get(large.url_of(site.listeners.plain, EACH)) };
-    Clients::of(&call)?.make(1)?[0].repeat(ROUTES).await
+    let caller_of_new_api = async || {
+        let api = site.admin.create_large("scraped", integration, ROUTES).await?;
+        site.admin.deploy(&api).await?;
+        let url = api.url_of(site.listeners.plain, EACH);
+        let call = Call { each: Some(file.clone()), ..Call::get(url) };
+        anyhow::Ok(Clients::of(&call)?.make(1)?.remove(0))
+    };
+    for _ in 0..SCRAPED_APIS {
+        caller_of_new_api().await?.repeat(ROUTES).await?;
+    }
+    let (mut first_caller, client) = (caller_of_new_api().await?, admin::client()?);
+    let url = format!("http://{}/metrics", site.node.addresses.metrics);
+    let scrape = async || {
+        let mut page = client.get(&url).send().await?.error_for_status()?;
+        while page.chunk().await?.is_some() {}
+        Ok(())
+    };
+    let once = async || {
+        let first_calls = async {
+            for _ in 0..10 {
+                tokio::time::sleep(PAUSE / 5).await;
+                first_caller.repeat(1).await?;
+            }
+            Ok(())
+        };
+        tokio::try_join!(scrape(), first_calls).map(drop)
+    };
+    study.measure("is scraped, with 9,000 routes", once).await
 }
 
 /// Commits small changes until the node has built a new snapshot.
