@@ -130,7 +130,11 @@ impl Exchange {
                 self.waiting = Some(waiting);
                 Some(Body::Stream { length: *length, bytes })
             }
-            Body::Whole(bytes) if self.consumes_body && bytes.len() > MAX_COPIED => {
+            // A longer body keeps its share of the memory budget until the response arrives.
+            Body::Whole(bytes)
+                if self.consumes_body
+                    && (MAX_COPIED + 1..=crate::MAX_UNCOUNTED).contains(&bytes.len()) =>
+            {
                 let length = Some(bytes.len() as u64);
                 let emptied = Body::Stream { length, bytes: Box::pin(stream::empty()) };
                 (!is_repeatable(call)).then(|| std::mem::replace(&mut call.body, emptied))
