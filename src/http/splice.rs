@@ -78,7 +78,7 @@ pub fn observe_lengths(
 }
 
 impl Link {
-    /// Makes the link available to whoever has this stream, which must own the link.
+    /// Registers the link under the address of this stream, which must own the link.
     pub(crate) fn register(self: &Rc<Self>, stream: &ByteStream) {
         LINKS.with_borrow_mut(|links| {
             links.remove(&self.address.replace(address(stream)));

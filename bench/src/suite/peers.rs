@@ -45,7 +45,7 @@ pub(super) enum Peer {
     Fastwebsockets,
 }
 
-/// What a proxy is configured for. Only nginx and HAProxy distinguish these.
+/// The configuration variants of a proxy. Only nginx and HAProxy distinguish these.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Setup {
     /// A kind of request.

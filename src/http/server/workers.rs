@@ -46,7 +46,7 @@ pub type Opened = (ClientStream, Option<Box<Proxied>>);
 pub type WorkerSetup =
     Arc<dyn Fn() -> LocalBoxFuture<'static, io::Result<Box<dyn Worker>>> + Send + Sync>;
 
-/// What one thread does with its connections.
+/// The connection handler of one thread.
 // Not a type parameter, so that the event loop is compiled with this crate's optimizations.
 pub trait Worker {
     /// Whether a new connection is kept. Otherwise, it is closed at once.
@@ -69,7 +69,7 @@ pub struct Workers {
     drain: Duration,
 }
 
-/// What the workers share.
+/// State that the workers share.
 struct Team {
     members: Vec<Member>,
     /// Number of connections that were offered to a worker.

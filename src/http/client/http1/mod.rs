@@ -114,7 +114,7 @@ impl Exchange {
         Self { is_buffered, ..Self::default() }
     }
 
-    /// Lets the client take a body that is sent only once out of the call. Its memory is then free
+    /// Lets the client take a short body that is sent only once out of the call. Its memory is free
     /// while the response is awaited.
     #[inline]
     pub fn consume_body(&mut self) {
