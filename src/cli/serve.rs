@@ -19,6 +19,8 @@ pub(super) use super::serve_flags::Arguments;
 
 /// The default of `--ephemeral-timeout-seconds`.
 const EPHEMERAL_TIMEOUT: Duration = Duration::from_secs(120);
+/// Longest wait that a flag can set, about ten years. Longer ones could overflow a deadline.
+const MAX_WAIT_SECONDS: u64 = 10 * 365 * 86_400;
 
 /// A new node has neither `--bootstrap` nor `--join`. Restarting it does not help.
 #[derive(Debug, thiserror::Error)]
@@ -161,7 +163,7 @@ impl Arguments {
             isolation,
             user: self.functions_user,
             processes: self.functions_processes as usize,
-            retry_after: Duration::from_secs(self.functions_retry_seconds),
+            retry_after: seconds(self.functions_retry_seconds),
             credentials: self.functions_credentials,
             ..defaults
         }))
@@ -240,10 +242,10 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
         connections: arguments.websocket.limits(),
         control_bodies: memory_for_control_bodies(arguments.control_bodies_mib),
         longest_integration: Duration::from_millis(arguments.max_integration_timeout_ms),
-        settle_within: Duration::from_secs(arguments.settle_seconds),
+        settle_within: seconds(arguments.settle_seconds),
         cluster_delay: arguments.cluster_delay_ms.map(Duration::from_millis),
         reserve: arguments.disk_reserve_mib << 20,
-        drain: Duration::from_secs(arguments.drain_seconds),
+        drain: seconds(arguments.drain_seconds),
         websocket_drain: Duration::from_secs(arguments.websocket_drain_seconds),
         aws_callers: arguments.aws_callers.trusted(),
         console: Console::new(arguments.console.open_id()),
@@ -256,6 +258,10 @@ pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<
     };
     config.check()?;
     Ok(config)
+}
+
+fn seconds(flag: u64) -> Duration {
+    Duration::from_secs(flag.min(MAX_WAIT_SECONDS))
 }
 
 /// A quarter of the node's memory.

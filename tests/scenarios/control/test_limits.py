@@ -8,7 +8,7 @@ import pytest
 
 from conftest import BINARY, Node, fetch, refused, serve
 from functions import make
-from integrations import http
+from integrations import http, mock
 from lambda_api import proxy, uri
 
 
@@ -138,3 +138,10 @@ def test_long_bodies_share_the_memory_that_the_node_gives_them(tmp_path, backend
         assert first.result().status == 504
     assert len(post("/say", 900_000).body) == 900_000
     node.kill()
+
+
+@pytest.mark.parametrize("flag", ["--drain-seconds", "--settle-seconds"])
+def test_the_largest_wait_is_no_overflow(tmp_path, flag):
+    node = Node(tmp_path, 1).start(flag, str(2**64 - 1)).wait_ready()
+    assert fetch(serve(node, {"/": {"GET": (mock(), {})}})("/")).status == 200
+    assert node.stop() == 0 and "panicked" not in node.tail()
