@@ -40,6 +40,8 @@ os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 # Python's servers let five connections wait to be accepted. On a busy machine the kernel drops
 # further ones, and repeats them later than a node waits for its backend.
 socketserver.TCPServer.request_queue_size = 1024
+# The nodes that may still be running.
+PROCESSES = []
 
 
 # The files that take longest, in this order: they begin first, so that none is left to one worker
@@ -99,6 +101,12 @@ def pytest_terminal_summary(terminalreporter, config):
         for report, reason in skips:
             name = report.nodeid.partition("[")[0].rpartition("/")[2]
             print(f"skipped {name}:", *reason.removeprefix("Skipped: ").split(), file=file)
+
+
+def pytest_sessionfinish():
+    """Ends the nodes of tests that failed before they stopped them."""
+    for process in PROCESSES:
+        process.kill()
 
 
 def pytest_configure(config):
@@ -206,6 +214,7 @@ class Node:
             env=self.environment,
             text=True,
         )
+        PROCESSES[:] = [it for it in PROCESSES if it.returncode is None] + [self.process]
         return self
 
     def wait_ready(self, within=60.0):
