@@ -40,7 +40,7 @@ pub use guarded::{Backend, Guarded, GuardedChange};
 pub use keyring::{OperatorKeyError, OperatorKeys, Protection};
 pub use keys::{Key, Prefix};
 pub use outdated::{OutdatedSecret, SecretWalk};
-pub use quota_balances::{Balances, QuotaBalance};
+pub use quota_balances::{Balances, MeasuredUsage, QuotaBalance};
 pub use revisions::Stamp;
 pub use sealed::{DataKeyId, Sealed};
 #[cfg(feature = "test-util")]

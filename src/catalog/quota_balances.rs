@@ -1,7 +1,7 @@
 //! What nodes have leased of usage plan quotas and not spent yet, and what they have served and not
 //! committed yet. Nodes can be asked to report these balances, or to return their leases.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -15,9 +15,12 @@ use turnpike_model::rest::usage::{Record, Window, date};
 
 /// Timeout for a node's answer; a node that misses it may have spent what it has leased.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Maximum number of measurements of a key whose recorded usage keeps changing.
+const MAX_MEASUREMENTS: usize = 4;
 const SECONDS_PER_DAY: i64 = 86_400;
 
-/// A node's balance of one API key's quota for one day.
+/// A node's balance of one API key's quota for one day. A balance of two zeros means that a commit
+/// of the key was in flight. Nodes of earlier releases can read it, unlike a new field.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct QuotaBalance {
     /// The API key's ID.
@@ -35,6 +38,8 @@ pub struct QuotaBalance {
 pub struct Balances {
     /// The corrections of the recorded usage, by key and by day since 1970.
     changes: BTreeMap<(String, u32), i64>,
+    /// The keys for which a member had a commit in flight.
+    unsettled: BTreeSet<String>,
     /// The members that did not respond. Their leases count as used.
     pub silent: Vec<NodeId>,
 }
@@ -48,6 +53,14 @@ impl Balances {
         }
         record
     }
+}
+
+/// The usage of some keys in one plan, without the tokens that nodes have leased but not spent.
+pub struct MeasuredUsage {
+    /// One record for each key.
+    pub records: Vec<Record>,
+    /// The members that did not respond. Their leases count as used.
+    pub silent: Vec<NodeId>,
 }
 
 impl Documents<'_> {
@@ -95,10 +108,18 @@ impl Catalog {
         &self,
         report: impl Fn(&UsagePlanId, &[ApiKeyId]) -> Vec<QuotaBalance> + Send + Sync + 'static,
     ) {
+        self.on_balance_request_async(move |plan, keys| std::future::ready(report(&plan, &keys)));
+    }
+
+    /// Like [`Catalog::on_balance_request`], for a `report` that waits for commits in flight.
+    pub fn on_balance_request_async<F>(
+        &self,
+        report: impl Fn(UsagePlanId, Vec<ApiKeyId>) -> F + Send + Sync + 'static,
+    ) where
+        F: Future<Output = Vec<QuotaBalance>> + Send + 'static,
+    {
         self.cluster.receive(move |_, AskBalances { plan, keys }| {
-            let keys: Vec<ApiKeyId> = keys.into_iter().map(ApiKeyId::new).collect();
-            let balance = report(&UsagePlanId::new(plan), &keys);
-            async move { balance }
+            report(UsagePlanId::new(plan), keys.into_iter().map(ApiKeyId::new).collect())
         });
     }
 
@@ -137,17 +158,62 @@ impl Catalog {
         self.balances(plan, keys).await.changes
     }
 
+    /// Measures the usage of these keys on these days and in their quota periods.
+    ///
+    /// The members' balances fit the recorded usage only if no commit of the key was in flight
+    /// while they were collected. Otherwise, the key is measured again.
+    pub async fn measure_usage(
+        &self,
+        plan: &UsagePlan,
+        keys: &[ApiKeyId],
+        days: Window,
+    ) -> Result<MeasuredUsage, Error> {
+        let recorded = |key| self.read(|documents| documents.usage(plan, key, days));
+        let records = keys.iter().map(recorded).collect::<Result<_, _>>()?;
+        let mut measured = MeasuredUsage { records, silent: Vec::new() };
+        let mut open: Vec<_> = keys.iter().zip(&mut measured.records).collect();
+        for attempt in 1..=MAX_MEASUREMENTS {
+            if open.is_empty() {
+                break;
+            }
+            let asked: Vec<_> = open.iter().map(|(key, _)| ApiKeyId::clone(key)).collect();
+            let balances = self.balances(&plan.id, &asked).await;
+            // `Catalog::fresh` could reuse a check from before the balances. Without a majority,
+            // the local state is the best result.
+            let is_fresh = self.cluster.fresh().await.is_ok();
+            // Another measurement would wait for the same timeouts.
+            let is_last = attempt == MAX_MEASUREMENTS || !is_fresh || !balances.silent.is_empty();
+            for (key, record) in std::mem::take(&mut open) {
+                let current = recorded(key)?;
+                if is_last || (current == *record && !balances.unsettled.contains(key.as_str())) {
+                    *record = balances.correct(key, current);
+                } else {
+                    *record = current;
+                    open.push((key, record));
+                }
+            }
+            measured.silent = balances.silent;
+        }
+        Ok(measured)
+    }
+
     /// Collects all members' balances of these keys.
     pub async fn balances(&self, plan: &UsagePlanId, keys: &[ApiKeyId]) -> Balances {
         let members = self.cluster.member_ids();
+        // A member first waits for its commits in flight.
+        let within = ANSWER_TIMEOUT + self.allowance();
         let asked = members.iter().map(|member| {
             let keys = keys.iter().map(ApiKeyId::to_string).collect();
-            self.cluster.send(*member, AskBalances { plan: plan.to_string(), keys }, ANSWER_TIMEOUT)
+            self.cluster.send(*member, AskBalances { plan: plan.to_string(), keys }, within)
         });
         let mut all = Balances::default();
         for (member, reply) in members.iter().zip(join_all(asked).await) {
             all.silent.extend(reply.is_err().then_some(*member));
             for balance in reply.into_iter().flatten() {
+                if (balance.unspent, balance.uncounted) == (0, 0) {
+                    all.unsettled.insert(balance.key);
+                    continue;
+                }
                 let change = i64::try_from(balance.uncounted).unwrap_or(i64::MAX)
                     - i64::try_from(balance.unspent).unwrap_or(i64::MAX);
                 let entry = all.changes.entry((balance.key, balance.day)).or_default();

@@ -11,14 +11,6 @@ use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::usage::{Record, Window, date};
 use turnpike_model::rest::{Quota, UsagePlan};
 
-/// The usage of some keys in one plan, without the tokens that nodes have leased but not spent.
-pub(crate) struct Measurement {
-    /// One record for each key.
-    pub(crate) records: Vec<Record>,
-    /// The nodes that did not respond. Their leases count as used.
-    pub(crate) silent: Vec<u64>,
-}
-
 /// A customer's usage in the other plans that share a stage with a plan.
 pub(crate) struct FormerUsage(Vec<Record>);
 
@@ -69,19 +61,6 @@ impl Sales {
         Ok(self.catalog.read(|documents| documents.usage(plan, key, days))?)
     }
 
-    /// Measures the usage on these days and in their quota periods, with one message to each node.
-    pub(crate) async fn measure(
-        &self,
-        plan: &UsagePlan,
-        keys: &[ApiKeyId],
-        days: Window,
-    ) -> Result<Measurement> {
-        let balances = self.catalog.balances(&plan.id, keys).await;
-        let exact = |key| Ok(balances.correct(key, self.recorded(plan, key, days)?));
-        let records = keys.iter().map(exact).collect::<Result<_>>()?;
-        Ok(Measurement { records, silent: balances.silent })
-    }
-
     pub(crate) async fn former_usage(
         &self,
         account: &Account,
@@ -94,8 +73,8 @@ impl Sales {
         others.retain(|other| other.id != plan.id && plan.shared_stage(other).is_some());
         let key = std::slice::from_ref(&account.record.account_key);
         let mut records = Vec::new();
-        for measured in join_all(others.iter().map(|other| self.measure(other, key, period))).await
-        {
+        let measurements = others.iter().map(|it| self.catalog.measure_usage(it, key, period));
+        for measured in join_all(measurements).await {
             records.extend(measured?.records);
         }
         Ok(FormerUsage(records))

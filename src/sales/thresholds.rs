@@ -183,7 +183,7 @@ impl Sales {
         keys: &[ApiKeyId],
         days: Window,
     ) -> Result<Vec<Record>> {
-        let mut measured = self.measure(plan, keys, days).await?;
+        let mut measured = self.catalog.measure_usage(plan, keys, days).await?;
         for (key, record) in keys.iter().zip(&mut measured.records) {
             let held = self.value(&keys::usage(&plan.id, key, days.last))?.unwrap_or_default().held;
             let leased: u64 = measured.silent.iter().filter_map(|node| held.get(node)).sum();

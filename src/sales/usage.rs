@@ -1,7 +1,6 @@
 //! The usage of one subscription, and the export of all customers' usage for billing.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures_util::future::{LocalBoxFuture, try_join_all};
 
@@ -9,18 +8,14 @@ use crate::error::{Error, Result};
 use crate::meter::{Standing, end, requests};
 use crate::sales::Sales;
 use crate::types::{Page, Usage, UsageRow};
-use turnpike_model::id::{ApiKeyId, UsagePlanId};
-use turnpike_model::rest::usage::{Record, Window};
-use turnpike_model::rest::{QuotaPeriod, UsagePlan};
+use turnpike_model::id::UsagePlanId;
+use turnpike_model::rest::QuotaPeriod;
+use turnpike_model::rest::usage::Window;
 
 /// Number of days in the series of a subscription. It covers the longest quota period.
 const SERIES_DAYS: i64 = 31;
 /// Maximum number of days in an export, as in GetUsage.
 const MAX_EXPORT_DAYS: i64 = 90;
-/// Maximum number of measurements for one page of an export.
-const MAX_MEASUREMENTS: usize = 4;
-/// Pause between two measurements, in which a commit that was under way completes.
-const MEASUREMENT_PAUSE: Duration = Duration::from_millis(50);
 
 impl Sales {
     /// Returns a customer's usage of a plan. If a node does not respond, its leases count as used.
@@ -31,13 +26,11 @@ impl Sales {
         plan: &'a UsagePlanId,
     ) -> LocalBoxFuture<'a, Result<Usage>> {
         Box::pin(async move {
-            // Other nodes report balances of leases that this node may not have applied yet. Without
-            // a majority, the local state is the best answer.
-            let _ = self.catalog.fresh().await;
             let (account, plan) = (self.account(portal, customer)?.record, self.plan(plan)?.value);
             let last = self.today()?;
             let series = Window { first: last - time::Duration::days(SERIES_DAYS - 1), last };
-            let mut measured = self.measure(&plan, &[account.account_key], series).await?;
+            let mut measured =
+                self.catalog.measure_usage(&plan, &[account.account_key], series).await?;
             let record = measured.records.pop().unwrap_or_default();
             let days = series.days().map(|day| (day, record.day(day).used)).collect();
             let Some(quota) = plan.quota else {
@@ -92,31 +85,12 @@ impl Sales {
         })
     }
 
-    /// Fills in the days of one plan's rows. A measurement misses the tokens of a commit that is
-    /// under way, so it is repeated until two agree. They keep differing only while requests arrive.
+    /// Fills in the days of one plan's rows.
     async fn fill(&self, rows: &mut [UsageRow], days: Window) -> Result<()> {
         let Some(plan) = rows.first().map(|row| row.plan.clone()) else { return Ok(()) };
         let keys: Vec<_> = rows.iter().map(|row| row.customer.account_key.clone()).collect();
-        let mut counts = self.count(&plan, &keys, days).await?;
-        for _ in 1..MAX_MEASUREMENTS {
-            tokio::time::sleep(MEASUREMENT_PAUSE + self.catalog.allowance()).await;
-            let previous = std::mem::replace(&mut counts, self.count(&plan, &keys, days).await?);
-            if previous == counts {
-                break;
-            }
-        }
-        rows.iter_mut().zip(counts).for_each(|(row, days)| row.days = days);
-        Ok(())
-    }
-
-    async fn count(
-        &self,
-        plan: &UsagePlan,
-        keys: &[ApiKeyId],
-        days: Window,
-    ) -> Result<Vec<Vec<u64>>> {
         self.catalog.fresh().await?;
-        let measured = self.measure(plan, keys, days).await?;
+        let measured = self.catalog.measure_usage(&plan, &keys, days).await?;
         if !measured.silent.is_empty() {
             return Err(Error::Unavailable(format!(
                 "The usage cannot be exact, because nodes {:?} did not respond. Try again when they \
@@ -124,7 +98,9 @@ impl Sales {
                 measured.silent
             )));
         }
-        let series = |record: &Record| days.days().map(|day| record.day(day).used).collect();
-        Ok(measured.records.iter().map(series).collect())
+        for (row, record) in rows.iter_mut().zip(&measured.records) {
+            row.days = days.days().map(|day| record.day(day).used).collect();
+        }
+        Ok(())
     }
 }

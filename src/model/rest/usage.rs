@@ -91,7 +91,7 @@ pub struct Window {
 }
 
 /// Usage of several months, by their first days.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Record(BTreeMap<Date, Usage>);
 
 impl QuotaPeriod {

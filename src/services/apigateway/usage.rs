@@ -51,14 +51,11 @@ impl Target<'_> {
                     .await?
             }
         };
-        let balances = self.control.catalog.balances(id, &keys).await;
+        let measured = self.control.catalog.measure_usage(&plan, &keys, days).await?;
         let mut all = Vec::new();
-        for key in keys {
-            let (is_in, record) = self.read(|documents| {
-                let is_in = documents.exists(&keys::usage_plan_key(id, &key));
-                Ok((is_in, documents.usage(&plan, &key, days)?))
-            })?;
-            let record = balances.correct(&key, record);
+        for (key, record) in keys.into_iter().zip(measured.records) {
+            let is_in =
+                self.read(|documents| Ok(documents.exists(&keys::usage_plan_key(id, &key))))?;
             let told: Vec<(u64, i64)> =
                 days.days().map(|day| pair(plan.quota.as_ref(), &record, day)).collect();
             // A key that has left the plan is told of for as long as it has used something.

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::day::Day;
 use super::local_quota::LocalQuota;
 use super::renewal::LeaseRequest;
+use super::unsettled::Unsettled;
 use super::usage_changes::{Batch, UsageChange};
 use turnpike_model::id::ApiKeyId;
 
@@ -105,7 +106,7 @@ impl Leases {
     }
 
     fn request(&mut self, key: &ApiKeyId) -> Option<LeaseRequest> {
-        let quota = self.wanting.remove(key)?;
+        let quota = Unsettled::new(&self.wanting.remove(key)?);
         let demand = self.keys.get(key).and_then(|tracked| {
             // A demand that has risen since the last review counts at once.
             let since = quota.tokens.spent().saturating_sub(tracked.spent) as f64;
@@ -281,25 +282,28 @@ pub(super) fn revoke_tokens(quota: &Arc<LocalQuota>) -> Option<UsageChange> {
 
 /// Removes all tokens but `keep`, to be given back.
 fn give_back(quota: &Arc<LocalQuota>, keep: u64) -> Option<UsageChange> {
+    let quota = Unsettled::new(quota);
     let (day, tokens) = quota.tokens.reduce_to(keep);
-    (tokens > 0).then(|| returned(quota, day, tokens))
+    (tokens > 0).then(|| returned(&quota, day, tokens))
 }
 
 /// Removes the tokens of stale leases, to be given back.
 fn give_back_stale(quota: &Arc<LocalQuota>) -> Vec<UsageChange> {
-    quota.take_stale().into_iter().map(|(day, tokens)| returned(quota, day, tokens)).collect()
+    let quota = Unsettled::new(quota);
+    quota.take_stale().into_iter().map(|(day, tokens)| returned(&quota, day, tokens)).collect()
 }
 
-fn returned(quota: &Arc<LocalQuota>, day: Day, tokens: u64) -> UsageChange {
+fn returned(quota: &Unsettled, day: Day, tokens: u64) -> UsageChange {
     let tokens = i64::try_from(tokens).unwrap_or(i64::MAX);
-    UsageChange { quota: Arc::clone(quota), day, requests: -tokens }
+    UsageChange { quota: quota.clone(), day, requests: -tokens }
 }
 
 /// Takes the requests that were served without a token, to be recorded.
 fn unrecorded(quota: &Arc<LocalQuota>) -> Vec<UsageChange> {
+    let quota = Unsettled::new(quota);
     let change = |(day, count)| {
         let requests = i64::try_from(count).unwrap_or(i64::MAX);
-        UsageChange { quota: Arc::clone(quota), day, requests }
+        UsageChange { quota: quota.clone(), day, requests }
     };
     quota.unrecorded.drain().into_iter().map(change).collect()
 }

@@ -12,6 +12,8 @@ use super::balance::Balance;
 use super::day::{Day, DayCount};
 use super::leased_tokens::LeasedTokens;
 use super::limits::Limits;
+use super::unsettled::Settlement;
+use turnpike_catalog::QuotaBalance;
 use turnpike_model::id::ApiKeyId;
 
 /// The quota of a key in a plan, for as long as the key is in use on this node.
@@ -21,6 +23,7 @@ pub(super) struct LocalQuota {
     pub(super) tokens: LeasedTokens,
     pub(super) balance: Balance,
     pub(super) unrecorded: UnrecordedRequests,
+    pub(super) settlement: Settlement,
     /// Whether the plan's actor has been asked for more tokens.
     pub(super) is_wanting: AtomicBool,
     /// Whether this process has taken a lease of it. Until then, what is recorded as held by this
@@ -53,6 +56,7 @@ impl LocalQuota {
             tokens: LeasedTokens::default(),
             balance: Balance::default(),
             unrecorded: UnrecordedRequests::default(),
+            settlement: Settlement::default(),
             is_wanting: AtomicBool::new(false),
             has_leased: AtomicBool::new(false),
             exhausted: AtomicU64::new(0),
@@ -94,6 +98,18 @@ impl LocalQuota {
     /// Whether no leased tokens are here, neither to be spent nor to be given back.
     pub(super) fn is_empty(&self) -> bool {
         self.tokens.unspent().1 == 0 && self.generation.lock().stale.is_empty()
+    }
+
+    /// The unspent tokens and the unrecorded requests.
+    pub(super) fn balances(&self) -> Vec<QuotaBalance> {
+        let mut leased = self.generation.lock().stale.clone();
+        leased.push(self.tokens.unspent());
+        let unspent = leased.into_iter().map(|(day, tokens)| (day, tokens, 0));
+        let uncounted = self.unrecorded.counts().into_iter().map(|(day, count)| (day, 0, count));
+        let all = unspent.chain(uncounted).filter(|(_, unspent, count)| unspent + count > 0);
+        let key = || self.key.to_string();
+        all.map(|(day, unspent, uncounted)| QuotaBalance { key: key(), day, unspent, uncounted })
+            .collect()
     }
 
     /// Forgets that the quota was used up: it may have something left again.

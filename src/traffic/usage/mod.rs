@@ -58,6 +58,7 @@ mod shared_throttle;
 #[cfg(test)]
 mod simulation;
 mod throttle_counter;
+mod unsettled;
 mod usage_changes;
 mod waiters;
 

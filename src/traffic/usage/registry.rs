@@ -34,10 +34,10 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 /// Interval between comparisons of clocks. They are compared with each refresh until a majority has
 /// answered, and while this node's calendar says another day than is open.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
-/// Timeout for the withdrawal of a key's tokens.
-const WITHDRAWAL_TIMEOUT: Duration = Duration::from_millis(500);
-/// Delay between attempts at a withdrawal.
-const WITHDRAWAL_RETRY: Duration = Duration::from_millis(10);
+/// Time that a withdrawal or a usage report waits for a key's commits.
+const COMMIT_TIMEOUT: Duration = Duration::from_millis(500);
+/// Interval between checks of those commits.
+const COMMIT_POLL: Duration = Duration::from_millis(10);
 
 /// The usage plans and API keys that are in use on this node. Cheap to clone.
 #[derive(Clone)]
@@ -110,7 +110,10 @@ impl PlanRegistry {
             async move { registry.give_back(&plan, key).await }
         });
         let registry = self.clone();
-        catalog.on_balance_request(move |plan, keys| registry.held(plan, keys));
+        catalog.on_balance_request_async(move |plan, keys| {
+            let registry = registry.clone();
+            async move { registry.held(&plan, &keys).await }
+        });
         let registry = self.clone();
         catalog.on_return_request(move |plan, key| {
             let registry = registry.clone();
@@ -173,25 +176,33 @@ impl PlanRegistry {
         added
     }
 
-    /// The unspent tokens and the unrecorded requests of these keys on this node.
-    fn held(&self, plan: &UsagePlanId, keys: &[ApiKeyId]) -> Vec<QuotaBalance> {
-        let plans = self.shared.plans.lock();
-        let Some(plan) = plans.get(plan) else { return Vec::new() };
-        let held = keys.iter().filter_map(|key| plan.keys.get(key)).flat_map(|key| {
-            let quota = &key.quota;
-            let held = |day, unspent, uncounted| QuotaBalance {
-                key: quota.key.to_string(),
-                day,
-                unspent,
-                uncounted,
-            };
-            let (day, tokens) = quota.tokens.unspent();
-            let unspent = (tokens > 0).then(|| held(day, tokens, 0));
-            let unrecorded = quota.unrecorded.counts().into_iter();
-            let unrecorded = unrecorded.map(|(day, count)| held(day, 0, count));
-            unspent.into_iter().chain(unrecorded).collect::<Vec<_>>()
-        });
-        held.collect()
+    /// The unspent tokens and the unrecorded requests of these keys on this node. Each key is read
+    /// while none of its commits is in flight, unless the timeout expires first.
+    async fn held(&self, plan: &UsagePlanId, keys: &[ApiKeyId]) -> Vec<QuotaBalance> {
+        let mut waiting: Vec<Arc<LocalQuota>> = match self.shared.plans.lock().get(plan) {
+            Some(plan) => {
+                keys.iter().filter_map(|key| Some(Arc::clone(&plan.keys.get(key)?.quota))).collect()
+            }
+            None => Vec::new(),
+        };
+        let deadline = Instant::now() + COMMIT_TIMEOUT + self.shared.store.cluster.allowance();
+        let mut all = Vec::new();
+        loop {
+            let is_last = Instant::now() >= deadline;
+            waiting.retain(|quota| {
+                let (balances, is_settled) = quota.settlement.observe(|| quota.balances());
+                if is_settled || is_last {
+                    all.extend(balances);
+                }
+                !is_settled
+            });
+            if waiting.is_empty() || is_last {
+                let unsettled = |key| QuotaBalance { key, day: 0, unspent: 0, uncounted: 0 };
+                all.extend(waiting.iter().map(|quota| unsettled(quota.key.to_string())));
+                return all;
+            }
+            tokio::time::sleep(COMMIT_POLL).await;
+        }
     }
 
     /// Gives back the tokens of a key that can be spared. Returns whether there were any.
@@ -206,12 +217,12 @@ impl PlanRegistry {
     async fn withdraw(&self, plan: UsagePlanId, key: ApiKeyId) -> bool {
         // Without an actor the plan is not in use here, so there are no tokens.
         let Some(actor) = self.shared.actor(&plan) else { return true };
-        let deadline = Instant::now() + WITHDRAWAL_TIMEOUT + self.shared.store.cluster.allowance();
+        let deadline = Instant::now() + COMMIT_TIMEOUT + self.shared.store.cluster.allowance();
         while Instant::now() < deadline {
             if actor.send(Withdraw(key.clone())).await.unwrap_or(true) {
                 return true;
             }
-            tokio::time::sleep(WITHDRAWAL_RETRY).await;
+            tokio::time::sleep(COMMIT_POLL).await;
         }
         false
     }

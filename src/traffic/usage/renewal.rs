@@ -1,6 +1,5 @@
 //! Takes leases: what is read from the catalog, what is decided, and the commit.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -13,6 +12,7 @@ use super::lease_size::LeaseSizing;
 use super::lease_store::LeaseStore;
 use super::ledger::{Ledger, MAX_ATTEMPTS, log_unavailable};
 use super::local_quota::LocalQuota;
+use super::unsettled::Unsettled;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_model::rest::usage::{Crossed, Record, Window, month};
 use turnpike_model::rest::{Usage, UsagePlan};
@@ -22,7 +22,7 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A key that wants tokens.
 pub(super) struct LeaseRequest {
-    pub(super) quota: Arc<LocalQuota>,
+    pub(super) quota: Unsettled,
     /// Tokens that are spent in a second, where that is known.
     pub(super) demand: Option<f64>,
 }
@@ -271,6 +271,7 @@ fn newly_crossed(
 #[cfg(test)]
 mod tests {
     use std::cell::{Cell, RefCell};
+    use std::sync::Arc;
 
     use super::*;
     use crate::usage::calendar::Reading;
@@ -356,7 +357,7 @@ mod tests {
             found.map(|found| found.value.days.values().map(|day| day.used).sum::<u64>())
         };
         let ledger = Ledger { store: &store, plan: &plan.id };
-        let request = [LeaseRequest { quota: Arc::clone(&local), demand: None }];
+        let request = [LeaseRequest { quota: Unsettled::new(&local), demand: None }];
         store.is_changing.set(true);
         assert_eq!(ledger.renew(&request, TODAY).await.expect("leases"), [Renewed::Filled]);
         assert!(used().is_some_and(|used| used > 0), "a lease was committed");

@@ -2,7 +2,6 @@
 //! without one.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use time::Date;
@@ -11,7 +10,7 @@ use tokio::time::Instant;
 use super::day::{Day, date};
 use super::lease_store::LeaseStore;
 use super::ledger::{Ledger, MAX_ATTEMPTS, log_unavailable};
-use super::local_quota::LocalQuota;
+use super::unsettled::Unsettled;
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_model::id::ApiKeyId;
 use turnpike_model::rest::Usage;
@@ -24,7 +23,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// A change of the number of requests that is recorded as used on a day.
 pub(super) struct UsageChange {
-    pub(super) quota: Arc<LocalQuota>,
+    pub(super) quota: Unsettled,
     pub(super) day: Day,
     /// Negative where tokens are given back.
     pub(super) requests: i64,
@@ -40,7 +39,7 @@ pub(super) struct Batch {
 /// The changes of one key's usage in a month, which is one document.
 #[derive(Clone)]
 struct MonthChange {
-    quota: Arc<LocalQuota>,
+    quota: Unsettled,
     month: Date,
     /// Requests by day of the month.
     days: BTreeMap<u8, i64>,

@@ -23,7 +23,7 @@ from conftest import (
     serve,
 )
 from integrations import mock
-from plans import ask, day, keyed_api, make_key, make_plan
+from plans import ask, day, keyed_api, make_key, make_plan, used
 from sockets import ME, Socket, make, management
 from workload import incompressible
 
@@ -95,6 +95,16 @@ def test_quotas_stay_exact_and_rates_let_callers_through(distant):
         served = collections.Counter({200: 60})
         eventually(lambda: served.update(statuses(10)) or served[200] >= 150, within=90)
         assert served[200] == 150 and statuses(1) == {429: 3}
+
+
+def test_reported_usage_includes_commits_in_flight(distant):
+    client = distant[1].client()
+    api, _ = keyed_api(distant[1])
+    plan = make_plan(client, api)
+    key, value = make_key(client, plan)
+    for count in 3, 6:
+        assert {ask(node.url(api, "prod", "/pets"), value).status for node in distant} == {200}
+        assert used(client, plan, key) == [[count, -1]]
 
 
 def test_a_message_reaches_a_connection_of_another_node(distant):

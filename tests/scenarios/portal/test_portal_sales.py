@@ -192,7 +192,7 @@ def test_the_portal_follows_aws_operations(three, store: Store) -> None:
         now = shown(store, customer)
         enabled = [it["enabled"] for it in now["keys"]]
         assert (now["status"], len(now["subscriptions"]), enabled) == expected
-    assert shown(store, customer)["subscriptions"][0]["usage"]["used"] >= 12
+    assert shown(store, customer)["subscriptions"][0]["usage"]["used"] == 15
     direct = member | {"keyId": key_id, "keyType": "API_KEY"}
     refused(lambda: client.create_usage_plan_key(**direct), "ConflictException", 409)
     client.delete_api_key(apiKey=key_id)

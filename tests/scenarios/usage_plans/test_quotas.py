@@ -155,6 +155,18 @@ def test_what_one_node_holds_and_does_not_need_another_gets(three):
     assert statuses == [200] * 5 + [429] * 2
 
 
+@pytest.mark.parametrize("plan_settings", [{}, {"quota": day(10_000)}], ids=["no quota", "quota"])
+def test_reported_usage_is_exact_while_nodes_commit(three, plan_settings):
+    clients = [node.client() for node in three]
+    api, _url = keyed_api(three[0])
+    plan = make_plan(clients[0], api, **plan_settings)
+    key, value = make_key(clients[0], plan)
+    # The loop spans several of the reviews in which nodes record requests and return tokens.
+    for count in range(1, 201):
+        assert ask(three[count % 3].url(api, "prod", "/pets"), value).status == 200
+        assert used(clients[count // 3 % 3], plan, key)[0][0] == count
+
+
 def test_leases_are_given_back_when_a_node_ends_in_peace(tmp_path):
     with nodes(tmp_path, 3) as started:
         client = started[0].client()
