@@ -3,6 +3,7 @@ directions and with readers that fall behind. The long ones bypass the node's me
 
 import gzip
 import http.client
+import os
 import random
 import socket
 from concurrent.futures import ThreadPoolExecutor
@@ -10,7 +11,8 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from conftest import serve
+import restricted
+from conftest import Node, serve
 
 KIB = 1024
 SIZES = [1, 4 * KIB + 1, 16 * KIB, 33 * KIB, 64 * KIB, 64 * KIB + 1, 300 * KIB, 6000 * KIB]
@@ -44,6 +46,15 @@ def test_concurrent_callers_get_their_own_bytes(one, backend, window):
 
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(call_with_each_size, range(4)))
+
+
+def test_a_sandbox_may_deny_splice(tmp_path, backend):
+    node = Node(tmp_path, 1, inside=restricted.command(os.geteuid(), "splice"))
+    url = echo_url(node.start().wait_ready(), backend)
+    body, connection = random.Random(1).randbytes(6000 * KIB), connect(url, None)
+    connection.request("POST", url.path, body)
+    assert connection.getresponse().read() == body
+    node.kill()
 
 
 def test_a_long_response_is_compressed_from_its_real_bytes(one, backend):

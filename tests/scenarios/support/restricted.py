@@ -14,6 +14,7 @@ import sys
 FEATURES = {
     "namespaces": ({"x86_64": 272, "aarch64": 97}[platform.machine()], errno.EPERM),
     "landlock": (444, errno.ENOSYS),
+    "splice": ({"x86_64": 275, "aarch64": 76}[platform.machine()], errno.EPERM),
 }
 LOAD, JUMP_IF_EQUAL, RETURN = 0x20, 0x15, 0x06
 ALLOW, FAIL = 0x7FFF0000, 0x00050000
