@@ -81,6 +81,11 @@ def digest(path):
     return hashlib.sha256(path.read_bytes()).hexdigest()
 
 
+def test_the_program_has_read_only_relocations():
+    headers = subprocess.check_output(["readelf", "--dynamic", "--segments", BINARY], text=True)
+    assert "GNU_RELRO" in headers and "BIND_NOW" in headers
+
+
 def test_the_same_program_gives_the_same_bytes_with_licence_notices(tmp_path):
     if not shutil.which("cc"):
         pytest.skip("there is no C compiler")
