@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use foldhash::fast::FixedState;
+use smallvec::SmallVec;
 
 use super::Table;
 use super::compiled::CompiledStage;
@@ -19,15 +20,15 @@ const SHARDS: usize = 256;
 /// All stages and custom domain names that this node serves. Clones share their contents.
 #[derive(Clone, Default)]
 pub struct Directory {
-    apis: Arc<Shards<Stages>>,
+    stages: Arc<Shards<StageKey, Slot>>,
     /// All HTTP APIs, with or without stages.
-    http_apis: Arc<Shards<()>>,
+    http_apis: Arc<Shards<ApiId, ()>>,
     names: DomainNames,
 }
 
-struct Shards<T>([ArcSwap<Table<ApiId, T>>; SHARDS]);
+struct Shards<K, V>([ArcSwap<Table<K, V>>; SHARDS]);
 
-impl<T> Default for Shards<T> {
+impl<K, V> Default for Shards<K, V> {
     fn default() -> Self {
         Self(std::array::from_fn(|_| ArcSwap::default()))
     }
@@ -37,7 +38,17 @@ fn shard_of(api: &str) -> usize {
     FixedState::default().hash_one(api) as usize % SHARDS
 }
 
-type Stages = Table<StageName, Slot>;
+/// An API's ID and a stage's name. A usual key is stored in the table itself, because with thousands
+/// of APIs each pointer that a lookup follows is a cache miss.
+type StageKey = SmallVec<[u8; 32]>;
+
+fn key_of(api: &str, stage: &str) -> StageKey {
+    let mut key = StageKey::from_slice(api.as_bytes());
+    // UTF-8 never contains this byte.
+    key.push(0xff);
+    key.extend_from_slice(stage.as_bytes());
+    key
+}
 
 /// One stage: its actor writes, requests read. Empty until the stage is compiled.
 pub(super) type Slot = Arc<ArcSwapOption<CompiledStage>>;
@@ -50,20 +61,19 @@ impl Directory {
 
     /// A stage as it is served now.
     pub fn find(&self, api: &str, stage: &str) -> Option<Arc<CompiledStage>> {
-        self.apis.0[shard_of(api)].load().get(api)?.get(stage)?.load_full()
+        self.stages.0[shard_of(api)].load().get(&key_of(api, stage))?.load_full()
     }
 
     /// Like [`find`](Self::find), for a request on this thread.
     pub(crate) fn find_locally(&self, api: &str, stage: &str) -> Option<Local<CompiledStage>> {
-        self.apis.0[shard_of(api)].load().get(api)?.get(stage)?.load().as_ref().map(Local::of)
+        self.stages.0[shard_of(api)].load().get(&key_of(api, stage))?.load().as_ref().map(Local::of)
     }
 
     /// All stages that are served now.
     pub(super) fn stages(&self) -> Vec<Arc<CompiledStage>> {
         let mut stages = Vec::new();
-        for shard in &self.apis.0 {
-            let apis = shard.load();
-            stages.extend(apis.values().flat_map(Table::values).filter_map(|it| it.load_full()));
+        for shard in &self.stages.0 {
+            stages.extend(shard.load().values().filter_map(|it| it.load_full()));
         }
         stages
     }
@@ -115,13 +125,13 @@ impl Directory {
             .into_iter()
             .map(|(api, stage)| {
                 let (shard, slot) = (shard_of(api.as_str()), Slot::default());
-                let apis = changed.entry(shard).or_insert_with(|| self.copy(shard));
-                apis.entry(api).or_default().insert(stage, Arc::clone(&slot));
+                let table = changed.entry(shard).or_insert_with(|| self.copy(shard));
+                table.insert(key_of(api.as_str(), stage.as_str()), Arc::clone(&slot));
                 slot
             })
             .collect();
-        for (shard, apis) in changed {
-            self.apis.0[shard].store(Arc::new(apis));
+        for (shard, table) in changed {
+            self.stages.0[shard].store(Arc::new(table));
         }
         slots
     }
@@ -129,17 +139,12 @@ impl Directory {
     /// Removes a stage: requests no longer find it.
     pub(super) fn close(&self, api: &ApiId, stage: &StageName) {
         let shard = shard_of(api.as_str());
-        let mut apis = self.copy(shard);
-        if let Some(stages) = apis.get_mut(api) {
-            stages.remove(stage);
-            if stages.is_empty() {
-                apis.remove(api);
-            }
-        }
-        self.apis.0[shard].store(Arc::new(apis));
+        let mut table = self.copy(shard);
+        table.remove(&key_of(api.as_str(), stage.as_str()));
+        self.stages.0[shard].store(Arc::new(table));
     }
 
-    fn copy(&self, shard: usize) -> Table<ApiId, Stages> {
-        Table::clone(&self.apis.0[shard].load())
+    fn copy(&self, shard: usize) -> Table<StageKey, Slot> {
+        Table::clone(&self.stages.0[shard].load())
     }
 }
