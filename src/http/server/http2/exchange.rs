@@ -44,7 +44,8 @@ impl<A: Service + 'static> Exchange<A> {
         let place = self.running.begin().await;
         let has_left = Rc::new(Cell::new(false));
         let caller = Rc::clone(&has_left);
-        let answering = async move {
+        // Allocated first, so that the future is built in place instead of being copied.
+        let answering = Box::write(Box::new_uninit(), async move {
             let is_head = request.method() == http2::Method::HEAD;
             let answer = match read(request, self.timeouts) {
                 Some(mut request) => {
@@ -58,8 +59,8 @@ impl<A: Service + 'static> Exchange<A> {
                 Some(Answer::Upgrade(_)) | None => written(bad_request(), is_head),
             };
             head.map(|()| Sent::new(body, place, wait))
-        };
-        Ok(Finishing(Some(Box::pin(answering)), has_left).await)
+        });
+        Ok(Finishing(Some(Box::into_pin(answering)), has_left).await)
     }
 }
 

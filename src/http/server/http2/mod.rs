@@ -116,6 +116,7 @@ where
     F: Future<Output = ()> + 'static,
 {
     fn execute(&self, task: F) {
-        tokio::task::spawn_local(client_wait::limited(task));
+        // Boxed, because a future is copied several times on its way into a task.
+        tokio::task::spawn_local(client_wait::limited(Box::pin(task)));
     }
 }

@@ -20,6 +20,7 @@ pub(super) struct Running {
     number: Cell<u32>,
     /// Whether there was a request.
     has_begun: Cell<bool>,
+    /// Notified when the connection becomes busy or idle, and when it has room again.
     changed: Notify,
 }
 
@@ -33,9 +34,10 @@ impl Running {
         while self.number.get() >= MAX_STREAMS {
             self.changed.notified().await;
         }
-        self.number.set(self.number.get() + 1);
         self.has_begun.set(true);
-        self.changed.notify_waiters();
+        if self.number.replace(self.number.get() + 1) == 0 {
+            self.changed.notify_waiters();
+        }
         Place(Rc::clone(self))
     }
 
@@ -67,7 +69,8 @@ impl Running {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        self.0.number.set(self.0.number.get() - 1);
-        self.0.changed.notify_waiters();
+        if matches!(self.0.number.replace(self.0.number.get() - 1), 1 | MAX_STREAMS) {
+            self.0.changed.notify_waiters();
+        }
     }
 }
