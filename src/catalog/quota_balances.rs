@@ -61,6 +61,8 @@ pub struct MeasuredUsage {
     pub records: Vec<Record>,
     /// The members that did not respond. Their leases count as used.
     pub silent: Vec<NodeId>,
+    /// Whether the records may lack a commit, because it or the cluster's majority timed out.
+    pub is_stalled: bool,
 }
 
 impl Documents<'_> {
@@ -170,19 +172,21 @@ impl Catalog {
     ) -> Result<MeasuredUsage, Error> {
         let recorded = |key| self.read(|documents| documents.usage(plan, key, days));
         let records = keys.iter().map(recorded).collect::<Result<_, _>>()?;
-        let mut measured = MeasuredUsage { records, silent: Vec::new() };
+        let mut measured = MeasuredUsage { records, silent: Vec::new(), is_stalled: false };
+        let mut members = self.cluster.member_ids();
         let mut open: Vec<_> = keys.iter().zip(&mut measured.records).collect();
         for attempt in 1..=MAX_MEASUREMENTS {
             if open.is_empty() {
                 break;
             }
             let asked: Vec<_> = open.iter().map(|(key, _)| ApiKeyId::clone(key)).collect();
-            let balances = self.balances(&plan.id, &asked).await;
+            let balances = self.balances_of(&members, &plan.id, &asked).await;
+            // Another measurement would wait for the same timeouts.
+            members.retain(|member| !balances.silent.contains(member));
             // `Catalog::fresh` could reuse a check from before the balances. Without a majority,
             // the local state is the best result.
             let is_fresh = self.cluster.fresh().await.is_ok();
-            // Another measurement would wait for the same timeouts.
-            let is_last = attempt == MAX_MEASUREMENTS || !is_fresh || !balances.silent.is_empty();
+            let is_last = attempt == MAX_MEASUREMENTS || !is_fresh;
             for (key, record) in std::mem::take(&mut open) {
                 let current = recorded(key)?;
                 if is_last || (current == *record && !balances.unsettled.contains(key.as_str())) {
@@ -192,14 +196,23 @@ impl Catalog {
                     open.push((key, record));
                 }
             }
-            measured.silent = balances.silent;
+            measured.is_stalled = !is_fresh || !balances.unsettled.is_empty();
+            measured.silent.extend(balances.silent);
         }
         Ok(measured)
     }
 
     /// Collects all members' balances of these keys.
     pub async fn balances(&self, plan: &UsagePlanId, keys: &[ApiKeyId]) -> Balances {
-        let members = self.cluster.member_ids();
+        self.balances_of(&self.cluster.member_ids(), plan, keys).await
+    }
+
+    async fn balances_of(
+        &self,
+        members: &[NodeId],
+        plan: &UsagePlanId,
+        keys: &[ApiKeyId],
+    ) -> Balances {
         // A member first waits for its commits in flight.
         let within = ANSWER_TIMEOUT + self.allowance();
         let asked = members.iter().map(|member| {

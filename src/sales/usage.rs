@@ -53,7 +53,7 @@ impl Sales {
     }
 
     /// Exports the usage of one page of customers: a row for each active subscription, and for each
-    /// ended one with requests on these days. Fails if a node does not respond.
+    /// ended one with requests on these days. Fails if a node or a commit times out.
     pub fn export_usage<'a>(
         &'a self,
         portal: &'a str,
@@ -89,7 +89,6 @@ impl Sales {
     async fn fill(&self, rows: &mut [UsageRow], days: Window) -> Result<()> {
         let Some(plan) = rows.first().map(|row| row.plan.clone()) else { return Ok(()) };
         let keys: Vec<_> = rows.iter().map(|row| row.customer.account_key.clone()).collect();
-        self.catalog.fresh().await?;
         let measured = self.catalog.measure_usage(&plan, &keys, days).await?;
         if !measured.silent.is_empty() {
             return Err(Error::Unavailable(format!(
@@ -97,6 +96,13 @@ impl Sales {
                  are running, or remove them from the cluster.",
                 measured.silent
             )));
+        }
+        if measured.is_stalled {
+            return Err(Error::Unavailable(
+                "The usage cannot be exact, because the cluster did not finish recording it in time. \
+                 Check `turnpike cluster status`, and try again."
+                    .to_owned(),
+            ));
         }
         for (row, record) in rows.iter_mut().zip(&measured.records) {
             row.days = days.days().map(|day| record.day(day).used).collect();

@@ -82,20 +82,20 @@ impl Target<'_> {
         }
         let today = date(usage_plans::quota_time(self.control)?);
         let days = Window { first: today, last: today };
-        let (plan, found, record) = self.read(|documents| {
+        let (plan, found) = self.read(|documents| {
             let plan = usage_plans::find(documents, &id)?;
             if !documents.exists(&keys::usage_plan_key(&id, &key)) {
                 return Err(Error::not_found(api_keys::MISSING));
             }
             let found: Option<Stored<Usage>> = documents.get(&keys::usage(&id, &key, today))?;
-            let record = documents.usage(&plan.value, &key, days)?;
-            Ok((plan, found, record))
+            Ok((plan, found))
         })?;
         let Some(quota) = plan.value.quota else {
             return Err(Error::bad_request(format!("Usage Plan {id} does not have a quota")));
         };
-        let balances = self.control.catalog.balances(&id, std::slice::from_ref(&key)).await;
-        let record = balances.correct(&key, record);
+        let measuring =
+            self.control.catalog.measure_usage(&plan.value, std::slice::from_ref(&key), days);
+        let record = measuring.await?.records.pop().unwrap_or_default();
         let mut told = pair(Some(&quota), &record, today);
         if let Some(remaining) = remaining {
             let mut changed = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();

@@ -6,6 +6,7 @@ import datetime
 import itertools
 import json
 import random
+import signal
 import time
 
 import pytest
@@ -165,6 +166,21 @@ def test_reported_usage_is_exact_while_nodes_commit(three, plan_settings):
     for count in range(1, 201):
         assert ask(three[count % 3].url(api, "prod", "/pets"), value).status == 200
         assert used(clients[count // 3 % 3], plan, key)[0][0] == count
+
+
+def test_reported_usage_is_exact_while_an_idle_node_is_frozen(tmp_path):
+    with nodes(tmp_path, 3) as three:
+        client = three[0].client()
+        api, url = keyed_api(three[0])
+        plan = make_plan(client, api)
+        key, value = make_key(client, plan)
+        leader = three[0].status()["node"]["leader"]
+        frozen = next(node for node in three[1:] if node.number != leader)
+        frozen.process.send_signal(signal.SIGSTOP)
+        for count in 1, 2, 3:
+            assert ask(url("/pets"), value).status == 200
+            assert used(client, plan, key) == [[count, -1]]
+        frozen.kill()
 
 
 def test_leases_are_given_back_when_a_node_ends_in_peace(tmp_path):
