@@ -32,6 +32,10 @@ const LENGTH: u64 = 5;
 const ONSET: u64 = 2;
 /// Timeout for three nodes to become voters.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time for which a gateway must be idle between rounds. Turnpike stops shedding after it.
+const RECOVERY: Duration = Duration::from_secs(2);
+/// Maximum number of such periods in which a gateway works off its backlog.
+const MAX_RECOVERIES: u32 = 10;
 /// The workload in which every connection sends a plain request as soon as it has a response.
 const PLAIN: &str = "plain, all connections busy";
 
@@ -113,6 +117,7 @@ async fn measure(arena: &Arena, (workload, gateway): Row, side: &Side) -> anyhow
         let connections = rate.map_or(MAX_CONNECTIONS, needed).min(MAX_CONNECTIONS);
         let load = Load { connections, seconds: arena.seconds * LENGTH, rate };
         let all = load.flood(&side.call, &side.pids, &arena.fixture.cores.load).await?;
+        recover(side).await?;
         let series: Vec<_> = all.iter().map(|second| second.successful).collect();
         output::remark(&format!("{gateway}, {workload}: successes in each second: {series:?}"));
         let steady = &all[(arena.seconds * ONSET) as usize..];
@@ -145,6 +150,18 @@ async fn measure(arena: &Arena, (workload, gateway): Row, side: &Side) -> anyhow
         peak_mib: peak >> 20,
         elections: None,
     })
+}
+
+/// Waits until the gateway is idle, because it would reject the first requests of the next round.
+async fn recover(side: &Side) -> anyhow::Result<()> {
+    for _ in 0..MAX_RECOVERIES {
+        let stopwatch = system::Stopwatch::start(&side.pids)?;
+        tokio::time::sleep(RECOVERY).await;
+        if stopwatch.used()? < RECOVERY / 10 {
+            return Ok(());
+        }
+    }
+    anyhow::bail!("the gateway was still busy {:?} after the overload", RECOVERY * MAX_RECOVERIES)
 }
 
 /// Adds two voters on the load's cores. They would replace a leader that stops sending heartbeats.
