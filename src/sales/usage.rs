@@ -89,6 +89,7 @@ impl Sales {
     async fn fill(&self, rows: &mut [UsageRow], days: Window) -> Result<()> {
         let Some(plan) = rows.first().map(|row| row.plan.clone()) else { return Ok(()) };
         let keys: Vec<_> = rows.iter().map(|row| row.customer.account_key.clone()).collect();
+        self.catalog.fresh().await?;
         let measured = self.catalog.measure_usage(&plan, &keys, days).await?;
         if !measured.silent.is_empty() {
             return Err(Error::Unavailable(format!(
@@ -97,7 +98,8 @@ impl Sales {
                 measured.silent
             )));
         }
-        if measured.is_stalled {
+        // Commits in flight are those of today, or of yesterday just after midnight.
+        if measured.is_stalled && (self.today()? - days.last).whole_days() <= 1 {
             return Err(Error::Unavailable(
                 "The usage cannot be exact, because the cluster did not finish recording it in time. \
                  Check `turnpike cluster status`, and try again."

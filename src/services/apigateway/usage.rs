@@ -82,20 +82,29 @@ impl Target<'_> {
         }
         let today = date(usage_plans::quota_time(self.control)?);
         let days = Window { first: today, last: today };
-        let (plan, found) = self.read(|documents| {
+        let (plan, found, record) = self.read(|documents| {
             let plan = usage_plans::find(documents, &id)?;
             if !documents.exists(&keys::usage_plan_key(&id, &key)) {
                 return Err(Error::not_found(api_keys::MISSING));
             }
             let found: Option<Stored<Usage>> = documents.get(&keys::usage(&id, &key, today))?;
-            Ok((plan, found))
+            let record = documents.usage(&plan.value, &key, days)?;
+            Ok((plan, found, record))
         })?;
         let Some(quota) = plan.value.quota else {
             return Err(Error::bad_request(format!("Usage Plan {id} does not have a quota")));
         };
-        let measuring =
-            self.control.catalog.measure_usage(&plan.value, std::slice::from_ref(&key), days);
-        let record = measuring.await?.records.pop().unwrap_or_default();
+        let (catalog, only) = (&self.control.catalog, std::slice::from_ref(&key));
+        let record = match remaining {
+            // The commit checks the record, and has to arrive before the nodes lease again.
+            Some(_) => catalog.balances(&id, only).await.correct(&key, record),
+            None => catalog
+                .measure_usage(&plan.value, only, days)
+                .await?
+                .records
+                .pop()
+                .unwrap_or(record),
+        };
         let mut told = pair(Some(&quota), &record, today);
         if let Some(remaining) = remaining {
             let mut changed = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
