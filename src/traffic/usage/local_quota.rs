@@ -12,7 +12,7 @@ use super::balance::Balance;
 use super::day::{Day, DayCount};
 use super::leased_tokens::LeasedTokens;
 use super::limits::Limits;
-use super::unsettled::Settlement;
+use super::settlement::Settlement;
 use turnpike_catalog::QuotaBalance;
 use turnpike_model::id::ApiKeyId;
 

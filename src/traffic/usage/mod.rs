@@ -53,6 +53,7 @@ mod registry;
 mod renewal;
 mod round;
 mod rule_counts;
+mod settlement;
 mod shared_bucket;
 mod shared_throttle;
 #[cfg(test)]

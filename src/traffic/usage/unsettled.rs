@@ -1,29 +1,9 @@
-//! Tracks whether a commit of a key's usage is in flight.
-//!
-//! During a lease, a return of tokens or the recording of requests, the node's counters and the
-//! catalog disagree: the change is in one of them only. A usage report waits until they agree.
+//! Keeps a quota [unsettled](super::settlement) while one of its changes is in flight.
 
 use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::local_quota::LocalQuota;
-
-/// Counts the [`Unsettled`] values of one quota.
-#[derive(Default)]
-pub(super) struct Settlement {
-    begun: AtomicU64,
-    ended: AtomicU64,
-}
-
-impl Settlement {
-    /// Calls `read`, and reports whether the quota was settled during the whole call.
-    pub(super) fn observe<T>(&self, read: impl FnOnce() -> T) -> (T, bool) {
-        let ended = self.ended.load(Ordering::SeqCst);
-        let value = read();
-        (value, self.begun.load(Ordering::SeqCst) == ended)
-    }
-}
 
 /// A quota with a change in flight. The value must exist from before the node's counters or the
 /// catalog change until both have changed.
@@ -31,7 +11,7 @@ pub(super) struct Unsettled(Arc<LocalQuota>);
 
 impl Unsettled {
     pub(super) fn new(quota: &Arc<LocalQuota>) -> Self {
-        quota.settlement.begun.fetch_add(1, Ordering::SeqCst);
+        quota.settlement.begin();
         Self(Arc::clone(quota))
     }
 }
@@ -44,7 +24,7 @@ impl Clone for Unsettled {
 
 impl Drop for Unsettled {
     fn drop(&mut self) {
-        self.0.settlement.ended.fetch_add(1, Ordering::SeqCst);
+        self.0.settlement.end();
     }
 }
 
