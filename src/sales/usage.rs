@@ -98,7 +98,7 @@ impl Sales {
                 measured.silent
             )));
         }
-        // Commits in flight are those of today, or of yesterday just after midnight.
+        // A commit in flight normally changes only today's or yesterday's usage.
         if measured.is_stalled && (self.today()? - days.last).whole_days() <= 1 {
             return Err(Error::Unavailable(
                 "The usage cannot be exact, because the cluster did not finish recording it in time. \

@@ -22,7 +22,7 @@ pub(super) const BOUNDS: [f64; 17] = [
     5.0, 10.0, 30.0,
 ];
 
-/// The same as labels, and that of the last bucket.
+/// The `le` label of each bucket, including `+Inf`.
 static BOUND_LABELS: LazyLock<Vec<String>> = LazyLock::new(|| {
     let bounds = BOUNDS.iter().map(f64::to_string).chain(["+Inf".to_owned()]);
     bounds.map(|bound| format!("le=\"{bound}\"}} ")).collect()
