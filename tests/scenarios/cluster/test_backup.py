@@ -15,7 +15,7 @@ from conftest import KEY, SECRET, Node, build, eventually, fetch, nodes, plain, 
 from functions import make, package, permit
 from lambda_api import proxy
 from operations import CERTIFICATE, FUNCTION
-from releases import FIRST, PREVIOUS, needs_first, needs_previous
+from releases import FIRST, PREVIOUS, SECOND, needs_first, needs_previous, needs_second
 from workload import Workload
 
 FUNCTIONS = {"environment": {"TURNPIKE_FUNCTIONS": "on"}}
@@ -297,7 +297,8 @@ def test_the_root_credentials_stay_those_of_each_cluster(tmp_path):
     [
         pytest.param({}, {}, id="cluster secret"),
         pytest.param({}, {"TURNPIKE_ENCRYPTION_KEY": "k" * 32}, id="encryption key"),
-        pytest.param({"binary": PREVIOUS}, {}, id="0.2.0", marks=needs_previous),
+        pytest.param({"binary": PREVIOUS}, {}, id="previous release", marks=needs_previous),
+        pytest.param({"binary": SECOND}, {}, id="0.2.0", marks=needs_second),
         pytest.param({"binary": FIRST}, {}, id="0.1.0", marks=needs_first),
     ],
 )
@@ -353,12 +354,18 @@ def test_a_function_whose_package_is_lost_is_named(tmp_path):
         assert "functions: pets." in refusal(turnpike(node, "backup", tmp_path / "backup"))
 
 
-@needs_previous
-def test_backups_of_the_previous_release_are_restored_with_their_packages(tmp_path):
+@pytest.mark.parametrize(
+    "binary",
+    [
+        pytest.param(PREVIOUS, id="previous release", marks=needs_previous),
+        pytest.param(SECOND, id="0.2.0", marks=needs_second),
+    ],
+)
+def test_backups_of_earlier_releases_are_restored_with_their_packages(tmp_path, binary):
     file = tmp_path / "backup"
     for name in ("previous", "present"):
         (tmp_path / name).mkdir()
-    with nodes(tmp_path / "previous", 1, lambda _: FUNCTIONS | {"binary": PREVIOUS}) as (node,):
+    with nodes(tmp_path / "previous", 1, lambda _: FUNCTIONS | {"binary": binary}) as (node,):
         api = serve_function(node)
         made = answer(turnpike(node, "backup", file, "--output", "json"))
         assert (made["packages"], made["absent_packages"]) == (1, 0)

@@ -6,7 +6,7 @@ import pytest
 
 from conftest import Node, eventually, nodes
 from plans import ask, day, keyed_api, make_key, make_plan, used
-from releases import PREVIOUS, needs_previous
+from releases import SECOND, needs_second
 from workload import leader_of
 
 SOON = ("--ephemeral", "--ephemeral-timeout-seconds", "3")
@@ -123,9 +123,9 @@ def test_a_new_leader_removes_learners_and_never_a_voter(tmp_path, learner):
 
 
 @pytest.mark.long
-@needs_previous
-def test_the_previous_release_rejects_an_ephemeral_learner(tmp_path, learner):
-    with nodes(tmp_path, 1, lambda _: {"binary": PREVIOUS}) as (previous,):
+@needs_second
+def test_release_0_2_0_rejects_an_ephemeral_learner(tmp_path, learner):
+    with nodes(tmp_path, 1, lambda _: {"binary": SECOND}) as (previous,):
         node = learner(previous).start("--ephemeral")
         assert node.process.wait(120) == 1 and "upgrade the voters first" in node.tail()
         assert members(previous) == {1}

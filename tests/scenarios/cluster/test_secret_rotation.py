@@ -11,7 +11,7 @@ import pytest
 from conftest import CLUSTER_SECRET, Node, eventually, nodes, refused
 from consoles import Visitor
 from plans import ask, keyed_api, make_key, make_plan
-from releases import PREVIOUS, needs_previous
+from releases import SECOND, needs_second
 from workload import Threads, leader_of
 
 OLD, NEW, THIRD = CLUSTER_SECRET, "the new secret of the cluster", "the third cluster secret"
@@ -222,9 +222,9 @@ def test_a_wrong_secret_at_the_start_of_a_rotation_does_not_lock_the_right_one_o
 
 
 @pytest.mark.long
-@needs_previous
-def test_a_member_of_the_previous_release_prevents_the_switch(tmp_path):
-    place = lambda number: {"binary": PREVIOUS} if number == 2 else {}
+@needs_second
+def test_a_member_of_0_2_0_prevents_the_switch(tmp_path):
+    place = lambda number: {"binary": SECOND} if number == 2 else {}
     with nodes(tmp_path, 2, place) as (new, previous):
         keys = Keys(new)
         restart(new, OLD, NEW)

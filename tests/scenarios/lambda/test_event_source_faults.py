@@ -12,7 +12,7 @@ import pytest
 
 from conftest import BINARY, eventually, nodes
 from event_sources import Sources, consumer, environment, json_server
-from releases import PREVIOUS, needs_previous
+from releases import SECOND, needs_second
 
 OLDEST = {"FunctionName": "relay", "StartingPosition": "TRIM_HORIZON"}
 KINESIS = "arn:aws:kinesis:us-east-1:000000000000:stream/"
@@ -236,11 +236,11 @@ def test_another_node_takes_over_without_loss_or_disorder(tmp_path, moto, fault)
             assert not set(seen()[before:]) & set(items[40:])
 
 
-@needs_previous
+@needs_second
 @pytest.mark.long
 def test_a_cluster_with_older_nodes_polls_on_the_new_one(tmp_path, moto):
     sources = Sources(moto)
-    place = lambda n: {"environment": environment(moto), "binary": BINARY if n == 3 else PREVIOUS}
+    place = lambda n: {"environment": environment(moto), "binary": BINARY if n == 3 else SECOND}
     with nodes(tmp_path, 3, place) as cluster, consumer(cluster[2]) as received:
         stream = sources.stream("a", "b")
         cluster[2].client("lambda").create_event_source_mapping(EventSourceArn=stream, **OLDEST)

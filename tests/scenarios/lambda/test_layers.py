@@ -10,7 +10,7 @@ from conftest import BINARY, eventually, fetch, nodes, refused
 from functions import ECHO, NODE, PYTHON, ROLE, call, make, package, publish
 from identities import statement, user
 from manual import block, run
-from releases import PREVIOUS, needs_previous
+from releases import SECOND, needs_second
 from stacks import Stack, ref, resource
 from terraform import configurations
 
@@ -385,9 +385,9 @@ def test_terraform_plans_nothing_for_layers(node, client, tmp_path, backend):
     assert client.list_layer_versions(LayerName="terraform-tools")["LayerVersions"] == []
 
 
-@needs_previous
+@needs_second
 def test_layers_are_rejected_while_a_node_would_ignore_them(tmp_path):
-    place = lambda number: ON | {"binary": PREVIOUS if number == 2 else BINARY}
+    place = lambda number: ON | {"binary": SECOND if number == 2 else BINARY}
     with nodes(tmp_path, 2, place) as (new, old):
         client = new.client("lambda")
         layer = publish(client, "early", word("early"))

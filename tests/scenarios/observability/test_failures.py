@@ -22,7 +22,7 @@ from integrations import mock, post
 from lambda_api import Reply, proxy
 from manual import block, run
 from plans import COMPONENTS, KEYED
-from releases import PREVIOUS, needs_previous
+from releases import SECOND, needs_second
 from stories import story
 
 HEAD = b"HTTP/1.1 %d X\r\nConnection: close\r\nContent-Length: %d\r\n\r\n"
@@ -332,9 +332,9 @@ def test_a_user_sees_only_the_failures_of_permitted_apis(calling):
         assert denied.returncode == 1 and other not in denied.stdout + denied.stderr
 
 
-@needs_previous
+@needs_second
 def test_older_and_unreachable_nodes_are_reported(tmp_path):
-    with nodes(tmp_path, 3, lambda number: {"binary": PREVIOUS} if number == 2 else {}) as started:
+    with nodes(tmp_path, 3, lambda number: {"binary": SECOND} if number == 2 else {}) as started:
         node, older, lost = started
         api = deploy(node, {"/": mock()})
         responses = [fetch(it.url(api, "prod", "/none")) for it in (node, older)]

@@ -10,7 +10,7 @@ from conftest import Node, eventually, fetch, nodes, replace
 from consoles import Visitor as Operator
 from portal_accounts import BEHIND_PROXY, PASSWORD, Client, Store
 from portals import Page, Portal
-from releases import PREVIOUS, needs_previous
+from releases import SECOND, needs_second
 
 WRONG = "The email address or password is incorrect."
 
@@ -95,11 +95,11 @@ def test_a_suspension_outlives_a_disabled_account_key(store: Store) -> None:
     assert store.admin("GET", path)["status"] == "suspended"
 
 
-@needs_previous
-def test_no_sale_starts_while_the_previous_release_runs(tmp_path: pathlib.Path) -> None:
+@needs_second
+def test_no_sale_starts_while_a_node_of_0_2_0_runs(tmp_path: pathlib.Path) -> None:
     with nodes(tmp_path, 1) as (new,):
         portal = Portal(new)
-        old = Node(tmp_path, 2, join=new.address("cluster"), binary=PREVIOUS).start()
+        old = Node(tmp_path, 2, join=new.address("cluster"), binary=SECOND).start()
         try:
             old.wait_ready()
             invite = lambda: new.command("portal", "invite", portal.id, "ada@example.com").stderr

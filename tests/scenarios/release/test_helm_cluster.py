@@ -6,13 +6,13 @@ import pytest
 from websockets.exceptions import ConnectionClosed
 
 import sockets
-from charts import RELEASED_CHART, needs_helm, of_kind, render
+from charts import RELEASED_CHARTS, needs_helm, of_kind, render
 from conftest import eventually, fetch, serve
 from integrations import mock
 from kubernetes_api import render_for
 from kubernetes_cluster import Callers, JobFailed, cluster
 from networks import mounts
-from releases import needs_previous
+from releases import needs_previous, needs_second
 
 pytestmark = needs_helm
 
@@ -223,10 +223,12 @@ def test_two_upgrades_rotate_the_cluster_secret_and_no_call_fails(tmp_path):
 
 @pytest.mark.long
 @needs_previous
-def test_a_release_of_the_previous_chart_is_checked_and_upgraded(tmp_path):
+@needs_second
+@pytest.mark.parametrize("version", RELEASED_CHARTS)
+def test_a_release_of_an_earlier_chart_is_checked_and_upgraded(tmp_path, version):
     values = {"backup": {"schedule": "0 3 * * *", "claim": "backups"}}
     with cluster(tmp_path) as kubernetes:
-        kubernetes.install(render(values=values, chart=RELEASED_CHART))
+        kubernetes.install(render(values=values, chart=RELEASED_CHARTS[version]))
         identity, url = settled(kubernetes, 3), deploy(kubernetes)
         kubernetes.lose("turnpike-0")
         with pytest.raises(JobFailed, match="does not respond"):
@@ -235,7 +237,7 @@ def test_a_release_of_the_previous_chart_is_checked_and_upgraded(tmp_path):
         settled(kubernetes, 3)
         with Callers(kubernetes, url) as callers:
             # First only the chart, as with a values file that pins the image.
-            manifests = kubernetes.upgrade(values | {"image": {"tag": "0.2.0"}})
+            manifests = kubernetes.upgrade(values | {"image": {"tag": version}})
             assert len(back_up(kubernetes, manifests)) == 1
             assert len(back_up(kubernetes, kubernetes.upgrade(values))) == 2
             assert settled(kubernetes, 3) == identity

@@ -9,7 +9,7 @@ import kubernetes_validate
 import pytest
 import yaml
 
-from charts import CHART, RELEASED_CHART, containers, hook, needs_helm, of_kind, pods, render
+from charts import CHART, RELEASED_CHARTS, containers, hook, needs_helm, of_kind, pods, render
 from kubernetes_api import render_for
 
 pytestmark = needs_helm
@@ -236,8 +236,9 @@ OLD_VALUES = EVERY_POD | {
     ],
     ids=["all features", "backups", "defaults", "no suffix"],
 )
-def test_an_existing_release_keeps_its_names_and_immutable_fields(release, values):
-    before = render(values=values, name=release, chart=RELEASED_CHART)
+@pytest.mark.parametrize("version", RELEASED_CHARTS)
+def test_an_existing_release_keeps_its_names_and_immutable_fields(release, values, version):
+    before = render(values=values, name=release, chart=RELEASED_CHARTS[version])
     after = render(values=values, name=release)
     assert immutable(before).items() <= immutable(after).items()
     nodes = [containers(of_kind(manifests, "StatefulSet")) for manifests in (before, after)]
@@ -263,10 +264,11 @@ CONTEXTS = {
 
 
 @pytest.mark.parametrize("values", [OLD_VALUES, CONTEXTS], ids=["old values", "new values"])
-def test_reusing_the_values_of_the_last_release_gives_the_same_manifests(tmp_path, values):
+@pytest.mark.parametrize("version", RELEASED_CHARTS)
+def test_reusing_the_values_of_a_release_gives_the_same_manifests(tmp_path, values, version):
     """`helm upgrade --reuse-values` replaces the chart's defaults with the old ones."""
     chart = shutil.copytree(CHART, tmp_path / "chart")
-    with tarfile.open(RELEASED_CHART) as archive:
+    with tarfile.open(RELEASED_CHARTS[version]) as archive:
         (chart / "values.yaml").write_bytes(archive.extractfile("helm/values.yaml").read())
     reused, fresh = (render(values=values, chart=it) for it in (chart, CHART))
     for one, other in zip(reused, fresh, strict=True):

@@ -8,17 +8,21 @@ import pathlib
 import re
 import subprocess
 import tarfile
+import types
 
 import botocore.response
 import pytest
 
 from conftest import BINARY, Node, fetch, plain, refused
+from portal_accounts import Client
 from stacks import Stack
 
 ROOT = pathlib.Path(__file__).parents[3]
 RELEASES = sorted(path for path in (ROOT / "tests/released").iterdir() if path.is_dir())
 RELEASED = [pytest.param(path, id=path.name) for path in RELEASES]
 WITH_READS = [release for release in RELEASED if (release.values[0] / "reads.json").exists()]
+# 0.1.0 and 0.2.0, whose throttles count per node.
+BEFORE_SCOPES = [release for release in RELEASED if release.id in ("e5a54ed", "71f42e1")]
 # Where today's answer differs from a release's because that was wrong: the path of the value in
 # `seen.json`, as `rest/1wh2v7asyp/api/version`, or in `reads.json`, as `iam/get_user/User/Path`,
 # with what it is now and why.
@@ -54,8 +58,13 @@ def opened(release, directory):
 
 
 def recorded(release, name):
+    """A release's record. `reads.json` has what 0.3.0 added in a member of its own."""
     file = release / name
-    return json.loads(file.read_text()) if file.exists() else {}
+    record = json.loads(file.read_text()) if file.exists() else {}
+    for member in ("reads", "requests"):
+        if "0.3.0" in record:
+            record[member] += record["0.3.0"][member]
+    return record
 
 
 @pytest.fixture(scope="module", params=RELEASED)
@@ -188,6 +197,8 @@ def written(value):
     def other(value):
         if isinstance(value, datetime.datetime):
             return str(value.astimezone(datetime.UTC))
+        if isinstance(value, bytes):
+            return str(value)
         if isinstance(value, botocore.response.StreamingBody):
             return value.read().decode()
         raise TypeError(type(value))
@@ -239,6 +250,7 @@ def test_apis_answer_as_they_did_at_the_release(released):
         assert (answer.status, answer.text) == (status, body), call
 
 
+@pytest.mark.parametrize("released", BEFORE_SCOPES, indirect=True)
 def test_throttles_count_per_node_after_an_upgrade_and_after_its_restore(released, tmp_path):
     node, file = released[0], tmp_path / "backup"
     unchosen = {"scope": "node", "scopeChosen": False, "account": None}
@@ -302,6 +314,17 @@ def test_the_rollout_is_still_paused_and_can_be_resumed(services):
     assert state("resume") == "running"
 
 
+def test_a_cluster_of_0_3_0_keeps_its_throttle_scope_and_its_customer(tmp_path):
+    release = ROOT / "tests/released/126afe7"
+    customer = recorded(release, "reads.json")["0.3.0"]["customer"]
+    with opened(release, tmp_path) as node:
+        throttles = node.command("cluster", "throttles", "--output", "json")
+        assert json.loads(throttles.stdout)["scope"] == "cluster"
+        client = Client(node, types.SimpleNamespace(host=customer["site"]))
+        client.sign_in(customer["email"], customer["password"])
+        assert [client.value(key) for key in client.keys()] == [customer["key"]]
+
+
 def test_the_stack_still_accepts_an_update(services):
     node, _ = services
     stack = Stack(node)
@@ -354,5 +377,5 @@ def test_every_metric_of_the_release_is_there(release):
     }
     # This metric has gained the labels `api` and `stage`, which changes no sum.
     unrouted = ("turnpike_unrouted_requests_total", "counter")
-    assert before - today == {(*unrouted, "`status`")}
+    assert before - today <= {(*unrouted, "`status`")}
     assert (*unrouted, "`api`, `stage`, `status`") in today

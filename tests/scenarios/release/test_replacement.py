@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import itertools
+import json
 import shutil
 import subprocess
 import threading
@@ -12,12 +13,14 @@ import pytest
 from websockets.exceptions import ConnectionClosed
 
 from conftest import BINARY, eventually, fetch, nodes, serve
-from functions import call
+from functions import call, publish
 from functions import make as make_function
 from integrations import mock
 from plans import COMPONENTS, KEYED, ask, day, make_key, make_plan, used
+from portal_accounts import Store
 from releases import PREVIOUS, needs_previous
 from sockets import ME, Socket, make, management
+from stacks import WITH_FUNCTIONS
 from workload import UNCERTAIN, Threads
 
 pytestmark = needs_previous
@@ -225,6 +228,36 @@ def test_nodes_are_replaced_one_by_one_and_no_call_fails(cluster):
         return of("counted") == [[counted, PLENTY - counted]] and of("limited") == [[LIMIT, 0]]
 
     eventually(is_counted, what="the use of both keys, to the call")
+
+
+def test_features_that_need_every_member_work_with_the_previous_release(tmp_path):
+    """A member of 0.2.0 blocks each of these features. A member of the previous release does not."""
+    place = lambda number: WITH_FUNCTIONS | {"binary": PREVIOUS if number == 2 else BINARY}
+    with nodes(tmp_path, 2, place) as (new, old):
+        client = new.client("lambda")
+        layer = publish(client, "words", {"python/words.py": "WORD = 'layer'"})
+        source = {"app.py": "import words\nhandler = lambda _, it: [words.WORD, it.tenant_id]"}
+        isolated = {"TenantIsolationMode": "PER_TENANT"}
+        make_function(client, "both", source, Layers=[layer], TenancyConfig=isolated)
+        assert call(old.client("lambda"), "both", TenantId="blue").json() == ["layer", "blue"]
+
+        store = Store(new)
+        assert store.client(old).sign_in(store.customer().email).status == 200
+
+        api, waf = store.url("").split("/")[-2], new.client("wafv2")
+        visible = {"SampledRequestsEnabled": False, "CloudWatchMetricsEnabled": False}
+        acl = waf.create_web_acl(
+            Name="closed",
+            Scope="REGIONAL",
+            DefaultAction={"Block": {"CustomResponse": {"ResponseCode": 451}}},
+            VisibilityConfig=visible | {"MetricName": "closed"},
+        )
+        stage = f"arn:aws:apigateway:us-east-1::/restapis/{api}/stages/prod"
+        waf.associate_web_acl(WebACLArn=acl["Summary"]["ARN"], ResourceArn=stage)
+        assert fetch(old.url(api, "prod", "/pets")).status == 451
+
+        found = json.loads(new.command("failures", api, "prod", "--output", "json").stdout)
+        assert {failure["node"] for failure in found["failures"]} == {old.number}
 
 
 @pytest.mark.parametrize(

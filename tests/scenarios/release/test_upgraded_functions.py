@@ -1,13 +1,13 @@
-"""Functions and stacks that the previous release stored keep working, and keep their secrets."""
+"""Functions and stacks that 0.2.0 stored keep working, and keep their secrets."""
 
 import pathlib
 
 from conftest import BINARY, nodes, refused
 from functions import ECHO, make
-from releases import PREVIOUS, needs_previous
+from releases import SECOND, needs_second
 from stacks import WITH_FUNCTIONS, Stack, failing, inline_function, ref, resource, stored
 
-pytestmark = needs_previous
+pytestmark = needs_second
 
 RESPONDER = """import json, urllib.request
 def handler(event, context):
@@ -30,7 +30,7 @@ def template(runtime: str = "python3.7", **more: dict) -> dict:
 
 
 def lenient(word: str, tags: dict | None = None, **more: dict) -> dict:
-    """A template with values that the previous release accepted, and AWS's models do not."""
+    """A template with values that 0.2.0 accepted, and AWS's models do not."""
     role = inline_function("F", "")["FRole"]
     role["Properties"] |= {"Description": f"{word} →", "MaxSessionDuration": 3600 + len(tags or {})}
     role["Properties"]["Tags"] = [{"Key": k, "Value": v} for k, v in (tags or {}).items()]
@@ -53,7 +53,7 @@ def check_lenient_stack(stack: Stack) -> None:
 
 
 def test_retired_runtimes_versions_and_secret_attributes(tmp_path: pathlib.Path) -> None:
-    with nodes(tmp_path, 1, lambda _: WITH_FUNCTIONS | {"binary": PREVIOUS}) as (node,):
+    with nodes(tmp_path, 1, lambda _: WITH_FUNCTIONS | {"binary": SECOND}) as (node,):
         client, old = node.client("lambda"), {"FunctionName": "old"}
         make(client, "old", ECHO, "python3.7")
         client.publish_version(**old, Description="its own")

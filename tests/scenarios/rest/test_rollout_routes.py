@@ -14,7 +14,7 @@ import pytest
 
 import sockets
 from conftest import BINARY, eventually, fetch, nodes, refused, replace, serve
-from releases import PREVIOUS, needs_previous
+from releases import SECOND, needs_second
 from workload import Threads, leader_of
 
 # The criteria keep their defaults. Only the pace differs.
@@ -385,9 +385,9 @@ def test_websocket_apis_are_judged_by_route_and_cannot_be_mirrored(stage):
         assert verdict(stage.wait(is_over)) == ("rolled-back", "gone", "lost route")
 
 
-@needs_previous
-def test_with_a_node_of_the_previous_release_routes_are_judged_but_not_mirrored(tmp_path, shop):
-    place = lambda number: {"binary": PREVIOUS if number == 3 else BINARY}
+@needs_second
+def test_with_a_node_of_0_2_0_routes_are_judged_but_not_mirrored(tmp_path, shop):
+    place = lambda number: {"binary": SECOND if number == 3 else BINARY}
     with nodes(tmp_path, 3, place) as cluster:
         stage = Stage(cluster, shop)
         done = stage.command("start", *stage.flags("x", MIRROR))

@@ -9,8 +9,10 @@ import pytest
 import yaml
 
 CHART = pathlib.Path(__file__).parents[3] / "helm"
-# The chart of release 0.2.0.
-RELEASED_CHART = CHART.parent / "tests/released/71f42e1/chart.tgz"
+RELEASED_CHARTS = {
+    "0.2.0": CHART.parent / "tests/released/71f42e1/chart.tgz",
+    "0.3.0": CHART.parent / "tests/released/126afe7/chart.tgz",
+}
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 needs_helm = pytest.mark.skipif(
     not shutil.which("helm"),

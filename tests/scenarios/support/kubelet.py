@@ -12,7 +12,7 @@ import sys
 
 from conftest import BINARY, Node, eventually, fetch
 from networks import Network, ip
-from releases import PREVIOUS
+from releases import PREVIOUS, PREVIOUS_VERSION, SECOND
 
 sys.path.append(str(pathlib.Path(__file__).parents[3] / "src/packages"))
 from image import make_root
@@ -92,7 +92,7 @@ class Pod(Node):
         tag = self.spec["containers"][0]["image"].rpartition(":")[2]
         image = self.kubernetes.directory / f"image-{tag}"
         if not image.exists():
-            binary = PREVIOUS if tag == "0.2.0" else BINARY
+            binary = {"0.2.0": SECOND, PREVIOUS_VERSION: PREVIOUS}.get(tag, BINARY)
             make_root(image, pathlib.Path(binary).resolve(), documents={})
         shutil.copytree(image, self.root, copy_function=os.link)
         self.mounts = []

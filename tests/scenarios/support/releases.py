@@ -18,5 +18,8 @@ def release(tool: str, variable: str) -> tuple[str, pytest.MarkDecorator]:
 
 # 0.1.0, which has no release levels, no identities, and no packages in its backups.
 FIRST, needs_first = release("first-release", "TURNPIKE_FIRST_BINARY")
+# 0.2.0, which lacks web ACLs, portals, layers and more. Today's nodes must notice such a member.
+SECOND, needs_second = release("second-release", "TURNPIKE_SECOND_BINARY")
 # The latest release. Its nodes must work in one cluster with today's.
 PREVIOUS, needs_previous = release("previous-release", "TURNPIKE_PREVIOUS_BINARY")
+PREVIOUS_VERSION = "0.3.0"

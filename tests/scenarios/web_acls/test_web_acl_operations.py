@@ -11,7 +11,7 @@ import pytest
 
 from conftest import KEY, SECRET, Node, eventually, fetch, nodes, plain, refused
 from identities import statement, user
-from releases import PREVIOUS, needs_previous
+from releases import SECOND, needs_second
 from signatures import signed
 
 INVALID, MISSING = "WAFInvalidParameterException", "WAFNonexistentItemException"
@@ -483,12 +483,12 @@ def test_a_backup_restores_web_acls_with_their_associations(pair, waf, tmp_path)
         eventually(lambda: fetch(new.url(stage.api, "live", "/")).status == 403)
 
 
-@needs_previous
-def test_a_member_of_the_previous_release_prevents_associations_and_is_reported(tmp_path):
+@needs_second
+def test_a_member_of_0_2_0_prevents_associations_and_is_reported(tmp_path):
     with nodes(tmp_path, 1) as [new]:
         acl, stage = Resource(new.client("wafv2"), "WebACL"), Stage(new)
         stage.protect(acl)
-        old = Node(tmp_path, 2, join=new.address("cluster"), binary=PREVIOUS).start()
+        old = Node(tmp_path, 2, join=new.address("cluster"), binary=SECOND).start()
         try:
             old.wait_ready()
             warning = "warning web ACLs: node 2 runs a release without web ACLs"
