@@ -21,8 +21,8 @@ fn the_chart_accepts_exactly_the_flags_of_serve() {
     }
     assert!(
         schema == committed,
-        "helm/values.schema.json is out of date: `TURNPIKE_WRITE_EXPECTED=1 cargo test -p turnpike \
-         --lib cli::` regenerates it"
+        "helm/values.schema.json is out of date: `TURNPIKE_WRITE_EXPECTED=1 tests/cargo test \
+         -p turnpike --lib cli::` regenerates it"
     );
 }
 

@@ -44,7 +44,7 @@ fn compare(page: &str, generated: &str) {
     }
     assert!(
         committed.trim() == generated.trim(),
-        "docs/{page} is out of date: `TURNPIKE_WRITE_EXPECTED=1 cargo test -p turnpike --lib \
+        "docs/{page} is out of date: `TURNPIKE_WRITE_EXPECTED=1 tests/cargo test -p turnpike --lib \
          cli::manual` regenerates it"
     );
 }

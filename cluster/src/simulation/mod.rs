@@ -14,7 +14,7 @@
 //! `TURNPIKE_SIMULATION_SEEDS` sets the number of seeds to run, starting with
 //! `TURNPIKE_SIMULATION_FIRST`. `TURNPIKE_SIMULATION_SEED` runs a single one and prints what
 //! happens. A seed is repeated exactly only if tokio's own random numbers are seeded as well, as
-//! `tests/run` does: `RUSTFLAGS="--cfg tokio_unstable"`.
+//! in the build of `tests/cargo`, which sets `--cfg tokio_unstable`.
 
 mod faults;
 mod history;
