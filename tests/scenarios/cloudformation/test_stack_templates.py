@@ -1,6 +1,5 @@
 """The template language, and what is refused before anything is made."""
 
-import json
 import pathlib
 
 import botocore.exceptions
@@ -12,99 +11,20 @@ from stacks import INITIATED, Stack, client_of, failing, ref, resource, stored, 
 LANGUAGE = (pathlib.Path(__file__).parents[2] / "stacks" / "language.yaml").read_text()
 HANDLE = "Type: AWS::CloudFormation::WaitConditionHandle"
 ONE = f"Resources: {{A: {{{HANDLE}}}}}\n"
-TOO_LARGE = "too large after its aliases, loops and functions are expanded"
 
 
-def output(value: str) -> str:
-    return f"{ONE}Outputs:\n  O:\n    Value: {value}"
-
-
-def parameter(declared: str) -> str:
-    return f"{ONE}Parameters: {{P: {{{declared}}}}}"
-
-
-def api(properties: str) -> str:
-    return f"Resources: {{A: {{Type: AWS::ApiGateway::RestApi, Properties: {{{properties}}}}}}}"
-
-
-REFUSED = {
-    "JSON not well-formed. (line 1, column 15)": '{"Resources": ]',
-    "(line 1, column 9): key must be a string": '{"a": 1,,}',
-    "YAML not well-formed. (line 2,": "a: b\n c: d",
-    "tabs": "Resources:\n\tA: {}",
-    "line 2 has a no-break space": "a: b\nc:\xa0d\ne: f",
-    "Template format error: unsupported structure.": "words",
-    "more than one YAML document": f"{ONE}---\n{ONE}",
-    "At least one Resources member must be defined.": "Resources: {}",
-    "[/Resources/A] Every Resources object must contain a Type member.": "Resources: {A: {}}",
-    "Resource name my-id is non alphanumeric.": ONE.replace("A:", "my-id:"),
-    "Invalid template property or properties [Output]": ONE + "Output: {}",
-    "Invalid template resource property 'Name'": ONE.replace("Type", "Name: n, Type"),
-    "Unrecognized resource types: [No::Such::Thing]": "Resources: {A: {Type: No::Such::Thing}}",
-    "Unrecognized DeletionPolicy": ONE.replace("Type", "DeletionPolicy: Keep, Type"),
-    "resource A with message: #: extraneous key [Nam] is not permitted": api("Nam: n"),
-    "#/FailOnWarnings: expected type: Boolean, found: String": api("FailOnWarnings: maybe"),
-    "#/Tags/0: required key [Key] not found": api("Tags: [Value: v]"),
-    "Unresolved resource dependencies [X] in the Resources block": api("Name: !Ref X "),
-    "Unresolved resource dependencies [X] in the Outputs block": output("!Sub ${X.Arn}"),
-    "Circular dependency between resources: [A, B]": (
-        f"Resources: {{A: {{{HANDLE}, DependsOn: B}}, B: {{{HANDLE}, DependsOn: [A]}}}}"
-    ),
-    "Circular dependency between conditions": ONE + "Conditions: {C: !Not [!Condition C]}",
-    "Every Outputs member must contain a Value object": ONE + "Outputs: {O: {}}",
-    "resource A does not support attribute type Arn": output("!GetAtt A.Arn"),
-    "every Fn::GetAtt object requires two non-empty parameters": output("!GetAtt A"),
-    "Fn::Select requires a list argument with two elements": output("!Select [a, [b]]"),
-    "cannot select nonexistent value at index 1": output("!Select [1, [b]]"),
-    "Unable to get mapping for M::a::b": output("!FindInMap [M, a, b]"),
-    "unresolved condition dependency C in Fn::If": output("!If [C, a, b]"),
-    "Encountered unsupported function: Fn::Reff": output("!Reff A"),
-    "No export named nothing found.": output("!ImportValue nothing"),
-    "Unable to fetch parameters [none]": api("Name: '{{resolve:ssm:none}}'"),
-    "supports only ssm, ssm-secure and secretsmanager": api("Name: '{{resolve:vault:s}}'"),
-    "No transform named 000000000000::Mine found.": ONE + "Transform: Mine",
-    "Key Name of transform definition must be a string.": ONE + "Transform: [Name: !Ref P]",
-    "Any Resources member must be an object.": "Resources: words",
-    "[/Outputs/O/Value] 'null' values are not allowed in templates": output("null"),
-    "Every Mappings member a must be a map": ONE + "Mappings: {M: {a: b}}",
-    "Every Mappings attribute must be a String or a List.": ONE + "Mappings: {M: {a: {b: {c: d}}}}",
-    "operation (reached max retries: 0): Unresolved resource dependencies [A] in the Outputs": (
-        output("!Ref A").replace("Type", "Condition: C, Type") + "\nConditions: {C: false}"
-    ),
-    "JSON not well-formed. (line 1, column 1)": "// books\n{}",
-    "Parameters: [P] must have values": parameter("Type: String"),
-    "Parameter 'P' must be a number.": parameter("Type: Number, Default: x"),
-    "must be one of AllowedValues": parameter("Type: String, Default: x, AllowedValues: [y]"),
-    "must match pattern a|b": parameter("Type: String, Default: ab, AllowedPattern: a|b"),
-    "must be a number not greater than 2": parameter("Type: Number, Default: 3, MaxValue: 2"),
-    "Parameter P failed to satisfy constraint: longer": parameter(
-        "Type: String, Default: x, MinLength: 2, ConstraintDescription: longer"
-    ),
-    "assertion error: R": ONE + "Rules: {R: {Assertions: [Assert: !Equals [a, b]]}}",
-    "Template may not exceed 1000000 bytes in size.": ONE + "#" + "x" * 1_000_000,
-    "Number of resources, 501, is greater than maximum allowed, 500": json.dumps(
-        {"Resources": {f"R{number}": {} for number in range(501)}}
-    ),
-    "the template is nested more than 100 levels deep": "a: " + "[" * 120 + "]" * 120,
-    "functions and conditions are nested more than": (
-        ONE + "Conditions:\n" + "".join(f"  C{n}: !Condition C{n + 1}\n" for n in range(500))
-    ),
-}
-BOMBS = {
-    "aliases": f"a0: &a0 {'x' * 1000}\n"
-    + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}, *a{n}]\n" for n in range(40)),
-    "functions": output("!Sub ['${x}${x}${x}${x}${x}${x}', {x: " * 20 + "x" + "}]" * 20),
-    "loops": f"{ONE}Transform: AWS::LanguageExtensions\nMetadata: "
-    + f"{{Fn::ForEach::L: [{'n' * 1000}, [a, b, c, d], " * 20
-    + "{}"
-    + "]}" * 20,
-}
-
-
+# `tests/control_plane/stack_templates.rs` has the table of rejected templates.
 @pytest.mark.parametrize(
     ("message", "template"),
-    [*REFUSED.items(), *((TOO_LARGE, bomb) for bomb in BOMBS.values())],
-    ids=[*REFUSED, *BOMBS],
+    [
+        ("line 2 has a no-break space", "a: b\nc:\xa0d\ne: f"),
+        ("Template may not exceed 1000000 bytes in size.", ONE + "#" + "x" * 1_000_000),
+        (
+            "functions and conditions are nested more than",
+            ONE + "Conditions:\n" + "".join(f"  C{n}: !Condition C{n + 1}\n" for n in range(500)),
+        ),
+    ],
+    ids=["encoding", "size", "depth"],
 )
 def test_a_wrong_template_is_refused_and_makes_no_stack(
     one: Node, message: str, template: str

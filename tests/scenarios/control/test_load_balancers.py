@@ -150,111 +150,11 @@ def test_a_repeated_creation_returns_the_resource_unless_settings_differ(elb, po
             rejected(lambda: call(**same | change), f"Duplicate{code}")
 
 
-def weighted(*weights, **more):
-    groups = [
-        {"TargetGroupArn": f"{PREFIX}targetgroup/absent/{at}", "Weight": weight}
-        for at, weight in enumerate(weights)
-    ]
-    return [{"Type": "forward", "ForwardConfig": {"TargetGroups": groups, **more}}]
-
-
-def condition(field, member, *values, **more):
-    return {"Conditions": [{"Field": field, member: {"Values": list(values), **more}}]}
-
-
-STICKY = {"TargetGroupStickinessConfig": {"Enabled": True}}
-REJECTED = {
-    "create_load_balancer": [
-        ({"Name": "a.b"}, INVALID, "letters, digits and hyphens"),
-        ({"Name": "a" * 33}, INVALID, "at most 32"),
-        ({"Type": "gateway"}, UNSUPPORTED, "gateway"),
-        ({"CustomerOwnedIpv4Pool": "ipv4pool-coip-1"}, UNSUPPORTED, "CustomerOwnedIpv4Pool"),
-        ({"Tags": pairs({"a": "1"}) * 2}, "DuplicateTagKeys", ""),
-        ({"Tags": pairs({str(it): "" for it in range(51)})}, "TooManyTags", ""),
-        ({"Tags": pairs({"aws:a": ""})}, INVALID, "aws:"),
-    ],
-    "create_target_group": [
-        ({"TargetType": "lambda"}, UNSUPPORTED, "lambda"),
-        ({"Protocol": "UDP"}, "UnsupportedProtocol", "UDP"),
-        ({"ProtocolVersion": "GRPC"}, UNSUPPORTED, "HTTP1"),
-        ({"Port": 65536}, INVALID, "at 'port'"),
-        ({"HealthCheckEnabled": False}, UNSUPPORTED, "TCP"),
-        ({"HealthCheckPath": "/a b"}, INVALID, "HealthCheckPath"),
-        ({"HealthCheckPath": "/", "Protocol": "TCP"}, INVALID, "TCP health check"),
-        ({"HealthCheckIntervalSeconds": 0}, INVALID, "greater than or equal to 1"),
-        ({"HealthCheckTimeoutSeconds": 31}, INVALID, "interval"),
-        ({"Matcher": {"HttpCode": "2xx"}}, INVALID, "200-299"),
-    ],
-    "create_listener": [
-        ({"Port": 80}, "DuplicateListener", "80"),
-        ({"Protocol": "TCP"}, "UnsupportedProtocol", "HTTP or HTTPS"),
-        ({"SslPolicy": "any"}, INVALID, "HTTPS or TLS"),
-        ({"MutualAuthentication": {"Mode": "verify"}}, UNSUPPORTED, "mutual"),
-        ({"DefaultActions": []}, INVALID, "DefaultActions"),
-        ({"DefaultActions": [{"Type": "authenticate-oidc"}, *fixed()]}, UNSUPPORTED, "authorizer"),
-        ({"DefaultActions": fixed() * 2}, "TooManyActions", ""),
-        ({"DefaultActions": fixed("302")}, INVALID, "statusCode"),
-        ({"DefaultActions": fixed(MessageBody="x" * 1025)}, INVALID, "1024"),
-        ({"DefaultActions": [fixed()[0] | {"TargetGroupArn": "a"}]}, UNSUPPORTED, "TargetGroup"),
-        ({"DefaultActions": weighted(1)}, "TargetGroupNotFound", "absent"),
-        ({"DefaultActions": weighted(0, 0)}, INVALID, "weight"),
-        ({"DefaultActions": weighted(*[1] * 6)}, "TooManyTargetGroups", ""),
-        ({"DefaultActions": weighted(1, **STICKY)}, UNSUPPORTED, "stickiness"),
-        ({"DefaultActions": redirect(Port="81")}, "InvalidLoadBalancerAction", "loop"),
-        ({"DefaultActions": redirect(Host="#{path}")}, INVALID, "Host"),
-        ({"DefaultActions": redirect(Path="/a\r\nb")}, INVALID, "Path"),
-    ],
-    "create_rule": [
-        ({"Priority": 0}, INVALID, "at 'priority'"),
-        ({"Conditions": []}, INVALID, "Conditions"),
-        ({"Conditions": path(*"abcdef")}, INVALID, "condition-values"),
-        ({"Conditions": path("a" * 129)}, INVALID, "128"),
-        ({"Transforms": [{"Type": "url-rewrite"}]}, UNSUPPORTED, "Transforms"),
-        (condition("path-pattern", "PathPatternConfig", RegexValues=["a"]), UNSUPPORTED, "regular"),
-        (condition("path-pattern", "HostHeaderConfig", "a"), UNSUPPORTED, "HostHeaderConfig"),
-        (condition("source-ip", "SourceIpConfig", "10.0.0.1"), INVALID, "CIDR"),
-        (condition("http-request-method", "HttpRequestMethodConfig", "get"), INVALID, "uppercase"),
-        (condition("http-header", "HttpHeaderConfig", "a", HttpHeaderName="Host"), INVALID, "host"),
-    ],
-    "register_targets": [
-        ({"Targets": [{"Id": "i-0123456789abcdef0"}]}, "InvalidTarget", "IP address or host name"),
-        ({"Targets": [{"Id": "localhost:80"}]}, "InvalidTarget", "port"),
-        ({"Targets": [{"Id": "127.1"}]}, "InvalidTarget", ""),
-        ({"Targets": [{"Id": "a.elb.turnpike.internal"}]}, "InvalidTarget", "load balancer"),
-        ({"TargetGroupArn": "name"}, INVALID, "ARN of a target group"),
-    ],
-    "modify_target_group_attributes": [
-        ({"Attributes": pairs({"stickiness.enabled": "true"})}, UNSUPPORTED, "stickiness"),
-        ({"Attributes": pairs({DELAY: "3601"})}, INVALID, "0 to 3600"),
-        ({"Attributes": pairs({"proxy_protocol_v2.enabled": "true"})}, INVALID, "not supported"),
-    ],
-    "modify_load_balancer_attributes": [
-        ({"Attributes": pairs({"access_logs.s3.enabled": "true"})}, UNSUPPORTED, "access_logs"),
-    ],
-    "describe_load_balancers": [
-        ({"Names": ["absent"]}, "LoadBalancerNotFound", ""),
-        ({"Marker": "?"}, INVALID, "Marker"),
-    ],
-}
-
-
-@pytest.mark.parametrize(
-    ("operation", "change", "code", "words"),
-    [(operation, *case) for operation, cases in REJECTED.items() for case in cases],
-)
-def test_invalid_and_unsupported_settings_are_rejected(elb, shared, operation, change, code, words):
-    balancer, group = {"LoadBalancerArn": shared.balancer}, {"TargetGroupArn": shared.group}
-    rule = {"ListenerArn": shared.listener, "Priority": 1, "Conditions": path("/")}
-    valid = {
-        "create_load_balancer": {"Name": "new"},
-        "create_target_group": {"Name": "new", "Protocol": "HTTP", "Port": 80},
-        "create_listener": balancer | {"Protocol": "HTTP", "Port": 81, "DefaultActions": fixed()},
-        "create_rule": rule | {"Actions": fixed()},
-        "register_targets": group | {"Targets": [{"Id": "127.0.0.1"}]},
-        "modify_target_group_attributes": group,
-        "modify_load_balancer_attributes": balancer,
-    }.get(operation, {})
-    rejected(lambda: getattr(elb, operation)(**valid | change), code, words)
+def test_a_client_reads_the_errors_of_invalid_and_unsupported_settings(elb):
+    """`tests/control_plane/load_balancers.rs` has the table of rejected settings."""
+    rejected(lambda: elb.create_load_balancer(Name="a.b"), INVALID, "letters, digits and hyphens")
+    rejected(lambda: elb.create_load_balancer(Name="a", Type="gateway"), UNSUPPORTED, "gateway")
+    rejected(lambda: elb.describe_load_balancers(Names=["absent"]), "LoadBalancerNotFound")
 
 
 def test_a_network_load_balancer_only_forwards_to_tcp_and_tls(elb, shared, port):

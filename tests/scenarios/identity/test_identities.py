@@ -209,120 +209,17 @@ def test_policies_of_aws_can_be_read_and_attached(iam):
     iam.delete_group(GroupName="reads")
 
 
-LONG = policy(statement("a:b", "arn:aws:s3:::" + "x" * 6200))
-SIMPLE = policy(statement("a:b"))
-
-
+# `tests/control_plane/identities.rs` has the table of rejected calls.
 @pytest.mark.parametrize(
     ("operation", "members", "code", "status", "message"),
     [
-        (
-            "create_user",
-            {"UserName": "a b"},
-            "ValidationError",
-            400,
-            "1 validation error detected: Value at 'userName' failed to satisfy constraint: "
-            r"Member must satisfy regular expression pattern: [\w+=,.@-]+",
-        ),
         ("create_user", {"UserName": "x", "Path": "x"}, "ValidationError", 400, None),
-        (
-            "create_user",
-            {"UserName": "x", "PermissionsBoundary": arn("policy", "nothing")},
-            "NoSuchEntity",
-            404,
-            None,
-        ),
-        (
-            "create_user",
-            {"UserName": "x", "Tags": [{"Key": "aws:x", "Value": ""}]},
-            "InvalidInput",
-            400,
-            None,
-        ),
-        (
-            "attach_user_policy",
-            {"UserName": "nobody", "PolicyArn": ADMINISTRATOR},
-            "NoSuchEntity",
-            404,
-            "The user with name nobody cannot be found.",
-        ),
         (
             "get_role",
             {"RoleName": "nothing"},
             "NoSuchEntity",
             404,
             "The role with name nothing cannot be found.",
-        ),
-        (
-            "get_policy",
-            {"PolicyArn": arn("policy", "nothing")},
-            "NoSuchEntity",
-            404,
-            f"Policy {arn('policy', 'nothing')} was not found.",
-        ),
-        (
-            "create_policy",
-            {"PolicyName": "x", "PolicyDocument": "{"},
-            "MalformedPolicyDocument",
-            400,
-            None,
-        ),
-        (
-            "create_policy",
-            {"PolicyName": "x", "PolicyDocument": trust("*")},
-            "MalformedPolicyDocument",
-            400,
-            None,
-        ),
-        (
-            "create_policy",
-            {"PolicyName": "x", "PolicyDocument": LONG},
-            "LimitExceeded",
-            409,
-            "Cannot exceed quota for PolicySize: 6144",
-        ),
-        (
-            "create_role",
-            {"RoleName": "x", "AssumeRolePolicyDocument": SIMPLE},
-            "MalformedPolicyDocument",
-            400,
-            None,
-        ),
-        (
-            "create_role",
-            {"RoleName": "x", "AssumeRolePolicyDocument": trust({"AWS": arn("user", "nobody")})},
-            "MalformedPolicyDocument",
-            400,
-            f'Invalid principal in policy: "AWS":"{arn("user", "nobody")}"',
-        ),
-        (
-            "create_role",
-            {"RoleName": "x", "AssumeRolePolicyDocument": trust("*"), "MaxSessionDuration": 43201},
-            "ValidationError",
-            400,
-            None,
-        ),
-        (
-            "create_instance_profile",
-            {"InstanceProfileName": "x"},
-            "InvalidAction",
-            400,
-            "Could not find operation CreateInstanceProfile for version 2010-05-08",
-        ),
-        ("get_login_profile", {"UserName": "x"}, "NoSuchEntity", 404, None),
-        (
-            "get_policy",
-            {"PolicyArn": ADMINISTRATOR.replace("arn:aws:", "arn:x:")},
-            "NoSuchEntity",
-            404,
-            None,
-        ),
-        (
-            "simulate_custom_policy",
-            {"PolicyInputList": [LONG, LONG], "ActionNames": ["a:b"]},
-            "LimitExceeded",
-            409,
-            "Cannot exceed quota for PolicySize: 10240",
         ),
     ],
 )

@@ -215,39 +215,13 @@ def test_capacities_and_labels_are_computed(waf):
     assert Resource(waf, "WebACL", Rules=[rule("a", group.reference())]).get()["Capacity"] == 2
 
 
-ABSENT = f"arn:aws:wafv2:us-east-1:000000000000:regional/ipset/a/{uuid.UUID(int=0)}"
 NEW_ACL = DEFAULTS["WebACL"] | {"Name": "rejected", "Scope": "REGIONAL"}
-NEW_SET = DEFAULTS["IPSet"] | {"Name": "rejected", "Scope": "REGIONAL"}
-BALANCER = "arn:aws:elasticloadbalancing:us-east-1:000000000000:loadbalancer/app/a/1"
-NO_STAGE = "arn:aws:apigateway:us-east-1::/restapis/absent/stages/live"
-NO_SET = {"IPSetReferenceStatement": {"ARN": ABSENT}}
-ERRORS = [
-    ("CreateWebACL", NEW_ACL | {"Scope": "CLOUDFRONT"}, INVALID, "scope CLOUDFRONT"),
-    ("CreateWebACL", NEW_ACL | {"Rules": [rule("a", NO_SET)]}, MISSING, ABSENT),
-    ("CreateWebACL", NEW_ACL | {"Rules": [rule("a"), rule("b")]}, INVALID, "riority"),
-    ("CreateWebACL", NEW_ACL | {"CaptchaConfig": 1}, INVALID, "CaptchaConfig"),
-    ("CreateWebACL", NEW_ACL | {"Rule": [rule("a")]}, INVALID, "Unknown member Rule:"),
-    ("CreateWebACL", NEW_ACL | {"CustomResponseBodies": {"a": 1}}, INVALID, "Bodies.a: expected"),
-    ("CreateIPSet", NEW_SET | {"Addresses": [1]}, INVALID, "Addresses[0]: expected a string"),
-    ("CreateWebACL", NEW_ACL | {"AnalyticsConfig": {}}, "ValidationException", "not"),
-    ("CreateWebACL", NEW_ACL | {"CaptchaConfig": {"a": "b" * 2**20}}, LIMIT, "too large"),
-    ("CreateIPSet", NEW_SET | {"Addresses": ["::1/128"]}, INVALID, "::1/128"),
-    ("CreateIPSet", NEW_SET | {"Tags": [{"Key": "aws:a", "Value": ""}]}, INVALID, "aws:a"),
-    ("CreateIPSet", NEW_SET | {"Name": "a/b"}, "ValidationException", "'name'"),
-    ("ListIPSets", {"Scope": "REGIONAL", "NextMarker": "!"}, INVALID, "NextMarker"),
-    ("GetWebACL", {"ARN": ABSENT}, INVALID, "regional/webacl/NAME/ID"),
-    ("GetWebACLForResource", {"ResourceArn": BALANCER}, INVALID, "only with its own stages"),
-    ("GetWebACLForResource", {"ResourceArn": NO_STAGE.replace("east", "west")}, INVALID, "own"),
-    ("DisassociateWebACL", {"ResourceArn": NO_STAGE}, MISSING, NO_STAGE),
-    ("GetLoggingConfiguration", {"ResourceArn": ABSENT}, MISSING, "LoggingConfiguration"),
-    ("PutLoggingConfiguration", {}, "WAFInvalidOperationException", "PutLoggingConfiguration"),
-]
 
 
-@pytest.mark.parametrize(("operation", "members", "code", "words"), ERRORS, ids=range(len(ERRORS)))
-def test_an_invalid_call_is_rejected(pair, operation, members, code, words):
-    error = raw(pair[0], operation, members)
-    assert error["__type"] == code and words in str(error), error
+def test_a_client_reads_the_error_of_an_invalid_call(waf):
+    """`tests/control_plane/web_acls.rs` has the table of rejected calls."""
+    error = failure(lambda: waf.create_web_acl(**NEW_ACL | {"Scope": "CLOUDFRONT"}))
+    assert error.startswith(INVALID) and "scope CLOUDFRONT" in error
 
 
 def rate(**members):
