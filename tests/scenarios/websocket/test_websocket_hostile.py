@@ -132,15 +132,24 @@ def memory(node):
     return {name: int(kib) << 10 for name, kib in re.findall(r"(VmRSS|VmData):\s+(\d+) kB", status)}
 
 
-def test_bytes_at_random_end_the_connection_and_nothing_else(place):
-    dice = random.Random(7)
+def test_bytes_at_random_end_the_connection_and_nothing_else(node, place):
+    dice, longest_head, reserved_bits = random.Random(7), 14, 0x70
     for _ in range(100):
-        with Client(*place) as client, contextlib.suppress(ConnectionError):
-            client.raw(dice.randbytes(dice.randrange(1, 2000)))
-            client.socket.shutdown(socket.SHUT_WR)
-            with contextlib.suppress(EOFError):
+        noise = dice.randbytes(dice.randrange(1, 2000))
+        with Client(*place) as client:
+            client.raw(noise)
+            if noise[0] & reserved_bits and len(noise) >= longest_head:
+                assert client.closed()[0] == 1002
+                continue
+            # The node may still wait for the rest of a valid frame.
+            with contextlib.suppress(EOFError, OSError):
+                client.socket.shutdown(socket.SHUT_WR)
                 while True:
                     client.message()
+    eventually(lambda: connections(node) == 1, what="only the undisturbed connection")
+    with Client(*place) as client:
+        client.send("afterwards")
+        assert client.text() == "afterwards"
 
 
 def test_connections_that_break_anywhere_are_gone(node, place):
