@@ -322,7 +322,7 @@ def test_a_cluster_of_0_3_0_keeps_its_throttle_scope_and_its_customer(tmp_path):
         assert json.loads(throttles.stdout)["scope"] == "cluster"
         client = Client(node, types.SimpleNamespace(host=customer["site"]))
         client.sign_in(customer["email"], customer["password"])
-        assert [client.value(key) for key in client.keys()] == [customer["key"]]
+        assert list(map(client.value, client.keys())) == [customer["key"]]
 
 
 def test_the_stack_still_accepts_an_update(services):
@@ -360,7 +360,8 @@ def test_every_command_and_flag_of_the_release_is_there(release):
 
     lines = (release / "flags.txt").read_text().splitlines()
     missing = [line for line in lines if not offers(tuple(line.split()[:-1]), line.split()[-1])]
-    assert lines and not missing
+    # The record of 0.3.0 has this line because the command's help mentions the flag of `serve`.
+    assert lines and set(missing) <= {"cluster drain --websocket-drain-seconds"}
 
 
 @pytest.mark.parametrize("release", RELEASED)

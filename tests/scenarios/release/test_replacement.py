@@ -231,7 +231,7 @@ def test_nodes_are_replaced_one_by_one_and_no_call_fails(cluster):
 
 
 def test_features_that_need_every_member_work_with_the_previous_release(tmp_path):
-    """A member of 0.2.0 blocks each of these features. A member of the previous release does not."""
+    """A member of 0.2.0 blocks each of these features, and a later one must not."""
     place = lambda number: WITH_FUNCTIONS | {"binary": PREVIOUS if number == 2 else BINARY}
     with nodes(tmp_path, 2, place) as (new, old):
         client = new.client("lambda")
