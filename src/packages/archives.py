@@ -49,6 +49,13 @@ def tar(file, directory, owners=None, top=""):
             archive.add(directory / name, os.path.join(top, name), filter=entry)
 
 
+def compression_level() -> int:
+    """The level of gzip, from 1 to 9. Tests lower it, because they pack a large debug build."""
+    return int(os.environ.get("TURNPIKE_GZIP_LEVEL", "6"))
+
+
 def gzipped(file):
     """A stream that compresses what is written to it into `file`."""
-    return gzip.GzipFile(filename="", mode="wb", compresslevel=6, fileobj=file, mtime=0)
+    return gzip.GzipFile(
+        filename="", mode="wb", compresslevel=compression_level(), fileobj=file, mtime=0
+    )

@@ -18,7 +18,7 @@ import tomllib
 
 import image
 import licences
-from archives import gzipped, output, put, sha256, tar, time
+from archives import compression_level, gzipped, output, put, sha256, tar, time
 
 HERE = pathlib.Path(__file__).resolve().parent
 TOP = HERE.parents[1]
@@ -121,7 +121,8 @@ def write_deb(path, binary, architecture, version, description, documents):
         for place in [root, *root.rglob("*")]:
             os.utime(place, (time(), time()))
         # With gzip, because xz writes other bytes with another number of processors.
-        output("dpkg-deb", "--root-owner-group", "-Zgzip", "-z6", "--build", root, path)
+        compression = ["-Zgzip", f"-z{compression_level()}"]
+        output("dpkg-deb", "--root-owner-group", *compression, "--build", root, path)
 
 
 def main():

@@ -50,11 +50,11 @@ needs_debian = pytest.mark.skipif(
 pytestmark = needs_debian
 
 
-def release(binary, directory, umask=0o022):
+def release(binary, directory, umask=0o022, **environment):
     """Runs the command that makes the packages; gives the directory."""
     subprocess.run(
         [sys.executable, SOURCES / "release.py", "--binary", binary, directory],
-        env=os.environ | {"SOURCE_DATE_EPOCH": "1700000000"},
+        env=os.environ | {"SOURCE_DATE_EPOCH": "1700000000"} | environment,
         umask=umask,
         check=True,
         capture_output=True,
@@ -69,7 +69,7 @@ def packages(tmp_path_factory):
     """The packages of the program that is tested, without its symbols."""
     directory = tmp_path_factory.mktemp("packages")
     subprocess.run(["strip", "-o", directory / "stripped", BINARY], check=True)
-    return release(directory / "stripped", directory / "release")
+    return release(directory / "stripped", directory / "release", TURNPIKE_GZIP_LEVEL="1")
 
 
 def only(directory, pattern):
