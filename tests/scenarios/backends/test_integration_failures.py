@@ -223,11 +223,8 @@ def test_http_apis(failing):
     check(node, "HTTP", results)
 
 
-@pytest.mark.parametrize("is_all", [False, pytest.param(True, marks=pytest.mark.long)])
-def test_websocket_messages(failing, is_all):
-    """The short variant has one type of integration per failure."""
+def test_websocket_messages(failing):
     node, chosen = failing[0], [case for case in failing[1] if case[2]]
-    chosen = chosen if is_all else list({case[0]: case for case in chosen}.values())
     api = sockets.make(node, {f"r{at}": socket_route(*it[1:]) for at, it in enumerate(chosen)})
     log_accesses(node, api, "prod")
     expected = lambda _, message: message if "timed out" in message else "Internal server error"
@@ -240,11 +237,9 @@ def test_websocket_messages(failing, is_all):
     check(node, "REST", results)
 
 
-@pytest.mark.parametrize("is_all", [False, pytest.param(True, marks=pytest.mark.long)])
-def test_websocket_handshakes(failing, is_all):
-    """Each case needs an API of its own, so the short variant has one case per status."""
+def test_websocket_handshakes(failing):
     node, chosen, results = failing[0], [case for case in failing[1] if case[2]], []
-    for case in chosen if is_all else {EXPECTED[it[0], "REST"][0]: it for it in chosen}.values():
+    for case in chosen:
         api = sockets.make(node, {"$connect": socket_route(*case[1:]) | {"replies": False}})
         log_accesses(node, api, "prod")
         status, headers, body = sockets.refused(node, api)

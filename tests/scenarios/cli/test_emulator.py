@@ -139,7 +139,6 @@ def test_invalid_flags_are_rejected(tmp_path, flag, value, message):
     assert done.returncode == 2 and message in done.stderr
 
 
-@pytest.mark.long
 def test_an_unreachable_emulator_is_reported(tmp_path):
     url = f"http://127.0.0.1:{free_port()}"
     done = turnpike(tmp_path, "quickstart", "--aws-endpoint", url)

@@ -356,7 +356,6 @@ def test_change_sets_after_later_operations(one: Node) -> None:
     refused(lambda: status(waiting), "ChangeSetNotFound", 404)
 
 
-@pytest.mark.long
 def test_the_causes_of_a_change_set_are_limited(one: Node) -> None:
     names = [f"P{number}" for number in range(200)]
     value = {"Fn::Sub": "".join(f"${{{name}}}" for name in names)}

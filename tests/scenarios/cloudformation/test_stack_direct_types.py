@@ -272,7 +272,6 @@ def test_a_pool_has_the_tags_of_its_stack(node: Node, outside: Outside) -> None:
     assert found["UserPoolTags"] == {"a": "own", "b": "stack"}
 
 
-@pytest.mark.long
 def test_an_operation_that_moto_lacks_is_named(node: Node) -> None:
     def version(word: str) -> dict:
         server = {"UserPoolId": ref("Pool"), "Identifier": "api", "Name": "api"}

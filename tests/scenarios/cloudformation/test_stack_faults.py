@@ -137,7 +137,7 @@ def test_an_update_with_a_lost_response_is_not_repeated(node: Node, strict: Stri
     "codes",
     [
         ["LimitExceededException", "ProvisionedThroughputExceededException"],
-        pytest.param(["ThrottlingException"] * 6, marks=pytest.mark.long),
+        ["ThrottlingException"] * 6,
     ],
 )
 def test_throttled_calls_are_repeated(node: Node, strict: StrictServices, codes: list) -> None:

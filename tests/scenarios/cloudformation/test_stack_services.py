@@ -101,12 +101,7 @@ def observe(ask: Ask, row: list, ids: dict) -> Any:
         return None
 
 
-# Without `--long`, `test_stack_direct_types.py` runs a shorter life cycle of `direct.yaml`.
-@pytest.mark.parametrize(
-    "path",
-    [pytest.param(it, marks=[pytest.mark.long] * (it.stem == "direct")) for it in CASES],
-    ids=lambda path: path.stem,
-)
+@pytest.mark.parametrize("path", CASES, ids=lambda path: path.stem)
 def test_resources_follow_their_template(node: Node, ask: Ask, path: pathlib.Path) -> None:
     case = yaml.safe_load(path.read_text())
     rows = [row for it in case.values() for row in it.get("shows", [])]

@@ -133,7 +133,6 @@ def test_schedules_fire_without_any_endpoint(clocks, moment, tmp_path):
         Stack(node).create({"Resources": {"R": rule(Name="daily")}})
 
 
-@pytest.mark.long
 def test_a_schedule_moves_between_the_cluster_and_the_emulator(node, moto, tmp_path):
     function, name = Recorder(tmp_path), uuid.uuid4().hex
     template = lambda **more: {
@@ -311,7 +310,6 @@ def test_buckets_reach_functions_through_queues(node, moto, tmp_path, tool):
     assert bridges(moto, name) == []
 
 
-@pytest.mark.long
 def test_a_bucket_needs_the_functions_permission(node, tmp_path):
     item = {"Event": "s3:ObjectCreated:*", "Function": ref("Function.Arn")}
     bucket = resource("S3::Bucket", NotificationConfiguration={"LambdaConfigurations": [item]})
@@ -320,7 +318,6 @@ def test_a_bucket_needs_the_functions_permission(node, tmp_path):
     assert "Unable to validate the following destination" in stack.failures()["Bucket"]
 
 
-@pytest.mark.long
 def test_sources_without_a_bridge_are_reported(moto, tmp_path):
     keys = {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"}
     place = lambda number: {"environment": settings() | keys | {"AWS_ENDPOINT_URL_SNS": moto}}

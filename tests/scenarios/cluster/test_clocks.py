@@ -99,11 +99,8 @@ def test_a_clock_that_is_set_after_it_was_compared_neither_opens_nor_closes_a_qu
         assert usage_around(sound.client(), plan, key, today) == [[0, 60], [60, 0], [0, 60]]
 
 
-@pytest.mark.parametrize(
-    "role, seconds",
-    [("leader", HOUR), ("leader", -HOUR)]
-    + [pytest.param("follower", seconds, marks=pytest.mark.long) for seconds in (HOUR, -HOUR)],
-)
+@pytest.mark.parametrize("seconds", [HOUR, -HOUR])
+@pytest.mark.parametrize("role", ["leader", "follower"])
 def test_a_day_begins_when_it_begins_for_most_nodes(tmp_path, clocks, moment, role, seconds):
     moment.go_before_midnight(35)
     victim = 1 if role == "leader" else 3

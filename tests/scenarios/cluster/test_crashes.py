@@ -32,8 +32,7 @@ def restart(*killed):
 
 @pytest.mark.parametrize(
     "count, kind",
-    [(3, "any"), (3, "leader"), (3, "all"), (1, "all"), (5, "any")]
-    + [pytest.param(5, kind, marks=pytest.mark.long) for kind in ("leader", "all")],
+    [(3, "any"), (3, "leader"), (3, "all"), (1, "all"), (5, "any"), (5, "leader"), (5, "all")],
 )
 def test_kills_under_writes_lose_nothing(tmp_path, count, kind):
     with nodes(tmp_path, count) as cluster:

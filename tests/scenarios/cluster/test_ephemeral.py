@@ -109,7 +109,6 @@ def test_a_voter_cannot_become_ephemeral(tmp_path):
         assert node.start().wait_ready().number == 1
 
 
-@pytest.mark.long
 def test_a_new_leader_removes_learners_and_never_a_voter(tmp_path, learner):
     with nodes(tmp_path, 3) as cluster:
         lost = [learner(cluster[0]).start(*SOON) for _ in range(3)]
@@ -122,7 +121,6 @@ def test_a_new_leader_removes_learners_and_never_a_voter(tmp_path, learner):
         assert members(survivor) == {node.number for node in cluster}
 
 
-@pytest.mark.long
 @needs_second
 def test_release_0_2_0_rejects_an_ephemeral_learner(tmp_path, learner):
     with nodes(tmp_path, 1, lambda _: {"binary": SECOND}) as (previous,):

@@ -6,8 +6,6 @@ import itertools
 import json
 import threading
 
-import pytest
-
 from conftest import CLUSTER_SECRET, Node, eventually, nodes, refused
 from consoles import Visitor
 from plans import ask, keyed_api, make_key, make_plan
@@ -221,7 +219,6 @@ def test_a_wrong_secret_at_the_start_of_a_rotation_does_not_lock_the_right_one_o
         keys.check(node)
 
 
-@pytest.mark.long
 @needs_second
 def test_a_member_of_0_2_0_prevents_the_switch(tmp_path):
     place = lambda number: {"binary": SECOND} if number == 2 else {}
@@ -233,7 +230,6 @@ def test_a_member_of_0_2_0_prevents_the_switch(tmp_path):
         keys.check(previous)
 
 
-@pytest.mark.long
 def test_a_rotation_with_an_encryption_key_survives_crashes(tmp_path):
     key = {"TURNPIKE_ENCRYPTION_KEY": "an encryption key of 32 characters or more"}
     with nodes(tmp_path, 3, lambda _: {"environment": key}) as cluster:

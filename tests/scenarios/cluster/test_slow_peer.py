@@ -43,7 +43,6 @@ def resident(node):
         return int(re.search(r"VmRSS:\s+(\d+) kB", status.read()).group(1)) * 1024
 
 
-@pytest.mark.long
 def test_nobody_waits_for_a_slow_voter_or_keeps_much_for_it(cluster):
     (first, second, third), relay = cluster
     client = first.client()

@@ -112,30 +112,19 @@ def is_reported(message, case):
     return any(words in part.split("; Value")[0] for part in found)
 
 
-def batches(inputs, repeats):
-    """Calls with one violation in each member. Without `repeats`, a constraint that several members
-    of a service share is tried in only one of them."""
-    seen = set()
+def batches(inputs):
+    """Calls with one violation in each member."""
     for (service, operation, _), tree in inputs.items():
         members = {name: it for name, it in tree.get("members", {}).items() if name not in NOT_SENT}
         path = {name: "name" for name, it in members.items() if isinstance(it.get("from"), dict)}
         cases = {name: [] for name in members}
         for case in violations({"members": members}, ""):
-            _, at, words = case
-            key = (
-                service,
-                words,
-                words in ("enum value set", "must not be null") and at.split(".")[-1],
-            )
-            if repeats or key not in seen:
-                cases[next(iter(case[0]), next(iter(members)))].append(case)
-            seen.add(key)
+            cases[next(iter(case[0]), next(iter(members)))].append(case)
         for batch in itertools.zip_longest(*cases.values()):
             yield service, operation, path, list(filter(None, batch))
 
 
-@pytest.mark.parametrize("repeats", [False, pytest.param(True, marks=pytest.mark.long)])
-def test_a_violation_of_each_constraint_is_rejected(node, inputs, repeats):
+def test_a_violation_of_each_constraint_is_rejected(node, inputs):
     services = constraint_table.PREFIXES
     clients = {name: node.client(name, parameter_validation=False) for name in services}
 
@@ -150,7 +139,7 @@ def test_a_violation_of_each_constraint_is_rejected(node, inputs, repeats):
             if not (is_reported(message, case) or is_reported(alone := send(case[0]), case))
         ]
 
-    calls = list(batches(inputs, repeats))
+    calls = list(batches(inputs))
     assert sum(len(call[-1]) for call in calls) > 500
     with ThreadPoolExecutor(4) as pool:
         failures = [line for lines in pool.map(missed, calls) for line in lines]

@@ -1,6 +1,6 @@
 """Every way to create an API gives the same result: single calls, patches, imports and stacks.
 
-DOOR_SEEDS sets the number of seeds of the `long` scenarios.
+DOOR_SEEDS sets the factor by which `tests/run --long` multiplies the seeds.
 """
 
 import copy
@@ -25,10 +25,12 @@ from stacks import Stack, mock_api, resource
 
 LONG_SEEDS = int(os.environ.get("DOOR_SEEDS", "20"))
 KINDS = ("rest", "http", "websocket")
-SEEDS = [
-    0,
-    *(pytest.param(it, marks=pytest.mark.long) for it in range(1, LONG_SEEDS)),
-]
+
+
+def seeds(usual: int) -> list:
+    """The seeds of every run, and `LONG_SEEDS` times as many for `--long`."""
+    more = range(usual, usual * LONG_SEEDS)
+    return [*range(usual), *(pytest.param(it, marks=pytest.mark.long) for it in more)]
 
 
 @pytest.fixture(scope="module")
@@ -115,7 +117,7 @@ def failures(definition: dict, found: dict) -> list[str]:
     return [key for key in failed if key.removesuffix(" bare") not in with_role]
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", seeds(1))
 @pytest.mark.parametrize("kind", KINDS)
 def test_every_door_stores_exports_and_serves_the_same(kinds, kind, seed):
     doors, generate = kinds[kind]
@@ -128,15 +130,10 @@ def test_every_door_stores_exports_and_serves_the_same(kinds, kind, seed):
         assert not differences(found | {"stored": {}}, again | {"stored": {}})
 
 
-@pytest.mark.parametrize("every_door", [False, pytest.param(True, marks=pytest.mark.long)])
 @pytest.mark.parametrize("kind,name", [(kind, name) for kind in KINDS for name in CASES[kind]])
-def test_every_door_judges_a_fault_in_the_same_way(kinds, kind, name, every_door):
-    """By default only with the two doors that share the least code."""
+def test_every_door_judges_a_fault_in_the_same_way(kinds, kind, name):
     (doors, _), (definition, expected) = kinds[kind], faulty(kind, name)
-    names = (
-        doors.names if every_door else ("calls", "patches" if kind == "websocket" else "imported")
-    )
-    found = through(doors, names, definition, BASES[kind])
+    found = through(doors, doors.names, definition, BASES[kind])
     if expected == REJECTED:
         assert found is None, "all doors accept it"
     elif expected == WORKS:
@@ -278,8 +275,7 @@ def damaged(definition: dict, dice: random.Random) -> tuple:
     return path, value
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("seed", range(LONG_SEEDS * 3))
+@pytest.mark.parametrize("seed", seeds(3))
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_damaged_definition_is_rejected_by_all_doors_or_works_or_warns(kinds, kind, seed):
     doors, generate = kinds[kind]

@@ -71,7 +71,6 @@ def test_an_external_account_is_bound_once_and_renews_without_renewal_informatio
         assert "acme:error:" in member(node, request(node, "d.example"), "FailureReason")
 
 
-@pytest.mark.long
 def test_tls_alpn_follows_when_http_is_unreachable(tmp_path: pathlib.Path) -> None:
     with beside_pebble(tmp_path, httpPort=free_port()) as node:
         arn = request(node.start().wait_ready(), "alpn.example")

@@ -180,7 +180,6 @@ def test_a_permission_for_a_service_outside_is_reported(node, client):
     eventually(lambda: "no events will arrive" in node.tail(), what="the warning")
 
 
-@pytest.mark.long
 def test_events_survive_a_restart_encrypted_and_expire(clocks, tmp_path):
     place = lambda number: {"environment": settings() | clocks.place(number)["environment"]}
     with nodes(tmp_path, 1, place) as (node,):
@@ -218,7 +217,6 @@ def test_events_survive_a_restart_encrypted_and_expire(clocks, tmp_path):
         assert kept.events(4)[3:] == [{"new": True}]
 
 
-@pytest.mark.long
 def test_the_queue_is_limited_for_the_whole_cluster(tmp_path):
     with nodes(tmp_path, 2, lambda number: {"environment": settings()}) as started:
         clients = [node.client("lambda") for node in started]
@@ -240,7 +238,6 @@ def test_the_queue_is_limited_for_the_whole_cluster(tmp_path):
         eventually(lambda: all(map(is_drained, started)), within=360, what="an empty queue")
 
 
-@pytest.mark.long
 def test_schedules_run_on_a_node_that_has_the_runtime(clocks, tmp_path):
     own = {1: {}, 2: {"PATH": str(tmp_path)}}
     place = lambda it: {"environment": settings() | clocks.place(it)["environment"] | own[it]}
@@ -318,7 +315,6 @@ def test_events_and_schedules_survive_the_leaders_death(clocks, tmp_path):
 
 
 @needs_second
-@pytest.mark.long
 def test_nodes_of_0_2_0_store_the_events_of_new_ones(tmp_path):
     old = lambda number: {"environment": settings(), "binary": SECOND}
     with nodes(tmp_path, 2, old) as started:

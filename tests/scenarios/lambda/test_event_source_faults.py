@@ -139,7 +139,6 @@ def test_an_event_has_at_most_6_mb(scripted):
     assert list(map(len, deliver(scripted, KINESIS + "large", 5))) == [4, 1]
 
 
-@pytest.mark.long
 def test_blocked_shards_leave_memory_to_the_others(scripted):
     """The responses of all shards together exceed a mapping's memory."""
     _, streams, received = scripted
@@ -191,9 +190,7 @@ def polling(cluster):
     return eventually(only, within=90, what="one poller", pause=0.2)
 
 
-@pytest.mark.parametrize(
-    "fault", ["kill", *(pytest.param(it, marks=pytest.mark.long) for it in ("pause", "stop"))]
-)
+@pytest.mark.parametrize("fault", ["kill", "pause", "stop"])
 def test_another_node_takes_over_without_loss_or_disorder(tmp_path, moto, fault):
     sources, place = Sources(moto), lambda _: {"environment": environment(moto)}
     stream, key = sources.stream(shards=2), lambda item: str(int(item) % 4)
@@ -237,7 +234,6 @@ def test_another_node_takes_over_without_loss_or_disorder(tmp_path, moto, fault)
 
 
 @needs_second
-@pytest.mark.long
 def test_a_cluster_with_older_nodes_polls_on_the_new_one(tmp_path, moto):
     sources = Sources(moto)
     place = lambda n: {"environment": environment(moto), "binary": BINARY if n == 3 else SECOND}

@@ -241,7 +241,7 @@ def test_an_update_resumes_at_the_checkpoint_and_keys_keep_their_order(
     assert sorted(seen, key=key) == sorted((it for it in items if "true" in it), key=key)
 
 
-@pytest.mark.parametrize("is_paused", [True, pytest.param(False, marks=pytest.mark.long)])
+@pytest.mark.parametrize("is_paused", [True, False])
 def test_a_stream_that_is_created_again_is_read_from_its_start(
     client, connect, received, sources, is_paused
 ):
@@ -426,7 +426,6 @@ def test_the_example_of_the_manual(node, connect, received, sources):
     assert bodies(received.records(queue, 1)) == ["hello"]
 
 
-@pytest.mark.long
 def test_terraform_plans_nothing_after_each_apply(tmp_path, node, connect, sources):
     mappings = configurations(tmp_path, node, "unused")("event_sources.tf")
     arns = {"queue": sources.queue(), "stream": sources.stream(), "table": sources.table()}
@@ -437,7 +436,6 @@ def test_terraform_plans_nothing_after_each_apply(tmp_path, node, connect, sourc
     mappings.destroy(*variables)
 
 
-@pytest.mark.long
 def test_a_stream_continues_after_a_canceled_transaction(connect, received, sources):
     stream = sources.table()
     connect(stream, **OLDEST)

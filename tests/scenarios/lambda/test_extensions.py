@@ -167,9 +167,7 @@ SERVERS = {
 }
 
 
-@pytest.mark.parametrize(
-    "name", ["variable", "fixed-node", pytest.param("fixed-python", marks=pytest.mark.long)]
-)
+@pytest.mark.parametrize("name", ["variable", "fixed-node", "fixed-python"])
 def test_each_web_adapter_reaches_the_server_of_its_own_environment(node, client, tmp_path, name):
     runtime, command, variables = SERVERS[name]
     layer = {

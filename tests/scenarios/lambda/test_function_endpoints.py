@@ -171,7 +171,7 @@ def test_one_call_reads_parameters_from_both_places(usual, outside):
     assert result["InvalidParameters"] == [missing]
 
 
-@pytest.mark.parametrize("mode", ["node", pytest.param("role", marks=pytest.mark.long)])
+@pytest.mark.parametrize("mode", ["node", "role"])
 def test_other_credentials_with_endpoints_per_service(moto, outside, tmp_path, mode):
     config = tmp_path / "config"
     config.write_text(f"[default]\nservices = own\n[services own]\nsns =\n endpoint_url = {moto}\n")
@@ -182,7 +182,6 @@ def test_other_credentials_with_endpoints_per_service(moto, outside, tmp_path, m
         assert "AWS_ENDPOINT_URL" not in started.python("dict(os.environ)")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("mode", ["none", "node", "role"])
 def test_a_role_that_the_cluster_lacks(moto, outside, tmp_path, mode):
     settings = {"TURNPIKE_FUNCTIONS_CREDENTIALS": mode, "AWS_ENDPOINT_URL": moto, **KEYS}
@@ -193,7 +192,6 @@ def test_a_role_that_the_cluster_lacks(moto, outside, tmp_path, mode):
         assert "does not exist in the cluster" in started.python("aws('lambda').list_functions()")
 
 
-@pytest.mark.long
 def test_a_node_without_an_emulator(tmp_path):
     with site(tmp_path) as started:
         client_of(started.node, "s3").create_bucket(Bucket="own")
@@ -210,7 +208,6 @@ def test_a_node_without_an_emulator(tmp_path):
         check_connections(started)
 
 
-@pytest.mark.long
 def test_a_node_for_aws_sets_no_endpoints(tmp_path):
     settings = {"AWS_ENDPOINT_URL_SQS": f"https://vpce-1.sqs.{AWS}", **KEYS}
     with site(tmp_path, TURNPIKE_FUNCTIONS_CREDENTIALS="node", **settings) as started:

@@ -177,14 +177,7 @@ def running(setup: Setup):
             host.node.stop()
 
 
-# These setups only repeat the others with a different user.
-LONG = {"root-off", "root-mounts", "functions-user"}
-
-
-@pytest.fixture(
-    scope="module",
-    params=[pytest.param(it, marks=[pytest.mark.long] if it in LONG else []) for it in SETUPS],
-)
+@pytest.fixture(scope="module", params=SETUPS)
 def host(request):
     with running(SETUPS[request.param]) as started:
         yield started
@@ -272,7 +265,6 @@ def test_everything_else_works(host, backend):
         assert float(enforced) == host.is_confined
 
 
-@pytest.mark.long
 def test_blocked_ports_node_js_and_replaced_environments(backend):
     port = int(backend.split(":")[1])
     flags = ("--functions-blocked-ports", str(port))

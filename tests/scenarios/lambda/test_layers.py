@@ -108,7 +108,6 @@ def test_invalid_layers_are_rejected(client):
     refused(lambda: publish(client, PUBLIC.format("us-east-1", "")[:-1], word("")), *INVALID)
 
 
-@pytest.mark.long
 def test_code_and_layers_have_one_size_limit(client):
     large = {"large": "0123456789abcdef" * (9 << 20)}
     layer = publish(client, "large", large)
@@ -262,7 +261,6 @@ done
     assert result(client, "custom") == [1]
 
 
-@pytest.mark.long
 def test_a_deleted_layer_is_kept_and_backed_up_until_its_last_function_is_gone(tmp_path):
     digest = hashlib.sha256(package(word("kept"))).hexdigest()
     backup = tmp_path / "backup"
@@ -371,7 +369,6 @@ def test_a_stack_replaces_its_layer_and_warns_of_a_runtime(node, client):
     assert versions() == []
 
 
-@pytest.mark.long
 def test_terraform_plans_nothing_for_layers(node, client, tmp_path, backend):
     configured = configurations(tmp_path, node, backend)
     (tmp_path / "app.zip").write_bytes(package(READS_WORD))

@@ -108,7 +108,6 @@ def test_a_missing_javascript_sdk_is_explained(cluster, runtime, file, source, a
     assert advice in call(client, name).json()["errorMessage"]
 
 
-@pytest.mark.long
 def test_the_real_sdks_are_installed_for_a_quickstart(tmp_path):
     """Downloads the SDKs from the configured registries."""
     sources = {

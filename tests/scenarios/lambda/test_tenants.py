@@ -154,7 +154,6 @@ def test_only_a_mapping_passes_the_tenant_through_an_api(node):
 
 
 @needs_second
-@pytest.mark.long
 def test_the_mode_is_rejected_while_a_node_could_mix_tenants(tmp_path):
     place = lambda number: WITH_FUNCTIONS | {"binary": SECOND if number == 3 else BINARY}
     with nodes(tmp_path, 3, place) as (new, _, old):

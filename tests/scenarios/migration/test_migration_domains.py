@@ -254,7 +254,6 @@ def test_a_name_never_loses_its_check_of_callers(sides, backend, tmp_path):
     assert migrate(source.admin, target).writes == 0
 
 
-@pytest.mark.long
 def test_names_and_web_acls_move_from_moto(moto, tmp_path):
     region, host = "eu-north-1", "moto.example.com"
     keys = {"aws_access_key_id": KEY, "aws_secret_access_key": SECRET}
@@ -290,7 +289,6 @@ def test_names_and_web_acls_move_from_moto(moto, tmp_path):
         target.kill()
 
 
-@pytest.mark.long
 def test_trust_stores_come_from_s3_and_client_certificates_from_the_cluster(moto, tmp_path):
     keys = {"aws_access_key_id": KEY, "aws_secret_access_key": SECRET}
     s3 = boto3.client("s3", endpoint_url=moto, region_name="us-east-1", **keys)

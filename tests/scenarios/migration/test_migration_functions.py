@@ -203,7 +203,6 @@ def test_functions_that_stay_get_a_policy(tmp_path, runs_functions):
             assert uris(target, api) == uris(source, api) | {"/shop": moved}
 
 
-@pytest.mark.long
 def test_a_function_with_the_same_arn_is_not_replaced(tmp_path):
     with pair(tmp_path, ON, ON | {"TURNPIKE_ACCOUNT": SOURCE_ACCOUNT}) as (source, target):
         old, new = source.client("lambda"), target.client("lambda")
@@ -256,7 +255,6 @@ def relay(moto):
         server.shutdown()
 
 
-@pytest.mark.long
 def test_functions_move_from_moto(moto, relay, node):
     session = boto3.Session(KEY, SECRET, region_name="us-east-1")
     old, iam, gateway = (

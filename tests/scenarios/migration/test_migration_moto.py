@@ -62,7 +62,6 @@ def fill_http(client, backend):
     return api
 
 
-@pytest.mark.long
 def test_apis_keys_and_plans_move_from_moto(moto, target, backend):
     session = boto3.Session(KEY, SECRET, region_name=REGION)
     rest, plan, key = fill_rest(session.client("apigateway", endpoint_url=moto), backend)

@@ -157,26 +157,22 @@ def test_the_environment_does_not_override_the_profile(source, moved):
     assert not other.calls
 
 
-@pytest.mark.parametrize(
-    "pattern",
-    [
-        pytest.param(r"PUT /restapis/{pets}\?mode=overwrite", id="draft replaced by an export"),
-        *(
-            pytest.param(pattern, id=name, marks=pytest.mark.long)
-            for name, pattern in {
-                "function without record": r"POST /2015-03-31/functions ",
-                "empty API": r"POST /restapis\?",
-                "route without stage": r"POST /v2/apis/\w+/routes",
-                "stage without settings": r"POST /restapis/{pets}/stages",
-                "documentation replaced by an export": r"PUT /restapis/\w+/documentation/parts",
-                "domain name without mappings": r"POST /domainnames",
-                "plan without stages": r"POST /usageplans\?",
-                "key without plan": r"POST /apikeys",
-                "usage without response": r"PUT /_turnpike/migrations/\S+/usage/",
-            }.items()
-        ),
-    ],
-)
+# The call after which the command is killed, by the state that it leaves.
+INTERRUPTIONS = {
+    "draft replaced by an export": r"PUT /restapis/{pets}\?mode=overwrite",
+    "function without record": r"POST /2015-03-31/functions ",
+    "empty API": r"POST /restapis\?",
+    "route without stage": r"POST /v2/apis/\w+/routes",
+    "stage without settings": r"POST /restapis/{pets}/stages",
+    "documentation replaced by an export": r"PUT /restapis/\w+/documentation/parts",
+    "domain name without mappings": r"POST /domainnames",
+    "plan without stages": r"POST /usageplans\?",
+    "key without plan": r"POST /apikeys",
+    "usage without response": r"PUT /_turnpike/migrations/\S+/usage/",
+}
+
+
+@pytest.mark.parametrize("pattern", INTERRUPTIONS.values(), ids=INTERRUPTIONS)
 def test_a_killed_run_is_resumed(source, target, pattern):
     pets = source.client().get_base_path_mapping(domainName=DOMAIN, basePath="pets")["restApiId"]
     with Relay(target.admin) as relay:

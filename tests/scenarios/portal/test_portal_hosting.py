@@ -214,7 +214,6 @@ def test_a_preview_needs_its_token(create, product: Product) -> None:
     assert later.get(url).status == 404 and "Preview" not in portal.get()
 
 
-@pytest.mark.long
 def test_a_preview_expires(tmp_path: pathlib.Path, clocks, moment) -> None:
     with nodes(tmp_path, 1, clocks.place) as (node,):
         portal = Portal(node)
@@ -340,7 +339,6 @@ def test_logos_and_colors_are_checked(site: Node, create) -> None:
     assert "immutable" in style.headers["Cache-Control"]
 
 
-@pytest.mark.long
 def test_pages_stay_small_with_500_endpoints(site: Node, create) -> None:
     paths = [f"/things{number}" for number in range(500)]
     api = deploy(site, {path: {"description": "Lists things. " * 50} for path in paths})

@@ -273,7 +273,6 @@ def test_customers_are_paged_and_deleted_with_their_portal(three) -> None:
     eventually(lambda: not keys(), what="the deletion of the customers' keys")
 
 
-@pytest.mark.long
 def test_the_export_fails_while_a_node_is_silent(tmp_path: pathlib.Path) -> None:
     with nodes(tmp_path, 3, lambda _: {"environment": BEHIND_PROXY}) as three:
         store = Store(three[0])

@@ -141,7 +141,6 @@ def test_a_webhook_cannot_reach_the_admin_address(store: Store) -> None:
     store.admin("PUT", "settings", webhook=None)
 
 
-@pytest.mark.long
 def test_an_attempt_times_out(store: Store) -> None:
     with Receiver(store, None) as receiver:
         store.customer().act(f"/account/plans/{store.free}/subscribe")

@@ -163,7 +163,6 @@ def test_a_websocket_api_has_a_page(one: Node) -> None:
     assert json.loads(run("Python", sample(one, page, "Python"))) == {"accepted": True}
 
 
-@pytest.mark.long
 def test_the_page_is_accessible(parcels: str, tmp_path: pathlib.Path) -> None:
     if not browser.program() or not AXE.exists():
         pytest.skip("tests/run installs Chromium and axe-core")

@@ -94,7 +94,6 @@ def test_nodes_of_the_cluster_crate_commit_and_read():
     assert report["reads"][0]["per_second"]["median"] > 0
 
 
-@pytest.mark.long
 def test_a_node_holds_documents_and_starts_on_them():
     words = ["--count", "100", "--starts", "1", "--joins", "1", "--packed"]
     report = measure("documents", *words)
@@ -115,7 +114,6 @@ def test_the_control_plane_reads_and_imports_large_apis():
     assert report["paths"] > 10 and report["peak_mib"] > 0
 
 
-@pytest.mark.long
 def test_confinement_is_compared_with_none():
     report = measure("confinement", "--count", "2")
     assert report["cold_p50_ms"]["on"] > 0 and report["cold_cpu_ms"]["off"] > 0

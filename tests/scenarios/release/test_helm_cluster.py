@@ -178,7 +178,6 @@ def test_learners_come_back_as_the_same_members_or_leave_with_their_pods(kuberne
     kubernetes.upgrade(values)
 
 
-@pytest.mark.long
 def test_a_trial_grows_to_three_voters_with_only_ipv6_and_any_user(tmp_path):
     values = {
         "service": {"ipFamilies": ["IPv6"]},
@@ -202,7 +201,6 @@ def test_a_trial_grows_to_three_voters_with_only_ipv6_and_any_user(tmp_path):
         settled(kubernetes, 3)
 
 
-@pytest.mark.long
 def test_two_upgrades_rotate_the_cluster_secret_and_no_call_fails(tmp_path):
     values = {"learners": DEPLOYMENT}
     with cluster(tmp_path) as kubernetes:
@@ -221,7 +219,6 @@ def test_two_upgrades_rotate_the_cluster_secret_and_no_call_fails(tmp_path):
             assert read["value"] == key["value"]
 
 
-@pytest.mark.long
 @needs_previous
 @needs_second
 @pytest.mark.parametrize("version", RELEASED_CHARTS)

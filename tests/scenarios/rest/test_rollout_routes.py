@@ -174,8 +174,15 @@ FAULTS = [
 ]
 
 
-@pytest.mark.parametrize(("fault", "route", "cause"), FAULTS)
-@pytest.mark.parametrize("plan", [QUICK, pytest.param({}, marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    ("plan", "fault", "route", "cause"),
+    [
+        *((QUICK, *case) for case in FAULTS),
+        ({}, *FAULTS[0]),
+        # The same faults at the default plan's pace, which only takes more time.
+        *(pytest.param({}, *case, marks=pytest.mark.long) for case in FAULTS[1:]),
+    ],
+)
 def test_default_criteria_roll_back_each_fault_and_name_it(stage, shop, plan, fault, route, cause):
     shop.latency = 0.3 if fault == "slow" else 0
     stage.break_rare(fault)
@@ -240,9 +247,9 @@ def test_a_rollout_warns_only_about_routes_with_traffic(stage, fault, kind):
     [
         ("rare-500", "5xx responses", ""),
         ("lost", "lost route", ""),
-        pytest.param("key", "401 or 403 responses", "", marks=pytest.mark.long),
+        ("key", "401 or 403 responses", ""),
         ("rare-field", "removed field", "$.owners.*.age"),
-        pytest.param("rare-type", "changed type", "$.items[].price", marks=pytest.mark.long),
+        ("rare-type", "changed type", "$.items[].price"),
         ("rare-header", "changed header", "cache-control"),
     ],
 )
@@ -262,7 +269,6 @@ def test_a_mirror_step_stops_a_canary_that_is_broken_on_a_rare_route(stage, faul
     assert f"worse      GET /rare: {cause}" in shown and SECRET not in shown + json.dumps(rollout)
 
 
-@pytest.mark.long
 def test_a_mirror_step_stops_a_slow_canary(stage, shop):
     shop.latency = 0.3
     stage.start("slow", mirror="1h", interval="1s")

@@ -7,19 +7,21 @@ from botocore.configprovider import ConfiguredEndpointProvider
 
 from service_table import HOME, TABLE, USUAL, Models, partitions, text
 
+# An ARN names a service by its endpoint prefix, so services that share a prefix share a row. These
+# endpoints differ from those of the service that has the prefix as its name.
+NOT_IN_THE_TABLE = {("connectscheduling", "aws-us-gov", "fips")}
+
 
 @pytest.fixture(scope="module")
 def models():
     return Models()
 
 
-@pytest.mark.long
 def test_the_table_is_up_to_date(models):
     written = TABLE.read_text() == text(models)
     assert written, "`python tests/scenarios/support/service_table.py` writes the table anew"
 
 
-@pytest.mark.long
 def test_services_are_where_botocore_finds_them(models):
     table = json.loads(TABLE.read_text())
 
@@ -44,6 +46,8 @@ def test_services_are_where_botocore_finds_them(models):
         for partition, regions in partitions(models):
             for region in {regions[0], regions[-1]}:
                 for option in USUAL:
+                    if (service, partition["id"], option) in NOT_IN_THE_TABLE:
+                        continue
                     known = resolve(region, option)
                     found = endpoint(name, partition, region, option)
                     if known and found != (known[0], known[1] or usual, known[2]):

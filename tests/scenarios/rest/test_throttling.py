@@ -128,7 +128,6 @@ def test_three_nodes_share_throttles_until_the_scope_changes(three):
     assert passed("/a") == 15
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("count", [3, 5])
 def test_a_throttle_holds_while_load_moves(tmp_path, count):
     seconds = 5

@@ -177,7 +177,7 @@ class RestDoors(Doors):
             ]
         for name, members in definition["authorizers"].items():
             least = {
-                "name": "a",
+                "name": "unnamed",
                 "type": members["type"],
                 "identitySource": "method.request.header.A",
             }

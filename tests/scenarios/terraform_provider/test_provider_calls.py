@@ -109,7 +109,6 @@ def test_the_rule_of_a_stack_cannot_send_to_another_bridge(node):
     assert "queue of a bridge" in stack.failures()["Rule"]
 
 
-@pytest.mark.long
 def test_a_schedule_fires_while_its_rule_is_enabled(moto, clocks, moment, tmp_path):
     place = lambda number: {"environment": settings(moto) | clocks.place(number)["environment"]}
     with nodes(tmp_path, 1, place) as (node,):

@@ -1,13 +1,10 @@
 """Web ACLs in Terraform: they apply, plan empty, change in place, and destroy."""
 
-import pytest
-
 from conftest import fetch
 from terraform import configurations
 
 
 # Each Terraform command takes tens of seconds with the provider's schemas of rules.
-@pytest.mark.long
 def test_a_web_acl_applies_plans_empty_changes_in_place_and_destroys(tmp_path, one, backend):
     shop = configurations(tmp_path, one, backend, "wafv2_")("web_acl.tf")
     shop.apply()

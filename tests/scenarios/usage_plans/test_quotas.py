@@ -197,7 +197,7 @@ def test_leases_are_given_back_when_a_node_ends_in_peace(tmp_path):
         assert used(client, plan, key) == [[20, 999_980]]
 
 
-@pytest.mark.parametrize("count", [3, pytest.param(5, marks=pytest.mark.long)])
+@pytest.mark.parametrize("count", [3, 5])
 def test_no_quota_is_exceeded_whoever_is_killed(tmp_path, count):
     quota, chance = 3000, random.Random(count)
     with nodes(tmp_path, count) as started:
