@@ -32,6 +32,8 @@ BINARY = os.environ.get("TURNPIKE_BINARY", "target/debug/turnpike")
 # Filled by tests/fetch-tools. A program that is installed takes precedence.
 TOOLS = pathlib.Path(__file__).resolve().parents[2] / "target/tools"
 os.environ["PATH"] += f"{os.pathsep}{TOOLS / 'bin'}"
+# A node looks for every version of Python, and each of pyenv's shims starts a dozen shells to fail.
+os.environ["PATH"] = re.sub(r"[^:]*pyenv[^:]*/shims:", "", os.environ["PATH"])
 KEY, SECRET = "AKIATESTTESTTESTTEST", "test-secret-of-the-scenarios"
 CLUSTER_SECRET = "the scenarios' cluster secret"
 # Inherited by every process of the tests: on a machine at AWS, or on one where nothing answers at
@@ -40,6 +42,8 @@ os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 # Python's servers let five connections wait to be accepted. On a busy machine the kernel drops
 # further ones, and repeats them later than a node waits for its backend.
 socketserver.TCPServer.request_queue_size = 1024
+# Maximum time between two checks of a condition, in seconds.
+LONGEST_PAUSE = 0.25
 # The nodes that may still be running.
 PROCESSES = []
 
@@ -85,6 +89,7 @@ LONGEST = (
 
 def pytest_addoption(parser):
     parser.addoption("--skips-file", help="append a line to this file for each skipped scenario")
+    parser.addoption("--long", action="store_true", help="also run the cases marked `long`")
 
 
 def pytest_terminal_summary(terminalreporter, config):
@@ -111,23 +116,37 @@ def pytest_sessionfinish():
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "alone: needs the machine for itself; see tests/run")
-    config.addinivalue_line("markers", "long: runs only with tests/run --long")
+    config.addinivalue_line("markers", "long: a further seed or a slower repetition of a case")
 
 
-def pytest_collection_modifyitems(items):
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(config, items):
+    """Leaves out the `long` cases, but never a whole function, and puts the longest files first."""
+    function = lambda item: item.nodeid.partition("[")[0]
+    usual = [item for item in items if not item.get_closest_marker("long")]
+    if hidden := {*map(function, items)} - {*map(function, usual)}:
+        raise pytest.UsageError(
+            f"all cases of {', '.join(sorted(hidden))} are marked `long`; every test function must"
+            " run without --long, so mark only further seeds and repetitions"
+        )
+    if not config.getoption("--long"):
+        config.hook.pytest_deselected(items=[*{*items} - {*usual}])
+        items[:] = usual
     rank = {name: number for number, name in enumerate(LONGEST)}
     items.sort(key=lambda item: rank.get(item.path.stem, len(rank)))
 
 
 def eventually(condition, within=30.0, what="the condition", pause=0.02):
     """Waits until `condition` gives something true, and gives it back."""
-    deadline = time.monotonic() + within
+    began = time.monotonic()
     while True:
         result = condition()
         if result:
             return result
-        assert time.monotonic() < deadline, f"waited too long for {what}"
-        time.sleep(pause)
+        waited = time.monotonic() - began
+        assert waited < within, f"waited too long for {what}"
+        # Many conditions start a process, so a long wait at the first pace would use a whole core.
+        time.sleep(max(pause, min(waited / 10, LONGEST_PAUSE)))
 
 
 def ports_of_this_worker():
@@ -189,6 +208,9 @@ class Node:
             "TURNPIKE_CLUSTER_SECRET": CLUSTER_SECRET,
             # A scenario with many clients can overload a debug build.
             "TURNPIKE_SHED_DELAY_MS": "0",
+            # Parsing the machine's authorities takes three quarters of a debug build's start.
+            "SSL_CERT_FILE": str(pathlib.Path(__file__).parent / "support/unused-authority.pem"),
+            "SSL_CERT_DIR": "",
             **(environment or {}),
         }
         self.process = None
