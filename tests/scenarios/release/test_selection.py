@@ -1,0 +1,67 @@
+"""The rules that select tests: nothing is hidden behind `--long`, and the lists are complete."""
+
+import os
+import pathlib
+import runpy
+import subprocess
+import sys
+
+import pytest
+
+TESTS = pathlib.Path(__file__).parents[2]
+SCENARIOS = TESTS / "scenarios"
+FOLDERS = {path.parent.name for path in SCENARIOS.glob("*/test_*.py")}
+SEEDS = "[1, pytest.param(2, marks=pytest.mark.long)]"
+
+
+def test_the_quick_run_has_a_scenario_of_each_folder():
+    lines = (TESTS / "quick-scenarios").read_text().splitlines()
+    assert {line.partition("/")[0] for line in lines if not line.startswith("#")} == FOLDERS
+
+
+@pytest.mark.parametrize(
+    ("mark", "options", "status", "words"),
+    [
+        (f"parametrize('seed', {SEEDS})", [], 0, "1 passed, 1 deselected"),
+        (f"parametrize('seed', {SEEDS})", ["--long"], 0, "2 passed"),
+        ("long", [], pytest.ExitCode.USAGE_ERROR, "test_it are marked `long`"),
+    ],
+    ids=["usual", "long", "hidden"],
+)
+def test_long_only_adds_cases(tmp_path, mark, options, status, words):
+    file = tmp_path / "test_example.py"
+    file.write_text(f"import pytest\n@pytest.mark.{mark}\ndef test_it(seed): pass\n")
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", "-p", "conftest", *options, file],
+        cwd=tmp_path,
+        env=os.environ | {"PYTHONPATH": f"{SCENARIOS}:{SCENARIOS / 'support'}"},
+        capture_output=True,
+        text=True,
+        timeout=120,
+        check=False,
+    )
+    assert done.returncode == status and words in done.stdout + done.stderr, done
+
+
+@pytest.mark.parametrize(
+    ("change", "error"),
+    [
+        ({}, None),
+        ({"kind": "AWS does it too"}, "one of the kinds"),
+        ({"reason": " "}, "expected a reason"),
+        ({"old": "absent"}, "0 times"),
+        ({"old": "assert"}, "2 times"),
+    ],
+)
+def test_an_accepted_difference_changes_one_expectation_for_a_reason(tmp_path, change, error):
+    accept, file = runpy.run_path(TESTS / "previous/run.py")["accept"], tmp_path / "test_a.py"
+    file.write_text("assert first\nassert second\n")
+    entry = {"file": file.name, "old": "first", "new": "new", "kind": "reworded text"}
+    entry |= {"reason": "The message names the remedy."} | change
+    differences = "[[difference]]\n" + "".join(f'{k} = "{v}"\n' for k, v in entry.items())
+    if error:
+        with pytest.raises(ValueError, match=error):
+            accept(differences, tmp_path)
+    else:
+        accept(differences, tmp_path)
+    assert file.read_text() == f"assert {'first' if error else 'new'}\nassert second\n"
