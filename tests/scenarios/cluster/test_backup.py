@@ -15,7 +15,7 @@ from conftest import KEY, SECRET, Node, build, eventually, fetch, nodes, plain, 
 from functions import make, package, permit
 from lambda_api import proxy
 from operations import CERTIFICATE, FUNCTION
-from releases import FIRST, PREVIOUS, SECOND, needs_first, needs_previous, needs_second
+from releases import FIRST, PREVIOUS, RECENT, SECOND, needs_first, needs_previous, needs_second
 from workload import Workload
 
 FUNCTIONS = {"environment": {"TURNPIKE_FUNCTIONS": "on"}}
@@ -354,13 +354,7 @@ def test_a_function_whose_package_is_lost_is_named(tmp_path):
         assert "functions: pets." in refusal(turnpike(node, "backup", tmp_path / "backup"))
 
 
-@pytest.mark.parametrize(
-    "binary",
-    [
-        pytest.param(PREVIOUS, id="previous release", marks=needs_previous),
-        pytest.param(SECOND, id="0.2.0", marks=needs_second),
-    ],
-)
+@pytest.mark.parametrize("binary", RECENT)
 def test_backups_of_earlier_releases_are_restored_with_their_packages(tmp_path, binary):
     file = tmp_path / "backup"
     for name in ("previous", "present"):

@@ -6,7 +6,7 @@ import pytest
 
 from conftest import Node, eventually, nodes
 from plans import ask, day, keyed_api, make_key, make_plan, used
-from releases import SECOND, needs_second
+from releases import PREVIOUS, SECOND, needs_previous, needs_second
 from workload import leader_of
 
 SOON = ("--ephemeral", "--ephemeral-timeout-seconds", "3")
@@ -119,6 +119,15 @@ def test_a_new_leader_removes_learners_and_never_a_voter(tmp_path, learner):
         for node in lost:
             wait_until_removed(survivor, node)
         assert members(survivor) == {node.number for node in cluster}
+
+
+@needs_previous
+def test_an_ephemeral_learner_joins_and_leaves_the_previous_release(tmp_path, learner):
+    with nodes(tmp_path, 1, lambda _: {"binary": PREVIOUS}) as (previous,):
+        node = learner(previous).start(*LATE).wait_ready()
+        assert node.number in previous.status()["ephemeral"]
+        assert node.stop() == 0, node.tail()
+        assert members(previous) == {1}
 
 
 @needs_second

@@ -9,7 +9,7 @@ import threading
 from conftest import CLUSTER_SECRET, Node, eventually, nodes, refused
 from consoles import Visitor
 from plans import ask, keyed_api, make_key, make_plan
-from releases import SECOND, needs_second
+from releases import PREVIOUS, SECOND, needs_previous, needs_second
 from workload import Threads, leader_of
 
 OLD, NEW, THIRD = CLUSTER_SECRET, "the new secret of the cluster", "the third cluster secret"
@@ -217,6 +217,21 @@ def test_a_wrong_secret_at_the_start_of_a_rotation_does_not_lock_the_right_one_o
         fails_to_start(node, "belong to neither", THIRD, NEW)
         restart(node, OLD, NEW)
         keys.check(node)
+
+
+@needs_previous
+def test_a_member_of_the_previous_release_takes_part_in_a_rotation(tmp_path):
+    place = lambda number: {
+        "environment": {"TURNPIKE_NEXT_CLUSTER_SECRET": NEW},
+        **({"binary": PREVIOUS} if number == 2 else {}),
+    }
+    with nodes(tmp_path, 3, place) as (new, previous, _):
+        keys = Keys(new)
+        rotate(new)
+        restart(previous, NEW)
+        keys.add(previous.client())
+        keys.check(previous)
+        keys.check(new)
 
 
 @needs_second

@@ -12,7 +12,7 @@ import pytest
 
 from conftest import BINARY, eventually, nodes
 from event_sources import Sources, consumer, environment, json_server
-from releases import SECOND, needs_second
+from releases import RECENT
 
 OLDEST = {"FunctionName": "relay", "StartingPosition": "TRIM_HORIZON"}
 KINESIS = "arn:aws:kinesis:us-east-1:000000000000:stream/"
@@ -233,10 +233,10 @@ def test_another_node_takes_over_without_loss_or_disorder(tmp_path, moto, fault)
             assert not set(seen()[before:]) & set(items[40:])
 
 
-@needs_second
-def test_a_cluster_with_older_nodes_polls_on_the_new_one(tmp_path, moto):
+@pytest.mark.parametrize("older", RECENT)
+def test_a_cluster_with_older_nodes_polls_a_stream(tmp_path, moto, older):
     sources = Sources(moto)
-    place = lambda n: {"environment": environment(moto), "binary": BINARY if n == 3 else SECOND}
+    place = lambda n: {"environment": environment(moto), "binary": BINARY if n == 3 else older}
     with nodes(tmp_path, 3, place) as cluster, consumer(cluster[2]) as received:
         stream = sources.stream("a", "b")
         cluster[2].client("lambda").create_event_source_mapping(EventSourceArn=stream, **OLDEST)

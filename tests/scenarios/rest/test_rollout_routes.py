@@ -14,7 +14,7 @@ import pytest
 
 import sockets
 from conftest import BINARY, eventually, fetch, nodes, refused, replace, serve
-from releases import SECOND, needs_second
+from releases import PREVIOUS, SECOND, needs_previous, needs_second
 from workload import Threads, leader_of
 
 # The criteria keep their defaults. Only the pace differs.
@@ -389,6 +389,16 @@ def test_websocket_apis_are_judged_by_route_and_cannot_be_mirrored(stage):
             return rollout["state"] != "running"
 
         assert verdict(stage.wait(is_over)) == ("rolled-back", "gone", "lost route")
+
+
+@needs_previous
+def test_a_node_of_the_previous_release_mirrors_requests(tmp_path, shop):
+    place = lambda number: {"binary": PREVIOUS if number == 2 else BINARY}
+    with nodes(tmp_path, 2, place) as cluster:
+        stage = Stage(cluster, shop)
+        stage.start("rare-500", **MIRROR)
+        rollout = stage.wait(lambda it: stage.call("/rare", node=1) and it["state"] != "running")
+        assert verdict(rollout) == ("rolled-back", "GET /rare", "5xx responses")
 
 
 @needs_second

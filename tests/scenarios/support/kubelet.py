@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 
+from charts import RELEASED_CHARTS
 from conftest import BINARY, Node, eventually, fetch
 from networks import Network, ip
 from releases import PREVIOUS, PREVIOUS_VERSION, SECOND
@@ -92,7 +93,8 @@ class Pod(Node):
         tag = self.spec["containers"][0]["image"].rpartition(":")[2]
         image = self.kubernetes.directory / f"image-{tag}"
         if not image.exists():
-            binary = {"0.2.0": SECOND, PREVIOUS_VERSION: PREVIOUS}.get(tag, BINARY)
+            released = {"0.2.0": SECOND, PREVIOUS_VERSION: PREVIOUS}
+            binary = released[tag] if tag in RELEASED_CHARTS else BINARY
             make_root(image, pathlib.Path(binary).resolve(), documents={})
         shutil.copytree(image, self.root, copy_function=os.link)
         self.mounts = []

@@ -23,3 +23,8 @@ SECOND, needs_second = release("second-release", "TURNPIKE_SECOND_BINARY")
 # The latest release. Its nodes must work in one cluster with today's.
 PREVIOUS, needs_previous = release("previous-release", "TURNPIKE_PREVIOUS_BINARY")
 PREVIOUS_VERSION = "0.3.0"
+# The parameters of a scenario that runs with each of the last two releases.
+RECENT = [
+    pytest.param(SECOND, id="0.2.0", marks=needs_second),
+    pytest.param(PREVIOUS, id="previous release", marks=needs_previous),
+]
