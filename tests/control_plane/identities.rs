@@ -87,5 +87,5 @@ async fn invalid_calls_are_rejected() {
             "Cannot exceed quota for PolicySize: 10240",
         ),
     ];
-    Plane::start(IAM).await.assert_rejects(cases).await;
+    Plane::start(IAM).await.assert_rejects(cases.map(Rejected::exactly)).await;
 }

@@ -79,11 +79,16 @@ impl Plane {
     /// Makes all calls, and fails with the list of those that are not rejected as expected.
     pub(crate) async fn assert_rejects(&self, cases: impl IntoIterator<Item = Rejected>) {
         let (mut count, mut wrong) = (0, Vec::new());
-        for Rejected { action, input, status, code, message } in cases {
+        for Rejected { action, input, status, code, message, is_whole } in cases {
             count += 1;
             let found = self.call(action, &input).await.err();
             let is_expected = found.as_ref().is_some_and(|error| {
-                error.status == status && error.code == code && error.message.contains(&message)
+                let has_message = if is_whole {
+                    error.message == message
+                } else {
+                    error.message.contains(&message)
+                };
+                error.status == status && error.code == code && has_message
             });
             if !is_expected {
                 let input = input.to_string();
@@ -103,18 +108,24 @@ pub(crate) struct Rejected {
     input: Value,
     status: u16,
     code: &'static str,
-    /// A part of the error's message.
+    /// The error's message, or a part of it.
     message: String,
+    is_whole: bool,
 }
 
 impl Rejected {
     /// A call whose error has the status 400.
     pub(crate) fn new(action: &'static str, input: Value, code: &'static str, words: &str) -> Self {
-        Self { action, input, status: 400, code, message: words.to_owned() }
+        Self { action, input, status: 400, code, message: words.to_owned(), is_whole: false }
     }
 
     pub(crate) fn with_status(self, status: u16) -> Self {
         Self { status, ..self }
+    }
+
+    /// Requires the whole message, if the case has one.
+    pub(crate) fn exactly(self) -> Self {
+        Self { is_whole: !self.message.is_empty(), ..self }
     }
 }
 
