@@ -8,16 +8,20 @@ import collections
 import json
 import pathlib
 import re
+import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 SCENARIOS = HERE.parent / "scenarios"
 COSTS = HERE.parents[1] / "target/tests/costs.jsonl"
 # Maximum duration of each case of a chosen function, without its fixtures, in seconds.
 QUICK = 2.0
-# These examine the repository, its packages or another server, and not what a node does.
+# These are chosen however long they take, because they call every operation.
+ALWAYS = ("rest/test_operations.py",)
+# These examine the repository, its manual, its packages or another server.
 NOT_THE_NODE = re.compile(
     r"release/|control/test_input_members|observability/test_monitoring|rest/test_service_table"
-    r"|.*::test_the_table_is_up_to_date|.*::test_another_server_"
+    r"|.*::test_(the_table_is_up|another_server|every_service_has_a_table|the_manual_lists)"
+    r"|migration/test_migration_models"
 )
 # In a release's scenarios, these names mean releases that are even earlier.
 OTHER_RELEASES = re.compile(r"\b(FIRST|SECOND|PREVIOUS)\b|\bneeds_(first|second|previous)\b")
@@ -43,10 +47,12 @@ def chosen_in(path: pathlib.Path, longest: dict[str, float]) -> list[str]:
         for node in ast.parse(path.read_text()).body
         if isinstance(node, ast.FunctionDef) and node.name.startswith("test_")
     }
+    if not functions.keys() & longest.keys():
+        sys.exit(f"{COSTS} has no costs of {file}; complete a full tests/run first")
     chosen = [
         name
         for name, source in functions.items()
-        if longest.get(name, QUICK) < QUICK
+        if (file in ALWAYS or longest.get(name, QUICK) < QUICK)
         and not NOT_THE_NODE.match(name)
         and not OTHER_RELEASES.search(source)
     ]

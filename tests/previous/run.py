@@ -60,6 +60,8 @@ def main() -> None:
         sys.exit(f"cannot apply tests/previous/differences.toml: {error}")
     lines = (HERE / "scenarios.txt").read_text().splitlines()
     selected = [f"tests/scenarios/{line}" for line in lines if line and not line.startswith("#")]
+    if not selected:
+        sys.exit("tests/previous/scenarios.txt is empty; choose.py writes it")
     binary = os.environ.get("TURNPIKE_BINARY", TARGET / "debug/turnpike")
     os.environ["TURNPIKE_BINARY"] = str(pathlib.Path(binary).resolve())
     os.chdir(COPY)

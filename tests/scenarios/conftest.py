@@ -122,14 +122,14 @@ def pytest_configure(config):
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
     """Leaves out the `long` cases, but never a whole function, and puts the longest files first."""
-    function = lambda item: item.nodeid.partition("[")[0]
-    usual = [item for item in items if not item.get_closest_marker("long")]
-    if hidden := {*map(function, items)} - {*map(function, usual)}:
-        raise pytest.UsageError(
-            f"all cases of {', '.join(sorted(hidden))} are marked `long`; every test function must"
-            " run without --long, so mark only further seeds and repetitions"
-        )
     if not config.getoption("--long"):
+        function = lambda item: item.nodeid.partition("[")[0]
+        usual = [item for item in items if not item.get_closest_marker("long")]
+        if hidden := {*map(function, items)} - {*map(function, usual)}:
+            raise pytest.UsageError(
+                f"all cases of {', '.join(sorted(hidden))} are marked `long`; every test function"
+                " must run without --long, so mark only further seeds and repetitions"
+            )
         config.hook.pytest_deselected(items=[*{*items} - {*usual}])
         items[:] = usual
     rank = {name: number for number, name in enumerate(LONGEST)}

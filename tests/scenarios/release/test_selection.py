@@ -24,13 +24,15 @@ def test_the_quick_run_has_a_scenario_of_each_folder():
     [
         (f"parametrize('seed', {SEEDS})", [], 0, "1 passed, 1 deselected"),
         (f"parametrize('seed', {SEEDS})", ["--long"], 0, "2 passed"),
+        ("long", ["--long"], 0, "1 passed"),
         ("long", [], pytest.ExitCode.USAGE_ERROR, "test_it are marked `long`"),
     ],
-    ids=["usual", "long", "hidden"],
+    ids=["usual", "long", "one long case", "hidden"],
 )
 def test_long_only_adds_cases(tmp_path, mark, options, status, words):
     file = tmp_path / "test_example.py"
-    file.write_text(f"import pytest\n@pytest.mark.{mark}\ndef test_it(seed): pass\n")
+    parameter = "seed" if "seed" in mark else ""
+    file.write_text(f"import pytest\n@pytest.mark.{mark}\ndef test_it({parameter}): pass\n")
     done = subprocess.run(
         [sys.executable, "-m", "pytest", "-p", "conftest", *options, file],
         cwd=tmp_path,
