@@ -64,6 +64,9 @@ def main() -> None:
         sys.exit("tests/previous/scenarios.txt is empty; choose.py writes it")
     binary = os.environ.get("TURNPIKE_BINARY", TARGET / "debug/turnpike")
     os.environ["TURNPIKE_BINARY"] = str(pathlib.Path(binary).resolve())
+    # As in today's conftest.py: the machine's authorities take most of a debug build's start.
+    os.environ["SSL_CERT_FILE"] = str(HERE.parent / "scenarios/support/unused-authority.pem")
+    os.environ["SSL_CERT_DIR"] = ""
     os.chdir(COPY)
     options = ["-m", "not long and not alone", *sys.argv[1:]]
     os.execv(sys.executable, [sys.executable, "-m", "pytest", *selected, *options])
