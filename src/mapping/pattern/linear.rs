@@ -3,7 +3,7 @@
 
 use regex::{Regex, RegexBuilder};
 use regex_syntax::hir::print::Printer;
-use regex_syntax::hir::{Capture, Class, Hir, Look, Repetition};
+use regex_syntax::hir::{Capture, Class, Hir, HirKind, Look, Repetition};
 
 use super::classes::LINE_ENDS;
 use super::node::{Greed, Node, Place};
@@ -90,6 +90,20 @@ fn estimated_size(node: &Node) -> usize {
     }
 }
 
+/// The crate prints `(?:a+)?` as `a+?`, which is a lazy `a+`. An optional repetition therefore
+/// becomes a choice between the repetition and nothing.
+fn repeat(repetition: Repetition) -> Hir {
+    let is_optional = (repetition.min, repetition.max) == (0, Some(1));
+    if !is_optional || !matches!(repetition.sub.kind(), HirKind::Repetition(_)) {
+        return Hir::repetition(repetition);
+    }
+    let mut choices = vec![*repetition.sub, Hir::empty()];
+    if !repetition.greedy {
+        choices.reverse();
+    }
+    Hir::alternation(choices)
+}
+
 fn convert(node: &Node, ends_at_line_end: &mut bool) -> Option<Hir> {
     let mut all = |nodes: &[Node]| -> Option<Vec<Hir>> {
         nodes.iter().map(|node| convert(node, ends_at_line_end)).collect()
@@ -100,7 +114,7 @@ fn convert(node: &Node, ends_at_line_end: &mut bool) -> Option<Hir> {
         Node::All(nodes) => Hir::concat(all(nodes)?),
         Node::Any(nodes) => Hir::alternation(all(nodes)?),
         Node::Repeat { greed: Greed::Possessive, .. } => return None,
-        Node::Repeat { node, least, most, greed } => Hir::repetition(Repetition {
+        Node::Repeat { node, least, most, greed } => repeat(Repetition {
             min: *least,
             max: *most,
             greedy: *greed == Greed::Greedy,
