@@ -54,7 +54,7 @@ fn node(dice: &mut Dice, depth: usize) -> String {
         3 => format!("({})", node(dice, depth - 1)),
         4 => format!("(?:{}|{})", node(dice, depth - 1), node(dice, depth - 1)),
         _ => {
-            let start = dice.word(&["(?=", "(?!", "(?<=", "(?<!", "(?>", "(?i:"]);
+            let start = dice.word(&["(?=", "(?!", "(?<=", "(?<!", "(?>", "(?i:", "(?:"]);
             format!("{start}{})", node(dice, depth - 1))
         }
     };
@@ -86,8 +86,9 @@ fn check(bytes: &[u8]) {
     let Some(linear) = linear.filter(|linear| linear.is_exact_for(text)) else {
         return;
     };
+    let compared = |(start, end)| (start, Some(end).filter(|_| !linear.may_end_elsewhere));
     let expected = linear.regex.find(text).map(|found| (found.start(), found.end()));
-    assert_eq!(matcher.group(0).filter(|_| found), expected);
+    assert_eq!(matcher.group(0).filter(|_| found).map(compared), expected.map(compared));
 }
 
 #[test]

@@ -27,6 +27,8 @@ pub(super) struct Linear {
     pub(super) expansion: u64,
     /// Approximate number of the automaton's states, each of which may examine each byte.
     pub(super) states: usize,
+    /// Whether a match can end at another place than in Java. It always starts at the same place.
+    pub(super) may_end_elsewhere: bool,
     /// Whether the expression has a `$`, which here stands for the very end of the text.
     ends_at_line_end: bool,
 }
@@ -47,13 +49,14 @@ impl Linear {
             regex,
             expansion: expansion(node),
             states: size.min(MAX_SIZE) / NODE_SIZE,
+            may_end_elsewhere: Emptiness::of(node).ends_loop,
             ends_at_line_end,
         })
     }
 
     /// Whether the expression means the same in every text.
     pub(super) fn is_exact(&self) -> bool {
-        !self.ends_at_line_end
+        !self.ends_at_line_end && !self.may_end_elsewhere
     }
 
     /// Whether the expression means the same in this text: in Java `$` also matches before a line
@@ -76,6 +79,45 @@ fn copies(node: &Node) -> u32 {
 fn expansion(node: &Node) -> u64 {
     let inside = node.children().iter().map(expansion).max();
     inside.unwrap_or(1).saturating_mul(copies(node).into())
+}
+
+/// How a node can match nothing.
+///
+/// Java leaves a loop after a round that matches nothing. The crate discards that round and tries
+/// the next choice, so `(?:a|b*?)+` matches more of `ab`.
+#[derive(Clone, Copy)]
+struct Emptiness {
+    is_possible: bool,
+    /// Whether a part of the node may try to match nothing before it tries another choice.
+    is_early: bool,
+    /// Whether the node has a loop whose body is such a part.
+    ends_loop: bool,
+}
+
+impl Emptiness {
+    fn of(node: &Node) -> Self {
+        let parts: Vec<Self> = node.children().iter().map(Self::of).collect();
+        let mut found = Self {
+            is_possible: parts.iter().all(|part| part.is_possible),
+            is_early: parts.iter().any(|part| part.is_early),
+            ends_loop: parts.iter().any(|part| part.ends_loop),
+        };
+        match node {
+            Node::One(_) => found.is_possible = false,
+            Node::Any(_) => {
+                found.is_possible = parts.iter().any(|part| part.is_possible);
+                found.is_early |= parts.iter().rev().skip(1).any(|part| part.is_possible);
+            }
+            Node::Repeat { least, most, greed, .. } => {
+                let is_loop = most.is_none_or(|most| most > 1);
+                found.ends_loop |= is_loop && found.is_possible && found.is_early;
+                found.is_possible |= *least == 0;
+                found.is_early |= *greed == Greed::Lazy;
+            }
+            _ => {}
+        }
+        found
+    }
 }
 
 fn estimated_size(node: &Node) -> usize {

@@ -165,7 +165,13 @@ impl Pattern {
 
     /// All matches in a text, one after the other.
     pub(crate) fn matches<'p, 't>(&'p self, text: &'t str) -> Matches<'p, 't> {
-        let state = match self.engine(text) {
+        let engine = match (self.engine(text), &self.engines) {
+            (Engine::Linear(_), Engines::Either(linear, program)) if linear.may_end_elsewhere => {
+                Engine::Backtracking(program, Some(linear))
+            }
+            (engine, _) => engine,
+        };
+        let state = match engine {
             Engine::Linear(regex) => State::Linear(regex, regex.capture_locations()),
             Engine::Backtracking(program, fallback) => {
                 State::Backtracking(Matcher::new(program, text), fallback)
