@@ -361,7 +361,8 @@ def test_every_command_and_flag_of_the_release_is_there(release):
     lines = (release / "flags.txt").read_text().splitlines()
     missing = [line for line in lines if not offers(tuple(line.split()[:-1]), line.split()[-1])]
     # The record of 0.3.0 has this line because the command's help mentions the flag of `serve`.
-    assert lines and set(missing) <= {"cluster drain --websocket-drain-seconds"}
+    no_flags = ["cluster drain --websocket-drain-seconds"] if release.name == "126afe7" else []
+    assert lines and missing == no_flags
 
 
 @pytest.mark.parametrize("release", RELEASED)
@@ -378,5 +379,6 @@ def test_every_metric_of_the_release_is_there(release):
     }
     # This metric has gained the labels `api` and `stage`, which changes no sum.
     unrouted = ("turnpike_unrouted_requests_total", "counter")
-    assert before - today <= {(*unrouted, "`status`")}
+    has_old_labels = release.name in ("e5a54ed", "71f42e1")
+    assert before - today == ({(*unrouted, "`status`")} if has_old_labels else set())
     assert (*unrouted, "`api`, `stage`, `status`") in today
