@@ -15,10 +15,13 @@ mod rate_rules;
 mod throttles;
 mod world;
 
-use std::env;
+use std::panic::catch_unwind;
 use std::rc::Rc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use std::{env, iter, thread};
 
+use parking_lot::Mutex;
 use rand::Rng;
 use tokio::task::LocalSet;
 use world::{Faults, World};
@@ -35,25 +38,35 @@ fn no_quota_is_exceeded_whatever_happens_and_none_is_lost_without_a_crash() {
     let setting = |name: &str| env::var(name).ok().and_then(|value| value.parse::<u64>().ok());
     let first = setting("TURNPIKE_SIMULATION_FIRST").unwrap_or_default();
     let seeds = setting("TURNPIKE_SIMULATION_SEEDS").unwrap_or(SEEDS);
-    let mut coverage = world::Coverage::default();
-    for seed in first..first + seeds {
-        let runtime =
-            tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-        let run = || LocalSet::new().block_on(&runtime.expect("a runtime"), run(seed));
-        match std::panic::catch_unwind(std::panic::AssertUnwindSafe(run)) {
-            Ok(one) => coverage.add(&one),
-            Err(_) => {
+    let (next, coverage) = (AtomicU64::new(first), Mutex::new(world::Coverage::default()));
+    let work = || {
+        let taken = iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        for seed in taken.take_while(|seed| *seed < first + seeds) {
+            let one = catch_unwind(|| run_paused(seed)).unwrap_or_else(|_| {
                 panic!(
                     "seed {seed}: run it again with TURNPIKE_SIMULATION_FIRST={seed} \
                      TURNPIKE_SIMULATION_SEEDS=1"
                 )
-            }
+            });
+            coverage.lock().add(&one);
         }
-    }
+    };
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(work);
+        }
+    });
+    let coverage = coverage.into_inner();
     // A world in which nothing goes wrong would prove nothing.
     if seeds >= SEEDS {
         assert!(coverage.is_all(), "{coverage:?}");
     }
+}
+
+fn run_paused(seed: u64) -> world::Coverage {
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+    LocalSet::new().block_on(&runtime.expect("a runtime"), run(seed))
 }
 
 async fn run(seed: u64) -> world::Coverage {
