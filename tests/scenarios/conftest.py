@@ -285,8 +285,9 @@ class Node:
             aws_access_key_id=options.pop("key", KEY),
             aws_secret_access_key=options.pop("secret", SECRET),
             aws_session_token=options.pop("token", None),
+            # The timeout for connecting also limits each write, and an upload may wait its turn.
             config=botocore.config.Config(
-                retries=retries, connect_timeout=5, **({"read_timeout": 30} | options)
+                retries=retries, connect_timeout=60, **({"read_timeout": 30} | options)
             ),
         )
         if signature:
