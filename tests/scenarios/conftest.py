@@ -449,7 +449,7 @@ def backend():
 
 
 @pytest.fixture(scope="session")
-def moto(tmp_path_factory):
+def moto_server(tmp_path_factory):
     """The address of moto's server, a process of its own."""
     port = free_port()
     log = open(tmp_path_factory.mktemp("moto") / "log", "wb")
@@ -471,6 +471,13 @@ def moto(tmp_path_factory):
     finally:
         process.terminate()
         process.wait(20)
+
+
+@pytest.fixture(scope="module")
+def moto(moto_server):
+    """The same server without resources: which files ran before on a worker varies."""
+    assert fetch(f"{moto_server}/moto-api/reset", "POST").status == 200
+    return moto_server
 
 
 @contextlib.contextmanager

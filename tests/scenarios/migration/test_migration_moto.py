@@ -8,7 +8,6 @@ from migrations import migrate
 from plans import ask
 from source_relay import Relay
 
-# No other scenario uses this region of the shared server.
 REGION = "eu-north-1"
 # The operations that moto lacks, or whose responses are placeholders. Without an export, a stage
 # serves the draft.
