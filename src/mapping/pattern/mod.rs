@@ -165,15 +165,14 @@ impl Pattern {
 
     /// All matches in a text, one after the other.
     pub(crate) fn matches<'p, 't>(&'p self, text: &'t str) -> Matches<'p, 't> {
-        let engine = match (self.engine(text), &self.engines) {
-            (Engine::Linear(_), Engines::Either(linear, program)) if linear.may_end_elsewhere => {
-                Engine::Backtracking(program, Some(linear))
+        let state = match (self.engine(text), &self.engines) {
+            (Engine::Linear(regex), Engines::Either(linear, program))
+                if linear.may_end_elsewhere =>
+            {
+                State::Trying(Matcher::new(program, text), ordinary_work(text), regex)
             }
-            (engine, _) => engine,
-        };
-        let state = match engine {
-            Engine::Linear(regex) => State::Linear(regex, regex.capture_locations()),
-            Engine::Backtracking(program, fallback) => {
+            (Engine::Linear(regex), _) => State::Linear(regex, regex.capture_locations()),
+            (Engine::Backtracking(program, fallback), _) => {
                 State::Backtracking(Matcher::new(program, text), fallback)
             }
         };
@@ -227,6 +226,9 @@ pub(crate) struct Matches<'p, 't> {
 enum State<'p, 't> {
     Linear(&'p Regex, CaptureLocations),
     Backtracking(Matcher<'p, 't>, Option<&'p Linear>),
+    /// Backtracks to end matches where Java does, until the steps for the whole text are used up.
+    /// Like the linear engine, which then takes over, it is free of charge and cannot fail.
+    Trying(Matcher<'p, 't>, u64, &'p Regex),
 }
 
 impl<'t> Matches<'_, 't> {
@@ -251,6 +253,13 @@ impl<'t> Matches<'_, 't> {
             State::Linear(regex, places) => {
                 return Ok(regex.captures_read_at(places, self.text, from).is_some());
             }
+            State::Trying(matcher, steps, regex) => {
+                let regex = *regex;
+                return matcher.find(from, steps).or_else(|_| {
+                    self.state = State::Linear(regex, regex.capture_locations());
+                    self.search(from, work)
+                });
+            }
             State::Backtracking(matcher, None) => return matcher.find(from, work),
             State::Backtracking(matcher, Some(linear)) => (matcher, *linear),
         };
@@ -271,7 +280,7 @@ impl<'t> Matches<'_, 't> {
     fn place(&self, group: usize) -> Option<(usize, usize)> {
         match &self.state {
             State::Linear(_, places) => places.get(group),
-            State::Backtracking(matcher, _) => matcher.group(group),
+            State::Backtracking(matcher, _) | State::Trying(matcher, ..) => matcher.group(group),
         }
     }
 

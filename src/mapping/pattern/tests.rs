@@ -120,6 +120,18 @@ fn large_counts_fall_back_to_the_linear_engine_within_the_limit() {
 }
 
 #[test]
+fn loops_that_prefer_nothing_take_no_steps_from_a_template() {
+    let pattern = Pattern::part(r"(?:\w*|\.)+@").expect("a pattern");
+    let text = "engineering ann.lee@example.com ".repeat(1000);
+    let mut matches = pattern.matches(&text);
+    for _ in 0..1000 {
+        assert!(matches!(matches.find(&mut 0), Ok(Some(_))));
+        assert_eq!(matches.group(0), "ann.lee@");
+    }
+    assert_eq!(matches.find(&mut 0), Ok(None));
+}
+
+#[test]
 fn ecma_differs_from_java() {
     for (source, text, expected) in [
         ("^a$", "a\n", false),
