@@ -340,7 +340,7 @@ impl<'p, 't> Matcher<'p, 't> {
     }
 }
 
-/// Whether a character belongs to a word.
+/// Whether a character belongs to a word, by the same table as in the linear engine.
 fn is_word(sign: Option<char>) -> bool {
-    sign.is_some_and(|sign| sign.is_alphanumeric() || sign == '_')
+    sign.is_some_and(regex_syntax::is_word_character)
 }
