@@ -43,6 +43,7 @@ fn no_quota_is_exceeded_whatever_happens_and_none_is_lost_without_a_crash() {
         let taken = iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
         for seed in taken.take_while(|seed| *seed < first + seeds) {
             let one = catch_unwind(|| run_paused(seed)).unwrap_or_else(|_| {
+                next.store(first + seeds, Ordering::Relaxed); // ends the other threads
                 panic!(
                     "seed {seed}: run it again with TURNPIKE_SIMULATION_FIRST={seed} \
                      TURNPIKE_SIMULATION_SEEDS=1"
