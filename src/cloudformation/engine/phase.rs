@@ -136,7 +136,11 @@ impl<'a> Phase<'a> {
             return Ok(());
         }
         resource.step = Some(new_id());
-        self.report(resource, status, reason.map(str::to_owned)).await
+        self.report(resource, status, reason.map(str::to_owned)).await?;
+        // The commit can be done before it is awaited. The other resources that are ready begin in
+        // that case too, so that timing does not decide which failures a stack reports.
+        tokio::task::yield_now().await;
+        Ok(())
     }
 
     /// Stores a resource with a new status, and its event.
