@@ -337,8 +337,20 @@ async fn remove(inner: &Inner, node: NodeId) -> Result<(), Refused> {
     Ok(())
 }
 
-async fn write(inner: &Inner, change: ChangeMembers<NodeId, Member>) -> Result<(), Refused> {
-    let (vote, _) = inner.vote().await.ok_or(Refused::NotLeader)?;
+/// Writes a membership change to the log as the leader.
+pub(crate) async fn write(
+    inner: &Inner,
+    change: ChangeMembers<NodeId, Member>,
+) -> Result<(), Refused> {
+    // A leader that has removed itself steps down only a little later. Until then openraft would
+    // accept further changes, against its own invariant. The lock keeps such a removal from coming
+    // between the two entries of another change.
+    let _only_change = inner.changing_members.try_lock().map_err(|_| Refused::NotLeader)?;
+    let id = inner.id();
+    let vote_as_member = inner.raft().with_raft_state(move |state| {
+        state.membership_state.effective().get_node(&id).map(|_| *state.vote_ref())
+    });
+    let vote = vote_as_member.await.ok().flatten().ok_or(Refused::NotLeader)?;
     match inner.while_vote_is(vote, inner.raft().change_membership(change, false)).await {
         Some(Ok(_)) => Ok(()),
         // Only one change is made at a time, and leadership may move. Both are temporary.

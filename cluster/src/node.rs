@@ -96,6 +96,8 @@ pub(crate) struct Inner {
     pub(crate) handing_over: AtomicBool,
     /// Held while an entry is being written to the log.
     pub(crate) writing: tokio::sync::Mutex<()>,
+    /// Held while the entries of a membership change are being written.
+    pub(crate) changing_members: tokio::sync::Mutex<()>,
     /// Size of the latest entry that this node has written as the leader, in bytes.
     pub(crate) writing_bytes: AtomicUsize,
     /// Whether the cluster has removed this node.

@@ -29,13 +29,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use openraft::ChangeMembers;
+use openraft::error::Fatal;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
 use crate::level::LEVEL;
+use crate::membership;
 use crate::metrics::Role;
+use crate::network::MembershipChange;
 use crate::raft::SeededRandom;
 use crate::read::ReadError;
 use crate::transaction::{TransactError, Transaction};
@@ -232,6 +236,34 @@ fn one_of_three_nodes_may_fail_as_soon_as_all_are_said_to_vote() {
     };
     for seed in 0..50 {
         in_counted_time(seed, fails(seed)).expect("the others go on");
+    }
+}
+
+#[test]
+fn a_leader_that_has_removed_itself_changes_the_membership_no_further() {
+    let leaves = async |seed| {
+        let world = World::new(seed, 3, false);
+        world.found().await?;
+        let leader = world.nodes().into_iter().find(Cluster::leads).ok_or("one leads")?;
+        let inner = &leader.inner;
+        let removal = membership::change(inner, MembershipChange::Remove(leader.id()));
+        // As the task that finishes joint changes does, but at every moment of the removal.
+        let finishing = async {
+            for _ in 0..1000 {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+                if inner.configurations().len() > 1 || inner.member_ids().len() < 3 {
+                    let _ = membership::write(inner, ChangeMembers::AddVoterIds([].into())).await;
+                }
+                // openraft asserts that only members change the membership.
+                let state = inner.raft().with_raft_state(|_| ()).await;
+                assert_ne!(state, Err(Fatal::Panicked), "seed {seed}");
+            }
+        };
+        let (removed, ()) = tokio::join!(removal, finishing);
+        removed.map_err(|error| format!("seed {seed}: {error}"))
+    };
+    for seed in 0..10 {
+        in_counted_time(seed, leaves(seed)).expect("the leader is removed");
     }
 }
 

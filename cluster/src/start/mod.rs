@@ -273,6 +273,7 @@ fn assemble(
         stopped: AtomicBool::new(false),
         handing_over: AtomicBool::new(false),
         writing: tokio::sync::Mutex::default(),
+        changing_members: tokio::sync::Mutex::default(),
         removed: watch::channel(false).0,
         departing: AtomicBool::new(false),
         writing_bytes: AtomicUsize::new(0),
