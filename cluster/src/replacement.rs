@@ -122,14 +122,18 @@ async fn is_silent(inner: &Inner, node: NodeId, address: &str) -> bool {
     if node == inner.id() {
         return false;
     }
-    let deadline = Instant::now() + 2 * (inner.timing.liveness + inner.allowance());
+    let begun = Instant::now();
     loop {
         let ping = inner.peers.send(To::node(node, address), &Ping(), PING_TIMEOUT).await;
-        if ping.is_ok() || Instant::now() >= deadline {
+        if ping.is_ok() {
             return false;
         }
         if !inner.is_live(node) {
             return true;
+        }
+        // The allowance grows while a node that has just started measures its links.
+        if begun.elapsed() >= 2 * (inner.timing.liveness + inner.allowance()) {
+            return false;
         }
         tokio::time::sleep(PING_INTERVAL).await;
     }
