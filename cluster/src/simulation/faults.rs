@@ -85,6 +85,10 @@ async fn one_loses_its_disk(world: &Arc<World>, random: &mut StdRng) {
     if at == 0 || !world.is_whole() || !world.all_vote() {
         return;
     }
+    // While a third voter is being added, both of the others are still needed.
+    if world.is_joint() {
+        return;
+    }
     world.lose_disk(at);
     tokio::time::sleep(Duration::from_millis(random.random_range(0..3000))).await;
     world.switch_on(at);

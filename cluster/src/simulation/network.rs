@@ -19,8 +19,8 @@ use rand::{Rng, SeedableRng};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::NodeId;
-use crate::network::{Calls, Handlers, Hello, Port, SendError, To};
+use crate::network::{Calls, Handlers, Hello, Message, Port, Propose, Proposed, SendError, To};
+use crate::{NodeId, codec};
 
 /// Bytes that TCP, TLS and the frame add to a message.
 const OVERHEAD: usize = 100;
@@ -293,6 +293,12 @@ impl Request {
             tokio::spawn(async move { duplicate.deliver(again).await });
         }
         let response = self.deliver(arrival).await?;
+        // Over TCP, a proposal arrives twice only if its sender has seen a connection break. The
+        // sender then knows that the rejection of one copy says nothing about the other.
+        if again.is_some() && self.name == Propose::NAME {
+            let proposed = codec::decode(response.as_ref().ok()?).ok()?;
+            matches!(proposed, Proposed::Outcome(_) | Proposed::Lost).then_some(())?;
+        }
         let bytes = response.as_ref().map_or(0, Vec::len);
         sleep_until(self.net.transmit(self.to, self.from, bytes)?.0).await;
         is_plugged().map(|()| response)
