@@ -18,7 +18,7 @@ use crate::network::{
 use crate::node::Inner;
 use crate::proposal::{self, Failure};
 use crate::raft::{Command, Member, Outcome};
-use crate::{Index, NodeId, read, replacement, upgrade};
+use crate::{Index, NodeId, leadership, read, replacement, upgrade};
 
 /// Interval between checks for an unfinished joint change.
 const JOINT_INTERVAL: Duration = Duration::from_millis(500);
@@ -78,10 +78,26 @@ pub(crate) async fn finish_joint_changes(inner: std::sync::Weak<Inner>) {
         tokio::time::sleep(JOINT_INTERVAL).await;
         let Some(inner) = inner.upgrade().filter(|inner| !inner.is_stopped()) else { return };
         if inner.leads() && inner.configurations().len() > 1 {
+            if yields_to_last_voter(&inner, inner.voters()).await {
+                continue;
+            }
             let finishing = write(&inner, ChangeMembers::AddVoterIds(BTreeSet::new()));
             inner.deadline(CHANGE_TIMEOUT).limit(finishing).await;
         }
     }
+}
+
+/// Whether only another node is to vote, in which case this leader tries to hand over to it. If it
+/// wrote the change itself and failed, it could be alone with the last entry. It would then neither
+/// stand for election nor give the vote that the other node needs.
+async fn yields_to_last_voter(inner: &Arc<Inner>, voters: BTreeSet<NodeId>) -> bool {
+    if voters.len() != 1 || voters.contains(&inner.id()) {
+        return false;
+    }
+    // In a task of its own, because a transfer must not be cancelled.
+    let leader = Arc::clone(inner);
+    inner.run(async move { leadership::hand_over_to_one_of(&leader, &voters).await }).await;
+    true
 }
 
 /// The index up to which a member has applied the log, if it answers.
@@ -275,7 +291,10 @@ async fn confirm(inner: &Inner) -> Result<(), Refused> {
 }
 
 /// Changes the membership as the leader.
-pub(crate) async fn change_here(inner: &Inner, change: &MembershipChange) -> Result<(), Refused> {
+pub(crate) async fn change_here(
+    inner: &Arc<Inner>,
+    change: &MembershipChange,
+) -> Result<(), Refused> {
     confirm(inner).await?;
     match change {
         MembershipChange::Promote(node) => {
@@ -315,7 +334,7 @@ fn has_caught_up(inner: &Inner, node: NodeId) -> bool {
 }
 
 /// Removes a member as the leader.
-async fn remove(inner: &Inner, node: NodeId) -> Result<(), Refused> {
+async fn remove(inner: &Arc<Inner>, node: NodeId) -> Result<(), Refused> {
     if !inner.members().iter().any(|(known, _)| *known == node) {
         return Err(Refused::NotMember(node));
     }
@@ -326,7 +345,9 @@ async fn remove(inner: &Inner, node: NodeId) -> Result<(), Refused> {
         }
         // Otherwise the change could not be completed, nor any other after it.
         let rest = &voters - &BTreeSet::from([node]);
-        if answering(inner, &rest).await <= rest.len() / 2 {
+        if answering(inner, &rest).await <= rest.len() / 2
+            || yields_to_last_voter(inner, rest).await
+        {
             return Err(Refused::NotLeader);
         }
         write(inner, ChangeMembers::RemoveVoters(BTreeSet::from([node]))).await?;
@@ -393,7 +414,7 @@ pub(crate) async fn allot(
 
 /// Admits a node as a learner, or updates its address, as the leader.
 pub(crate) async fn admit(
-    inner: &Inner,
+    inner: &Arc<Inner>,
     Join((node, instance, address)): &Join,
 ) -> Result<Joined, Refused> {
     confirm(inner).await?;

@@ -240,6 +240,33 @@ fn one_of_three_nodes_may_fail_as_soon_as_all_are_said_to_vote() {
 }
 
 #[test]
+fn the_last_voter_goes_on_if_the_leader_fails_while_it_is_removed() {
+    let fails = async {
+        let world = World::new(1, 2, false);
+        world.found().await?;
+        let round_trip = Duration::from_millis(200);
+        world.net.set_link(network::Link { round_trip, ..network::LAN });
+        let leader = world.node(0).filter(Cluster::leads).ok_or("the first node leads")?;
+        tokio::spawn(async move { leader.remove(leader.id()).await });
+        let has_one_voter = |node: &Cluster| node.inner.configurations() == [[2].into()];
+        world.wait("the last entry", || world.nodes().iter().any(has_one_voter)).await?;
+        // The entry is on its author's disk, and still on its way to the other node.
+        tokio::time::sleep(round_trip / 10).await;
+        world.cut_power(0);
+        world.switch_on(0);
+        world.commits_within(&[1], world::LIVENESS).await
+    };
+    in_counted_time(1, fails).expect("the other node goes on");
+}
+
+#[test]
+fn seeds_that_have_shown_faults_pass() {
+    for seed in [1558, 2957, 4139, 4173, 5152, 5290, 5990] {
+        run(seed, false).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
+    }
+}
+
+#[test]
 fn a_leader_that_has_removed_itself_changes_the_membership_no_further() {
     let leaves = async |seed| {
         let world = World::new(seed, 3, false);
