@@ -111,3 +111,13 @@ def test_processor_time_and_certificates_are_told_exactly(one):
     )
     assert time.time() < first <= expires
     client.delete_client_certificate(clientCertificateId=made["clientCertificateId"])
+
+
+def test_the_leader_of_two_voters_is_removed_and_the_other_goes_on(tmp_path):
+    with nodes(tmp_path, 2) as pair:
+        roles = {member["id"]: member["role"] for member in pair[0].status()["members"]}
+        other, leader = sorted(pair, key=lambda node: roles[node.number] == "leader")
+        done = other.command("cluster", "remove", str(leader.number))
+        assert done.returncode == 0, done.stderr
+        assert other.client().create_rest_api(name="alone")["name"] == "alone"
+        assert numbers(other) == [other.number]
