@@ -256,7 +256,7 @@ fn the_last_voter_goes_on_if_the_leader_fails_while_it_is_removed() {
         world.switch_on(0);
         world.commits_within(&[1], world::LIVENESS).await
     };
-    in_counted_time(1, fails).expect("the other node goes on");
+    in_counted_time(1, fails).expect("the remaining voter commits");
 }
 
 #[test]
