@@ -80,6 +80,7 @@ impl Document for UsagePlanKey {}
 impl Document for Usage {}
 impl Document for OpenDay {}
 impl Document for Throttling {}
+impl Document for turnpike_model::rest::behavior::Origins {}
 impl Document for AccessAssociation {}
 impl Document for BasePathMapping {}
 impl Document for RoutingRule {}

@@ -15,6 +15,7 @@ mod edit;
 mod guarded;
 mod keyring;
 pub mod keys;
+mod origins;
 mod outdated;
 mod quota_balances;
 mod revisions;
@@ -56,6 +57,7 @@ use turnpike_model::rest::SealedValue;
 pub struct Catalog {
     cluster: Cluster,
     keyring: Arc<Keyring>,
+    origins: Arc<origins::Known>,
     /// Decides about guarded values that edits change; without one every change is made.
     guard: Option<Guard>,
     caught_up: Weak<AtomicBool>,
@@ -128,7 +130,13 @@ pub struct Documents<'a> {
 impl Catalog {
     /// Opens the catalog of a cluster.
     pub fn new(cluster: Cluster) -> Self {
-        Self { cluster, keyring: Arc::default(), guard: None, caught_up: Weak::new() }
+        Self {
+            cluster,
+            keyring: Arc::default(),
+            origins: Arc::default(),
+            guard: None,
+            caught_up: Weak::new(),
+        }
     }
 
     /// The same catalog, whose edits change guarded values only if `guard` agrees.

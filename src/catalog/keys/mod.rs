@@ -64,6 +64,7 @@
 //! | `migrations/{source}/records/{name}` | the record of a resource that `turnpike migrate` has copied |
 //! | `migrations/{source}/usage/{plan}/{key}/{month}` | the part of a key's usage that was imported |
 //! | `openday` | the current quota day |
+//! | `origins` | the behavior versions of the APIs that releases before 0.4.0 created |
 //! | `throttling` | the scope of throttles, and the account's limit |
 //! | `restapis/{api}/flushes/{stage}` | number of flushes of the stage's caches |
 //! | `restapis/{api}/mappings/{name}:{base path}` | a copy of the domain name's mapping, indexed by the API |
@@ -199,6 +200,7 @@ pub use waf::*;
 use super::Sealed;
 use key::{keys, named, part};
 use turnpike_model::id::{ClientCertificateId, VpcLinkId};
+use turnpike_model::rest::behavior::Origins;
 use turnpike_model::rest::{Account, ClientCertificate, VpcLink};
 
 keys! {
@@ -206,6 +208,8 @@ keys! {
     root_credentials() -> Key<Sealed> = "identity/root";
     /// The account's settings.
     account() -> Key<Account> = "account";
+    /// The behavior versions of the APIs that releases before 0.4.0 created.
+    origins() -> Key<Origins> = "origins";
     /// All client certificates.
     client_certificates() -> Prefix<ClientCertificate> = "clientcertificates/";
     /// A client certificate.

@@ -2,9 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Cors;
+use super::{Cors, Integration};
 use crate::id::ApiId;
-use crate::rest::{IpAddressType, Strings, spelled};
+use crate::rest::behavior::BehaviorVersion;
+use crate::rest::{IpAddressType, Strings, TransferMode, spelled};
+
+/// The tag of an HTTP API that sets the default transfer mode of its `HTTP_PROXY` integrations.
+/// AWS's clients can set a tag, but do not know an integration's own member.
+pub const TRANSFER_MODE_TAG: &str = "turnpike:response-transfer-mode";
 
 /// An API of V2.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -39,6 +44,22 @@ pub struct Api {
     /// The CORS configuration of an HTTP API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cors: Option<Cors>,
+    /// Its behavior version. Absent if a release before 0.4.0 wrote the document last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub behavior: Option<BehaviorVersion>,
+}
+
+impl Api {
+    /// Its behavior version; `origin` is the version of an API that states none.
+    pub fn behavior_or(&self, origin: BehaviorVersion) -> BehaviorVersion {
+        BehaviorVersion::stated(self.behavior, &self.tags).unwrap_or(origin)
+    }
+
+    /// The transfer mode of an HTTP API's integration, if it or the API's tag has one.
+    pub fn transfer_mode_of(&self, integration: &Integration) -> Option<TransferMode> {
+        let of_tag = || TransferMode::parse(self.tags.get(TRANSFER_MODE_TAG)?);
+        integration.transfer_mode.or_else(of_tag).filter(|_| integration.can_stream())
+    }
 }
 
 spelled!(

@@ -76,7 +76,7 @@ impl Integration {
             cache_namespace: String::new(),
             cache_key_parameters: Vec::new(),
             insecure_skip_verification: None,
-            transfer_mode: None,
+            transfer_mode: self.transfer_mode,
             target: None,
             responses: Default::default(),
         }

@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Subtype;
 use crate::id::{IntegrationId, IntegrationResponseId};
-use crate::rest::{ConnectionType, ContentHandling, IntegrationType, Passthrough, Strings};
+use crate::rest::{
+    ConnectionType, ContentHandling, IntegrationType, Passthrough, Strings, TransferMode,
+};
 
 /// An integration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -50,6 +52,9 @@ pub struct Integration {
     /// Status of the integration → mappings of an HTTP API's response.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub response_parameters: Option<BTreeMap<String, Strings>>,
+    /// Whether an HTTP API streams the responses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transfer_mode: Option<TransferMode>,
     /// Whether quick create has made it (`apiGatewayManaged`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_managed: bool,
@@ -74,6 +79,11 @@ pub struct IntegrationResponse {
 }
 
 impl Integration {
+    /// Returns `true` if an HTTP API can stream the responses of this type of integration.
+    pub fn can_stream(&self) -> bool {
+        self.kind == IntegrationType::HttpProxy
+    }
+
     /// The expression that selects the integration response, as AWS prints it; nothing for proxy
     /// integrations.
     pub fn response_selection_expression(&self) -> Option<&'static str> {

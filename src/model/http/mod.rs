@@ -15,7 +15,7 @@ mod stage;
 mod subtype;
 mod vpc_link;
 
-pub use api::{Api, Protocol};
+pub use api::{Api, Protocol, TRANSFER_MODE_TAG};
 pub use authorizer::{Authorizer, JwtConfiguration};
 pub use cors::Cors;
 pub use deployment::{Deployment, Snapshot, SnapshotIntegration, SnapshotRoute};

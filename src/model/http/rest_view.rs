@@ -101,6 +101,7 @@ fn settings(api: &Api) -> rest::RestApi {
         disable_execute_api_endpoint: api.disable_execute_api_endpoint,
         tags: api.tags.clone(),
         region: api.region.clone(),
+        behavior: api.behavior,
         root: ResourceId::new("/"),
     }
 }

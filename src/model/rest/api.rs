@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::behavior::BehaviorVersion;
 use super::{Strings, spelled};
 use crate::id::{ApiId, ResourceId};
 
@@ -41,8 +42,18 @@ pub struct RestApi {
     /// The region that it was created in; absent if it follows the cluster's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
+    /// Its behavior version. Absent if a release before 0.4.0 wrote the document last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub behavior: Option<BehaviorVersion>,
     /// The resource `/`.
     pub root: ResourceId,
+}
+
+impl RestApi {
+    /// Its behavior version; `origin` is the version of an API that states none.
+    pub fn behavior_or(&self, origin: BehaviorVersion) -> BehaviorVersion {
+        BehaviorVersion::stated(self.behavior, &self.tags).unwrap_or(origin)
+    }
 }
 
 /// The endpoint of an API.

@@ -6,6 +6,7 @@ mod api;
 mod api_key;
 mod authorizer;
 mod base_path_mapping;
+pub mod behavior;
 mod canary;
 mod client_certificate;
 mod deployment;

@@ -29,6 +29,11 @@ impl FailureCounters {
     /// series that it has not scraped at zero.
     pub fn register(&self, stage: [&str; 2]) {
         self.unrouted(Some(stage), 400);
+        self.register_causes(stage);
+    }
+
+    /// Registers only the series of integration failures.
+    pub fn register_causes(&self, stage: [&str; 2]) {
         for cause in Cause::ALL {
             self.integration(Some(stage), cause);
         }

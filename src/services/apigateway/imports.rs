@@ -17,6 +17,7 @@ use turnpike_catalog::keys;
 use turnpike_control::Context;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::id::{ApiId, ResourceId};
+use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{ApiKeySource, Endpoint, EndpointType, IpAddressType, RestApi};
 use turnpike_model::work;
 use turnpike_observe::clock::rfc3339;
@@ -72,6 +73,7 @@ impl Target<'_> {
             disable_execute_api_endpoint: false,
             tags: Default::default(),
             region: self.control.home_of(self.call),
+            behavior: Some(BehaviorVersion::NEWEST),
             root: ResourceId::random_root(),
         };
         let (description, mut report) = self.read_document(&api.id, BTreeSet::new()).await?;

@@ -12,6 +12,7 @@ use turnpike_control::wire::{
 };
 use turnpike_identity::policy::ResourcePolicy;
 use turnpike_model::id::{ApiId, lowercase_alphanumeric};
+use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{
     ApiKeySource, Endpoint, EndpointAccessMode, EndpointType, IpAddressType, Model, Resource,
     RestApi,
@@ -70,6 +71,7 @@ impl Target<'_> {
                 .unwrap_or_default(),
             tags: super::tagging::read(body)?,
             region: self.control.home_of(self.call),
+            behavior: Some(BehaviorVersion::NEWEST),
             root: self.new_root_id()?,
         };
         let root = Resource { id: api.root.clone(), parent: None, path_part: String::new() };

@@ -9,6 +9,7 @@ use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::http::{Api, KEY_FROM_AUTHORIZER, KEY_FROM_HEADER, Protocol, RestFeature};
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::IpAddressType;
+use turnpike_model::rest::behavior::BehaviorVersion;
 
 const MAX_NAME: usize = 128;
 const MAX_DESCRIPTION: usize = 1024;
@@ -161,6 +162,7 @@ pub(crate) fn new(protocol: Protocol, name: String, created: i64) -> Api {
         tags: Default::default(),
         region: None,
         cors: None,
+        behavior: Some(BehaviorVersion::NEWEST),
     }
 }
 

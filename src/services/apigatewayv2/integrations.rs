@@ -134,6 +134,7 @@ pub(crate) fn new(protocol: Protocol) -> Integration {
         server_name_to_verify: None,
         subtype: None,
         response_parameters: None,
+        transfer_mode: None,
         is_managed: false,
     }
 }

@@ -5,14 +5,17 @@ use http::StatusCode;
 use super::state::{Context, Located, Outcome};
 use crate::stage::{CompiledCors, CompiledMethod, TargetKind};
 use turnpike_http::{Body, Headers, Reply};
+use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
 use turnpike_model::rest::{AuthorizationType, Verb};
 
 /// The response to a preflight request that no route takes.
 #[inline]
 pub(super) fn preflight(located: &Located, outcome: &mut Outcome) -> Option<Reply> {
-    let api = located.stage.deployed(located.side).http.as_ref()?;
+    let deployed = located.stage.deployed(located.side);
+    let api = deployed.http.as_ref()?;
     api.cors.as_ref().filter(|_| CompiledCors::is_preflight(&located.request))?;
-    if api.find(&located.path, "OPTIONS").is_some_and(|found| takes_preflights(found.method)) {
+    let found = api.find(&located.path, "OPTIONS");
+    if found.is_some_and(|found| takes_preflights(found.method, deployed.behavior)) {
         return None;
     }
     outcome.decided("CORS", |_| {
@@ -24,7 +27,7 @@ pub(super) fn preflight(located: &Located, outcome: &mut Outcome) -> Option<Repl
 /// Returns `true` if a matching route handles preflight requests, as every route does on AWS. The
 /// exception is a public `ANY` or `$default` route that uses features of REST APIs: a preflight
 /// request has no API key, parameters or body, so the route would reject it.
-fn takes_preflights(route: &CompiledMethod) -> bool {
+fn takes_preflights(route: &CompiledMethod, behavior: BehaviorVersion) -> bool {
     let Some(target) = route.target() else { return false };
     let has_rest_features = route.api_key_required
         || !route.required.is_empty()
@@ -32,7 +35,7 @@ fn takes_preflights(route: &CompiledMethod) -> bool {
         || matches!(target.kind, TargetKind::Templates);
     route.verb == Verb::Options
         || route.authorization != AuthorizationType::None
-        || !has_rest_features
+        || behavior.has(Difference::Preflights) && !has_rest_features
 }
 
 /// Gives any response of the API its CORS headers, in place of the integration's.

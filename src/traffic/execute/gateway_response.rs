@@ -15,6 +15,7 @@ use crate::stage::{CompiledGatewayResponse, TargetKind, accepted};
 use turnpike_http::{Body, FieldValue, Headers, Known, Reply};
 use turnpike_mapping::parameters::Source;
 use turnpike_model::rest::GatewayResponseType;
+use turnpike_model::rest::behavior::Difference;
 
 /// A refusal with the status and the message that its kind of API has. Phases use those of REST APIs;
 /// HTTP APIs say less (docs/aws-behaviour/http-apis.md#errors).
@@ -35,7 +36,11 @@ pub(super) fn reword(refusal: Refusal, context: &Context) -> Refusal {
         (Some(Type::IntegrationFailure), Some(TargetKind::Function(_))) => {
             StatusCode::INTERNAL_SERVER_ERROR
         }
-        _ if refusal.is_network_failure() => StatusCode::SERVICE_UNAVAILABLE,
+        _ if refusal.is_network_failure()
+            && context.behavior().has(Difference::UnavailableStatus) =>
+        {
+            StatusCode::SERVICE_UNAVAILABLE
+        }
         (Some(Type::IntegrationFailure), _) => StatusCode::BAD_GATEWAY,
         _ => refusal.status,
     };

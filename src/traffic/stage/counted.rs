@@ -3,6 +3,7 @@
 use super::canary::Side;
 use super::directory::Directory;
 use turnpike_model::rest::Verb;
+use turnpike_model::rest::behavior::Difference;
 use turnpike_observe::recorder::Subject;
 
 impl Directory {
@@ -13,7 +14,12 @@ impl Directory {
             let canary = stage.canary.as_ref().map(|_| Side::Canary);
             for side in [Side::Base].into_iter().chain(canary) {
                 let labels = [stage.api.as_str(), &side.counted(&stage.name)];
-                stage.metrics(side).failures.register(labels);
+                let failures = &stage.metrics(side).failures;
+                if stage.deployed(side).behavior.has(Difference::UnroutedLabels) {
+                    failures.register(labels);
+                } else {
+                    failures.register_causes(labels);
+                }
             }
         }
     }

@@ -107,7 +107,7 @@ impl StageSupervisor {
         if changed.keys.iter().any(|key| keys::is_waf(&key.key)) {
             self.compile_all(self.web_acls.reload(&self.catalog)).await;
         }
-        let throttling = keys::throttling();
+        let (throttling, origins) = (keys::throttling(), keys::origins());
         for key in changed.keys.iter() {
             let stage = keys::parse_stage(&key.key).or_else(|| keys::parse_api_stage(&key.key));
             if let Some((api, stage)) = stage {
@@ -116,7 +116,9 @@ impl StageSupervisor {
                 self.refresh_api(api);
             } else if let Some(id) = keys::parse_certificate(&key.key) {
                 self.refresh_certificate(id).await;
-            } else if *key.key == *throttling.as_str() && self.throttles.reload(&self.catalog) {
+            } else if *key.key == *origins.as_str()
+                || *key.key == *throttling.as_str() && self.throttles.reload(&self.catalog)
+            {
                 self.compile_all(self.actors.keys().cloned().collect::<Vec<_>>()).await;
             }
         }

@@ -112,13 +112,13 @@ impl Upstream {
         &self.plain
     }
 
-    /// The settings for endpoints whose certificate may have an unknown authority (`is_lax`), or
-    /// that get a client certificate.
-    fn special(&self, is_lax: bool, identity: Option<&Identity>) -> Result<ClientConfig, Error> {
-        let builder = builder(match is_lax {
-            true => Trust::AnyAuthority,
-            false => Trust::Authorities(Arc::clone(&self.roots)),
-        })?;
+    /// The settings for endpoints that are trusted in a `lax` way, or that get a client certificate.
+    fn special(
+        &self,
+        lax: Option<Trust>,
+        identity: Option<&Identity>,
+    ) -> Result<ClientConfig, Error> {
+        let builder = builder(lax.unwrap_or_else(|| Trust::Authorities(Arc::clone(&self.roots))))?;
         match identity {
             Some(identity) => presenting(builder, identity.chain.clone(), identity.key.clone_key()),
             None => Ok(builder.with_no_client_auth()),
@@ -173,13 +173,21 @@ impl EndpointTls {
 pub struct Kinds<'a> {
     upstream: &'a Upstream,
     identity: Option<&'a Identity>,
+    /// Whether a lax endpoint's certificate must have the endpoint's name.
+    checks_names: bool,
     made: HashMap<(bool, Option<String>), Arc<EndpointTls>>,
 }
 
 impl<'a> Kinds<'a> {
     /// For a stage with this client certificate, if it has one.
     pub fn new(upstream: &'a Upstream, identity: Option<&'a Identity>) -> Self {
-        Self { upstream, identity, made: HashMap::new() }
+        Self { upstream, identity, checks_names: true, made: HashMap::new() }
+    }
+
+    /// Sets whether a lax endpoint's certificate must have the endpoint's name.
+    #[must_use]
+    pub fn checking_names(self, checks_names: bool) -> Self {
+        Self { checks_names, ..self }
     }
 
     /// The settings for an integration, whose endpoint may have a server name of its own. `None` if
@@ -192,7 +200,8 @@ impl<'a> Kinds<'a> {
         if let Some(made) = self.made.get(&kind) {
             return Some(Arc::clone(made));
         }
-        let config = match self.upstream.special(is_lax, self.identity) {
+        let lax = if self.checks_names { Trust::AnyAuthority } else { Trust::AnyName };
+        let config = match self.upstream.special(is_lax.then_some(lax), self.identity) {
             Ok(config) => Arc::new(config),
             Err(error) => {
                 tracing::error!(%error, "invalid client certificate; calling backends without it");

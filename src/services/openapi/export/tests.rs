@@ -46,6 +46,7 @@ fn api() -> RestApi {
         endpoint_access_mode: None,
         disable_execute_api_endpoint: false,
         region: None,
+        behavior: None,
         tags: Strings::new(),
         root: ResourceId::new("root000000"),
     }

@@ -66,7 +66,7 @@ pub(super) fn locate(
     }
     if let Err(refusal) = check_entrance(&stage, side, form, outcome) {
         trial::record_closed(&stage, side, outcome);
-        return Err(refusal.at_stage(stage.api.as_str(), stage.name.as_str()));
+        return Err(refusal.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior));
     }
     // At AWS the part that names the API is never a part of the caller's path.
     let shown = (form == Form::Other).then(|| Rc::clone(&path));
@@ -122,7 +122,9 @@ fn attribute(
     // A second call of `find_stage` would keep it from being inlined in the path of all requests.
     let find = |name| directory.find(&address.api, name);
     match find(address.stage).or_else(|| find(DEFAULT)) {
-        Some(stage) => refusal.at_stage(stage.api.as_str(), stage.name.as_str()),
+        Some(stage) => {
+            refusal.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior)
+        }
         None => refusal,
     }
 }

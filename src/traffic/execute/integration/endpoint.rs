@@ -9,11 +9,12 @@ use crate::balancers::{LocalRoute, Via};
 use crate::execute::Backends;
 use crate::execute::failures::refuse;
 use crate::execute::monitoring::log_lines;
-use crate::execute::state::{Outcome, Routed};
+use crate::execute::state::{Context, Outcome, Routed};
 use crate::message::{Peer, Refusal};
-use crate::stage::{CompiledIntegration, TargetKind};
+use crate::stage::{CompiledHttp, CompiledIntegration, TargetKind};
 use turnpike_http::Body;
 use turnpike_http::client::http1::{self, Exchange};
+use turnpike_model::rest::behavior::Difference;
 use turnpike_observe::per_thread::Local;
 
 /// Makes the call. Unless the integration streams, a response without a length is read whole, so
@@ -28,7 +29,7 @@ pub(super) async fn call(
     log_lines::sending(outcome, call);
     let (started, mut exchange) = (Instant::now(), Exchange::new(true));
     if let CompiledIntegration::Http(http) = &routed.method.integration {
-        exchange.is_buffered = !http.streams;
+        exchange.is_buffered = !http.streams && buffers(http, outcome.context());
         if let Some(via) = &http.via {
             match route(via, call, routed, backends)? {
                 LocalRoute::Direct => {}
@@ -58,6 +59,14 @@ pub(super) async fn call(
         result?;
     }
     Ok(answer)
+}
+
+/// Whether an integration without the transfer mode `STREAM` buffers responses.
+#[inline]
+fn buffers(http: &CompiledHttp, context: &Context) -> bool {
+    let has = |difference| context.behavior().has(difference);
+    has(Difference::Buffering)
+        || http.asks_to_buffer && (has(Difference::BufferedMode) || context.kind.is_http())
 }
 
 /// Adds the attempts to the request trace. A single one at the URI's own address says nothing new.

@@ -9,6 +9,7 @@ use crate::message::{Details, Refusal, members};
 use turnpike_http::Headers;
 use turnpike_http::client::http1;
 use turnpike_model::rest::GatewayResponseType;
+use turnpike_model::rest::behavior::Difference;
 use turnpike_observe::execution_log::Line;
 use turnpike_observe::failures::Cause;
 
@@ -57,8 +58,10 @@ pub(crate) fn not_taken(answer: &http1::Answer, payload: &[u8], outcome: &mut Ou
         log.write(&Line::InvocationFailed { status: answer.status.as_u16(), request });
     }
     let refusal = failed(answer.status, payload);
+    let context = outcome.context();
+    let has_503 = context.kind.is_http() && context.behavior().has(Difference::UnavailableStatus);
     match answer.status {
-        StatusCode::TOO_MANY_REQUESTS if outcome.context().kind.is_http() => refusal
+        StatusCode::TOO_MANY_REQUESTS if has_503 => refusal
             .reworded(StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable")
             .logged_as("The Lambda function is being throttled. Try again later.".to_owned())
             .caused_by(Cause::Overloaded),

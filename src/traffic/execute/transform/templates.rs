@@ -7,7 +7,7 @@ use http::HeaderValue;
 
 use super::content::Content;
 use crate::execute::state::{Context, NAMES, Overrides, secrets};
-use crate::message::ClientCertificate;
+use crate::message::DescribedCertificate;
 use turnpike_http::{Headers, Name};
 use turnpike_mapping::document::Document;
 use turnpike_mapping::input::{Input, Parameters, Request};
@@ -155,7 +155,7 @@ impl ContextObject {
 }
 
 /// `$context.identity.clientCert`.
-fn client_certificate(certificate: &ClientCertificate) -> Value {
+fn client_certificate(certificate: DescribedCertificate<'_>) -> Value {
     let member = |name: &'static str| {
         let value = certificate.member(name).map_or(Value::Null, |value| Value::from(&*value));
         (name.rsplit('.').next().unwrap_or(name).into(), value)

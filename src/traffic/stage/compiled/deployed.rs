@@ -14,6 +14,7 @@ use crate::stage::router::Router;
 use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_model::http;
 use turnpike_model::id::{AuthorizerId, DeploymentId};
+use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
 use turnpike_model::rest::{
     ApiKeySource, AuthorizationType, EndpointType, Method, Snapshot, SnapshotResource, Strings,
     Verb,
@@ -26,6 +27,8 @@ const KEY_OF_AUTHORIZER: &str = "$context.authorizer.usageIdentifierKey";
 pub struct Deployed {
     /// Its id.
     pub deployment: DeploymentId,
+    /// The API's behavior version when it was deployed.
+    pub behavior: BehaviorVersion,
     /// The API's name when it was deployed.
     pub api_name: String,
     /// The API's region, unless it follows the cluster's.
@@ -67,6 +70,7 @@ impl Deployed {
     /// `staged` gives the stage's settings for a method.
     pub(super) fn new(
         deployment: DeploymentId,
+        behavior: BehaviorVersion,
         snapshot: &Snapshot,
         variables: &Strings,
         (upstream, identity): (&Upstream, Option<&Identity>),
@@ -74,7 +78,8 @@ impl Deployed {
         mut staged: impl FnMut(&SnapshotResource, &Method) -> StageSettings,
     ) -> Self {
         let mut router = Router::default();
-        let tls = Kinds::new(upstream, identity);
+        let tls = Kinds::new(upstream, identity)
+            .checking_names(behavior.has(Difference::CertificateNames));
         let mut shared = Shared { models: Models::default(), tls, authorizers, size: 0 };
         for resource in &snapshot.resources {
             for method in &resource.methods {
@@ -86,6 +91,7 @@ impl Deployed {
         }
         Self {
             deployment,
+            behavior,
             api_name: snapshot.api.name.clone(),
             region: snapshot.api.region.clone(),
             endpoint_disabled: snapshot.api.disable_execute_api_endpoint,
@@ -135,11 +141,13 @@ impl Deployed {
     /// What HTTP and WebSocket APIs have in common.
     pub(super) fn without_routes(
         deployment: &DeploymentId,
+        behavior: BehaviorVersion,
         snapshot: &http::Snapshot,
         variables: &Strings,
     ) -> Self {
         Self {
             deployment: deployment.clone(),
+            behavior,
             api_name: snapshot.api.name.clone(),
             region: snapshot.api.region.clone(),
             endpoint_disabled: snapshot.api.disable_execute_api_endpoint,

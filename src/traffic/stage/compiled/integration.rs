@@ -47,6 +47,8 @@ pub struct CompiledHttp {
     pub tls: Option<Arc<EndpointTls>>,
     /// Whether responses are streamed.
     pub streams: bool,
+    /// Whether the transfer mode is `BUFFERED`, and not only absent.
+    pub asks_to_buffer: bool,
     /// How request and response are mapped.
     pub call: CompiledCall,
 }
@@ -150,6 +152,7 @@ impl CompiledIntegration {
 
     /// Compiles the integration of an HTTP API's route, as far as it is like a REST method's.
     pub(super) fn of_http_route(
+        api: &http::Api,
         target: Option<&SnapshotIntegration>,
         variables: &Strings,
         tls: &mut Kinds<'_>,
@@ -158,6 +161,7 @@ impl CompiledIntegration {
             return Self::new(None, variables, tls);
         };
         let mut as_rest = integration.as_rest();
+        as_rest.transfer_mode = api.transfer_mode_of(integration);
         match (integration.kind, integration.subtype) {
             (IntegrationType::AwsProxy, Some(_)) => as_rest.kind = IntegrationType::Aws,
             (IntegrationType::AwsProxy, None) => as_rest.http_method = Some("POST".to_owned()),
@@ -213,6 +217,7 @@ impl CompiledHttp {
             uri,
             tls: tls.get(integration.insecure_skip_verification == Some(true), None),
             streams: integration.transfer_mode == Some(TransferMode::Stream),
+            asks_to_buffer: integration.transfer_mode == Some(TransferMode::Buffered),
             call: CompiledCall::new(integration, variables),
         }
     }

@@ -41,6 +41,7 @@ use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::http::{self, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
+use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{
     self, Canary, Method, Snapshot, SnapshotResource, Stage, Strings, USAGE_IDENTIFIER_TAG,
     UsageIdentifier,
@@ -102,6 +103,8 @@ pub(super) struct Sources<'a, S, T> {
     /// The snapshots are decoded only if they have to be compiled.
     pub(super) base: EncodedDocument<T>,
     pub(super) canary: Option<EncodedDocument<T>>,
+    /// The behavior version of a snapshot that states none.
+    pub(super) origin: BehaviorVersion,
     /// The settings of connections to backends.
     pub(super) upstream: &'a Upstream,
     /// The client certificate for backends.
@@ -130,30 +133,33 @@ impl CompiledStage {
     ) -> Result<Self, Error> {
         let Sources { api, stage, upstream, .. } = *sources;
         let tls = (upstream, sources.identity.as_ref());
-        let mut compile =
-            |side, id: &DeploymentId, snapshot: &EncodedDocument<Snapshot>, variables| {
-                let inputs = Inputs {
-                    deployment: id.clone(),
-                    revision: snapshot.revision(),
-                    variables,
-                    settings: Settings::Methods(stage.method_settings.clone()),
-                    certificate: sources.certificate,
-                    cache: carried_over
-                        .cache_size(stage.canary.as_ref(), side)
-                        .map(|size| (size, side)),
-                };
-                carried_over.deployed(inputs, |carried_over, Inputs { variables, cache, .. }| {
-                    let context = SideContext {
-                        api,
-                        stage: &stage.name,
-                        settings: &stage.method_settings,
-                        cached_as: cache.map(|(_, side)| side),
-                        deployment: id,
-                        variables,
-                    };
-                    Ok(compile_methods(&snapshot.read()?, &context, tls, carried_over))
-                })
+        let mut compile = |side,
+                           id: &DeploymentId,
+                           snapshot: &EncodedDocument<Snapshot>,
+                           variables| {
+            let inputs = Inputs {
+                deployment: id.clone(),
+                revision: snapshot.revision(),
+                origin: sources.origin,
+                variables,
+                settings: Settings::Methods(stage.method_settings.clone()),
+                certificate: sources.certificate,
+                cache: carried_over
+                    .cache_size(stage.canary.as_ref(), side)
+                    .map(|size| (size, side)),
             };
+            carried_over.deployed(inputs, |carried_over, Inputs { variables, cache, .. }| {
+                let context = SideContext {
+                    api,
+                    stage: &stage.name,
+                    settings: &stage.method_settings,
+                    cached_as: cache.map(|(_, side)| side),
+                    deployment: id,
+                    variables,
+                };
+                Ok(compile_methods(&snapshot.read()?, sources.origin, &context, tls, carried_over))
+            })
+        };
         let canary =
             stage.canary.as_ref().zip(sources.canary.as_ref()).map(|(canary, snapshot)| {
                 let variables = overridden(&stage.variables, canary);
@@ -185,6 +191,7 @@ impl CompiledStage {
                 let inputs = Inputs {
                     deployment: id.clone(),
                     revision: snapshot.revision(),
+                    origin: sources.origin,
                     variables,
                     settings: Settings::Routes(
                         stage.default_route_settings.clone(),
@@ -270,7 +277,8 @@ impl CompiledStage {
         let authorizers = HashMap::new();
         let staged = |_: &_, _: &_| StageSettings::default();
         let id = DeploymentId::new("");
-        let base = Deployed::new(id, snapshot, variables, tls, authorizers, staged);
+        let behavior = snapshot.api.behavior_or(BehaviorVersion::NEWEST);
+        let base = Deployed::new(id, behavior, snapshot, variables, tls, authorizers, staged);
         Self {
             api: snapshot.api.id.clone(),
             name: StageName::new("test-invoke-stage"),
@@ -378,6 +386,7 @@ fn overridden(variables: &Strings, canary: &Canary) -> Strings {
 /// Compiles a deployment of a REST API for one side of a stage.
 fn compile_methods(
     snapshot: &Snapshot,
+    origin: BehaviorVersion,
     context: &SideContext<'_>,
     tls: (&Upstream, Option<&Identity>),
     carried_over: &mut CarriedOver,
@@ -390,7 +399,8 @@ fn compile_methods(
     let staged = |resource: &SnapshotResource, method: &Method| {
         carried_over.method_settings(context, resource, method)
     };
-    Deployed::new(deployment.clone(), snapshot, variables, tls, authorizers, staged)
+    let behavior = snapshot.api.behavior_or(origin);
+    Deployed::new(deployment.clone(), behavior, snapshot, variables, tls, authorizers, staged)
 }
 
 /// Compiles a deployment of an HTTP or a WebSocket API for one side of a stage.
@@ -402,7 +412,8 @@ fn compile_routes(
 ) -> Deployed {
     let (Sources { api, stage, .. }, Inputs { deployment, variables, .. }) = (sources, inputs);
     let mut tls = Kinds::new(sources.upstream, sources.identity.as_ref());
-    let mut deployed = Deployed::without_routes(deployment, snapshot, variables);
+    let behavior = snapshot.api.behavior_or(sources.origin);
+    let mut deployed = Deployed::without_routes(deployment, behavior, snapshot, variables);
     if snapshot.api.protocol == http::Protocol::WebSocket {
         let staged = |route: &http::Route| carried_over.route_settings(stage, &route.key);
         deployed.routes = Some(Routes::new(snapshot, variables, &mut tls, staged));

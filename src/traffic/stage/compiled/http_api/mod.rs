@@ -110,8 +110,14 @@ fn method(
         PathPart::Literal(_) => None,
     });
     let authorizer = route.authorizer.as_ref().and_then(|id| shared.authorizers.get(id)).cloned();
-    let integration =
-        CompiledIntegration::of_http_route(target_of(route, snapshot), variables, &mut shared.tls);
+    let integration = CompiledIntegration::of_http_route(
+        &snapshot.api,
+        target_of(route, snapshot),
+        variables,
+        &mut shared.tls,
+    );
+    let mut staged = staged(route, authorizer.as_deref());
+    staged.cache.take_if(|_| integration.streams());
     let statuses =
         integration.responses().into_iter().flatten().filter_map(|response| response.status);
     let model = |(content_type, name): (&String, &String)| {
@@ -129,7 +135,7 @@ fn method(
         operation_name: None,
         verb,
         authorization: route.authorization.as_rest(),
-        staged: staged(route, authorizer.as_deref()),
+        staged,
         authorizer,
         scopes: route.authorization_scopes.clone(),
         api_key_required: route.api_key_required,
