@@ -9,6 +9,7 @@ use crate::mirror_settings;
 use crate::statistics::{Check, Criteria, WIDE_TOLERANCE};
 use turnpike_model::duration;
 use turnpike_model::rest::Mirror;
+use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
 
 /// Maximum number of steps.
 const MAX_STEPS: usize = 50;
@@ -109,11 +110,19 @@ impl Default for Plan {
 }
 
 impl Plan {
-    /// Reads a plan from settings and their values. Settings that are not there have their
-    /// defaults. 5xx responses are always compared, with a wide tolerance if only other
-    /// criteria are named. So are 4xx responses, unless that is turned off: a lost route or a wrong authorizer shows only in them.
+    /// Reads a plan for a deployment of the newest behavior version.
     pub fn of<'a>(
         settings: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> Result<Self, PlanError> {
+        Self::for_version(settings, BehaviorVersion::NEWEST)
+    }
+
+    /// Reads a plan from settings and their values. Absent settings have their defaults. A plan
+    /// without a criterion compares 5xx responses. Newer versions always compare them, and also the
+    /// latency and 4xx responses: a lost route or a wrong authorizer shows only in those.
+    pub(crate) fn for_version<'a>(
+        settings: impl IntoIterator<Item = (&'a str, &'a str)>,
+        behavior: BehaviorVersion,
     ) -> Result<Self, PlanError> {
         let (mut plan, mut has_slowdown) = (Self::default(), false);
         for (name, value) in settings {
@@ -124,13 +133,16 @@ impl Plan {
             return Err(PlanError::NoMirror);
         }
         let criteria = &mut plan.criteria;
-        if !has_slowdown && [criteria.p50, criteria.p90, criteria.p95, criteria.p99] == [None; 4] {
-            plan.max_slowdown = Some(DEFAULT_SLOWDOWN);
-        }
         let client_errors = criteria.max_client_error_rate.unwrap_or(WIDE_TOLERANCE);
         criteria.max_client_error_rate.take_if(|tolerance| *tolerance >= UNLIMITED);
         if *criteria == (Criteria { min_requests: criteria.min_requests, ..Criteria::default() }) {
             criteria.max_error_rate = Some(0.0);
+        }
+        if !behavior.has(Difference::RolloutCriteria) {
+            return Ok(plan);
+        }
+        if !has_slowdown && [criteria.p50, criteria.p90, criteria.p95, criteria.p99] == [None; 4] {
+            plan.max_slowdown = Some(DEFAULT_SLOWDOWN);
         }
         criteria.max_error_rate.get_or_insert(WIDE_TOLERANCE);
         criteria.max_client_error_rate = (client_errors < UNLIMITED).then_some(client_errors);
@@ -139,6 +151,11 @@ impl Plan {
 
     /// Reads the value of a stage's tag, `steps=1/5/25/50 hold=2m max-error-rate=+0.5`.
     pub fn of_tag(text: &str) -> Result<Self, PlanError> {
+        Self::of_tag_for(text, BehaviorVersion::NEWEST)
+    }
+
+    /// Reads the value of a stage's tag, for a deployment of a behavior version.
+    pub(crate) fn of_tag_for(text: &str, behavior: BehaviorVersion) -> Result<Self, PlanError> {
         let words = text.split_ascii_whitespace();
         let settings = words
             .map(|word| word.split_once('=').ok_or_else(|| PlanError::Word(word.to_owned())))
@@ -148,7 +165,7 @@ impl Plan {
             let why = "off is not supported in a tag; use +100 to disable the comparison";
             return Err(PlanError::Value { name: CLIENT_ERRORS.into(), value: OFF.into(), why });
         }
-        Self::of(settings)
+        Self::for_version(settings, behavior)
     }
 
     /// The comparisons that are made for each route.
@@ -304,6 +321,21 @@ mod tests {
             let criteria = Plan::of(settings.iter().copied()).expect("a plan").criteria;
             let found = (criteria.max_error_rate, criteria.max_client_error_rate);
             assert_eq!(found, (server_errors, client_errors), "{settings:?}");
+        }
+    }
+
+    #[test]
+    fn the_first_behavior_version_adds_no_criterion_to_a_plan_that_has_one() {
+        for (tag, server_errors, client_errors, slowdown) in [
+            ("", Some(0.0), None, None),
+            ("max-error-rate=1", Some(1.0), None, None),
+            ("max-p99=0", None, None, None),
+            ("max-client-error-rate=5 max-slowdown=20", None, Some(5.0), Some(20.0)),
+        ] {
+            let Plan { criteria, max_slowdown, .. } =
+                Plan::of_tag_for(tag, BehaviorVersion::V0_2).expect("a plan");
+            let found = (criteria.max_error_rate, criteria.max_client_error_rate, max_slowdown);
+            assert_eq!(found, (server_errors, client_errors, slowdown), "{tag}");
         }
     }
 

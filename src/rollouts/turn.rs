@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use turnpike_model::id::DeploymentId;
+use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{Canary, ROLLOUT_TAG, Strings, Trial};
 
 use crate::error::Error;
@@ -114,11 +115,14 @@ pub(crate) fn begin_by_tag(
     stage: &Stage,
     rollouts: &StageRollouts,
     (mut warnings, can_mirror): (Vec<Warning>, bool),
+    behavior: BehaviorVersion,
     now: u64,
 ) -> Option<Turn> {
     let canary = stage.canary().filter(|_| stage.waits_for_rollout())?;
-    let begun =
-        stage.tagged_plan().and_then(|text| Plan::of_tag(text).ok()).and_then(|mut plan| {
+    let begun = stage
+        .tagged_plan()
+        .and_then(|text| Plan::of_tag_for(text, behavior).ok())
+        .and_then(|mut plan| {
             if plan.mirror.take_if(|_| !can_mirror).is_some() {
                 let message =
                     "the mirror step was skipped: WebSocket APIs can't be mirrored".to_owned();

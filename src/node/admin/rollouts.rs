@@ -16,7 +16,11 @@ pub(super) async fn status(context: &Context) -> Result<Answer, Error> {
 
 pub(super) async fn start(context: &Context) -> Result<Answer, Error> {
     let (Context { shared, call, caller, .. }, (api, stage)) = (context, context.stage());
-    let start = read_start(&body(call)?, call.caller()).map_err(refused)?;
+    let body = body(call)?;
+    let deployment = body.get("deploymentId").and_then(|id| id.as_str()).unwrap_or_default();
+    shared.control.catalog.fresh().await?;
+    let behavior = shared.control.catalog.behavior_of(&api, &DeploymentId::new(deployment))?;
+    let start = read_start(&body, call.caller(), behavior).map_err(refused)?;
     turnpike_services::apigateway::check_stage_variables(&start.variables)?;
     shared.control.authorize_stage_variables(caller, (&api, &stage), &start.variables).await?;
     let started = shared.rollouts.start(&api, &stage, start).await.map_err(refused)?;
