@@ -187,6 +187,7 @@ impl Arguments {
         Options {
             shed_delay: Duration::from_millis(self.shed_delay_ms),
             stores_unenforced_rules: self.web_acl_unsupported == "store",
+            aws_rejections: self.aws_rejections,
         }
     }
 

@@ -256,6 +256,12 @@ pub(super) struct Arguments {
     /// Fail at startup if a limit differs from the AWS limit.
     #[arg(long, help_heading = LIMITS, env = "TURNPIKE_AWS_STRICT")]
     pub(super) aws_strict: bool,
+    /// Reject the harmless inputs that AWS rejects.
+    ///
+    /// By default, they get a warning. Use this flag to test templates and scripts for AWS. Lambda
+    /// then also reports changes as in progress. Use the same value on all nodes.
+    #[arg(long, help_heading = LIMITS, env = "TURNPIKE_AWS_REJECTIONS")]
+    pub(super) aws_rejections: bool,
     #[command(flatten)]
     pub(super) backends: BackendFlags,
     #[command(flatten)]

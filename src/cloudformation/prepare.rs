@@ -86,8 +86,9 @@ impl Preparation<'_> {
             parameter.is_secret |= is_inherited || proposal.secrets.of(&parameter.name).any();
         }
         Box::pin(self.complete(&mut definition, calls, &before, proposal.began)).await?;
-        let Plan { changes, resources, missing, warnings, .. } =
+        let Plan { changes, resources, missing, mut warnings, .. } =
             Box::pin(self.plan(&mut definition, proposal.is_reviewed)).await?;
+        warnings.extend(crate::warnings::of_template(&definition.template));
         let is_same = changes.is_empty()
             && !self.stack.status.is_failed()
             && self.stack.definition.is_some()
@@ -118,7 +119,8 @@ impl Preparation<'_> {
         Transformer { stacks, stack, client, began }.apply(definition, calls).await?;
         structure::check(&definition.template)?;
         // Earlier releases accepted any mappings, and their stacks must remain updatable.
-        if definition.template["Mappings"] != before.template["Mappings"] {
+        let is_new = definition.template["Mappings"] != before.template["Mappings"];
+        if is_new && client.control.aws_rejections {
             structure::check_mappings(&definition.template)?;
         }
         Inventory::new(stacks, client).check_rules(&definition.scope(stack)).await?;

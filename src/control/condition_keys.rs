@@ -1,9 +1,10 @@
 //! Warns about the condition keys of a policy that Turnpike never supplies (docs/permissions.md#condition-keys).
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use crate::Context;
-use crate::wire::Answer;
 
 /// The global keys that are supplied, after `aws:`. One that ends in a slash is a prefix.
 const GLOBAL: &str = "currenttime epochtime federatedprovider principalaccount principalarn \
@@ -16,7 +17,7 @@ const MAX_REPORTED: usize = 20;
 const MAX_KEY: usize = 128;
 
 impl Context {
-    /// Records the condition keys that never have a value in a policy that the call stores.
+    /// Warns about the condition keys that never have a value in a policy that the call stores.
     pub fn review_policy(&self, text: &str) {
         let document: Value = serde_json::from_str(text).unwrap_or_default();
         let statements = match &document["Statement"] {
@@ -27,25 +28,15 @@ impl Context {
         let keys = conditions.flat_map(|it| it.values()).filter_map(Value::as_object).flatten();
         let unknown = keys.filter(|(key, _)| !self.supplies(&key.to_ascii_lowercase()));
         let shown = |key: &str| key.chars().filter(char::is_ascii_graphic).take(MAX_KEY).collect();
-        self.warnings.lock().extend(unknown.take(MAX_REPORTED).map(|(key, _)| shown(key)));
-    }
-
-    /// Logs the recorded keys, and names them in a header of the response.
-    pub(crate) fn with_warnings(&self, mut response: Answer) -> Answer {
-        let keys = Vec::from_iter(self.warnings.lock().iter().cloned()).join(", ");
+        let keys: BTreeSet<String> =
+            unknown.take(MAX_REPORTED).map(|(key, _)| shown(key)).collect();
         if !keys.is_empty() {
-            let warning = format!(
+            self.warn(format!(
                 "The policy has condition keys that Turnpike never supplies, so they are always \
-                 absent: {keys}"
-            );
-            tracing::warn!(
-                operation = self.operation(),
-                caller = self.caller.principal.arn,
-                "{warning}"
-            );
-            response.headers.push(("x-turnpike-warning", warning));
+                 absent: {}",
+                Vec::from_iter(keys).join(", ")
+            ));
         }
-        response
     }
 
     fn supplies(&self, key: &str) -> bool {

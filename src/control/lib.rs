@@ -23,6 +23,7 @@ pub mod system_tags;
 pub mod tag_limits;
 pub mod text_file;
 mod unsupported;
+mod warnings;
 pub mod wire;
 
 use std::sync::Arc;
@@ -55,6 +56,7 @@ pub use public_url::{ApiAddress, PublicUrl, stage_path};
 pub use service::{
     Callers, Consistency, Context, Effect, Operation, Output, Parsed, Protocol, Route, Run, Service,
 };
+pub use warnings::AWS_REJECTS;
 
 /// The control plane of one node. Cheap to clone.
 #[derive(Clone)]
@@ -81,6 +83,8 @@ pub struct Control {
     functions: Option<Functions>,
     /// Finds the settings of a deployment that cannot work.
     pub review: Review,
+    /// Whether harmless inputs that AWS rejects are rejected too.
+    pub aws_rejections: bool,
     /// The events of log groups.
     pub logs: Logs,
     services: Arc<[frame::Registered]>,
@@ -199,6 +203,7 @@ impl Control {
             settings,
             functions,
             review: Review { methods: |_| Vec::new(), routes: |_| Vec::new() },
+            aws_rejections: false,
             logs,
             services: Arc::default(),
         }

@@ -121,6 +121,8 @@ pub struct Options {
     pub shed_delay: Duration,
     /// Whether web ACL rules that cannot be enforced are stored instead of rejected.
     pub stores_unenforced_rules: bool,
+    /// Whether harmless inputs that AWS rejects are rejected too.
+    pub aws_rejections: bool,
 }
 
 impl Default for Options {
@@ -128,6 +130,7 @@ impl Default for Options {
         Self {
             shed_delay: Duration::from_millis(Shedder::DELAY_MS),
             stores_unenforced_rules: false,
+            aws_rejections: false,
         }
     }
 }

@@ -24,6 +24,7 @@ pub(super) fn add(
     admin: SocketAddr,
 ) -> (Control, Arc<Stacks>) {
     control.review = Review { methods: review_methods, routes: review_routes };
+    control.aws_rejections = options.aws_rejections;
     let balancers = plane.balancers.clone();
     let waf =
         wafv2::State::start(&control.catalog, plane.waf.clone(), options.stores_unenforced_rules);

@@ -46,8 +46,10 @@ impl Plane {
     pub(crate) async fn start(service: Service) -> Self {
         let data = TempDir::new().expect("a directory");
         let cluster = Cluster::start_alone(data.path()).await;
-        let control = with_services(control(cluster, &data));
-        Self { control, service, _data: data }
+        let mut control = control(cluster, &data);
+        // The tables have AWS's errors.
+        control.aws_rejections = true;
+        Self { control: with_services(control), service, _data: data }
     }
 
     /// Makes a call, and returns its response or its error.

@@ -18,7 +18,7 @@ TARGET = HERE.parents[1] / "target"
 # The release's files, from tests/fetch-tools.
 RELEASE = TARGET / "tools/previous-sources"
 COPY = TARGET / "tests/previous"
-KINDS = ("corrected result", "reworded text")
+KINDS = ("corrected result", "reworded text", "expects a rejection", "reads the sources")
 
 
 @dataclasses.dataclass

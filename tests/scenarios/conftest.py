@@ -44,6 +44,8 @@ os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 socketserver.TCPServer.request_queue_size = 1024
 # Maximum time between two checks of a condition, in seconds.
 LONGEST_PAUSE = 0.25
+# The environment of a node for scenarios that expect every error of AWS's.
+AS_AT_AWS = {"TURNPIKE_AWS_REJECTIONS": "true"}
 # The nodes that may still be running.
 PROCESSES = []
 
@@ -521,9 +523,11 @@ def one(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    """One node that runs functions, for the files that define no `node` of their own."""
-    place = lambda number: {"environment": {"TURNPIKE_FUNCTIONS": "on"}}
+def node(tmp_path_factory, request):
+    """One node that runs functions, for the files that define no `node` of their own. A file can
+    add to its environment with `NODE_ENVIRONMENT`."""
+    more = getattr(request.module, "NODE_ENVIRONMENT", {})
+    place = lambda number: {"environment": {"TURNPIKE_FUNCTIONS": "on", **more}}
     with nodes(tmp_path_factory.mktemp("functions"), 1, place) as started:
         yield started[0]
 

@@ -99,7 +99,11 @@ impl<'a> Phase<'a> {
         let is_new = draft.stack.status == Status::CreateInProgress;
         match (failure.as_deref(), draft.stack.operation.on_failure) {
             (None, _) if is_new => {
-                let reason = warnings::of_stack(self.context, self.resources.borrow().values());
+                let reason = warnings::of_stack(
+                    self.context,
+                    &self.definition.template,
+                    self.resources.borrow().values(),
+                );
                 draft.complete(Status::CreateComplete, reason.as_deref(), &self.definition)?
             }
             (None, _) if self.is_rollback() => {

@@ -56,6 +56,7 @@ impl<'a> Phase<'a> {
         let has_left = resources.values().any(|resource| resource.abandoned_in == stack.phase);
         let warning = warnings::of_stack(
             self.context,
+            &self.definition.template,
             resources.values().filter(|it| kept.contains_key(&it.name)),
         );
         let reason = has_left.then_some(LEFT_BEHIND).or(warning.as_deref());

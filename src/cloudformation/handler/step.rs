@@ -17,6 +17,7 @@ use crate::stack::{Claim, Instance, Resource, Stack};
 use crate::store::Store;
 use crate::template::{Secrets, items, text};
 use turnpike_catalog::{Edit, Key, Sealed, Stored, Witness, keys};
+use turnpike_control::AWS_REJECTS;
 use turnpike_control::wire::Error;
 use turnpike_control::{Exempt, exempting};
 use turnpike_identity::sigv4::hex_sha256;
@@ -257,8 +258,12 @@ impl<'a> Step<'a> {
             Some(made) => made,
             None => match send(Rc::clone(&entry) as Rc<dyn Witness>).await {
                 Ok(response) => {
-                    let warns = response.headers.iter().any(|it| it.0 == "x-turnpike-warning");
-                    if warns && collection == "deployments" {
+                    let warnings =
+                        response.headers.iter().filter(|it| it.0 == "x-turnpike-warning");
+                    let (tolerated, others): (Vec<_>, Vec<_>) =
+                        warnings.partition(|it| it.1.starts_with(AWS_REJECTS));
+                    tolerated.into_iter().for_each(|(_, warning)| self.warn(warning));
+                    if !others.is_empty() && collection == "deployments" {
                         self.warn(FAULTY_DEPLOYMENT);
                     } else if is_rest && drops_protection(&response.body) {
                         self.warn(FAULTY_IMPORT);

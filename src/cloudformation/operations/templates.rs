@@ -64,8 +64,10 @@ impl Target<'_> {
         let template = parse(&self.template().await?)?;
         let summary = summary(&template)?;
         // Transforms may complete the mappings.
-        if !template["Mappings"].to_string().contains("\"Fn::") {
-            structure::check_mappings(&template)?;
+        if !template["Mappings"].to_string().contains("\"Fn::")
+            && let Err(error) = structure::check_mappings(&template)
+        {
+            self.context.tolerate(structure::UNUSUAL_MAPPINGS, || error)?;
         }
         Ok(summary)
     }

@@ -89,6 +89,9 @@ pub(crate) fn check(template: &Value) -> Result<(), Error> {
     Ok(())
 }
 
+/// What [`check_mappings`] rejects, for warnings.
+pub(crate) const UNUSUAL_MAPPINGS: &str = "Mappings that do not have exactly two levels of keys";
+
 /// Rejects mappings that do not have exactly two levels of keys.
 pub(crate) fn check_mappings(template: &Value) -> Result<(), Error> {
     let no_map = |name| format_error(format!("Every Mappings member {name} must be a map"));

@@ -20,6 +20,8 @@ use wording::Rule;
 
 /// Maximum number of violations that an error lists.
 const MAX_VIOLATIONS: usize = 25;
+/// The factor by which a value may exceed a tolerated maximum.
+const TOLERATED_FACTOR: f64 = 10.0;
 /// A region that the patterns of all ARNs accept.
 const USUAL_REGION: &str = ":us-east-1:";
 
@@ -48,11 +50,15 @@ pub(crate) fn check(context: &Context) -> Result<(), Error> {
     let regions =
         [context.control.settings.region.clone(), context.control.region_for(&context.call)];
     let account = &context.control.settings.account;
-    let mut walk = Walk { service, regions: &regions, account, ..Walk::default() };
+    let is_lenient = !context.control.aws_rejections;
+    let mut walk = Walk { service, regions: &regions, account, is_lenient, ..Walk::default() };
     for member in &shape.members {
         let given = input::read(context, member);
         walk.is_textual = given.as_ref().is_some_and(|(_, is_textual)| *is_textual);
         walk.member(member, given.as_ref().map_or(&Value::Null, |(value, _)| value.as_ref()), "");
+    }
+    for at in std::mem::take(&mut walk.tolerated) {
+        context.tolerate(&format!("the value at '{at}'"), Error::internal)?;
     }
     walk.result(operation.name)
 }
@@ -84,6 +90,10 @@ struct Walk<'a> {
     account: &'a str,
     /// Whether the current member is from a part of the request that has numbers as strings.
     is_textual: bool,
+    /// Whether harmless violations are accepted.
+    is_lenient: bool,
+    /// The positions of the accepted violations.
+    tolerated: Vec<String>,
     found: Vec<String>,
     /// The name of the first member that is set and not supported.
     unsupported: Option<&'static str>,
@@ -120,7 +130,10 @@ impl Walk<'_> {
         }
         let mut at = format!("{parent}{}", member.at.as_ref().unwrap_or(&member.name));
         at[parent.len()..=parent.len()].make_ascii_lowercase();
-        if value.is_null() {
+        let is_tolerated = |shape: &Shape| shape.tolerated.iter().any(|it| it == "required");
+        if value.is_null() && self.is_lenient && member.shape.get().is_some_and(is_tolerated) {
+            self.tolerated.push(at);
+        } else if value.is_null() {
             self.report(value, None, &at, "Member must not be null");
         } else if let Some(shape) = member.shape.get().filter(|it| !(it.blank && *value == "")) {
             let is_set = shape.unsupported.as_ref().is_some_and(|it| self.is_set(value, it));
@@ -141,7 +154,7 @@ impl Walk<'_> {
             self.report(value, Some(shape), at, "Member must be a number");
         }
         for rule in Rule::OF_MEMBER {
-            if !self.holds(rule, shape, value) && !is_exempt(value) {
+            if !self.passes(rule, shape, value, at) && !is_exempt(value) {
                 let words = rule.describe(self.service, shape).unwrap_or_default();
                 let cause = matches!(rule, Rule::Pattern).then(|| wording::cause(shape, value));
                 let cause = cause.flatten().unwrap_or_default();
@@ -181,7 +194,8 @@ impl Walk<'_> {
         (collection, shape, at): (&Value, &Shape, &str),
     ) {
         let Some(item) = item else { return };
-        let is_valid = |value: &Value| Rule::OF_ITEM.iter().all(|it| self.holds(*it, item, value));
+        let mut is_valid =
+            |value: &Value| Rule::OF_ITEM.iter().all(|it| self.passes(*it, item, value, at));
         if let Some(wrong) = values.find(|value| !is_valid(value) && !is_exempt(value)) {
             let rules: Vec<_> =
                 Rule::OF_ITEM.iter().filter_map(|rule| rule.describe(self.service, item)).collect();
@@ -189,6 +203,26 @@ impl Walk<'_> {
             let words = format!("{noun} must satisfy constraint: [{}]{cause}", rules.join(", "));
             self.report(collection, Some(shape), at, &words);
         }
+    }
+
+    /// Returns `true` if a value satisfies a rule, or if its violation is tolerated.
+    fn passes(&mut self, rule: Rule, shape: &Shape, value: &Value, at: &str) -> bool {
+        if self.holds(rule, shape, value) {
+            return true;
+        }
+        let bound = shape.max.as_ref().and_then(Number::as_f64).map(|max| max * TOLERATED_FACTOR);
+        let name = match rule {
+            Rule::Max if measure(shape, value) <= bound => "max",
+            Rule::Min => "min",
+            Rule::Pattern => "pattern",
+            Rule::Enum => "enum",
+            Rule::Max | Rule::NotNull => return false,
+        };
+        let is_tolerated = self.is_lenient && shape.tolerated.iter().any(|it| it == name);
+        if is_tolerated && self.tolerated.len() < MAX_VIOLATIONS {
+            self.tolerated.push(at.to_owned());
+        }
+        is_tolerated
     }
 
     fn holds(&self, rule: Rule, shape: &Shape, value: &Value) -> bool {

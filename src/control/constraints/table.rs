@@ -43,6 +43,8 @@ pub(super) struct Shape {
     pub(super) blank: bool,
     /// Present if Turnpike lacks the member's feature. Lists the values that do not need it.
     pub(super) unsupported: Option<Vec<String>>,
+    /// The constraints that only `--aws-rejections` enforces, by their names in this structure.
+    pub(super) tolerated: Vec<String>,
     /// The shape of a list's items.
     pub(super) member: Reference,
     /// The shape of a map's keys.

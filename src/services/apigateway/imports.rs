@@ -29,6 +29,7 @@ const DRY_RUN: &str = "turnpike-dry-run";
 pub(super) fn describe(Context { control, call, .. }: &Context) -> Value {
     let options =
         Options::new(ApiId::new(""), &control.region_for(call), &control.settings.account);
+    let options = Options { is_lenient: !control.aws_rejections, ..options };
     let Ok((read, _)) = import::read(&call.body, &options) else { return Value::Null };
     let authorizers = read.authorizers.values();
     let methods = read.paths.values().flat_map(|methods| methods.values());
@@ -135,6 +136,7 @@ impl Target<'_> {
                 .any(|what| what == "documentation"),
             annotate: true,
             models,
+            is_lenient: !self.control.aws_rejections,
         };
         let body = self.call.body.clone();
         let read = work::carried(move || import::read(&body, &options));

@@ -2,6 +2,7 @@
 //! as it is.
 
 use super::{errors, unused_settings};
+use turnpike_control::Context;
 use turnpike_control::wire::{Error, Input, Violations};
 use turnpike_functions::{RUNTIMES, is_retired};
 use turnpike_model::function::{Logging, Version};
@@ -13,6 +14,7 @@ const MAX_MEGABYTES: i64 = 10_240;
 
 /// Changes a version as a call says. `retired` is the retired runtime that the function may use.
 pub(super) fn apply(
+    context: &Context,
     body: &Input,
     version: &mut Version,
     retired: Option<&str>,
@@ -55,7 +57,7 @@ pub(super) fn apply(
     unused_settings::apply(body, version)?;
     if let Some(runtime) = body.text("Runtime")? {
         if retired != Some(runtime.as_str()) {
-            check_runtime(&runtime)?;
+            check_runtime(context, &runtime)?;
         }
         version.runtime = runtime;
     }
@@ -70,9 +72,9 @@ pub(super) fn architectures(body: &Input, version: &mut Version) -> Result<(), E
     Ok(())
 }
 
-fn check_runtime(runtime: &str) -> Result<(), Error> {
+fn check_runtime(context: &Context, runtime: &str) -> Result<(), Error> {
     if is_retired(runtime) {
-        return Err(errors::invalid(format!(
+        return context.tolerate(&format!("the retired runtime {runtime}"), || errors::invalid(format!(
             "The runtime parameter of {runtime} is no longer supported for creating or updating AWS \
              Lambda functions. We recommend you use a supported runtime while creating or updating \
              functions."

@@ -76,9 +76,8 @@ impl Target<'_> {
     /// The version that a change applies to, and an edit that relies on its existence.
     fn find_subject(&self, named: &Reference) -> Result<(Edit, Version), Error> {
         if !SETTINGS.iter().any(|name| self.body.has(name)) {
-            return Err(errors::invalid(
-                "You must specify at least one of error handling or destination setting.",
-            ));
+            let message = "You must specify at least one of error handling or destination setting.";
+            self.context.tolerate("a call without any setting", || errors::invalid(message))?;
         }
         let found = self.control.catalog.read(|documents| {
             let version = self.find_version(documents, named)?.1;

@@ -29,7 +29,7 @@ impl Target<'_> {
         };
         attachment::check_size(&layers, *unpacked)?;
         let mut latest = Version { layers, ..self.blank(code.clone()) };
-        configuration::apply(self.body, &mut latest, None)?;
+        configuration::apply(self.context, self.body, &mut latest, None)?;
         self.apply_dead_letters(&mut latest)?;
         latest.isolates_tenants = self.read_tenancy().await?;
         if latest.runtime.is_empty() || latest.handler.is_empty() {
@@ -55,7 +55,7 @@ impl Target<'_> {
             latest,
             published: 0,
             is_published: Some(false),
-            stops_loops: true,
+            stops_loops: self.control.stops_loops_by_default(),
             retired_runtime: None,
             reserved: None,
             runtime_updates: None,

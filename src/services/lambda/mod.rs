@@ -131,11 +131,11 @@ impl<'a> Target<'a> {
     fn read_unqualified(&self, text: &str) -> Result<FunctionName, Error> {
         let named = self.read(text)?;
         if named.qualifier.is_some() {
-            return Err(errors::invalid(
-                "This operation is permitted on Lambda functions only. Aliases and versions do not \
-                 support this operation. Please specify either a function name or an unqualified \
-                 function ARN.",
-            ));
+            let message = "This operation is permitted on Lambda functions only. Aliases and \
+                versions do not support this operation. Please specify either a function name or \
+                an unqualified function ARN.";
+            let what = "a qualifier in an operation for all versions";
+            self.context.tolerate(what, || errors::invalid(message))?;
         }
         Ok(named.name)
     }

@@ -184,11 +184,14 @@ impl Target<'_> {
             )));
         }
         let is_of_aws = || SERVICE_DOMAINS.iter().any(|it| statement.principal.ends_with(it));
-        let principal = principal_of(&statement.principal);
-        if principal.is_none_or(|it| it.get("Service").is_some() && !is_of_aws()) {
-            return Err(errors::invalid(
+        let invalid = || {
+            errors::invalid(
                 "The provided principal was invalid. Please check the principal and try again.",
-            ));
+            )
+        };
+        let principal = principal_of(&statement.principal).ok_or_else(invalid)?;
+        if principal.get("Service").is_some() && !is_of_aws() {
+            self.context.tolerate("a service principal outside AWS's domains", invalid)?;
         }
         Ok(statement)
     }

@@ -99,6 +99,10 @@ impl Target<'_> {
         let interim = revisions::interim(version.revision());
         let members = match shown {
             Shown::Listed => return members,
+            // The change is complete. Only a test for AWS needs to see it in progress.
+            Shown::Created | Shown::Updated if !self.control.aws_rejections => {
+                active(members).set("LastUpdateStatus", "Successful")
+            }
             Shown::Created if problem.is_none() => members
                 .set("State", "Pending")
                 .set("StateReason", CREATING)

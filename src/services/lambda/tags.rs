@@ -17,7 +17,9 @@ impl Target<'_> {
     pub(super) async fn tag_resource(&self, arn: &str) -> Result<Answer, Error> {
         let given = self.body.strings("Tags")?.unwrap_or_default();
         if given.is_empty() {
-            return Err(errors::invalid("An error occurred and the request cannot be processed."));
+            let error =
+                || errors::invalid("An error occurred and the request cannot be processed.");
+            self.context.tolerate("a call without tags", error)?;
         }
         self.retag(arn, |tags| tags.extend(given.clone())).await
     }
@@ -55,9 +57,16 @@ impl Target<'_> {
     fn find_tagged(&self, arn: &str) -> Result<Stored<Function>, Error> {
         let named = self.read(arn)?;
         if named.qualifier.is_some() {
-            return Err(errors::invalid(
-                "Tags on function aliases and versions are not supported. Please specify a function ARN.",
-            ));
+            let error = || {
+                errors::invalid(
+                    "Tags on function aliases and versions are not supported. Please specify a function ARN.",
+                )
+            };
+            // Reading the function's tags through an alias does no harm, but changing them would.
+            if self.context.operation() != "ListTags" {
+                return Err(error());
+            }
+            self.context.tolerate("a qualifier in ListTags", error)?;
         }
         self.control.catalog.read(|documents| self.find(documents, &named.name))
     }

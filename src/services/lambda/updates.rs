@@ -61,7 +61,12 @@ impl Target<'_> {
         if is_retired(&function.latest.runtime) {
             function.retired_runtime = Some(function.latest.runtime.clone());
         }
-        configuration::apply(self.body, &mut function.latest, function.retired_runtime.as_deref())?;
+        configuration::apply(
+            self.context,
+            self.body,
+            &mut function.latest,
+            function.retired_runtime.as_deref(),
+        )?;
         self.apply_dead_letters(&mut function.latest)?;
         let (before, latest) = (&found.value.latest, &mut function.latest);
         let (layers, edit) = self.find_layers(&before.layers).await?;

@@ -9,7 +9,7 @@ import botocore.exceptions
 import pytest
 
 import constraint_table
-from conftest import nodes
+from conftest import AS_AT_AWS, nodes
 from identities import statement, user
 from stacks import Stack, resource
 
@@ -26,7 +26,8 @@ ROLE = "arn:aws:iam::000000000000:role/any"
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
-    place = lambda _: {"environment": {"TURNPIKE_FUNCTIONS": "on", "TURNPIKE_REGION": REGION}}
+    environment = {"TURNPIKE_FUNCTIONS": "on", "TURNPIKE_REGION": REGION, **AS_AT_AWS}
+    place = lambda _: {"environment": environment}
     with nodes(tmp_path_factory.mktemp("constraints"), 1, place) as started:
         yield started[0]
 

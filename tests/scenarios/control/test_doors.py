@@ -16,7 +16,7 @@ from botocore.exceptions import ClientError
 import api_definitions
 import user_pools
 from api_definitions import FUNCTIONS, ROLE
-from conftest import nodes
+from conftest import AS_AT_AWS, nodes
 from doors import Doors, Rejected
 from faulty_definitions import BASES, CASES, GUARD, POOL, PROXY, REJECTED, WORKS, faulty
 from rest_doors import RestDoors, document
@@ -42,6 +42,7 @@ def node(functions, backend, tmp_path_factory):
         "AWS_ENDPOINT_URL_LAMBDA": functions.url,
         "AWS_ACCESS_KEY_ID": "AKIDEXAMPLE",
         "AWS_SECRET_ACCESS_KEY": "example",
+        **AS_AT_AWS,
     }
     with nodes(tmp_path_factory.mktemp("doors"), 1, lambda _: {"environment": environment}) as made:
         yield made[0]

@@ -15,8 +15,10 @@ import zipfile
 import botocore
 import pytest
 
-from conftest import Node, fetch, plain, refused
+from conftest import AS_AT_AWS, Node, fetch, plain, refused
 from functions import ECHO, PYTHON, ROLE, call, make, package, permit, publish
+
+NODE_ENVIRONMENT = AS_AT_AWS
 
 
 @pytest.fixture(scope="module")

@@ -2,7 +2,7 @@
 
 import pathlib
 
-from conftest import BINARY, nodes, refused
+from conftest import AS_AT_AWS, BINARY, nodes, refused
 from functions import ECHO, make
 from releases import SECOND, needs_second
 from stacks import WITH_FUNCTIONS, Stack, failing, inline_function, ref, resource, stored
@@ -61,6 +61,7 @@ def test_retired_runtimes_versions_and_secret_attributes(tmp_path: pathlib.Path)
         other_stack = Stack(node).create(lenient("old", {"teams": "a,b"}))
         node.stop()
         node.binary = BINARY
+        node.environment |= AS_AT_AWS
         node.start().wait_ready()
 
         check_lenient_stack(other_stack)

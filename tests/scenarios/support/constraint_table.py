@@ -162,6 +162,8 @@ class Shapes:
         row |= {
             key: node[key] for key in ("kind", "sensitive", "not_null", "blank") if node.get(key)
         }
+        if tolerated := [rule for rule in node.get("tolerated", []) if rule in node]:
+            row["tolerated"] = tolerated
         text = json.dumps(row, separators=(",", ":"))
         name = f"{service}.{node.get('name', 'Own')}"
         while text not in self.names and name in self.names.values():

@@ -14,6 +14,7 @@ use turnpike_model::rest::{ApiKeySource, Endpoint, EndpointType, IpAddressType};
 
 pub(super) fn options(base_path: BasePath) -> Options {
     Options {
+        is_lenient: false,
         api: ApiId::new("abcdefghij"),
         region: "us-east-1".to_owned(),
         account: "000000000000".to_owned(),

@@ -88,7 +88,8 @@ impl Target<'_> {
         let text = self.body.text("body")?.ok_or_else(|| missing("body"))?;
         let options =
             Options::new(api.clone(), &self.control.region_for(self.call), &settings.account);
-        let options = Options { base_path: v1.base_path()?, annotate: true, ..options };
+        let is_lenient = !self.control.aws_rejections;
+        let options = Options { base_path: v1.base_path()?, annotate: true, is_lenient, ..options };
         let tags = before.api.tags.clone();
         // The body holds the memory that is reserved for this work, even if the call is cancelled.
         let body = self.call.body.clone();

@@ -18,6 +18,13 @@ pub(super) const NONE: &str = "NONE";
 /// The start of an identity source that names a header.
 const HEADER: &str = "method.request.header.";
 
+/// Maximum length of a placeholder for an ARN, in bytes.
+const MAX_PLACEHOLDER: usize = 1024;
+/// Valid ARNs, with which the rest of an authorizer that has placeholders is checked.
+const SOME_FUNCTION: &str = "arn:aws:apigateway:us-east-1:lambda:path/f/invocations";
+const SOME_ROLE: &str = "arn:aws:iam::000000000000:role/r";
+const SOME_POOL: &str = "arn:aws:cognito-idp:us-east-1:000000000000:userpool/p";
+
 /// What a security scheme asks for.
 pub(super) enum Scheme {
     ApiKey,
@@ -47,7 +54,8 @@ impl<'a> Reader<'a> {
                 );
                 return;
             }
-            match authorizer(name, &scheme, &extension) {
+            let read = authorizer(name, &scheme, &extension);
+            match read.and_then(|it| self.check_authorizer(&it, &extension).map(|()| it)) {
                 Ok(authorizer) => {
                     self.remark_on_ignored(&authorizer, &extension);
                     self.description.authorizers.insert(name.to_owned(), authorizer);
@@ -60,6 +68,35 @@ impl<'a> Reader<'a> {
                 ),
             }
         }
+    }
+
+    /// Checks an authorizer as CreateAuthorizer does. Placeholders for ARNs are harmless, because the
+    /// authorizer then lets nobody in.
+    fn check_authorizer(
+        &mut self,
+        authorizer: &Authorizer,
+        extension: &Node<'_>,
+    ) -> Result<(), Error> {
+        let Err(error) = authorizers::check(authorizer) else { return Ok(()) };
+        let filled = |given: &String, arn: &str| {
+            if given.len() <= MAX_PLACEHOLDER { arn.to_owned() } else { given.clone() }
+        };
+        let completed = Authorizer {
+            uri: authorizer.uri.as_ref().map(|it| filled(it, SOME_FUNCTION)),
+            credentials: authorizer.credentials.as_ref().map(|it| filled(it, SOME_ROLE)),
+            provider_arns: authorizer
+                .provider_arns
+                .iter()
+                .map(|it| filled(it, SOME_POOL))
+                .collect(),
+            ..authorizer.clone()
+        };
+        if !self.options.is_lenient || authorizers::check(&completed).is_err() {
+            return Err(error);
+        }
+        self.report
+            .remark(extension, format!("AWS rejects this authorizer, and it can't work: {error}"));
+        Ok(())
     }
 
     /// Reports the fields of an extension that its authorizer does not use.
@@ -87,7 +124,13 @@ impl<'a> Reader<'a> {
     /// said outright.
     pub(super) fn secure(&mut self, method: &mut Method, operation: &Node<'a>) {
         if let Some(security) = operation.get("security").or_else(|| self.root.get("security")) {
-            if !security.value.as_array().is_some_and(|all| all.iter().all(Value::is_object)) {
+            if security.object().is_some_and(|members| members.is_empty()) {
+                self.report.warn_strictly(
+                    &security,
+                    "expected a list of objects; nothing else is enforced",
+                );
+            } else if !security.value.as_array().is_some_and(|all| all.iter().all(Value::is_object))
+            {
                 self.report.warn(&security, "expected a list of objects; nothing else is enforced");
             }
             for requirement in security.items() {
@@ -184,7 +227,7 @@ fn ignored(kind: AuthorizerType) -> &'static [&'static str] {
     }
 }
 
-/// Reads an authorizer, and checks it as CreateAuthorizer does.
+/// Reads an authorizer.
 fn authorizer(name: &str, scheme: &Node<'_>, extension: &Node<'_>) -> Result<Authorizer, Error> {
     let kind = extension.text_of("type").unwrap_or_default().to_ascii_uppercase();
     let kind = AuthorizerType::parse(&kind).ok_or_else(|| {
@@ -217,7 +260,7 @@ fn authorizer(name: &str, scheme: &Node<'_>, extension: &Node<'_>) -> Result<Aut
     let jwt = field("jwtConfiguration").and_then(|node| node.object());
     let jwt = jwt.map(|jwt| jwt_configuration::read(&Input::from(jwt.clone()))).transpose()?;
     let auth_type = scheme.text_of(AUTHTYPE).unwrap_or_else(|| auth_type(kind).to_owned());
-    let authorizer = Authorizer {
+    Ok(Authorizer {
         id: AuthorizerId::random(),
         name: name.to_owned(),
         kind,
@@ -229,6 +272,5 @@ fn authorizer(name: &str, scheme: &Node<'_>, extension: &Node<'_>) -> Result<Aut
         identity_validation_expression: text("identityValidationExpression"),
         result_ttl_seconds: ttl,
         jwt,
-    };
-    authorizers::check(&authorizer).map(|()| authorizer)
+    })
 }

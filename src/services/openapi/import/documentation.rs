@@ -85,7 +85,7 @@ impl<'a> Reader<'a> {
         let location = match location.checked() {
             Ok(location) => location.completed(),
             // ImportDocumentationParts skips such a part too.
-            Err(error) => return self.report.warn(&place, format!("ignored: {error}")),
+            Err(error) => return self.report.warn_strictly(&place, format!("ignored: {error}")),
         };
         match part.get("properties") {
             Some(properties) if properties.object().is_some() => {

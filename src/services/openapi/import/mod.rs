@@ -71,6 +71,8 @@ pub(crate) struct Options {
     pub(crate) annotate: bool,
     /// The names of the models that the API keeps, beside those of the document.
     pub(crate) models: BTreeSet<String>,
+    /// Whether harmless faults that AWS rejects are accepted.
+    pub(crate) is_lenient: bool,
 }
 
 impl Options {
@@ -84,6 +86,7 @@ impl Options {
             documentation: false,
             annotate: false,
             models: BTreeSet::new(),
+            is_lenient: false,
         }
     }
 }
@@ -216,7 +219,7 @@ impl<'a> Reader<'a> {
             root,
             options,
             description: Description::default(),
-            report: Report::default(),
+            report: Report::new(options.is_lenient),
             places: BTreeMap::new(),
             referred: BTreeMap::new(),
             unread: Vec::new(),

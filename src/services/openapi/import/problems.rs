@@ -8,6 +8,8 @@ const MAX_TOLD: usize = 100;
 /// What was found wrong.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Report {
+    /// Whether harmless faults that earlier releases imported are only remarks.
+    is_lenient: bool,
     information: Findings,
     warnings: Findings,
     remarks: Findings,
@@ -21,6 +23,10 @@ struct Findings {
 }
 
 impl Report {
+    pub(super) fn new(is_lenient: bool) -> Self {
+        Self { is_lenient, ..Self::default() }
+    }
+
     /// Something that is valid OpenAPI, and that an HTTP API has no use for.
     pub(crate) fn inform(&mut self, place: impl Display, what: impl Display) {
         self.information.add(format!("{place}: {what}"));
@@ -46,6 +52,12 @@ impl Report {
     /// and does not fail an import with `failOnWarnings`.
     pub(crate) fn remark(&mut self, place: impl Display, what: impl Display) {
         self.remarks.add(format!("{place}: {what}"));
+    }
+
+    /// Something harmless that is left out. It fails an import with `failOnWarnings` only under
+    /// `--aws-rejections`.
+    pub(crate) fn warn_strictly(&mut self, place: impl Display, what: impl Display) {
+        if self.is_lenient { self.remark(place, what) } else { self.warn(place, what) }
     }
 
     /// Something that the import fails for.

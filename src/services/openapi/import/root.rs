@@ -172,7 +172,9 @@ impl<'a> Reader<'a> {
             let mut templates = self.strings(&node, "responseTemplates").unwrap_or_default();
             templates.retain(|name, _| {
                 let checked = check_content_types(Some(&BTreeMap::from([(name.clone(), ())])));
-                let warn = |error| self.report.warn(node.place(name), format!("ignored: {error}"));
+                let warn = |error| {
+                    self.report.warn_strictly(node.place(name), format!("ignored: {error}"))
+                };
                 checked.map_err(warn).is_ok()
             });
             self.description
@@ -190,7 +192,7 @@ impl<'a> Reader<'a> {
         if unused.iter().any(|it| target.starts_with(it)) || source.starts_with("method.input.") {
             self.report.remark(place, why);
         } else {
-            self.report.warn(place, why);
+            self.report.warn_strictly(place, why);
         }
         false
     }

@@ -216,7 +216,7 @@ impl HttpReader<'_> {
     fn warn_of_missing_targets(&mut self, node: &Node<'_>) {
         for reference in self.common.missing_targets(node) {
             let missing = format!("the target of the reference \"{reference}\" does not exist");
-            self.common.report.warn(node, missing);
+            self.common.report.warn_strictly(node, missing);
         }
     }
 
