@@ -55,7 +55,8 @@ impl Catalog {
         });
         if let Some(inherited) = inherited {
             // These keys open everything that the backup's own cluster secret does not.
-            has_different_secret = !self.opens_inherited(&inherited);
+            let depends_on_them = has_different_secret || value.is_some();
+            has_different_secret = depends_on_them && !self.opens_inherited(&inherited);
         } else if let Some(value) = value {
             let (claim, mut is_found) = (keys::api_key_by_value(&self.fingerprint(&value)), false);
             file.rewind().map_err(FrameError::Read)?;
@@ -74,8 +75,9 @@ impl Catalog {
             && let Ok(secret) = Sealed::decode(value)
         {
             match secret.key() {
+                // The cluster keeps its own, so nothing becomes unreadable.
+                _ if keys::is_own(key) => {}
                 None => survey.has_different_secret |= self.unseal(&secret).is_none(),
-                Some(_) if keys::is_own(key) => {}
                 Some(id) => survey.needed.extend([id.to_owned()]),
             }
         } else if keys::parse_api_key(key).is_some()
