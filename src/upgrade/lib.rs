@@ -1,0 +1,55 @@
+//! What an upgrade keeps and what it changes.
+//!
+//! [`Evidence`] determines the behavior versions of the APIs that earlier releases created. [`check`]
+//! lists what will behave differently. Both read plain documents, so a backup gives the same results
+//! as a running node.
+
+mod evidence;
+mod findings;
+mod inventory;
+pub mod members;
+mod permissions;
+mod release;
+mod roles;
+mod served;
+mod settings;
+mod stopped;
+mod versions;
+
+pub use evidence::Evidence;
+pub use findings::{Finding, Severity, Subject};
+pub use inventory::Inventory;
+pub use release::Release;
+pub use stopped::Outbound;
+pub use versions::affected_routes;
+
+use findings::Findings;
+use turnpike_model::rest::behavior::Origins;
+
+/// Lists what behaves differently after an upgrade from `release`, in the order of harm. `origins`
+/// are the behavior versions that the upgraded cluster will have.
+pub async fn check(
+    inventory: &Inventory,
+    origins: &Origins,
+    release: Release,
+    outbound: &Outbound,
+) -> std::io::Result<Vec<Finding>> {
+    let mut findings = Findings::default();
+    versions::check(inventory, origins, release, &mut findings)?;
+    settings::check(inventory, release, &mut findings)?;
+    if release < Release::V0_3 {
+        stopped::check(inventory, outbound, &mut findings).await?;
+        permissions::check(inventory, &mut findings)?;
+    }
+    Ok(findings.sorted())
+}
+
+/// Lists the deployed APIs that worked with 0.2.0 and that a stricter default stops.
+pub async fn stopped_apis(
+    inventory: &Inventory,
+    outbound: &Outbound,
+) -> std::io::Result<Vec<Finding>> {
+    let mut findings = Findings::default();
+    stopped::check(inventory, outbound, &mut findings).await?;
+    Ok(findings.sorted())
+}

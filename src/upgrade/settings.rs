@@ -1,0 +1,133 @@
+//! Finds the functions, settings and patterns that behave differently, and that rarely need action.
+
+use std::io;
+
+use crate::findings::{Findings, Rule, Severity, Subject};
+use crate::inventory::Inventory;
+use crate::release::Release;
+use crate::served::Route;
+use turnpike_catalog::keys;
+
+const fn notice(check: &'static str, message: &'static str, remedy: &'static str) -> Rule<'static> {
+    Rule { check, severity: Severity::Notice, message, remedy }
+}
+
+const CONFINEMENT: Rule<'_> = notice(
+    "function-confinement",
+    "Functions can no longer read the data directory, secret files or other processes, or write to \
+     their package.",
+    "If a function needs that, start the nodes with --functions-confinement off.",
+);
+const ENDPOINTS: Rule<'_> = notice(
+    "function-endpoints",
+    "Functions' calls to WAFv2 go to the cluster, and their calls to emulated services go to the \
+     node's emulator.",
+    "To reach another endpoint, pass it to the function's SDK client.",
+);
+const PYTHON_LOGS: Rule<'_> = notice(
+    "python-logging",
+    "Python's root logger has a handler with AWS's format.",
+    "To keep your own format, call logging.basicConfig with force=True.",
+);
+const PATTERNS: Rule<'_> = notice(
+    "patterns",
+    "A pattern such as a(?:\\d+)? no longer requires its optional part, so it accepts more strings.",
+    "If the part is required, remove the question mark, and deploy the API.",
+);
+const PARSE_JSON: Rule<'_> = notice(
+    "template-steps",
+    "The values that $util.parseJson creates count toward a template's limit of one million steps.",
+    "If a body can have that many values, pass it on without parsing it.",
+);
+const THROTTLES: Rule<'_> = notice(
+    "throttle-scope",
+    "This cluster keeps counting throttles on each node, while new clusters count them together.",
+    "After the upgrade, choose with `turnpike cluster throttles --scope`.",
+);
+const AWS_REJECTIONS: Rule<'_> = notice(
+    "aws-rejections",
+    "Harmless inputs that AWS rejects get a warning instead of an error, and Lambda reports \
+     changes as complete.",
+    "To test templates and scripts for AWS, start the nodes with --aws-rejections.",
+);
+/// The defaults that 0.3.0 changed, each with its setting.
+const DEFAULTS: [(&str, Rule<'_>); 2] = [
+    (
+        "--shed-delay-ms",
+        notice(
+            "load-shedding",
+            "An overloaded node rejects excess requests with 503.",
+            "To queue them instead, start the nodes with --shed-delay-ms 0.",
+        ),
+    ),
+    (
+        "--backend-max-requests",
+        notice(
+            "backend-requests",
+            "A node has at most 8,192 open requests to one backend, including event streams.",
+            "If you need more, raise --backend-max-requests.",
+        ),
+    ),
+];
+const OPENTELEMETRY: Rule<'_> = notice(
+    "opentelemetry",
+    "Nodes send traces and log events to the collector in this variable.",
+    "To prevent that, set OTEL_SDK_DISABLED=true.",
+);
+const COLLECTOR: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
+
+pub(crate) fn check(
+    inventory: &Inventory,
+    release: Release,
+    findings: &mut Findings,
+) -> io::Result<()> {
+    if release == Release::Current {
+        return Ok(());
+    }
+    let setting = |name: &str| Subject::new("setting", name);
+    inventory.each_served(|served| {
+        // An optional group that ends with a repetition. It may contain more, and then is unaffected.
+        let is_affected = |pattern: &str| pattern.contains("+)?") || pattern.contains("})?");
+        for (name, _) in served.models.iter().filter(|(_, schema)| is_affected(schema)) {
+            findings.add(PATTERNS, served.subject(), [served.place(format!("model {name}"))]);
+        }
+        for Route { key, integration, .. } in &served.routes {
+            let responses = integration.responses.values();
+            if responses.clone().filter_map(|it| it.selection_pattern.as_deref()).any(is_affected) {
+                findings.add(PATTERNS, served.subject(), [served.place(key)]);
+            }
+            let templates =
+                responses.map(|it| &it.templates).chain([&integration.request_templates]);
+            let mut texts = templates.flatten().flat_map(|all| all.values().flatten());
+            if release == Release::V0_2 && texts.any(|text| text.contains("parseJson")) {
+                findings.add(PARSE_JSON, served.subject(), [served.place(key)]);
+            }
+        }
+        for (authorizer, _) in &served.authorizers {
+            if authorizer.identity_validation_expression.as_deref().is_some_and(is_affected) {
+                let place = served.place(format!("authorizer {}", authorizer.name));
+                findings.add(PATTERNS, served.subject(), [place]);
+            }
+        }
+    })?;
+    if inventory.get(&keys::throttling())?.is_none_or(|it| it.scope.is_none()) {
+        findings.add(THROTTLES, setting("throttle scope"), []);
+    }
+    if release == Release::V0_3 {
+        findings.add(AWS_REJECTIONS, setting("--aws-rejections"), []);
+        return Ok(());
+    }
+    for (name, rule) in DEFAULTS {
+        findings.add(rule, setting(name), []);
+    }
+    if std::env::var_os(COLLECTOR).is_some() {
+        findings.add(OPENTELEMETRY, setting(COLLECTOR), []);
+    }
+    for function in inventory.list(&keys::functions())? {
+        let is_python = function.latest.runtime.starts_with("python");
+        for rule in [CONFINEMENT, ENDPOINTS].into_iter().chain(is_python.then_some(PYTHON_LOGS)) {
+            findings.add(rule, Subject::new("function", function.name.as_str()), []);
+        }
+    }
+    Ok(())
+}
