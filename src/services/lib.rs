@@ -7,6 +7,7 @@ pub mod acm;
 pub mod adapter;
 pub mod apigateway;
 pub mod apigatewayv2;
+pub mod behavior;
 mod blobs;
 mod choices;
 pub mod cloudtrail;

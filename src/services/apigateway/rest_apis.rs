@@ -15,7 +15,7 @@ use turnpike_model::id::{ApiId, lowercase_alphanumeric};
 use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{
     ApiKeySource, Endpoint, EndpointAccessMode, EndpointType, IpAddressType, Model, Resource,
-    RestApi,
+    RestApi, Strings,
 };
 
 const MAX_NAME: usize = 1024;
@@ -74,22 +74,30 @@ impl Target<'_> {
             behavior: Some(BehaviorVersion::NEWEST),
             root: self.new_root_id()?,
         };
+        super::tagging::check_upgraded(&self.control.catalog, &api.tags, &Strings::new()).await?;
         let root = Resource { id: api.root.clone(), parent: None, path_part: String::new() };
-        let edit = match body.non_empty("cloneFrom")?.map(ApiId::new) {
-            Some(source) => self.read(|documents| {
-                let source = self.find_api(documents, &source)?.value;
-                take_over(&mut api, &source, body)?;
-                clones::copy(documents, &source, &api, Edit::new())
-            })?,
-            None => default_models().iter().fold(Edit::new(), |edit, model| {
-                edit.create(&keys::model(&api.id, &model.name), model)
-            }),
-        };
+        let edit = self.contents(&mut api)?;
         let edit = edit
             .create(&keys::rest_api(&api.id), &api)
             .create(&keys::resource(&api.id, &api.root), &root);
         self.commit(edit).await?;
         Ok(Answer::json(201, members(&api, Shown::UnlessEmpty)))
+    }
+
+    /// Writes what a new API starts with: the default models, or the copies of a clone.
+    fn contents(&self, api: &mut RestApi) -> Result<Edit, Error> {
+        let Some(source) = self.body.non_empty("cloneFrom")?.map(ApiId::new) else {
+            return Ok(default_models().iter().fold(Edit::new(), |edit, model| {
+                edit.create(&keys::model(&api.id, &model.name), model)
+            }));
+        };
+        let origin = self.control.catalog.origins().of(&source);
+        self.read(|documents| {
+            let source = self.find_api(documents, &source)?.value;
+            api.behavior = Some(source.behavior_or(origin));
+            take_over(api, &source, self.body)?;
+            clones::copy(documents, &source, api, Edit::new())
+        })
     }
 
     /// The endpoint that is asked for.

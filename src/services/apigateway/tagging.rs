@@ -4,12 +4,20 @@ use turnpike_catalog::Catalog;
 use turnpike_control::system_tags;
 use turnpike_control::tag_limits::{MAX_KEY, MAX_TAGS, MAX_VALUE, RESERVED};
 use turnpike_control::wire::{Error, Input, Members};
-use turnpike_model::http::{CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature};
+use turnpike_model::http::{
+    CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature, TRANSFER_MODE_TAG,
+};
+use turnpike_model::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
 use turnpike_model::rest::{
     RATE_LIMIT_HEADERS_TAG, ROLLOUT_TAG, STICKY_TAG, Sticky, Strings, TOKEN_HOLDERS_TAG,
-    USAGE_IDENTIFIER_TAG, UsageIdentifier, holder_limit,
+    TransferMode, USAGE_IDENTIFIER_TAG, UsageIdentifier, holder_limit,
 };
 use turnpike_rollouts::plan::Plan;
+use turnpike_upgrade::members::require_upgraded;
+
+/// The tags of an API that change its next deployment, each with its values.
+pub(crate) const DEPLOYED_TAGS: [(&str, &[&str]); 2] =
+    [(BEHAVIOR_TAG, BehaviorVersion::NAMES), (TRANSFER_MODE_TAG, TransferMode::NAMES)];
 
 /// Whether an answer has `tags` when there are none: AWS's operations differ
 /// (docs/aws-behaviour/control-plane.md#tags).
@@ -61,6 +69,19 @@ pub(crate) async fn check_releases(catalog: &Catalog, tags: &Strings) -> Result<
         }),
         false => Ok(()),
     }
+}
+
+/// Rejects a change of an API's tag that a member of an earlier release would ignore.
+pub(crate) async fn check_upgraded(
+    catalog: &Catalog,
+    tags: &Strings,
+    stored: &Strings,
+) -> Result<(), Error> {
+    let is_set = |name: &&str| tags.get(*name).is_some_and(|it| Some(it) != stored.get(*name));
+    let Some(name) = DEPLOYED_TAGS.map(|(name, _)| name).into_iter().find(is_set) else {
+        return Ok(());
+    };
+    require_upgraded(catalog.cluster(), &format!("the tag {name}")).await.map_err(Error::conflict)
 }
 
 /// An HTTP API may have these tags: one of them names features.
@@ -126,6 +147,14 @@ pub(crate) fn check(tags: &Strings) -> Result<(), Error> {
             )));
         }
     }
+    for (key, values) in DEPLOYED_TAGS {
+        if let Some(value) = tags.get(key).filter(|value| !values.contains(&value.as_str())) {
+            return Err(Error::bad_request(format!(
+                "Invalid value '{value}' of tag '{key}': expected one of {}",
+                values.join(", ")
+            )));
+        }
+    }
     Ok(())
 }
 
@@ -173,6 +202,9 @@ mod tests {
             (one("aws:x", "v"), false),
             (one("AWS:x", "v"), false),
             (one("awsx", "v"), true),
+            (one(BEHAVIOR_TAG, "0.2+"), true),
+            (one(BEHAVIOR_TAG, "2"), false),
+            (one(TRANSFER_MODE_TAG, "stream"), false),
             (many(50), true),
             (many(51), false),
         ] {

@@ -12,7 +12,8 @@ use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members, Page};
 use turnpike_model::arn::{self, Taggable};
 use turnpike_model::http::Protocol;
-use turnpike_model::rest::Strings;
+use turnpike_model::rest::behavior::BehaviorVersion;
+use turnpike_model::rest::{RestApi, Strings};
 
 /// The tags of something that was found, and the edit that gives it others.
 struct Tagged {
@@ -80,6 +81,9 @@ impl Target<'_> {
                 _ => {}
             }
         }
+        if matches!(thing, Taggable::RestApi(_) | Taggable::Api(_)) {
+            super::tagging::check_upgraded(&self.control.catalog, &tags, &found.tags).await?;
+        }
         let is_plan = matches!(thing, Taggable::UsagePlan(_));
         if is_plan {
             check_of_usage_plan(&tags, &found.tags)?;
@@ -112,7 +116,7 @@ impl Target<'_> {
         let absent = |message: &'static str| move || Error::not_found(message);
         match thing {
             Taggable::RestApi(api) => {
-                found(documents, keys::rest_api(api), |api| &mut api.tags, || self.unknown_api(api))
+                found_api(documents, keys::rest_api(api), of_rest_api, || self.unknown_api(api))
             }
             Taggable::Stage(api, stage) => {
                 let unknown = absent("Invalid stage identifier specified");
@@ -121,7 +125,7 @@ impl Target<'_> {
             Taggable::Api(api) => {
                 let unknown =
                     || Error::not_found(format!("Invalid API identifier specified {api}"));
-                found(documents, keys::api(api), |api| &mut api.tags, unknown)
+                found_api(documents, keys::api(api), |it| (&mut it.tags, &mut it.behavior), unknown)
             }
             Taggable::ApiStage(api, stage) => {
                 let unknown = absent("Invalid stage identifier specified");
@@ -179,6 +183,29 @@ fn found<T: Document + Clone + Send + 'static>(
     let found = tags(&mut changed).clone();
     let retag = move |new| {
         *tags(&mut changed) = new;
+        Edit::new().update(&key, &stored, &changed)
+    };
+    Ok(Tagged { tags: found, retag: Box::new(retag) })
+}
+
+fn of_rest_api(api: &mut RestApi) -> (&mut Strings, &mut Option<BehaviorVersion>) {
+    (&mut api.tags, &mut api.behavior)
+}
+
+/// Like [`found`], for an API. It keeps its behavior version when the version's tag is removed.
+fn found_api<T: Document + Clone + Send + 'static>(
+    documents: &Documents<'_>,
+    key: Key<T>,
+    fields: fn(&mut T) -> (&mut Strings, &mut Option<BehaviorVersion>),
+    unknown: impl FnOnce() -> Error,
+) -> Result<Tagged, Error> {
+    let stored = documents.get(&key)?.ok_or_else(unknown)?;
+    let mut changed = stored.value.clone();
+    let found = fields(&mut changed).0.clone();
+    let retag = move |new: Strings| {
+        let (tags, behavior) = fields(&mut changed);
+        *behavior = BehaviorVersion::stated(BehaviorVersion::stated(*behavior, tags), &new);
+        *tags = new;
         Edit::new().update(&key, &stored, &changed)
     };
     Ok(Tagged { tags: found, retag: Box::new(retag) })

@@ -34,6 +34,7 @@ impl Target<'_> {
         }
         let mut api = Api { id: self.new_api_id()?, ..new(protocol, name, self.creation_time()?) };
         api.tags = tagging::read(self.body)?;
+        tagging::check_upgraded(&self.control.catalog, &api.tags, &Default::default()).await?;
         api.region = self.control.home_of(self.call);
         self.apply_to_api(&mut api)?;
         let edit = Edit::new().create(&keys::api(&api.id), &api).and(self.quick_create(&api)?);

@@ -15,8 +15,9 @@ use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{Api, Integration, Protocol, Subtype};
 use turnpike_model::id::{ApiId, IntegrationId};
 use turnpike_model::rest::{
-    ConnectionType, ContentHandling, IntegrationType, Passthrough, Strings,
+    ConnectionType, ContentHandling, IntegrationType, Passthrough, Strings, TransferMode,
 };
+use turnpike_upgrade::members::require_upgraded;
 
 const WHAT: &str = "Integration";
 /// Maximum number of integrations of an API: AWS's limit.
@@ -38,6 +39,7 @@ impl Target<'_> {
     pub(super) async fn create_integration(&self, api: &ApiId) -> Result<Answer, Error> {
         let owner = self.owner(api)?;
         let mut integration = read(&owner, self.body, self.control.settings.longest_integration)?;
+        self.check_streaming(&integration, None).await?;
         integration.id =
             self.new_id(integration.id, IntegrationId::new, |id| keys::integration(api, id))?;
         let edit = self.read(|documents| {
@@ -76,11 +78,27 @@ impl Target<'_> {
         let owner = self.owner(api)?;
         apply(owner.protocol, &mut changed, self.body)?;
         check(&owner, &mut changed, self.control.settings.longest_integration)?;
+        self.check_streaming(&changed, found.value.transfer_mode).await?;
         if changed != found.value {
             let edit = self.read(|documents| rely_on_link(documents, &owner, &changed))?;
             self.change(api, edit.update(&key, &found, &changed)).await?;
         }
         Ok(Answer::json(200, members(owner.protocol, &changed)))
+    }
+
+    /// Rejects a new transfer mode `STREAM` while a member of an earlier release would ignore it.
+    pub(super) async fn check_streaming(
+        &self,
+        integration: &Integration,
+        before: Option<TransferMode>,
+    ) -> Result<(), Error> {
+        if integration.transfer_mode != Some(TransferMode::Stream)
+            || integration.transfer_mode == before
+        {
+            return Ok(());
+        }
+        let cluster = self.control.catalog.cluster();
+        require_upgraded(cluster, "responseTransferMode").await.map_err(Error::conflict)
     }
 
     /// Its integration responses go with it.
@@ -166,6 +184,11 @@ fn apply(protocol: Protocol, integration: &mut Integration, body: &Input) -> Res
         Protocol::Http => apply_http(integration, body)?,
         Protocol::WebSocket => changes.refuse(OF_HTTP_APIS)?,
     }
+    changes.some_choice(
+        "responseTransferMode",
+        &mut integration.transfer_mode,
+        TransferMode::NAMES,
+    )?;
     changes.choice("integrationType", &mut integration.kind, IntegrationType::NAMES)?;
     // A function's method is filled in, so the caller does not know to remove it.
     if had_method && !calls_with_method(integration) {
@@ -261,6 +284,13 @@ pub(super) fn check(
         check_of_websocket(integration)?;
         longest
     };
+    let can_stream = api.protocol == Protocol::Http && integration.can_stream();
+    if integration.transfer_mode == Some(TransferMode::Stream) && !can_stream {
+        return Err(Error::bad_request(
+            "ResponseTransferMode STREAM is supported only for HTTP_PROXY integrations of HTTP APIs. \
+             Use BUFFERED, or a REST API to stream from a function.",
+        ));
+    }
     if integration.connection_type == ConnectionType::VpcLink && integration.connection_id.is_none()
     {
         return Err(missing("connectionId"));
@@ -321,6 +351,7 @@ fn members(protocol: Protocol, integration: &Integration) -> Members {
         .some_map("requestParameters", integration.request_parameters.as_ref())
         .some_map("requestTemplates", integration.request_templates.as_ref())
         .unless_empty("responseParameters", serde_json::json!(integration.response_parameters))
+        .some("responseTransferMode", integration.transfer_mode.map(TransferMode::as_str))
         .some("templateSelectionExpression", integration.template_selection_expression.clone())
         .set("timeoutInMillis", integration.timeout_millis)
         .some("tlsConfig", tls.map(|name| Members::new().set("serverNameToVerify", name.as_str())))

@@ -49,6 +49,8 @@ use turnpike_control::access::Needs;
 use turnpike_control::protocols::Rest;
 use turnpike_control::wire::{Answer, Error, Members, Page};
 use turnpike_control::{Context, Service};
+use turnpike_model::arn::Taggable;
+use turnpike_model::http::TRANSFER_MODE_TAG;
 use turnpike_model::http::{Api, Stage};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Flags;
@@ -88,12 +90,31 @@ impl Target<'_> {
     }
 
     async fn tag_resource(&self, arn: &str) -> Result<Answer, Error> {
-        self.as_v1().tag_resource(arn).await?;
+        self.deploying_tags(arn, self.as_v1().tag_resource(arn)).await?;
         Ok(Answer::json(201, Members::new()))
     }
 
     async fn untag_resource(&self, arn: &str) -> Result<Answer, Error> {
-        self.as_v1().untag_resource(arn).await
+        self.deploying_tags(arn, self.as_v1().untag_resource(arn)).await
+    }
+
+    /// Changes tags. If that changes what an API does, stages with automatic deployment follow.
+    async fn deploying_tags(
+        &self,
+        arn: &str,
+        retag: impl Future<Output = Result<Answer, Error>>,
+    ) -> Result<Answer, Error> {
+        let Some(Taggable::Api(api)) = Taggable::parse(arn) else { return retag.await };
+        let origin = self.control.catalog.origins().of(&api);
+        let settings = || {
+            let found = self.read(|documents| find_api(documents, &api)).ok()?.value;
+            Some((found.behavior_or(origin), found.tags.get(TRANSFER_MODE_TAG).cloned()))
+        };
+        let (before, response) = (settings(), retag.await?);
+        if settings() != before {
+            self.deploy_by_itself(&api).await?;
+        }
+        Ok(response)
     }
 
     /// Refuses to create `what` while some nodes would misread it.

@@ -30,7 +30,6 @@ pub(super) fn convert(
     findings.lost_if(
         route,
         &[
-            (is_streamed, "response streaming"),
             (old.insecure_skip_verification == Some(true), "insecureSkipVerification"),
             (!old.cache_key_parameters.is_empty(), "cache key parameters"),
         ],
@@ -42,6 +41,7 @@ pub(super) fn convert(
         credentials: old.credentials.clone(),
         passthrough: old.passthrough,
         timeout_millis: old.timeout_millis,
+        transfer_mode: is_streamed.then_some(TransferMode::Stream),
         ..integrations::new(Protocol::Http)
     };
     let mut responses = Vec::new();

@@ -108,7 +108,7 @@ where
 
 /// The members that respond, and whose release ignores web ACLs and portals. The release level
 /// does not distinguish them, but they do not know this module's messages.
-pub(crate) async fn outdated_nodes(cluster: &Cluster) -> Vec<NodeId> {
+pub async fn outdated_nodes(cluster: &Cluster) -> Vec<NodeId> {
     let sent = others(cluster).map(async |node| {
         let reply = cluster.send(node, GetSamples::default(), RESPONSE_TIMEOUT).await;
         reply.is_err_and(|error| error.is_unknown_message()).then_some(node)

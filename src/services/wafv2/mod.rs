@@ -31,7 +31,7 @@ use turnpike_control::{Context, Service};
 use turnpike_identity::sigv4;
 use turnpike_waf::Activity;
 
-pub(crate) use activity::outdated_nodes;
+pub use activity::outdated_nodes;
 pub use status::status;
 
 /// Maximum wait for this node's other changes. A change then proceeds and may conflict.

@@ -22,7 +22,7 @@ impl Entity for Integration {
             IntegrationUri PassthroughBehavior PayloadFormatVersion
             RequestParameters:<text> RequestTemplates:<text>
             ResponseParameters:<{ResponseParameters:[{Destination Source}]}>
-            TemplateSelectionExpression TimeoutInMillis:int TlsConfig:{ServerNameToVerify}",
+            ResponseTransferMode TemplateSelectionExpression TimeoutInMillis:int TlsConfig:{ServerNameToVerify}",
         attributes: "IntegrationId",
         path: "/v2/apis/{ApiId}/integrations",
         key: Key::Chosen("integrations"),

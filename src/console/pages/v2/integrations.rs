@@ -72,6 +72,10 @@ fn fields(protocol: Protocol) -> Vec<Field> {
             kind,
             vec![
                 Choice.of("payloadFormatVersion", "Payload format").among("1.0|2.0"),
+                Choice
+                    .of("responseTransferMode", "Response transfer")
+                    .among("=Default|BUFFERED=Buffered|STREAM=Streamed")
+                    .when("integrationType", "HTTP_PROXY"),
                 Line.of("integrationSubtype", "Service action")
                     .hint("Such as SQS-SendMessage.")
                     .when("integrationType", "AWS_PROXY"),

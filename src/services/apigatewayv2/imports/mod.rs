@@ -15,6 +15,7 @@ use super::changes::missing;
 use super::vpc_links::rely_on_link;
 use super::{Target, apis, deployments, find_api};
 use crate::apigateway::access::check_imported_tags;
+use crate::apigateway::tagging;
 use crate::openapi::annotations::{self, Previous};
 use crate::openapi::import::{Options, http};
 use difference::Difference;
@@ -25,6 +26,7 @@ use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::annotations::{Annotations, Declarations};
 use turnpike_model::http::{Protocol, Snapshot};
 use turnpike_model::id::ApiId;
+use turnpike_model::rest::TransferMode;
 use turnpike_model::work;
 
 /// What policies can ask about an imported document: the members that single calls would have.
@@ -109,6 +111,13 @@ impl Target<'_> {
         let links: Edit = links.collect();
         let fail_on_warnings = v1.is_set("failOnWarnings");
         let mut warnings = report.accept(fail_on_warnings).map_err(Error::bad_request)?;
+        tagging::check_upgraded(&self.control.catalog, &after.api.tags, &before.api.tags).await?;
+        let mut integrations = after.integrations.iter().map(|found| &found.integration);
+        if let Some(streamed) =
+            integrations.find(|it| it.transfer_mode == Some(TransferMode::Stream))
+        {
+            self.check_streaming(streamed, None).await?;
+        }
         ids::keep(before, &mut after);
         let annotations = described.annotations.take().map(|read| bound(read, &after));
         let annotations = annotations.filter(annotations::fits).unwrap_or_else(|| {

@@ -145,6 +145,13 @@ fn integration(found: &SnapshotIntegration) -> Value {
         .some("description", integration.description.clone())
         .set("payloadFormatVersion", integration.payload_format_version.as_str())
         .some("httpMethod", integration.method.clone())
+        .some(
+            "responseTransferMode",
+            integration
+                .transfer_mode
+                .filter(|_| integration.can_stream())
+                .map(|mode| mode.as_str()),
+        )
         .some("uri", integration.uri.clone())
         .some("credentials", integration.credentials.clone())
         .set("connectionType", integration.connection_type.as_str())

@@ -34,7 +34,10 @@ impl<'a> HttpReader<'a> {
                 .warn(&place, format!("{kind} is not a proxy integration: {ignored}"));
             return None;
         }
-        let mut body = self.translate(&extension, |name, node| member(name, node, has_templates));
+        let mut body = self.translate(&extension, |name, node| match name {
+            "responseTransferMode" if kind == "HTTP_PROXY" => Some((name, as_name(node))),
+            _ => member(name, node, has_templates),
+        });
         if body.get("payloadFormatVersion").is_none() {
             body["payloadFormatVersion"] = "1.0".into();
         }
