@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::output::Output;
 use super::remote::{Remote, STATUS};
 use super::{encryption, output, secret_rotation};
+use turnpike_model::duration;
 use turnpike_model::json::{items, text};
 
 pub(super) fn table(answer: &Value) -> String {
@@ -27,10 +28,25 @@ pub(super) fn table(answer: &Value) -> String {
             row.push(text(&member["level"]));
             row.push(text(&member["address"]));
             row.push(round_trip(member).unwrap_or_else(|| "-".to_owned()));
+            row.push(text(&member["release"]));
+            row.extend(resources(member));
             row
         })
         .collect();
-    let head = ["NODE", "ROLE", "LIVE", "APPLIED", "BEHIND", "LEVEL", "ADDRESS", "RTT"];
+    let head = [
+        "NODE",
+        "ROLE",
+        "LIVE",
+        "APPLIED",
+        "BEHIND",
+        "LEVEL",
+        "ADDRESS",
+        "RTT",
+        "RELEASE",
+        "UPTIME",
+        "MEMORY",
+        "DISK FREE",
+    ];
     let restoring = match answer["restoring"]["documents"].as_u64() {
         Some(documents) => format!(
             "\na backup of {documents} documents is being restored; if the restore was \
@@ -51,6 +67,14 @@ pub(super) fn table(answer: &Value) -> String {
         answer["node"]["term"],
         answer["node"]["id"]
     )
+}
+
+/// A member's uptime, resident memory and free disk space.
+fn resources(member: &Value) -> [String; 3] {
+    let size = |name: &str| member[name].as_u64().map(output::size);
+    let uptime = member["uptimeSeconds"].as_u64().map(duration::approximate);
+    [uptime, size("memoryBytes"), size("diskFreeBytes")]
+        .map(|it| it.unwrap_or_else(|| "-".to_owned()))
 }
 
 /// The round-trip time to a member, if the node has measured it.
@@ -172,7 +196,8 @@ mod tests {
             member
         };
         let answer = json!({"node": {"id": 1, "term": 3}, "members": [
-            with(member(1, "leader"), json!({"live": true, "applied": 9, "level": 2, "roundTripMilliseconds": 80.0})),
+            with(member(1, "leader"), json!({"live": true, "applied": 9, "level": 2, "roundTripMilliseconds": 80.0,
+                "release": "0.4.0", "uptimeSeconds": 3700, "memoryBytes": 3 << 20, "diskFreeBytes": 2048})),
             with(member(2, "follower"), json!({"live": false, "applied": null, "level": null})),
             // As a node of release e5a54ed answers, which has no levels.
             with(member(3, "follower"), json!({"live": true, "applied": 7})),
@@ -181,10 +206,10 @@ mod tests {
         let words: Vec<Vec<&str>> =
             table.lines().map(|line| line.split_whitespace().collect()).collect();
         for (line, expected) in [
-            (0, "NODE ROLE LIVE APPLIED BEHIND LEVEL ADDRESS RTT"),
-            (1, "1 leader yes 9 0 2 here:1 80.0 ms"),
-            (2, "2 follower NO - - - here:1 -"),
-            (3, "3 follower yes 7 2 - here:1 -"),
+            (0, "NODE ROLE LIVE APPLIED BEHIND LEVEL ADDRESS RTT RELEASE UPTIME MEMORY DISK FREE"),
+            (1, "1 leader yes 9 0 2 here:1 80.0 ms 0.4.0 1h1m 3.0 MiB 2.0 KiB"),
+            (2, "2 follower NO - - - here:1 - - - - -"),
+            (3, "3 follower yes 7 2 - here:1 - - - - -"),
         ] {
             assert_eq!(words[line].join(" "), expected);
         }

@@ -20,6 +20,17 @@ pub fn seconds(text: &str) -> Option<u64> {
     Some(seconds)
 }
 
+/// A number of seconds in its two largest units, such as `3d4h` or `5m0s`.
+pub fn approximate(seconds: u64) -> String {
+    let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86_400);
+    match (days, hours, minutes) {
+        (0, 0, 0) => format!("{seconds}s"),
+        (0, 0, _) => format!("{minutes}m{}s", seconds % 60),
+        (0, ..) => format!("{hours}h{}m", minutes % 60),
+        _ => format!("{days}d{}h", hours % 24),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -19,7 +19,7 @@ use turnpike_cluster::{BlobError, BlobId, Cluster};
 
 use super::errors::chain;
 use super::shared::Shared;
-use super::throttling;
+use super::{origins, throttling};
 use turnpike_catalog::{Catalog, SecretMismatch, keys};
 use turnpike_control::listener;
 use turnpike_control::wire::{Answer, Call, Error};
@@ -111,7 +111,7 @@ pub(super) async fn receive(
         ));
     }
     let file = check_secrets(shared.control.catalog.clone(), head, file).await?;
-    let (file, adopted) = adopt_throttling(&shared.control.catalog, file).await?;
+    let (file, adopted) = adopt_settings(&shared.control.catalog, file).await?;
     let restored = shared.cluster.restore_beside(file, keys::is_own, keys::is_kept);
     let restored = restored.await.map_err(refused)?;
     let settled =
@@ -140,13 +140,19 @@ pub(super) async fn receive(
     Ok(Answer::json(200, answer))
 }
 
-/// Copies the backup's throttle settings. Returns the file and the number of copied documents.
-async fn adopt_throttling(catalog: &Catalog, mut file: Scratch) -> Result<(Scratch, u64), Error> {
-    let read = tokio::task::spawn_blocking(move || (throttling::of_backup(&mut file), file));
-    let (settings, file) = read.await.map_err(|_| Error::internal())?;
-    let settings = settings.map_err(|error| refused(RestoreError::Backup(error)))?;
+/// Copies the backup's throttle settings and the origins of its APIs. Returns the file and the number
+/// of copied documents.
+async fn adopt_settings(catalog: &Catalog, mut file: Scratch) -> Result<(Scratch, u64), Error> {
+    let read = tokio::task::spawn_blocking(move || {
+        let found = throttling::of_backup(&mut file)
+            .and_then(|it| Ok((it, origins::of_backup(&mut file)?)));
+        (found, file)
+    });
+    let (found, file) = read.await.map_err(|_| Error::internal())?;
+    let (settings, evidence) = found.map_err(|error| refused(RestoreError::Backup(error)))?;
     throttling::adopt(catalog, settings).await?;
-    Ok((file, settings.is_some().into()))
+    origins::adopt(catalog, evidence.origins()).await?;
+    Ok((file, u64::from(settings.is_some()) + u64::from(evidence.is_stored())))
 }
 
 /// Rejects a backup whose secrets this cluster could not use. A restore can't be undone, and a second

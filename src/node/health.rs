@@ -1,10 +1,12 @@
 //! The health endpoints, and the cluster's health as part of its status.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use actix_web::HttpResponse;
 use serde_json::{Value, json};
-use turnpike_cluster::{Cluster, Health, MemberStatus};
+use turnpike_cluster::{Cluster, Health, MemberStatus, NodeId};
+use turnpike_upgrade::members::Report;
 
 /// The response of `/health/live`.
 pub(super) fn live() -> HttpResponse {
@@ -38,12 +40,19 @@ pub(super) fn summary(health: &Health) -> Value {
     })
 }
 
-/// The field `members` of the cluster's status, with the round-trip time to each member.
-pub(super) fn members(members: &[MemberStatus], health: &Health) -> Vec<Value> {
+/// The field `members` of the cluster's status, with each member's round-trip time and report.
+pub(super) fn members(
+    members: &[MemberStatus],
+    health: &Health,
+    reports: &BTreeMap<NodeId, Report>,
+) -> Vec<Value> {
     let with_round_trip = |member: &MemberStatus| {
         let measured = health.round_trips.iter().find(|(node, _)| *node == member.id);
         let mut value = json!(member);
         value["roundTripMilliseconds"] = json!(measured.map(|(_, time)| milliseconds(*time)));
+        if let Value::Object(report) = json!(reports.get(&member.id).cloned().unwrap_or_default()) {
+            report.into_iter().for_each(|(name, figure)| value[name] = figure);
+        }
         value
     };
     members.iter().map(with_round_trip).collect()

@@ -29,6 +29,7 @@ mod handlers;
 mod health;
 mod listeners;
 pub(crate) mod log_tail;
+mod origins;
 mod outbound;
 mod portal_calls;
 mod portal_host;
@@ -36,6 +37,7 @@ mod portal_threads;
 mod portals;
 mod proxies;
 mod relay;
+mod reports;
 mod request_traces;
 mod runbooks;
 mod service;
@@ -70,6 +72,7 @@ use data_plane::{DataPlane, invoker, reach};
 use departure::Departure;
 use encryption::Encryption;
 use feeds::Feeds;
+use reports::Reporter;
 use service::Service;
 use shared::Shared;
 use shutdown::Signals;
@@ -170,18 +173,17 @@ impl Node {
     pub async fn start_with(config: Config, options: Options) -> Result<Self, Error> {
         let (recorder, sockets) = (Recorder::install()?, listeners::bind(&config)?);
         let (clock, admin) = (Clock::system(), sockets.admin_address()?);
-        let (cluster, catalog, _reports) = join(&config).await?;
+        let (cluster, catalog, reporter, _reports) = join(&config).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
         let (settings, owner) = (settings(&config, &root, &sockets)?, owner(&config));
         let (reach, functions) = reach(&config, &catalog, &clock, &plane, &iam, &sockets)?;
         let invoker = invoker(&config, &plane.tls, &reach, &clock, &owner);
-        let departure = Departure::default();
-        let service = service(&config, &cluster, &plane.connections, &clock);
         let control = control(catalog, &clock, iam, (&reach, &plane), settings, functions.clone());
         let (control, stacks) = services::add(control, invoker, &plane, &options, admin);
         let shared = Shared {
             management: plane.management(&config, &owner),
+            service: service(&config, &cluster, &plane.connections, &clock),
             connection_limiter: plane.connection_limiter(&config),
             monitor: plane.monitor(&cluster, &clock),
             figures: plane.figures(recorder, &cluster, &control.catalog, &clock),
@@ -199,14 +201,15 @@ impl Node {
             undeployed: Default::default(),
             plans: plane.plans.clone(),
             registry: plane.connections.clone(),
-            service: service.clone(),
-            departure: departure.clone(),
+            departure: Departure::default(),
             feeds: Feeds::default(),
             restoring: Arc::default(),
             encryption: encryption.clone(),
             console: config.console.clone(),
             admin_port: admin.port(),
+            reporter,
         };
+        let (service, departure) = (shared.service.clone(), shared.departure.clone());
         let (servers, addresses, events) = serve(sockets, shared, &config, options, plane.orphans)?;
         Ok(Self {
             cluster,
@@ -283,10 +286,11 @@ impl Node {
 
 /// Joins the cluster, or begins it, and catches up with what it has committed meanwhile. The
 /// service manager gives the start more time until the reports are dropped.
-async fn join(config: &Config) -> Result<(Cluster, Catalog, systemd::Reports), Error> {
+async fn join(config: &Config) -> Result<(Cluster, Catalog, Reporter, systemd::Reports), Error> {
     files::raise();
     let reports = systemd::Reports::of_start();
     let cluster = Cluster::start_with(config.cluster(), config.tuning()).await?;
+    let reporter = Reporter::start(&cluster, config.data.clone());
     // Callers with a quota are served while there is too little space for changes of APIs.
     cluster.exempt_from_reserve(keys::WRITTEN_BY_QUOTAS);
     let catalog = Catalog::new(cluster.clone());
@@ -301,7 +305,8 @@ async fn join(config: &Config) -> Result<(Cluster, Catalog, systemd::Reports), E
     if cluster.was_new() && matches!(config.start, Start::Bootstrap) {
         throttling::initialize(&catalog).await;
     }
-    Ok((cluster, catalog, reports))
+    origins::start(&catalog).await;
+    Ok((cluster, catalog, reporter, reports))
 }
 
 /// Opens the cluster's secrets, keeps them encrypted with the operator's key, and reads the root
@@ -340,6 +345,12 @@ fn start_tasks(shared: &Shared, config: &Config, orphans: OrphanedConnections) {
     actix_web::rt::spawn(shared.figures.clone().upkeep());
     actix_web::rt::spawn(Arc::clone(&shared.stacks).run(shared.cluster.clone()));
     functions::tell(&shared.cluster, shared.control.functions());
+    let outbound = turnpike_upgrade::Outbound {
+        destinations: config.destinations.clone(),
+        reaches_private_apis: config.integrations_reach_private_apis,
+        listeners: None,
+    };
+    actix_web::rt::spawn(origins::log_stopped_apis(shared.control.catalog.clone(), outbound));
     alarms::start(shared, config.destinations.clone());
     audit::start(shared, config);
     let sales = turnpike_sales::Sales::new(shared.control.catalog.clone(), shared.clock.clone());

@@ -55,6 +55,7 @@ pub(super) struct Shared {
     pub(super) console: Console,
     /// The port at which the console is served without TLS.
     pub(super) admin_port: u16,
+    pub(super) reporter: super::reports::Reporter,
 }
 
 impl Shared {

@@ -37,6 +37,12 @@ pub fn thread_cpu_time() -> Option<Duration> {
     Some(Duration::from_secs_f64(ticks as f64 / TICKS_PER_SECOND))
 }
 
+/// The resident memory of the process, in bytes.
+pub fn resident() -> Option<u64> {
+    let (.., pages) = parse(&fs::read_to_string("/proc/self/stat").ok()?)?;
+    Some(pages * PAGE_SIZE)
+}
+
 /// Reads the values and records them as metrics.
 pub fn record() {
     if let Some((cpu_ticks, threads, pages)) =

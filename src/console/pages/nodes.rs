@@ -11,6 +11,15 @@ pub(super) const COLUMNS: [view::Column<'_>; 5] = [
     Figure("Lag (entries)", "lag"),
 ];
 
+/// The columns that show the progress of an upgrade.
+const REPORT: [view::Column<'_>; 5] = [
+    Text("Release", "release"),
+    Figure("Release level", "level"),
+    Text("Uptime", "uptime"),
+    Text("Memory", "memory"),
+    Text("Disk free", "disk"),
+];
+
 /// What can be done to a node: the form's ID and title, verb and path, the command, and its effect.
 const ACTS: [[&str; 5]; 4] = [
     [
@@ -35,7 +44,7 @@ const ACTS: [[&str; 5]; 4] = [
 /// Lists them, with what can be done to each.
 pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let (mut page, status) = (Page::new(visit, "Nodes").live(), status(visit).await?);
-    let mut columns = [&COLUMNS[..], &[Figure("Release level", "level")]].concat();
+    let mut columns = [&COLUMNS[..], &REPORT].concat();
     for [id, title, target, command, about] in ACTS {
         let target = target.replace('~', "/_turnpike/cluster/members/{id}");
         let operation = format!("turnpike Operate {target} | turnpike cluster {command}");
@@ -84,7 +93,13 @@ pub(super) async fn status(visit: &Visit) -> Result<Value> {
             (true, true) => "drained",
             (true, false) => "serving",
         };
+        let size = |name: &str, unit: &str, bytes: u64| {
+            member[name].as_u64().map(|size| format!("{:.1} {unit}", size as f64 / bytes as f64))
+        };
         let more = json!({
+            "uptime": member["uptimeSeconds"].as_u64().map(turnpike_model::duration::approximate),
+            "memory": size("memoryBytes", "MiB", 1 << 20),
+            "disk": size("diskFreeBytes", "GiB", 1 << 30),
             "state": state,
             "lag": member["applied"].as_u64().map(|applied| latest - applied),
             "drain": (state == "serving").then_some(&id),

@@ -28,14 +28,17 @@ struct TokenRequest {
 pub(super) async fn status(shared: &Shared) -> Result<Answer, Error> {
     let (members, secret) =
         tokio::join!(shared.cluster.members(), shared.encryption.secret_status());
-    let drained = drains::drained(&shared.cluster, &shared.service, &members).await;
+    let (drained, reports) = tokio::join!(
+        drains::drained(&shared.cluster, &shared.service, &members),
+        shared.reporter.all(&shared.cluster, &members),
+    );
     let state = shared.cluster.health();
     Ok(Answer::json(
         200,
         json!({
             "cluster": backups::number(shared.cluster.cluster()),
             "node": shared.cluster.metrics(),
-            "members": health::members(&members, &state),
+            "members": health::members(&members, &state, &reports),
             "health": health::summary(&state),
             "restoring": backups::restoring(&shared.cluster),
             "drained": drained,

@@ -18,13 +18,13 @@ use crate::node::{
 use Method::{Any, Delete, Get, Post, Put};
 use Route::{Public, Signed};
 use turnpike_control::wire::{Answer, Error};
-use turnpike_model::id::UsagePlanId;
+use turnpike_model::id::{ApiId, UsagePlanId};
 use turnpike_services::apigatewayv2::add_portal_stage;
 use turnpike_services::conversion::conversion;
 use turnpike_services::lambda::supplied_layers;
 use turnpike_services::migration;
 use turnpike_services::sales::{SellerCall, SellerOperation as Seller};
-use turnpike_services::{apigateway, lambda, wafv2};
+use turnpike_services::{apigateway, behavior, lambda, wafv2};
 
 /// A route. One that is not explicitly public has a permission.
 pub(super) enum Route {
@@ -178,6 +178,10 @@ pub(super) const ROUTES: &[Route] = &[
         Buffered(|it| Box::pin(rollouts::start(it)))),
     Signed(Post, "/_turnpike/rollouts/{api}/{stage}/{action}", DEPLOY,
         Buffered(|it| Box::pin(rollouts::change(it)))),
+    Signed(Get, "/_turnpike/behavior/{api}", DEPLOYMENTS,
+        Buffered(|it| behavior::show(&it.shared.control, ApiId::new(it.name("api"))))),
+    Signed(Put, "/_turnpike/behavior/{api}", DEPLOY,
+        Buffered(|it| behavior::change(&it.shared.control, ApiId::new(it.name("api")), &it.call.body))),
     Signed(Get, "/_turnpike/deployments/{api}", DEPLOYMENTS,
         Buffered(|it| Box::pin(deployments::compare(it)))),
     Signed(Get, "/_turnpike/deployments/{api}/{stage}", DEPLOYMENTS,
