@@ -45,30 +45,37 @@ pub(super) async fn make(remote: &Remote, file: &Path, force: bool) -> anyhow::R
     refuse_to_replace()?;
     let writing = || format!("can't write {}", file.display());
     let mut begun = Begun::create(file).with_context(writing)?;
-    let mut answer = remote.download(BACKUP).await?;
-    let (progress, mut received) = (Progress::new(), 0);
-    loop {
-        let next = tokio::select! {
-            next = tokio::time::timeout(PIECE_DEADLINE, answer.chunk()) => next,
-            // So that the half of a file goes as well.
-            _ = tokio::signal::ctrl_c() => bail!("interrupted: {} was not written", file.display()),
-        };
-        let next = next.context("the node stopped sending data; run the backup again")?;
-        let Some(piece) = next.context("the download was interrupted; run the backup again")?
-        else {
-            break;
-        };
-        begun.file.write_all(&piece).with_context(writing)?;
-        received += piece.len() as u64;
-        progress.show(format!("received {}", output::size(received)));
+    tokio::select! {
+        done = download(remote, |piece| begun.file.write_all(piece).with_context(writing)) => done?,
+        // So that the half of a file goes as well.
+        _ = tokio::signal::ctrl_c() => bail!("interrupted: {} was not written", file.display()),
     }
-    drop(progress);
     begun.file.sync_all().with_context(writing)?;
     let summary =
         check(&begun.path).context("the downloaded backup is invalid; run the backup again")?;
     refuse_to_replace()?;
     begun.keep(file).with_context(writing)?;
     Ok(describe(file, &summary))
+}
+
+/// Downloads a backup, and passes each piece to `take`.
+pub(super) async fn download(
+    remote: &Remote,
+    mut take: impl FnMut(&[u8]) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let mut answer = remote.download(BACKUP).await?;
+    let (progress, mut received) = (Progress::new(), 0);
+    loop {
+        let next = tokio::time::timeout(PIECE_DEADLINE, answer.chunk()).await;
+        let next = next.context("the node stopped sending data; run the backup again")?;
+        let Some(piece) = next.context("the download was interrupted; run the backup again")?
+        else {
+            return Ok(());
+        };
+        take(&piece)?;
+        received += piece.len() as u64;
+        progress.show(format!("received {}", output::size(received)));
+    }
 }
 
 /// Verifies a backup.

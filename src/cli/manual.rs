@@ -7,6 +7,7 @@ use std::path::Path;
 use clap::builder::StyledStr;
 use clap::{Arg, Command, CommandFactory};
 
+use turnpike_model::rest::behavior::{DIFFERENCES, Row};
 use turnpike_observe::metrics;
 
 /// Everything below this line of a page is generated; what stands above is written by hand.
@@ -30,6 +31,18 @@ fn the_page_of_metrics_is_complete() {
         page += &format!("| `{name}` | {kind} | {labels} | {help} |\n");
     }
     compare("metrics.md", &page);
+}
+
+#[test]
+fn the_page_of_behavior_versions_is_complete() {
+    let mut page =
+        "| what differs | since | before | from that version on | before you raise the version |\n\
+                    | --- | --- | --- | --- | --- |\n"
+            .to_owned();
+    for Row { since, subject, before, after, remedy, .. } in &DIFFERENCES {
+        page += &format!("| {subject} | `{since}` | {before} | {after} | {remedy} |\n");
+    }
+    compare("behavior-versions.md", &page);
 }
 
 /// Compares the generated part of a page; rewrites it first where the environment asks for that.

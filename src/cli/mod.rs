@@ -60,6 +60,7 @@ mod template;
 mod throttles;
 mod top;
 mod unflagged;
+mod upgrade;
 mod usage;
 mod users;
 mod websocket;
@@ -89,6 +90,7 @@ enum Sub {
     Serve(Box<serve::Arguments>),
     Config(config::Arguments),
     Doctor(doctor::Arguments),
+    Upgrade(upgrade::Arguments),
     Env(env::Arguments),
     Cluster(cluster::Arguments),
     Import(import::Arguments),
@@ -169,6 +171,7 @@ fn carry_out(
         Sub::Serve(arguments) => serve::run(*arguments, file),
         Sub::Config(arguments) => config::run(&arguments, matches, file),
         Sub::Doctor(arguments) => return doctor::run(arguments, file),
+        Sub::Upgrade(arguments) => return arguments.run(),
         Sub::Env(arguments) => env::run(&arguments),
         Sub::Cluster(arguments) => block_on(cluster::run(arguments)),
         Sub::Import(arguments) => block_on(import::run(arguments)),
