@@ -51,9 +51,11 @@ jobs:
     requests: {cpu: 10m, memory: 32Mi}
     limits: {cpu: 500m, memory: 128Mi}
 
-# Whether an upgrade fails, before it changes anything, if a voter is down.
+# An upgrade fails, before it changes anything, if a voter is down or `turnpike upgrade check` finds
+# something that needs action.
 upgradeCheck:
   enabled: true
+  acceptFindings: false # whether the upgrade continues despite such findings
 
 # Whether the first installation creates a new cluster. If false, nodes wait to join an existing one.
 bootstrap: true

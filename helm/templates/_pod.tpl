@@ -126,7 +126,8 @@ resources:
 {{- end }}
 
 {{- /* A Job that calls the running nodes before an upgrade. Takes `chart`, `suffix`, `weight`, and
-`commands`, which has the arguments of each container by its name. */ -}}
+`commands`, which has the arguments of each container by its name. A Job with `isReport` gets the nodes'
+settings, runs once, and also shows its output when it succeeds. */ -}}
 {{- define "turnpike.preUpgradeJob" -}}
 {{- $chart := .chart }}
 {{- /* The upgrade may switch to a Secret whose credentials the nodes do not have yet. */}}
@@ -138,12 +139,18 @@ resources:
   "helm.sh/hook" "pre-upgrade"
   "helm.sh/hook-weight" (toString .weight)
   "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded"
-  "helm.sh/hook-output-log-policy" "hook-failed" -}}
+  "helm.sh/hook-output-log-policy" "hook-failed" }}
+{{- $env := include "turnpike.rootCredentials" $secret | fromYamlArray }}
+{{- if .isReport }}
+{{- $_ := set $annotations "helm.sh/hook-output-log-policy" "hook-failed,hook-succeeded" }}
+{{- $_ := set $annotations "helm.sh/hook-delete-policy" "before-hook-creation" }}
+{{- $env = concat $env (include "turnpike.settingsEnv" $chart | fromYamlArray) }}
+{{- end -}}
 apiVersion: batch/v1
 kind: Job
 {{ include "turnpike.metadata" (dict "chart" $chart "name" (include "turnpike.fit" (list (include "turnpike.name" $chart) .suffix 63)) "annotations" $annotations) }}
 spec:
-  backoffLimit: 2
+  backoffLimit: {{ if .isReport }}0{{ else }}2{{ end }}
   template:
     {{- include "turnpike.clientPod" (dict "chart" $chart) | nindent 4 }}
       restartPolicy: Never
@@ -152,6 +159,6 @@ spec:
         - name: {{ $name }}
           args: {{ toJson $args }}
           terminationMessagePolicy: FallbackToLogsOnError
-          {{- include "turnpike.container" (dict "chart" $chart "section" "jobs" "env" (include "turnpike.rootCredentials" $secret | fromYamlArray)) | nindent 10 }}
+          {{- include "turnpike.container" (dict "chart" $chart "section" "jobs" "env" $env) | nindent 10 }}
         {{- end }}
 {{- end }}

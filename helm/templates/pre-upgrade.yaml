@@ -7,9 +7,17 @@
 {{- /* Restarting a voter while another is down can cost the cluster its majority. Argo CD also runs
 upgrade hooks before the first installation, for which it sets both `secret` and `bootstrap`. */}}
 {{- $isFirstSync := and .Release.IsInstall .Values.bootstrap .Values.secret }}
-{{- if and (dig "enabled" true (.Values.upgradeCheck | default dict)) (not $isFirstSync) (not (include "turnpike.isOldImage" .)) }}
+{{- $check := .Values.upgradeCheck | default dict }}
+{{- if and (dig "enabled" true $check) (not $isFirstSync) (not (include "turnpike.isOldImage" .)) }}
 {{- $args := list "cluster" "status" (printf "--check-voters=%d" (min $before $voters | max 1)) $admin }}
-{{ include "turnpike.preUpgradeJob" (dict "chart" . "suffix" "-upgrade-check" "weight" -2 "commands" (dict "check" $args)) }}
+{{ include "turnpike.preUpgradeJob" (dict "chart" . "suffix" "-upgrade-check" "weight" -3 "commands" (dict "check" $args)) }}
+---
+{{- /* The new image lists what will behave differently. Release 0.4.0 added the command. */}}
+{{- if not (regexMatch "^v?0\\.3\\.[0-9]" .Values.image.tag) }}
+{{- $args := list "upgrade" "check" "--if-older" $admin }}
+{{- if $check.acceptFindings }}{{ $args = append $args "--accept-findings" }}{{ end }}
+{{ include "turnpike.preUpgradeJob" (dict "chart" . "suffix" "-upgrade-report" "weight" -2 "isReport" true "commands" (dict "report" $args)) }}
+{{- end }}
 {{- end }}
 ---
 {{- /* The upgrade makes the running nodes' next secret the only one, so the cluster must switch. */}}

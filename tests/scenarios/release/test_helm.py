@@ -471,7 +471,8 @@ def test_an_upgrade_checks_the_voters_and_tells_surplus_ones_to_leave(before, af
     for manifest in told:
         kubernetes_validate.validate(manifest, VERSIONS[0], strict=True)
     told.sort(key=lambda one: int(one["metadata"]["annotations"]["helm.sh/hook-weight"]))
-    check, *args = [container["args"] for container in containers(told)]
+    check, report, *args = [container["args"] for container in containers(told)]
+    assert report[:3] == ["upgrade", "check", "--if-older"]
     assert check[:3] == ["cluster", "status", f"--check-voters={min(before, after)}"]
     address = "--admin-url=http://turnpike-%d.turnpike-peers.gateways.svc:9000"
     assert args == [["cluster", "leave", "--when-stopped", address % pod] for pod in leave]

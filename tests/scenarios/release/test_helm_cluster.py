@@ -236,6 +236,13 @@ def test_a_release_of_an_earlier_chart_is_checked_and_upgraded(tmp_path, version
             # First only the chart, as with a values file that pins the image.
             manifests = kubernetes.upgrade(values | {"image": {"tag": version}})
             assert len(back_up(kubernetes, manifests)) == 1
+            if version == "0.2.0":
+                # The API is never called. Later releases do not connect to its backend.
+                backend = {"type": "http_proxy", "httpMethod": "GET", "uri": "http://169.254.10.10"}
+                serve(kubernetes.pods["turnpike-0"], {"/a": {"GET": (backend, {})}})
+                with pytest.raises(JobFailed, match="acceptFindings=true"):
+                    kubernetes.upgrade(values)
+                values["upgradeCheck"] = {"acceptFindings": True}
             assert len(back_up(kubernetes, kubernetes.upgrade(values))) == 2
             assert settled(kubernetes, 3) == identity
         assert set(callers.answers) == {200}, callers.answers
