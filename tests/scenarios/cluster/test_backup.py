@@ -276,10 +276,8 @@ def test_the_root_credentials_stay_those_of_each_cluster(tmp_path):
         assert "403" in refusal(turnpike(second, "backup", tmp_path / "stolen", **first_key))
         assert "403" in refusal(turnpike(second, "restore", file, **first_key))
         assert not (tmp_path / "stolen").exists()
-        assert DIFFERENT in refusal(turnpike(second, "restore", file, **second_key))
-        restored = answer(
-            turnpike(second, "restore", file, ALLOW, "--output", "json", **second_key)
-        )
+        # Only the root credentials are sealed with the secret, and a restore leaves them out.
+        restored = answer(turnpike(second, "restore", file, "--output", "json", **second_key))
         assert (restored["documents"], restored["left_out"]) == (made["documents"] - 1, 1)
         second.kill()
         second.start().wait_ready()

@@ -68,7 +68,7 @@ def test_pod_options_reach_every_pod():
     }
     running = [("StatefulSet", "turnpike", {"spec": {"replicas": 5}})]
     manifests = render_for(running, values=EVERY_POD | OF_PODS | values)
-    assert len(pods(manifests)) == 7
+    assert len(pods(manifests)) == 8
     for manifest in manifests:
         kubernetes_validate.validate(manifest, "1.30", strict=True)
         assert manifest["metadata"]["labels"]["team"] == "apis"
