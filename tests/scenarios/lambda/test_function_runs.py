@@ -279,9 +279,9 @@ def test_answers_can_be_written_to_a_stream_and_be_read_from_one(client):
 export const handler = awslambda.streamifyResponse(async (event, stream, context) => {
   if (event === 'fail') throw new Error('as told')
   if (event === 'http') stream = awslambda.HttpResponseStream.from(stream, { statusCode: 201 })
+  if (event === 'exit') return stream.write('one ', () => setTimeout(() => process.exit(3), 200))
   stream.write('one ')
   if (event === 'late') throw new Error('as told later')
-  if (event === 'exit') setTimeout(() => process.exit(3), 10)
   setTimeout(() => { stream.write('two'); stream.end() }, 10)
 })
 """
