@@ -10,7 +10,7 @@ import pytest
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from certificates import Authority, Issued, self_signed
-from conftest import BINARY, eventually, fetch, free_port, nodes, serve
+from conftest import BINARY, Echo, eventually, fetch, free_port, nodes, serve
 from consoles import Visitor, words
 from functions import ECHO, make, permit
 from http_apis import HttpApi, function, url
@@ -177,9 +177,9 @@ class Apis:
         }
 
 
-def check(node, *flags, status):
+def check(node, *flags, status, **environment):
     """The IDs that each check names, in the order of the findings."""
-    done = node.command("upgrade", "check", *flags, "--output", "json")
+    done = node.command("upgrade", "check", *flags, "--output", "json", **environment)
     assert done.returncode == status, done.stdout + done.stderr
     found = {}
     for finding in json.loads(done.stdout)["findings"]:
@@ -342,6 +342,40 @@ def test_the_check_and_the_log_name_the_apis_that_a_closed_hole_stops(world, tmp
         restart(node, SECOND)
         found = check(node, *remedies, status=3)
         assert found["destinations"] == {link_local} and "private-apis" not in found
+
+
+class Issuer(Echo):
+    def do_GET(self):
+        # Loopback addresses bypass the proxy. This address does not, and is also this machine's.
+        keys = f"https://0.0.0.0:{self.server.server_port}/keys"
+        self.say(json.dumps({"issuer": self.server.url, "jwks_uri": keys}).encode())
+
+
+def test_the_check_and_the_log_name_an_issuer_behind_the_proxy(world, tmp_path):
+    trust = {"SSL_CERT_FILE": str(world.authority.directory / "authority.pem")}
+    with (
+        streaming_backend(world.authority.sign("localhost")) as issuer,
+        start(tmp_path, SECOND, **trust) as (node,),
+    ):
+        issuer.RequestHandlerClass, issuer.url = Issuer, f"https://localhost:{issuer.server_port}"
+        api = HttpApi([node])
+        authorizer = api.call(
+            "create_authorizer",
+            Name="lan",
+            AuthorizerType="JWT",
+            IdentitySource=["$request.header.Authorization"],
+            JwtConfiguration={"Issuer": issuer.url, "Audience": ["a"]},
+        )["AuthorizerId"]
+        api.route("GET /a", url(world.plain), AuthorizationType="JWT", AuthorizerId=authorizer)
+        proxied = {"HTTPS_PROXY": f"http://127.0.0.1:{free_port()}", "NO_PROXY": "other.example"}
+        assert check(node, status=3, **proxied)["https-proxy"] == {api.id}
+        assert "https-proxy" not in check(node, status=0, **proxied | {"NO_PROXY": "0.0.0.0"})
+
+        node.environment.update(proxied)
+        restart(node, BINARY)
+        log = pathlib.Path(f"{node.data}.log")
+        names = lambda line: api.id in line and "NO_PROXY" in line
+        eventually(lambda: any(map(names, log.read_text().splitlines())))
 
 
 def test_a_backup_without_secrets_is_restored_with_another_cluster_secret(world, tmp_path):
