@@ -1,5 +1,5 @@
-//! What a node does for the APIs of earlier releases: it stores their behavior versions, and logs
-//! those that a stricter default stops.
+//! Stores the behavior versions of the APIs that earlier releases created, and logs
+//! the APIs that a stricter default stops.
 
 use std::collections::BTreeSet;
 use std::io::Seek;

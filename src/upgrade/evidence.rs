@@ -25,7 +25,7 @@ const CHANGES: &str = "audit/changes/";
 /// The operations that create an API. They always have a response.
 const CREATIONS: [&str; 4] = ["CreateApi", "CreateRestApi", "ImportApi", "ImportRestApi"];
 
-/// What the documents of a cluster reveal about the releases that wrote them.
+/// Evidence of which releases wrote a cluster's documents.
 #[derive(Default)]
 pub struct Evidence {
     stored: Option<Origins>,

@@ -27,7 +27,7 @@ pub struct Finding {
     pub message: String,
     /// What to do.
     pub remedy: String,
-    /// What the change affects.
+    /// The affected resources and settings.
     pub subjects: Vec<Subject>,
 }
 

@@ -1,4 +1,4 @@
-//! What an upgrade keeps and what it changes.
+//! Behavior versions of older APIs, and the upgrade check.
 //!
 //! [`Evidence`] determines the behavior versions of the APIs that earlier releases created. [`check`]
 //! lists what will behave differently. Both read plain documents, so a backup gives the same results

@@ -20,7 +20,7 @@ impl Message for AskReport {
     type Reply = Report;
 }
 
-/// What a member reports about itself. A value that it cannot measure is `None`.
+/// A member's own status. A value that it cannot measure is `None`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {

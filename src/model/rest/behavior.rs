@@ -175,7 +175,7 @@ impl BehaviorVersion {
 /// them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Origins {
-    /// The APIs whose version is not that of 0.3.0.
+    /// The APIs with a version before `0.3`.
     pub apis: BTreeMap<ApiId, BehaviorVersion>,
     /// Whether the cluster was upgraded directly from 0.2.0 or 0.1.0.
     pub skipped_0_3: bool,
