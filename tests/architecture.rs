@@ -58,7 +58,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "server client websocket",
             "reply event_loop client_stream certificates",
-            "splice",
+            "memory splice",
             "body headers presence uri usage",
             "self",
         ],

@@ -175,7 +175,11 @@ impl Arguments {
         Limits {
             body: self.max_request_mib << 20,
             answer: self.max_answer_mib << 20,
-            bodies: self.bodies_mib.map_or_else(memory_for_bodies, |mib| mib << 20),
+            bodies: match (self.bodies_mib, self.callers_mib) {
+                (Some(mib), _) => mib << 20,
+                (None, Some(callers)) => (callers << 20) / 3 * 2,
+                (None, None) => memory_for_bodies(),
+            },
             message: wire.message as u64,
             sends_binary: wire.takes_binary,
             ..Limits::default()
@@ -188,6 +192,7 @@ impl Arguments {
             shed_delay: Duration::from_millis(self.shed_delay_ms),
             stores_unenforced_rules: self.web_acl_unsupported == "store",
             aws_rejections: self.aws_rejections,
+            callers_memory: self.callers_mib.map(|mib| mib << 20),
         }
     }
 
@@ -210,6 +215,12 @@ impl Arguments {
 /// The settings of the node; an error if they can't be.
 pub(super) fn config(arguments: Arguments, secrets: &Secrets) -> anyhow::Result<Config> {
     arguments.check_strict()?;
+    if let Some((bodies, callers)) = arguments.bodies_mib.zip(arguments.callers_mib) {
+        anyhow::ensure!(
+            bodies < callers,
+            "--bodies-mib {bodies} is a part of --callers-mib {callers}, and must be smaller"
+        );
+    }
     let config = Config {
         ephemeral: arguments.ephemeral()?,
         start: arguments.start()?,
@@ -272,8 +283,8 @@ pub(super) fn memory_for_bodies() -> u64 {
 
 /// The control plane's budget in bytes, for a value of `--control-bodies-mib`.
 pub(super) fn memory_for_control_bodies(mib: Option<u64>) -> u64 {
-    let half = turnpike_observe::process::memory().map_or(u64::MAX, |memory| memory / 2);
-    mib.map_or(half.min(turnpike_control::bodies::DEFAULT_BUDGET), |mib| mib << 20)
+    let quarter = turnpike_observe::process::memory().map_or(u64::MAX, |memory| memory / 4);
+    mib.map_or(quarter.min(turnpike_control::bodies::DEFAULT_BUDGET), |mib| mib << 20)
 }
 
 pub(super) fn processors() -> usize {

@@ -224,18 +224,25 @@ pub(super) struct Arguments {
     #[arg(long, help_heading = LIMITS, env = "TURNPIKE_MAX_ANSWER_MIB", value_name = "MIB",
         default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..1 << 20))]
     pub(super) max_answer_mib: u64,
+    /// Memory budget for everything that the node holds for callers.
+    ///
+    /// The budget covers the connections, requests and unsent responses of APIs and portals. The
+    /// default is three eighths of the node's memory, and grows with a larger --bodies-mib.
+    #[arg(long, help_heading = LIMITS, env = "TURNPIKE_CALLERS_MIB", value_name = "MIB",
+        value_parser = clap::value_parser!(u64).range(1..1 << 20))]
+    pub(super) callers_mib: Option<u64>,
     /// Memory budget for buffered request and response bodies.
     ///
-    /// The budget covers all bodies of at least 64 KiB that templates, models and functions read.
-    /// The default is a quarter of the node's memory. If the budget is exhausted, a request waits
-    /// for up to two seconds and then gets 503.
+    /// This part of --callers-mib covers all bodies above 64 KiB that are held whole. The default
+    /// is a quarter of the node's memory, or two thirds of --callers-mib. If the budget is
+    /// exhausted, a request waits for up to two seconds and then gets 503.
     #[arg(long, help_heading = LIMITS, env = "TURNPIKE_BODIES_MIB", value_name = "MIB",
         value_parser = clap::value_parser!(u64).range(1..1 << 20))]
     pub(super) bodies_mib: Option<u64>,
     /// Memory budget for control plane and console request bodies.
     ///
-    /// The budget includes the decoded form of each body. The default is 512 MiB or half of the
-    /// node's memory, whichever is less. If the budget is exhausted, a call waits for up to a
+    /// The budget includes the decoded form of each body. The default is 512 MiB or a quarter of
+    /// the node's memory, whichever is less. If the budget is exhausted, a call waits for up to a
     /// minute and then gets 503.
     #[arg(long, help_heading = LIMITS, env = "TURNPIKE_CONTROL_BODIES_MIB", value_name = "MIB",
         value_parser = clap::value_parser!(u64).range(16..1 << 20))]

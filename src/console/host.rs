@@ -47,6 +47,7 @@ pub trait Host {
     /// Accepts the request as a WebSocket handshake, and sends these messages on the connection.
     fn feed(
         &self,
+        login: &Login,
         messages: LocalBoxStream<'static, String>,
     ) -> LocalBoxFuture<'_, Result<HttpResponse>>;
 

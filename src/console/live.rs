@@ -32,8 +32,9 @@ type Event = (&'static str, String);
 
 /// A feed of a page's events, each as a JSON array.
 pub(crate) async fn feed(visit: Visit, show: Option<Show>) -> Result<HttpResponse> {
-    let host = Rc::clone(&visit.host);
-    host.feed(events(visit, show).map(|event| json!(event).to_string()).boxed_local()).await
+    let (host, login) = (Rc::clone(&visit.host), visit.login.clone());
+    let messages = events(visit, show).map(|event| json!(event).to_string());
+    host.feed(&login, messages.boxed_local()).await
 }
 
 /// A stream of one server-sent event.

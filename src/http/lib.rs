@@ -8,6 +8,8 @@ pub mod client;
 pub mod server;
 pub mod websocket;
 
+pub mod memory;
+
 pub mod certificates;
 pub mod client_stream;
 mod event_loop;

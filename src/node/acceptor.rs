@@ -17,8 +17,9 @@ use super::proxies::ProxyCheck;
 use super::shared::Shared;
 use super::tls::{self, Handshakes};
 use turnpike_http::client_stream::ClientStream;
+use turnpike_http::memory::Holder;
 use turnpike_http::server::{self, Opened, Proxied, ReadTimeouts, Shedder, Timeouts, WorkerSetup};
-use turnpike_http::usage;
+use turnpike_http::{memory, usage};
 use turnpike_traffic::ingress::Listener;
 
 /// Timeout for the head of a request.
@@ -79,7 +80,11 @@ impl Acceptor {
             usage::count_this_thread();
             Shedder::start(shed_delay, turnpike_observe::process::thread_cpu_time, count_shed);
         }
-        let read = if role.serves_apis() { CALLERS } else { OPERATORS };
+        let (read, budget) = match role.serves_apis() {
+            true => (CALLERS, &shared.memory.callers),
+            false => (OPERATORS, &shared.memory.operators),
+        };
+        memory::install(budget.clone());
         let listener = role.listener(&shared, threads, port, tls.is_some()).await;
         let listener =
             Rc::new(listener.map_err(|()| io::Error::other("failed to set up the routes"))?);
@@ -104,7 +109,7 @@ struct Worker {
 
 impl server::Worker for Worker {
     fn admits(&self, connection: &std::net::TcpStream) -> bool {
-        self.reserve.admits(connection)
+        self.reserve.admits(connection, || memory::has_most(connection))
     }
 
     fn open(&self, mut socket: TcpStream) -> LocalBoxFuture<'_, io::Result<Opened>> {
@@ -145,8 +150,10 @@ impl Worker {
             Some(proxied) => proxied.address(),
             None => socket.peer_addr().ok().map(|peer| peer.ip()),
         };
+        let holder =
+            proxied.map_or_else(|| client.map_or(Holder::TRUSTED, Holder::from), Proxied::holder);
         tokio::select! {
-            stream = handshakes.complete(socket, client) => stream,
+            stream = handshakes.complete(socket, client, holder) => stream,
             // Nothing was asked yet.
             () = self.server.stopping() => Err(io::ErrorKind::ConnectionAborted.into()),
         }

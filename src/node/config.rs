@@ -123,6 +123,9 @@ pub struct Options {
     pub stores_unenforced_rules: bool,
     /// Whether harmless inputs that AWS rejects are rejected too.
     pub aws_rejections: bool,
+    /// The memory budget for the callers of APIs and portals, in bytes. By default, it follows the
+    /// node's memory.
+    pub callers_memory: Option<u64>,
 }
 
 impl Default for Options {
@@ -131,6 +134,7 @@ impl Default for Options {
             shed_delay: Duration::from_millis(Shedder::DELAY_MS),
             stores_unenforced_rules: false,
             aws_rejections: false,
+            callers_memory: None,
         }
     }
 }

@@ -22,9 +22,9 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::{LocalSet, spawn_local};
 
 use super::relay::{Relayed, relay};
-use turnpike_control::bodies::Bodies;
 use turnpike_control::listener::{self, Https};
 use turnpike_control::wire::Error;
+use turnpike_http::memory::{Budget, Holder};
 use turnpike_http::server::{Application, Inbound};
 
 /// Maximum number of control threads.
@@ -47,7 +47,7 @@ type Factory = dyn Fn() -> LocalBoxFuture<'static, Result<Application, ()>> + Se
 pub(super) struct ControlThreads {
     threads: Arc<Mutex<Vec<Thread>>>,
     factory: Arc<Factory>,
-    bodies: Bodies,
+    memory: Budget,
 }
 
 struct Thread {
@@ -83,10 +83,10 @@ enum Body {
 impl ControlThreads {
     /// A pool whose threads each serve an application from `factory`.
     pub(super) fn new(
-        bodies: Bodies,
+        memory: Budget,
         factory: impl Fn() -> LocalBoxFuture<'static, Result<Application, ()>> + Send + Sync + 'static,
     ) -> Self {
-        Self { threads: Arc::default(), factory: Arc::new(factory), bodies }
+        Self { threads: Arc::default(), factory: Arc::new(factory), memory }
     }
 
     /// Serves a request on the least busy thread. Dropping the future cancels the request.
@@ -109,8 +109,9 @@ impl ControlThreads {
             reply = replied => reply,
             never = pump.then(|()| pending()) => never,
         };
-        let response =
-            reply.ok_or_else(Error::internal).and_then(|it| it.into_response(&self.bodies));
+        let holder = request.peer_addr().map_or(Holder::TRUSTED, |peer| peer.ip().into());
+        let hold = |body| self.memory.try_hold(holder, body).ok_or_else(unread_responses);
+        let response = reply.ok_or_else(Error::internal).and_then(|it| it.into_response(hold));
         response.unwrap_or_else(|error| listener::respond(error.answer()))
     }
 
@@ -195,9 +196,12 @@ impl Job {
 }
 
 impl Reply {
-    fn into_response(self, bodies: &Bodies) -> Result<HttpResponse, Error> {
+    fn into_response(
+        self,
+        hold: impl FnOnce(Bytes) -> Result<Bytes, Error>,
+    ) -> Result<HttpResponse, Error> {
         let body = match self.body {
-            Body::Whole(bytes) => BoxBody::new(bodies.hold(bytes)?),
+            Body::Whole(bytes) => BoxBody::new(hold(bytes)?),
             Body::Stream(size, pieces) => {
                 let pieces = pieces.or(Err(io::ErrorKind::UnexpectedEof.into()));
                 match size {
@@ -213,4 +217,12 @@ impl Reply {
         }
         Ok(response)
     }
+}
+
+fn unread_responses() -> Error {
+    Error::unavailable(
+        "Responses that clients have not read are using all the memory that --control-bodies-mib \
+         allows for them. Try again later."
+            .to_owned(),
+    )
 }

@@ -19,7 +19,9 @@ use tokio::sync::{mpsc, watch};
 
 use super::relay::relay;
 use turnpike_control::wire::Error;
+use turnpike_http::memory::{Place, Places};
 use turnpike_http::server::Inbound;
+use turnpike_identity::principal::{Kind, Principal};
 
 /// Maximum size of a message to a client, in bytes.
 pub(crate) const MAX_MESSAGE: usize = 4 << 20;
@@ -39,9 +41,20 @@ const MAX_REASON: usize = 123;
 /// The messages of a feed. An error closes it with the code 4000 plus the error's HTTP status.
 pub(super) type Messages = LocalBoxStream<'static, Result<String, Error>>;
 
-/// The feeds of a node. Each holds a receiver, which reports that the node stops. Cheap to clone.
-#[derive(Clone, Default)]
-pub(super) struct Feeds(watch::Sender<bool>);
+/// The feeds of a node. Cheap to clone.
+#[derive(Clone)]
+pub(super) struct Feeds {
+    /// Each feed holds a receiver, which reports that the node stops.
+    stopping: watch::Sender<bool>,
+    /// By the ARN of the user or role.
+    places: Places<String>,
+}
+
+impl Default for Feeds {
+    fn default() -> Self {
+        Self { stopping: watch::Sender::default(), places: Places::new(MAX_FEEDS) }
+    }
+}
 
 impl Feeds {
     /// Accepts the handshake of an authorized request. An error in place of the first message
@@ -49,6 +62,7 @@ impl Feeds {
     pub(super) async fn open(
         &self,
         request: &HttpRequest,
+        user: Option<&Principal>,
         mut messages: Messages,
     ) -> Result<HttpResponse, Error> {
         let handshake =
@@ -58,19 +72,24 @@ impl Feeds {
         if is_cross_origin(request) {
             return Err(Error::access_denied("Cross-site requests are not allowed."));
         }
-        let stopping = self.0.subscribe();
+        let stopping = self.stopping.subscribe();
         if *stopping.borrow() {
             return Err(Error::unavailable("The node is shutting down.".to_owned()));
         }
-        if self.0.receiver_count() > MAX_FEEDS {
-            return Err(Error::limit_exceeded(format!("A node serves at most {MAX_FEEDS} feeds.")));
-        }
+        let user = user.filter(|user| user.kind != Kind::Root).map(|user| user.source_arn.clone());
+        let place = self.places.take(user).ok_or_else(|| {
+            Error::limit_exceeded(format!(
+                "A node serves at most {MAX_FEEDS} feeds, and a user or role gets only a share of \
+                 them. Close some feeds."
+            ))
+        })?;
         let first = messages.next().await.transpose()?;
         let messages = stream::iter(first.map(Ok)).chain(messages).boxed_local();
         let received = Rc::new(Cell::new(0));
         let feed = Feed {
             messages: Some(messages),
             stopping: Some(stopping),
+            _place: place,
             unanswered: 0,
             received: Rc::clone(&received),
         };
@@ -87,8 +106,8 @@ impl Feeds {
 
     /// Closes all feeds, and rejects new ones.
     pub(super) async fn close(&self) {
-        self.0.send_replace(true);
-        let _ = tokio::time::timeout(CLOSE_TIMEOUT, self.0.closed()).await;
+        self.stopping.send_replace(true);
+        let _ = tokio::time::timeout(CLOSE_TIMEOUT, self.stopping.closed()).await;
     }
 }
 
@@ -103,8 +122,9 @@ fn is_cross_origin(request: &HttpRequest) -> bool {
 struct Feed {
     /// Until the actor starts.
     messages: Option<Messages>,
-    /// The feed's place among the node's feeds, while no stream of the actor is waiting on it.
+    /// Keeps a stopping node waiting, while no stream of the actor is waiting on it.
     stopping: Option<watch::Receiver<bool>>,
+    _place: Place<String>,
     /// Number of pings since the last pong.
     unanswered: u8,
     /// Number of bytes from the client since the last ping.
@@ -171,9 +191,9 @@ impl StreamHandler<Result<Message, ProtocolError>> for Feed {
 }
 
 impl StreamHandler<Stopping> for Feed {
-    fn handle(&mut self, Stopping(place): Stopping, context: &mut Self::Context) {
+    fn handle(&mut self, Stopping(receiver): Stopping, context: &mut Self::Context) {
         // The node waits until the close frame has left the actor.
-        self.stopping = Some(place);
+        self.stopping = Some(receiver);
         close(context, CloseCode::Away, "The node is shutting down.");
     }
 }

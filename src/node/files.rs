@@ -28,6 +28,9 @@ pub(super) fn raise() {
 pub(super) struct Reserve {
     /// The first file of the reserve.
     begin: RawFd,
+    /// The first file that no address gets. Those before it are for the addresses that have not
+    /// caused the shortage.
+    end: RawFd,
     /// When a connection was refused last, until the node has recovered from that.
     refused: Mutex<Option<Instant>>,
 }
@@ -45,15 +48,20 @@ impl Reserve {
 
     /// The reserve of a node that may have this many files, divided by `part`.
     fn new(files: Option<u64>, part: u64) -> Self {
-        let begin = files.map(|files| files - (files / RESERVED_SHARE).min(MAX_RESERVED) / part);
-        let begin = begin.and_then(|begin| RawFd::try_from(begin).ok()).unwrap_or(RawFd::MAX);
-        Self { begin, refused: Mutex::default() }
+        let [begin, end] = [4, 3].map(|quarters| {
+            let reserved = |files: u64| (files / RESERVED_SHARE).min(MAX_RESERVED) / part;
+            let first = files.map(|files| files - reserved(files) * quarters / 4);
+            first.and_then(|first| RawFd::try_from(first).ok()).unwrap_or(RawFd::MAX)
+        });
+        Self { begin, end, refused: Mutex::default() }
     }
 
     /// Whether a new connection may stay. A new file is given the lowest free number, so a high one
-    /// says that as many are open.
-    pub(super) fn admits(&self, connection: &impl AsRawFd) -> bool {
-        self.admits_at(connection.as_raw_fd(), Instant::now())
+    /// says that as many are open. `has_most` tells whether its address has caused that.
+    pub(super) fn admits(&self, connection: &impl AsRawFd, has_most: impl Fn() -> bool) -> bool {
+        let file = connection.as_raw_fd();
+        ((self.begin..self.end).contains(&file) && !has_most())
+            || self.admits_at(file, Instant::now())
     }
 
     fn admits_at(&self, file: RawFd, now: Instant) -> bool {

@@ -120,7 +120,7 @@ pub(super) fn control_threads(shared: Shared) -> ControlThreads {
         }
         console::confine(&request, control::handle(&request, payload, &shared.control).await)
     };
-    ControlThreads::new(shared.control.bodies.clone(), move || {
+    ControlThreads::new(shared.memory.operators.clone(), move || {
         Box::pin(admin::application(Place::Control, shared.clone(), web::to(other)))
     })
 }

@@ -29,6 +29,7 @@ mod handlers;
 mod health;
 mod listeners;
 pub(crate) mod log_tail;
+mod memory;
 mod origins;
 mod outbound;
 mod portal_calls;
@@ -177,7 +178,9 @@ impl Node {
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
         let (settings, owner) = (settings(&config, &root, &sockets)?, owner(&config));
-        let (reach, functions) = reach(&config, &catalog, &clock, &plane, &iam, &sockets)?;
+        let memory = memory::Budgets::new(&config, &options);
+        let (reach, functions) =
+            reach(&config, &catalog, &clock, (&plane, &memory.callers), &iam, &sockets)?;
         let invoker = invoker(&config, &plane.tls, &reach, &clock, &owner);
         let control = control(catalog, &clock, iam, (&reach, &plane), settings, functions.clone());
         let (control, stacks) = services::add(control, invoker, &plane, &options, admin);
@@ -208,6 +211,7 @@ impl Node {
             console: config.console.clone(),
             admin_port: admin.port(),
             reporter,
+            memory,
         };
         let (service, departure) = (shared.service.clone(), shared.departure.clone());
         let (servers, addresses, events) = serve(sockets, shared, &config, options, plane.orphans)?;

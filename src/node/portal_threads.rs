@@ -1,6 +1,7 @@
 //! The threads that render portals' pages. Strangers send these requests, so the threads are separate
 //! from those of listeners and operators. They start with the first request.
 
+use std::net::IpAddr;
 use std::num::NonZero;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -8,17 +9,19 @@ use std::sync::{Arc, OnceLock};
 use std::{io, thread};
 
 use actix_web::http::StatusCode;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::{LocalSet, spawn_local};
 
 use super::portal_host::PortalHost;
 use super::shared::Shared;
+use turnpike_http::memory::{Holder, Place, Places};
 use turnpike_portal::{Address, Portals, Request, Response};
 use turnpike_sales::{AuditTrail, Sales};
 
 /// Maximum number of portal threads. They use at most half of the machine's cores.
 const MAX_THREADS: usize = 4;
-/// Maximum number of requests that are queued or running. Further requests get 503.
+/// Maximum number of requests that are queued or running. Further requests get 503, and so do those
+/// of an address that has its share.
 const MAX_REQUESTS: usize = 256;
 /// Maximum number of a thread's helpers, which decode publications and generate downloads.
 const MAX_HELPERS: usize = 2;
@@ -31,14 +34,14 @@ pub(super) struct PortalThreads {
     portals: Arc<Portals>,
     queues: OnceLock<Vec<mpsc::Sender<Job>>>,
     turn: AtomicUsize,
-    room: Arc<Semaphore>,
+    room: Places<IpAddr>,
 }
 
 struct Job {
     address: Address,
     request: Request,
     reply: oneshot::Sender<Response>,
-    _room: OwnedSemaphorePermit,
+    _room: Place<IpAddr>,
 }
 
 impl PortalThreads {
@@ -50,14 +53,19 @@ impl PortalThreads {
             .audited(AuditTrail { audit: control.audit.clone(), account, region });
         let portals =
             Arc::new(Portals::new(control.catalog.clone(), clock, sales, control.issuers.clone()));
-        let room = Arc::new(Semaphore::new(MAX_REQUESTS));
+        let room = Places::new(MAX_REQUESTS);
         Self { shared, portals, queues: OnceLock::new(), turn: AtomicUsize::new(0), room }
     }
 
     /// Serves a request on the next thread. A request that has started runs to its end, even if the
     /// client leaves.
-    pub(super) async fn serve(&self, address: Address, request: Request) -> Response {
-        let Ok(room) = Arc::clone(&self.room).try_acquire_owned() else { return busy() };
+    pub(super) async fn serve(
+        &self,
+        address: Address,
+        request: Request,
+        holder: Holder,
+    ) -> Response {
+        let Some(room) = self.room.take(holder.address()) else { return busy() };
         let (reply, replied) = oneshot::channel();
         let job = Job { address, request, reply, _room: room };
         if self.next_queue().is_none_or(|queue| queue.try_send(job).is_err()) {

@@ -13,10 +13,10 @@ use actix_web::http::{Method, StatusCode};
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 use futures_util::future::ready;
-use tokio::sync::Semaphore;
 
 use super::portal_threads::{PortalThreads, busy};
 use super::shared::Shared;
+use turnpike_http::memory::{self, Holder};
 use turnpike_http::server::{Admission, Application, Caller, Shedder, Via};
 use turnpike_model::portal_site::parse_default_host;
 use turnpike_observe::metrics::count_portal_request;
@@ -24,15 +24,12 @@ use turnpike_portal::{Address, Directory, Request, Response};
 
 /// Timeout for the whole body of a request.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum size of all bodies that are still arriving, in bytes.
-const MAX_ARRIVING: usize = 32 << 20;
 
 /// The portals of a node. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Sites {
     directory: Directory,
     threads: Arc<PortalThreads>,
-    arriving: Arc<Semaphore>,
 }
 
 impl Sites {
@@ -40,7 +37,6 @@ impl Sites {
         Self {
             directory: shared.portals.clone(),
             threads: Arc::new(PortalThreads::new(shared.clone())),
-            arriving: Arc::new(Semaphore::new(MAX_ARRIVING)),
         }
     }
 
@@ -52,7 +48,7 @@ impl Sites {
             Box::pin(async move {
                 let response = match Shedder::admit() {
                     Admission::Admit => match sites.read(request, &authority, is_secure).await {
-                        Ok(request) => sites.threads.serve(address, request).await,
+                        Ok(request) => sites.page(address, request).await,
                         Err(rejection) => rejection,
                     },
                     rejected => {
@@ -80,6 +76,16 @@ impl Sites {
         })
     }
 
+    /// Renders a page, and charges it to its visitor until it is sent.
+    async fn page(&self, address: Address, request: Request) -> Response {
+        let holder =
+            if request.via == Via::Unnamed { Holder::TRUSTED } else { request.client.into() };
+        let mut response = self.threads.serve(address, request, holder).await;
+        let Some(body) = memory::hold(holder, response.body) else { return busy() };
+        response.body = body;
+        response
+    }
+
     /// The authority in the target takes precedence over the header, as it does for APIs.
     fn find(&self, request: &actix_http::Request) -> Option<(Address, Authority)> {
         let named = || Authority::try_from(request.headers().get_all(HOST).last()?.as_bytes()).ok();
@@ -95,7 +101,7 @@ impl Sites {
     ) -> Result<Request, Response> {
         let late =
             |_| Response::plain(StatusCode::REQUEST_TIMEOUT, "The request's body timed out.");
-        let body = tokio::time::timeout(BODY_TIMEOUT, self.body(request.take_payload()));
+        let body = tokio::time::timeout(BODY_TIMEOUT, body(request.take_payload()));
         let body = body.await.map_err(late)??;
         let caller = request.extensions().get::<Caller>().copied();
         let reported = caller.and_then(|it| it.is_secure);
@@ -117,24 +123,22 @@ impl Sites {
             origin: format!("{scheme}://{}{port}", authority.host().to_ascii_lowercase()),
         })
     }
+}
 
-    /// Memory is reserved as bytes arrive, so a client that only announces a body takes none.
-    async fn body(&self, mut payload: actix_http::Payload) -> Result<Bytes, Response> {
-        let (mut body, mut reserved) =
-            (BytesMut::new(), self.arriving.try_acquire_many(0).map_err(|_| busy())?);
-        while let Some(piece) = payload.next().await {
-            let broken =
-                |_| Response::plain(StatusCode::BAD_REQUEST, "The request's body is incomplete.");
-            let piece = piece.map_err(broken)?;
-            if body.len() + piece.len() > Request::MAX_BODY {
-                let message = format!("The request's body exceeds {} bytes.", Request::MAX_BODY);
-                return Err(Response::plain(StatusCode::PAYLOAD_TOO_LARGE, &message));
-            }
-            reserved.merge(self.arriving.try_acquire_many(piece.len() as u32).map_err(|_| busy())?);
-            body.extend_from_slice(&piece);
+/// Reads a form. The server has charged it to the visitor.
+async fn body(mut payload: actix_http::Payload) -> Result<Bytes, Response> {
+    let mut body = BytesMut::new();
+    while let Some(piece) = payload.next().await {
+        let broken =
+            |_| Response::plain(StatusCode::BAD_REQUEST, "The request's body is incomplete.");
+        let piece = piece.map_err(broken)?;
+        if body.len() + piece.len() > Request::MAX_BODY {
+            let message = format!("The request's body exceeds {} bytes.", Request::MAX_BODY);
+            return Err(Response::plain(StatusCode::PAYLOAD_TOO_LARGE, &message));
         }
-        Ok(body.freeze())
+        body.extend_from_slice(&piece);
     }
+    Ok(body.freeze())
 }
 
 /// Browsers send a host's cookies to all of its ports. Each remaining cookie gets its own field.

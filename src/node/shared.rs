@@ -8,6 +8,7 @@ use super::departure::Departure;
 use super::encryption::Encryption;
 use super::feeds::Feeds;
 use super::figures::Figures;
+use super::memory::Budgets;
 use super::service::Service;
 use turnpike_cloudformation::Stacks;
 use turnpike_console::Console;
@@ -56,6 +57,7 @@ pub(super) struct Shared {
     /// The port at which the console is served without TLS.
     pub(super) admin_port: u16,
     pub(super) reporter: super::reports::Reporter,
+    pub(super) memory: Budgets,
 }
 
 impl Shared {

@@ -199,6 +199,13 @@ metrics! {
         "Memory used by large request and response bodies, in bytes. Limited by --bodies-mib.";
     BODIES_REFUSED: Counter "turnpike_bodies_refused_total", &[],
         "Requests rejected with 503 because the memory for bodies (--bodies-mib) was exhausted.";
+    PEER_MEMORY: Gauge "turnpike_peer_memory_bytes", &["peers"],
+        "Memory charged for connections, requests and unsent responses, in bytes. The peers are \
+         `callers`, whom --callers-mib limits, or `operators`.";
+    PEER_MEMORY_DENIED: Counter "turnpike_peer_memory_denied_total", &["peers", "reason"],
+        "Connections, requests and responses that were dropped for lack of memory. The reason is \
+         `full` if a budget or an address's share was exhausted, and `slow` if a slow or idle \
+         peer gave way.";
     CONTROL_BODIES: Gauge "turnpike_control_bodies_bytes", &[],
         "Memory reserved for reading and decoding control plane request bodies, in bytes. Limited \
          by --control-bodies-mib.";

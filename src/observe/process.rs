@@ -62,8 +62,8 @@ pub fn record() {
     }
 }
 
-/// Bytes of memory that the process may take: the machine's, or what its control group allows.
-/// Returns nothing on other systems than Linux.
+/// Bytes of memory that the process may take: the machine's, or what its control group or its
+/// limit on data (`ulimit -d`) allows. Returns nothing on other systems than Linux.
 pub fn memory() -> Option<u64> {
     let total = fs::read_to_string("/proc/meminfo").ok()?;
     let total = total.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
@@ -72,7 +72,10 @@ pub fn memory() -> Option<u64> {
     let limits = memory_limits(&group)
         .into_iter()
         .filter_map(|file| fs::read_to_string(file).ok()?.trim().parse::<u64>().ok());
-    limits.chain([total]).min()
+    let own = fs::read_to_string("/proc/self/limits").unwrap_or_default();
+    let data = own.lines().find_map(|line| line.strip_prefix("Max data size"));
+    let data = data.and_then(|limits| limits.split_whitespace().next()?.parse().ok());
+    limits.chain(data).chain([total]).min()
 }
 
 /// The files with the limits of a process's control groups, by its `/proc/self/cgroup`. Those of

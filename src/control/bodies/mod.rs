@@ -3,8 +3,7 @@
 //! A body is charged twice: for its bytes as they arrive (`uploads`), and then for what decoding it
 //! will take (`cost`). The two have separate halves of the budget, so a call that waits for the
 //! second never waits for calls that wait for the first. A part of each half is set aside for small
-//! calls, which therefore never queue behind large ones. Responses that clients have not read yet may
-//! take another quarter of the budget.
+//! calls, which therefore never queue behind large ones.
 
 mod cost;
 #[cfg(test)]
@@ -25,7 +24,7 @@ pub use cost::{check_document, document_values};
 use turnpike_observe::metrics;
 use uploads::{Lease, Uploads};
 
-/// The default budget, in bytes, unless half of the node's memory is less.
+/// The default budget, in bytes, unless a quarter of the node's memory is less.
 pub const DEFAULT_BUDGET: u64 = 512 << 20;
 /// A body must arrive within this time, not counting the time that it waits for memory.
 pub(crate) const BODY_DEADLINE: Duration = Duration::from_secs(20);
@@ -53,7 +52,6 @@ struct Pools {
     large_uploads: Arc<Uploads>,
     small_decoding: Decoding,
     large_decoding: Decoding,
-    responses: Decoding,
 }
 
 /// Memory for decoded bodies, which is granted in order of arrival.
@@ -133,7 +131,6 @@ impl Bodies {
             large_uploads: Uploads::new(half - small),
             small_decoding: decoding(small),
             large_decoding: decoding(half - small),
-            responses: decoding(half / 2),
         }))
     }
 
@@ -162,17 +159,6 @@ impl Bodies {
         let cost = expected.format.cost(head, &bytes).or_else(|it| verify(&bytes).and(Err(it)));
         let decoding = self.reserve(cost?).await?;
         Ok(Bytes::from_owner(Held { bytes: bytes.into(), _lease: lease, _decoding: decoding }))
-    }
-
-    /// Charges a response until it is sent. Fails if unread responses leave no room for it.
-    pub fn hold(&self, bytes: Bytes) -> Result<Bytes, Error> {
-        if bytes.len() <= SMALL_BODY {
-            return Ok(bytes);
-        }
-        let pool = &self.0.responses;
-        let permit = Arc::clone(&pool.free).try_acquire_many_owned(pool.permits_for(bytes.len()));
-        let _decoding = Some(Reservation::of(permit.map_err(|_| exhausted())?));
-        Ok(Bytes::from_owner(Held { bytes, _lease: None, _decoding }))
     }
 
     /// Waits for memory to work on a body. A call that needs more than there is takes all of it.

@@ -24,6 +24,7 @@ pub type Application = Rc<dyn Fn(Request) -> LocalBoxFuture<'static, Response<Bo
 impl Service for Application {
     async fn answer(&self, received: Received, client: &Client) -> Answer {
         let caller = client.proxied.as_ref().map(|proxied| proxied.caller(&received.headers));
+        let holder = client.named_holder(&received.headers).unwrap_or_else(|| client.holder());
         let Some(mut request) = request(received, client) else {
             return Answer::Last(bad_request());
         };
@@ -38,7 +39,7 @@ impl Service for Application {
         let mut response = self(request).await;
         let inbound = response.extensions_mut().remove();
         match inbound {
-            Some(inbound) => Answer::Upgrade(tunnel::opening(reply(response), inbound)),
+            Some(inbound) => Answer::Upgrade(tunnel::opening(reply(response), inbound, holder)),
             None => Answer::Reply(reply(response)),
         }
     }

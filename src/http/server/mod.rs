@@ -5,6 +5,7 @@ mod http2;
 
 mod application;
 
+mod charges;
 mod overload;
 mod proxies;
 mod service;
@@ -14,10 +15,12 @@ mod workers;
 
 use std::rc::Rc;
 
+use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
 
 use crate::client_stream::ClientStream;
 use crate::event_loop::outbox;
+use crate::memory;
 use turnpike_observe::clock::Clock;
 
 pub use application::Application;
@@ -51,14 +54,19 @@ impl Server {
         service: impl Service + 'static,
     ) -> LocalBoxFuture<'_, ()> {
         let client = Client::of(&stream, proxied);
-        if client.address.is_none() {
-            // It has gone already, and policies could not be asked about its address.
-            return Box::pin(async {});
-        }
+        // One without an address has gone already, and policies could not be asked about it.
+        let charge = client.address.and_then(|_| {
+            // Without room, it is closed at once.
+            memory::take(client.holder(), charges::connection(&stream))
+        });
+        let Some(charge) = charge else { return Box::pin(async {}) };
         if stream.speaks_http2() {
-            return http2::serve(stream, client, Rc::new(service), self.timeouts, self.stopping());
+            let serving =
+                http2::serve(stream, client, Rc::new(service), self.timeouts, self.stopping());
+            return Box::pin(serving.map(|()| drop(charge)));
         }
         Box::pin(async move {
+            let _charge = charge;
             if let Some(upgrade) = self.http1.serve(stream, &client, &service).await {
                 (upgrade.opening)(upgrade.stream, upgrade.unread);
             }

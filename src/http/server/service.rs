@@ -7,8 +7,9 @@ use std::rc::{Rc, Weak};
 use bytes::Bytes;
 use http::{Method, StatusCode, Uri, Version};
 
-use super::proxies::{InvalidForwardedFor, Proxied};
+use super::proxies::{InvalidForwardedFor, Proxied, Via};
 use crate::client_stream::ClientStream;
+use crate::memory::Holder;
 use crate::{Body, Headers, Known, Presence, Reply, RequestUri};
 
 /// Answers requests.
@@ -112,6 +113,21 @@ impl Client {
     /// The client behind a stream.
     pub(super) fn of(stream: &ClientStream, proxied: Option<Box<Proxied>>) -> Self {
         Self { address: stream.socket().peer_addr().ok(), proxied, last_host: RefCell::default() }
+    }
+
+    /// Whom the connection is charged to.
+    pub(super) fn holder(&self) -> Holder {
+        match &self.proxied {
+            Some(proxied) => proxied.holder(),
+            None => self.address.map_or(Holder::TRUSTED, |address| address.ip().into()),
+        }
+    }
+
+    /// Whom a request is charged to, if a trusted proxy names its caller.
+    #[inline]
+    pub(super) fn named_holder(&self, headers: &Headers) -> Option<Holder> {
+        let caller = self.proxied.as_ref()?.caller(headers).ok()?;
+        (caller.via != Via::Unnamed).then(|| caller.address.into())
     }
 
     /// The host that a request names, without its port; `None` if it is not valid. The one in the

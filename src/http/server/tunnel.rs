@@ -6,16 +6,20 @@ use std::io;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use futures_util::{StreamExt, stream};
+use futures_util::{FutureExt, StreamExt, stream};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
+use super::charges::{self, no_memory};
 use super::service::Opening;
+use crate::memory::{self, Holder, Pace};
 use crate::{Body, Reply};
 
 /// Maximum time to write one piece; a slower client is dropped.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Length of one write, in bytes.
+const WRITE: usize = 64 << 10;
 /// Room for one read, in bytes.
 const READ: usize = 1024;
 
@@ -23,26 +27,41 @@ const READ: usize = 1024;
 pub struct Inbound(pub mpsc::Sender<Bytes>);
 
 /// Sends the response, and then relays bytes until its body ends or the client disconnects.
-pub(super) fn opening(reply: Reply, inbound: Inbound) -> Opening {
-    Box::new(|stream, unread| drop(tokio::task::spawn_local(run(stream, unread, reply, inbound))))
+pub(super) fn opening(reply: Reply, inbound: Inbound, holder: Holder) -> Opening {
+    Box::new(move |stream, unread| {
+        let cost = charges::connection(&stream) + charges::IN_TRANSIT;
+        let Some(charge) = memory::take(holder, cost) else { return };
+        let running = run(stream, unread, (reply, holder), inbound);
+        tokio::task::spawn_local(running.map(|()| drop(charge)));
+    })
 }
 
-async fn run(stream: impl AsyncRead + AsyncWrite, unread: Vec<u8>, reply: Reply, inbound: Inbound) {
+async fn run(
+    stream: impl AsyncRead + AsyncWrite,
+    unread: Vec<u8>,
+    (reply, holder): (Reply, Holder),
+    inbound: Inbound,
+) {
     let (reader, writer) = tokio::io::split(stream);
     tokio::select! {
-        _ = send(writer, reply) => {}
+        _ = send(writer, reply, holder) => {}
         () = receive(reader, unread, inbound) => {}
     }
 }
 
-async fn send(mut writer: impl AsyncWrite + Unpin, reply: Reply) -> io::Result<()> {
+async fn send(mut writer: impl AsyncWrite + Unpin, reply: Reply, holder: Holder) -> io::Result<()> {
     let Body::Stream { bytes, .. } = reply.body else { return Ok(()) };
     let start = b"HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\n";
     let head = [&start[..], reply.headers.lines(), b"\r\n"].concat();
     let mut pieces = stream::iter([Ok(head.into())]).chain(bytes);
     while let Some(Ok(piece)) = pieces.next().await {
+        let (piece, mut pace) = (charges::piece(piece, holder)?, Pace::default());
         let writing = async {
-            writer.write_all(&piece).await?;
+            for part in piece.chunks(WRITE) {
+                let written = pace.wait(holder, piece.len(), writer.write_all(part)).await;
+                written.ok_or_else(no_memory)??;
+                pace.advance(part.len());
+            }
             writer.flush().await
         };
         timeout(WRITE_TIMEOUT, writing).await??;
@@ -76,7 +95,7 @@ mod tests {
         let reply = Reply { status, headers, body: Body::Stream { length: None, bytes } };
         let ((stream, _client), (inbound, mut received)) =
             (tokio::io::duplex(256), mpsc::channel(1));
-        run(stream, b"early".to_vec(), reply, Inbound(inbound)).await;
+        run(stream, b"early".to_vec(), (reply, Holder::TRUSTED), Inbound(inbound)).await;
         assert_eq!(received.recv().await.as_deref(), Some(&b"early"[..]));
         assert_eq!(received.recv().await, None);
     }

@@ -24,6 +24,7 @@ use tokio::time::{sleep, timeout};
 use super::overload::Shedder;
 use super::proxies::Proxied;
 use crate::client_stream::ClientStream;
+use crate::memory;
 use crate::usage::OpenConnection;
 
 /// Number of workers that accept connections. The second one accepts while the first is busy, and
@@ -32,6 +33,8 @@ const ACCEPTING: usize = 2;
 /// Maximum number of connections of one worker. WebSocket connections count only while they are being
 /// opened.
 const MAX_CONNECTIONS: usize = 25_000;
+/// Number of connections of one worker from which on the address that has most gets no more.
+const CROWDED: usize = MAX_CONNECTIONS / 8 * 7;
 /// Maximum number of threads for the blocking work of a listener's workers.
 const MAX_HELPERS: usize = 512;
 /// Pause after a failure to accept a connection, which is mostly a lack of files.
@@ -217,7 +220,7 @@ impl Thread {
             // does not keep the others waiting.
             let accepting = socket.async_io(Interest::READABLE, |socket| accept(socket));
             let connection = match unconstrained(accepting).await {
-                Ok(connection) if self.worker.admits(&connection) => connection,
+                Ok(connection) if self.admits(&connection) => connection,
                 Err(error) if Errno::from_io_error(&error) != Some(Errno::CONNABORTED) => {
                     tracing::error!(%error, "failed to accept a connection");
                     sleep(ERROR_PAUSE).await;
@@ -237,6 +240,12 @@ impl Thread {
                 other => drop(self.team.members[other].queue.send(connection)),
             }
         }
+    }
+
+    fn admits(&self, connection: &TcpStream) -> bool {
+        // The workers take connections in turn, so each has about as many.
+        let is_crowded = self.team.members[self.index].connections.load(Relaxed) >= CROWDED;
+        !(is_crowded && memory::has_most(connection)) && self.worker.admits(connection)
     }
 
     /// Serves a connection that is already counted.

@@ -26,6 +26,11 @@ pub(super) struct PartialMessage {
 pub(super) struct InvalidUtf8;
 
 impl PartialMessage {
+    /// The bytes that it takes.
+    pub(super) fn memory(&self) -> usize {
+        self.bytes.capacity()
+    }
+
     pub(super) fn new(is_binary: bool) -> Self {
         Self { bytes: Vec::new(), is_binary, incomplete: 0 }
     }

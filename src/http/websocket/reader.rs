@@ -95,6 +95,12 @@ impl Reader {
         self.header.is_empty() && self.frame.is_none() && self.message.is_none()
     }
 
+    /// The bytes that an unfinished message takes.
+    #[inline]
+    pub fn memory(&self) -> usize {
+        self.message.as_ref().map_or(0, PartialMessage::memory)
+    }
+
     /// Returns the number of frames since the last call that completed no message: control frames
     /// and fragments.
     #[inline]

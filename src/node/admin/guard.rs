@@ -131,17 +131,20 @@ pub(super) async fn serve(
     let work = async {
         received?;
         let (caller, hash) = check(&shared, &call, permission, is_upload).await?;
+        let user = caller.principal.clone();
         let (call, segments) = (Rc::clone(&call), call.segments());
         let context =
             Context { shared: shared.clone(), call, caller, pattern, permission, segments };
         match handler {
             Handler::Live(respond) if is_handshake(&request) => {
-                shared.feeds.open(&request, changes(context, respond)).await
+                shared.feeds.open(&request, Some(&user), changes(context, respond)).await
             }
             Handler::Buffered(respond) | Handler::Live(respond) => {
                 respond(&context).await.map(listener::respond)
             }
-            Handler::Feed(messages) => shared.feeds.open(&request, messages(context)?).await,
+            Handler::Feed(messages) => {
+                shared.feeds.open(&request, Some(&user), messages(context)?).await
+            }
             Handler::Download(send) => send(&context).await,
             Handler::Upload(receive) => {
                 receive(&context, payload, hash).await.map(listener::respond)

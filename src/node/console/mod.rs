@@ -250,10 +250,16 @@ impl Host for Browser {
 
     fn feed(
         &self,
+        login: &Login,
         messages: LocalBoxStream<'static, String>,
     ) -> LocalBoxFuture<'_, Result<HttpResponse, Failure>> {
-        let opening = self.shared.feeds.open(&self.request, messages.map(Ok).boxed_local());
-        Box::pin(async { opening.await.map_err(|error| Failure::new(error.parts().0, &error)) })
+        let iam = &self.shared.control.iam;
+        let user = iam.caller(&login.access_key_id, login.token.as_deref()).ok();
+        Box::pin(async move {
+            let (user, messages) = (user.map(|it| it.principal), messages.map(Ok).boxed_local());
+            let opened = self.shared.feeds.open(&self.request, user.as_ref(), messages).await;
+            opened.map_err(|error| Failure::new(error.parts().0, &error))
+        })
     }
 
     fn sign_in<'a>(&'a self, proof: Proof<'a>) -> LocalBoxFuture<'a, Result<Login, Failure>> {

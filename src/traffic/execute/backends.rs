@@ -11,7 +11,7 @@ use super::validation::Validator;
 use crate::balancers::Balancers;
 use crate::integration::ClusterServices;
 use crate::integration::lambda::Lambda;
-use crate::message::Refusal;
+use crate::message::{Head, Refusal};
 use turnpike_aws::client::Aws;
 use turnpike_aws::client::issuers::Issuers;
 use turnpike_http::Body;
@@ -111,12 +111,12 @@ impl Backends {
     }
 
     /// Reads the whole body of a request.
-    pub(super) async fn request_body(&self, body: Body) -> Result<Bytes, Refusal> {
-        self.memory.whole(body, self.limits.body, Refusal::body).await
+    pub(super) async fn request_body(&self, body: Body, of: &Head) -> Result<Bytes, Refusal> {
+        self.memory.whole(of, body, self.limits.body, Refusal::body).await
     }
 
     /// Reads the whole body of an integration's response.
-    pub(super) async fn response_body(&self, body: Body) -> Result<Bytes, Refusal> {
-        self.memory.whole(body, self.limits.answer, broken).await
+    pub(super) async fn response_body(&self, body: Body, to: &Head) -> Result<Bytes, Refusal> {
+        self.memory.whole(to, body, self.limits.answer, broken).await
     }
 }

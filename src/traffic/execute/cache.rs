@@ -12,7 +12,7 @@ use super::transform::sources::Sources;
 use crate::authorizer::decide;
 use crate::message::{Details, Refusal};
 use crate::stage::{CachePolicy, CachedResponse, Lookup, MAX_CACHED_BODY};
-use turnpike_http::{Body, FieldValue, Known, Reply};
+use turnpike_http::{Body, FieldValue, Known, MAX_UNCOUNTED, Reply, memory};
 use turnpike_mapping::parameters::Source;
 use turnpike_model::rest::{GatewayResponseType, UnauthorizedCacheControl};
 
@@ -130,10 +130,17 @@ pub(super) async fn keep(
     if outcome.context().kind.is_http() && !is_reusable(reply, policy) {
         return Ok(());
     }
+    // Without room to gather it, the response is streamed.
+    let longest = reply.body.length().unwrap_or(MAX_CACHED_BODY).min(MAX_CACHED_BODY) as usize;
+    let holder = outcome.context().head().holder();
+    let Some(_charge) = memory::take(holder, longest.saturating_sub(MAX_UNCOUNTED)) else {
+        return Ok(());
+    };
     reply.body = reply.body.take().gathered(MAX_CACHED_BODY).await.map_err(broken)?;
     let body = match &reply.body {
         Body::Empty => bytes::Bytes::new(),
-        Body::Whole(bytes) if bytes.len() as u64 <= MAX_CACHED_BODY => bytes.clone(),
+        // A copy, because a large body stays charged to its caller for as long as it exists.
+        Body::Whole(bytes) if bytes.len() as u64 <= MAX_CACHED_BODY => bytes.to_vec().into(),
         Body::Whole(_) | Body::Stream { .. } => return Ok(()),
     };
     let answer = CachedResponse { status: reply.status, headers: reply.headers.clone(), body };

@@ -1,85 +1,34 @@
-//! The memory that bodies may take on a node: those of requests and answers that models, templates
-//! and functions read whole, and what is made of them. Each has a limit of its own; this is the
-//! limit of all together, so that many large ones at once can't end the node.
+//! Charges the bodies that models, templates and functions read whole, and what is made of them, to
+//! their caller's share of the node's memory.
 
-use std::sync::Arc;
-use std::time::Duration;
-
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures_util::StreamExt;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::timeout;
 
-use crate::message::Refusal;
+use crate::message::{Head, Refusal};
+use turnpike_http::memory::{Budget, Charge};
 use turnpike_http::{Body, BodyError, MAX_UNCOUNTED};
-use turnpike_observe::metrics;
 
-/// Bytes that one permit stands for.
-const UNIT: u64 = 1024;
-/// Maximum time that a request waits for memory.
-const PATIENCE: Duration = Duration::from_secs(2);
-
-/// The memory for bodies, which all workers share. Cheap to clone.
+/// The memory for large bodies, which all workers share. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct BodyMemory {
-    free: Arc<Semaphore>,
-    total: u32,
-}
-
-/// Memory that a body takes until it is dropped.
-struct Reserved(OwnedSemaphorePermit);
-
-impl Reserved {
-    fn new(permit: OwnedSemaphorePermit) -> Self {
-        metrics::gauge_of(metrics::BODIES).increment(bytes_of(&permit));
-        Self(permit)
-    }
-
-    fn add(&mut self, permit: OwnedSemaphorePermit) {
-        metrics::gauge_of(metrics::BODIES).increment(bytes_of(&permit));
-        self.0.merge(permit);
-    }
-}
-
-impl Drop for Reserved {
-    fn drop(&mut self) {
-        metrics::gauge_of(metrics::BODIES).decrement(bytes_of(&self.0));
-    }
-}
-
-fn bytes_of(permit: &OwnedSemaphorePermit) -> f64 {
-    (permit.num_permits() as u64 * UNIT) as f64
-}
-
-/// A body with its memory.
-struct Held {
-    bytes: Bytes,
-    _reserved: Reserved,
-}
-
-impl AsRef<[u8]> for Held {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
+pub struct BodyMemory(Budget);
 
 impl BodyMemory {
-    /// Memory of this number of bytes.
-    pub fn new(bytes: u64) -> Self {
-        let total = u32::try_from(bytes / UNIT).unwrap_or(u32::MAX).max(1);
-        let total = total.min(u32::try_from(Semaphore::MAX_PERMITS).unwrap_or(u32::MAX));
-        Self { free: Arc::new(Semaphore::new(total as usize)), total }
+    /// The part of a budget that is for large bodies.
+    pub fn new(budget: Budget) -> Self {
+        Self(budget)
     }
 
     /// Whether bodies use more than half of the memory.
     pub(crate) fn is_half_used(&self) -> bool {
-        self.free.available_permits() < self.total as usize / 2
+        let (used, limit) = self.0.bodies();
+        used > limit / 2
     }
 
-    /// Reads a whole body of at most `limit` bytes; `refuse` makes a refusal of one that can't be
-    /// read.
+    /// Reads a whole body of at most `limit` bytes for a request; `refuse` makes a refusal of one
+    /// that can't be read.
     pub(crate) async fn whole(
         &self,
+        request: &Head,
         body: Body,
         limit: u64,
         refuse: fn(BodyError) -> Refusal,
@@ -87,66 +36,74 @@ impl BodyMemory {
         match body {
             Body::Empty => Ok(Bytes::new()),
             Body::Whole(bytes) if bytes.len() as u64 <= limit => Ok(bytes),
-            body => Box::pin(self.read(body, limit, refuse)).await,
+            body => Box::pin(read(self.charge(request), body, limit, refuse)).await,
         }
-    }
-
-    async fn read(
-        &self,
-        body: Body,
-        limit: u64,
-        refuse: fn(BodyError) -> Refusal,
-    ) -> Result<Bytes, Refusal> {
-        let body = body.gathered(MAX_UNCOUNTED as u64).await.map_err(refuse)?;
-        let mut bytes = match body {
-            Body::Stream { length: None, bytes } => bytes,
-            Body::Stream { length: Some(length), .. } if length <= limit => {
-                let _reserved = Reserved::new(self.reserve(self.permits(length)).await?);
-                let bytes = body.whole(limit).await.map_err(refuse)?;
-                return Ok(Bytes::from_owner(Held { bytes, _reserved }));
-            }
-            body => return body.whole(limit).await.map_err(refuse),
-        };
-        // A body without a length takes memory as it grows.
-        let (mut whole, mut reserved) = (BytesMut::new(), Reserved::new(self.reserve(0).await?));
-        while let Some(piece) = bytes.next().await.transpose().map_err(refuse)? {
-            let total = (whole.len() + piece.len()) as u64;
-            if total > limit {
-                return Err(refuse(BodyError::TooLong { limit }));
-            }
-            reserved
-                .add(self.reserve(self.permits(total) - reserved.0.num_permits() as u32).await?);
-            whole.extend_from_slice(&piece);
-        }
-        Ok(Bytes::from_owner(Held { bytes: whole.freeze(), _reserved: reserved }))
     }
 
     /// Keeps bytes that were made of a body, which must not be held any more: two requests could
     /// wait for each other.
-    pub(crate) async fn hold(&self, made: impl Into<Bytes>) -> Result<Bytes, Refusal> {
+    pub(crate) async fn hold(
+        &self,
+        request: &Head,
+        made: impl Into<Bytes>,
+    ) -> Result<Bytes, Refusal> {
         let bytes = made.into();
         if bytes.len() <= MAX_UNCOUNTED {
             return Ok(bytes);
         }
-        let permit = Box::pin(self.reserve(self.permits(bytes.len() as u64))).await?;
-        Ok(Bytes::from_owner(Held { bytes, _reserved: Reserved::new(permit) }))
+        Box::pin(self.0.hold(request.holder(), bytes)).await.ok_or_else(exhausted)
     }
 
-    /// The permits for a body. One that needs more than there are needs them all.
-    fn permits(&self, bytes: u64) -> u32 {
-        u32::try_from(bytes.div_ceil(UNIT)).unwrap_or(u32::MAX).min(self.total)
+    /// An empty charge for a body that is about to grow.
+    pub(crate) fn charge(&self, request: &Head) -> Charge {
+        self.0.charge_body(request.holder())
     }
+}
 
-    async fn reserve(&self, permits: u32) -> Result<OwnedSemaphorePermit, Refusal> {
-        let permits = Arc::clone(&self.free).acquire_many_owned(permits);
-        match timeout(PATIENCE, permits).await {
-            Ok(Ok(permit)) => Ok(permit),
-            Ok(Err(_)) | Err(_) => {
-                metrics::counter_of(metrics::BODIES_REFUSED).increment(1);
-                Err(Refusal::busy("the memory limit for bodies (--bodies-mib) has been reached"))
-            }
+async fn read(
+    mut charge: Charge,
+    body: Body,
+    limit: u64,
+    refuse: fn(BodyError) -> Refusal,
+) -> Result<Bytes, Refusal> {
+    let (length, mut pieces) = match body.gathered(MAX_UNCOUNTED as u64).await.map_err(refuse)? {
+        Body::Stream { length, bytes } if length.is_none_or(|it| it <= limit) => (length, bytes),
+        body => return body.whole(limit).await.map_err(refuse),
+    };
+    // A body without a length takes memory as it grows.
+    let declared = length.unwrap_or(0) as usize;
+    grow(&mut charge, declared).await?;
+    let mut whole = Vec::new();
+    while let Some(piece) = pieces.next().await.transpose().map_err(refuse)? {
+        let total = whole.len() + piece.len();
+        if total as u64 > limit {
+            return Err(refuse(BodyError::TooLong { limit }));
         }
+        if total > declared {
+            grow(&mut charge, total).await?;
+        }
+        reserve(&mut whole, total.max(declared));
+        whole.extend_from_slice(&piece);
     }
+    Ok(charge.attach(whole.into()))
+}
+
+/// Makes room for `total` bytes. Doubling the buffer would take much more than is charged.
+pub(super) fn reserve(buffer: &mut Vec<u8>, total: usize) {
+    if total > buffer.capacity() {
+        buffer.reserve_exact(total - buffer.len() + buffer.len() / 4);
+    }
+}
+
+/// Waits until a charge covers a body of this length.
+pub(super) async fn grow(charge: &mut Charge, length: usize) -> Result<(), Refusal> {
+    if length <= MAX_UNCOUNTED || charge.grow_to(length).await { Ok(()) } else { Err(exhausted()) }
+}
+
+fn exhausted() -> Refusal {
+    Refusal::busy(
+        "the memory limit for bodies (--bodies-mib), or the caller's share of it, has been reached",
+    )
 }
 
 #[cfg(test)]
@@ -155,6 +112,25 @@ mod tests {
     use http::StatusCode;
 
     use super::*;
+    use crate::message::{Peer, Via};
+    use turnpike_http::RequestUri;
+
+    fn head() -> Head {
+        Head {
+            id: Default::default(),
+            extended: Default::default(),
+            arrived: Default::default(),
+            method: Default::default(),
+            uri: RequestUri::ROOT,
+            host: Default::default(),
+            headers: Default::default(),
+            peer: Peer::Test,
+            via: Via::Direct,
+            port: 0,
+            secure: false,
+            client: None,
+        }
+    }
 
     fn body(length: Option<u64>, bytes: usize) -> Body {
         let piece = Bytes::from(vec![b'x'; bytes / 2]);
@@ -164,9 +140,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn long_bodies_share_the_memory() {
-        let memory = BodyMemory::new(256 * UNIT);
-        let read = |length, bytes| memory.whole(body(length, bytes), 1 << 20, Refusal::body);
-        let left = || memory.free.available_permits();
+        let (memory, head) = (BodyMemory::new(Budget::new(1 << 20, 256 << 10, drop)), head());
+        let read = |length, bytes| memory.whole(&head, body(length, bytes), 1 << 20, Refusal::body);
+        let left = || 256 - memory.0.bodies().0 / 1024;
         let short = read(Some(60_000), 60_000).await.expect("a short body");
         assert_eq!((short.len(), left()), (60_000, 256));
         let long = read(Some(150 * 1024), 150 * 1024).await.expect("a long body");
@@ -187,9 +163,9 @@ mod tests {
         // One that is longer than all the memory gets it alone.
         let longest = read(Some(512 * 1024), 512 * 1024).await.expect("a long body");
         assert_eq!((longest.len(), left()), (512 * 1024, 0));
-        assert!(memory.hold("x".repeat(100_000)).await.is_err());
+        assert!(memory.hold(&head, "x".repeat(100_000)).await.is_err());
         drop(longest);
-        assert!(memory.hold("x".repeat(100_000)).await.is_ok());
+        assert!(memory.hold(&head, "x".repeat(100_000)).await.is_ok());
         assert_eq!(left(), 256);
     }
 }

@@ -30,7 +30,7 @@ pub(super) async fn accept(
     let content_type = routed.request.headers.last_text(Known::ContentType);
     let mut document = None;
     if let Some(model) = routed.method.model(content_type) {
-        let body = backends.request_body(routed.request.take_body()).await?;
+        let body = backends.request_body(routed.request.take_body(), &routed.request).await?;
         let model = model.as_ref().map_err(Refusal::configuration)?;
         let validated = backends.validator.validate(model, &body).await?;
         accept_body(&validated.problems, outcome.context())?;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult};
+use tokio::sync::Semaphore;
 
 use super::state::{Context, Overrides};
 use super::transform::content::Content;
@@ -17,6 +18,13 @@ use turnpike_mapping::template::Template;
 const LONG: usize = 64 * 1024;
 /// Size of the stack for such a template, in bytes. Only what is used takes memory.
 const STACK: usize = 2 * 1024 * 1024;
+/// Maximum number of such templates that a thread renders at once. Each takes a stack, a parsed body
+/// and its output, which no budget counts. Those that wait hold only their charged bodies.
+const MAX_AT_ONCE: usize = 4;
+
+thread_local! {
+    static FREE: Rc<Semaphore> = Rc::new(Semaphore::new(MAX_AT_ONCE));
+}
 
 /// Renders a template for a body, see [`templates::render`]. A template over a long body pauses now
 /// and then, and the thread serves other requests. It has a stack of its own for that, because what
@@ -29,8 +37,12 @@ pub(super) async fn render<'t>(
     overrides: &mut Option<Overrides>,
 ) -> Result<Cow<'t, str>, String> {
     let is_long = content.bytes.len() >= LONG && matches!(**template, Template::Velocity(_));
-    let stack = if is_long { DefaultStack::new(STACK).ok() } else { None };
-    let Some(stack) = stack else {
+    if !is_long {
+        return templates::render(template, content, document, context, overrides, None);
+    }
+    let free = FREE.with(Rc::clone);
+    let _place = Box::pin(free.acquire()).await;
+    let Ok(stack) = DefaultStack::new(STACK) else {
         return templates::render(template, content, document, context, overrides, None);
     };
     let (template, content, context) = (Arc::clone(template), content.clone(), Rc::clone(context));

@@ -16,6 +16,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use http::Method;
 use uuid::Uuid;
 
+use turnpike_http::memory::Holder;
 use turnpike_http::{Body, Headers, Known, RequestUri};
 
 pub use members::members;
@@ -110,6 +111,14 @@ impl Head {
         }
         self.headers.has(Known::ApiId)
             || (self.headers.has(Known::Via) && is_via_gateway(&self.headers))
+    }
+
+    /// Whom the request's memory is charged to.
+    pub(crate) fn holder(&self) -> Holder {
+        match self.peer {
+            Peer::Address(address) if self.via != Via::Unnamed => address.into(),
+            Peer::Address(_) | Peer::Test => Holder::TRUSTED,
+        }
     }
 
     /// The extended request ID, fifteen characters and one `=` like AWS's.

@@ -17,7 +17,9 @@ use super::framing::Framing;
 use super::head::{Fault, HeadReader, Terms};
 use crate::client_stream::ClientStream;
 use crate::event_loop::{Batched, HEAD_READ, LazyTimer, ReadBuffer, Transport, body_read};
-use crate::server::service::Received;
+use crate::memory::{Account, Holder, Pace};
+use crate::server::charges;
+use crate::server::service::{Client, Received};
 use crate::server::timeouts::{Part, Timeouts, WaitTimer};
 use crate::splice::{Link, Sink};
 use crate::{BodyError, MAX_UNCOUNTED, Presence};
@@ -72,6 +74,13 @@ pub(super) struct Connection<S> {
     has_ended: bool,
     /// Held by the reader of the request's body.
     reader: Weak<()>,
+    /// Whom the current request is charged to, and the bytes that it takes.
+    holder: Holder,
+    held: usize,
+    account: Account,
+    pace: Pace,
+    /// The declared length of the request's body, or else the bytes of it that have arrived.
+    body_size: usize,
 }
 
 /// The end of the stream does not tell a client that has left from one that has only closed its
@@ -89,7 +98,7 @@ impl<S: Socket> Presence for RefCell<Connection<S>> {
 }
 
 impl<S: Socket> Connection<S> {
-    pub(super) fn new(stream: S, timeouts: Timeouts) -> Self {
+    pub(super) fn new(stream: S, client: &Client, timeouts: Timeouts) -> Self {
         Self {
             stream: Batched::new(stream),
             buffer: ReadBuffer::default(),
@@ -104,7 +113,17 @@ impl<S: Socket> Connection<S> {
             is_probed: false,
             has_ended: false,
             reader: Weak::new(),
+            holder: client.holder(),
+            held: 0,
+            account: Account::new(charges::ALLOWANCE),
+            pace: Pace::default(),
+            body_size: 0,
         }
+    }
+
+    /// Whom the current request is charged to.
+    pub(super) fn holder(&self) -> Holder {
+        self.holder
     }
 
     /// How much of the current request's body is still to come.
@@ -170,13 +189,18 @@ impl<S: Socket> Connection<S> {
     /// Reads the head of the next request.
     pub(super) fn poll_request(
         &mut self,
+        client: &Client,
         task: &mut Context<'_>,
     ) -> Poll<Result<(Received, Terms), NoRequest>> {
         loop {
-            if !self.buffer.is_empty() {
+            if let arrived @ 1.. = self.buffer.len() {
                 let head = self.head.read(&mut self.buffer).inspect_err(|_| self.buffer.release());
                 if let Some(head) = head.map_err(NoRequest::Refused)? {
                     (self.framing, self.idle_until, self.sent_at) = (head.framing, None, None);
+                    if let Some(holder) = client.named_holder(&head.request.headers) {
+                        self.holder = holder;
+                    }
+                    self.charge_request(arrived)?;
                     return Poll::Ready(Ok((head.request, head.terms)));
                 }
             }
@@ -187,7 +211,29 @@ impl<S: Socket> Connection<S> {
         }
     }
 
+    /// Charges a new request, of which this many bytes have arrived.
+    #[inline]
+    fn charge_request(&mut self, arrived: usize) -> Result<(), NoRequest> {
+        let length = self.framing.left();
+        self.body_size = length.unwrap_or(0) as usize;
+        self.held = arrived + charges::in_transit(length);
+        self.pace.restart();
+        if self.account.set(self.holder, self.held) {
+            return Ok(());
+        }
+        self.held = 0;
+        self.buffer.release();
+        Err(NoRequest::Refused(Fault::NoMemory))
+    }
+
     fn poll_head_timeout(&mut self, task: &mut Context<'_>) -> Poll<NoRequest> {
+        self.held = 0;
+        if !self.account.set(self.holder, self.buffer.len())
+            || self.pace.must_give_way(self.holder, 0, task)
+        {
+            self.buffer.clear();
+            return Poll::Ready(NoRequest::Ended);
+        }
         let is_first = self.answered == 0;
         if !is_first && self.buffer.is_empty() {
             return self.poll_idle(task).map(|()| NoRequest::Ended);
@@ -240,7 +286,10 @@ impl<S: Socket> Connection<S> {
     ) -> Poll<Option<Result<Bytes, BodyError>>> {
         let error = loop {
             match self.framing.take(&mut self.buffer) {
-                Some(piece) => return Poll::Ready(Some(Ok(piece))),
+                Some(piece) => {
+                    self.count_piece(piece.len());
+                    return Poll::Ready(Some(Ok(piece)));
+                }
                 None if self.framing.is_at_end() => {
                     self.buffer.release();
                     return Poll::Ready(None);
@@ -252,16 +301,28 @@ impl<S: Socket> Connection<S> {
             }
             match self.poll_more(link, task) {
                 Poll::Ready(Ok(None)) => {}
-                Poll::Ready(Ok(Some(placeholder))) => return Poll::Ready(Some(Ok(placeholder))),
+                Poll::Ready(Ok(Some(placeholder))) => {
+                    self.count_piece(placeholder.len());
+                    return Poll::Ready(Some(Ok(placeholder)));
+                }
                 Poll::Ready(Err(error)) => break BodyError::Broken(error.to_string()),
                 Poll::Pending => {
-                    ready!(self.wait_timer.poll_timeout(Part::Body, task));
+                    if !self.pace.must_give_way(self.holder, self.body_size.max(1), task) {
+                        ready!(self.wait_timer.poll_timeout(Part::Body, task));
+                    }
                     break BodyError::Stalled;
                 }
             }
         };
         self.framing.break_off();
         Poll::Ready(Some(Err(error)))
+    }
+
+    fn count_piece(&mut self, length: usize) {
+        self.pace.advance(length);
+        if self.framing.left().is_none() {
+            self.body_size = self.body_size.saturating_add(length);
+        }
     }
 
     /// Moves more of the body into the link's pipe and returns its placeholder, or else reads it into
@@ -291,7 +352,8 @@ impl<S: Socket> Connection<S> {
 
     /// See [`Sink::forward`].
     pub(super) fn forward(&mut self, sink: &Sink, piece: Bytes) -> io::Result<Bytes> {
-        self.stream.forward(sink, piece)
+        let length = piece.len();
+        self.stream.forward(sink, piece).inspect(|rest| self.pace.advance(length - rest.len()))
     }
 
     /// Reads past the rest of the body.
@@ -308,11 +370,12 @@ impl<S: Socket> Connection<S> {
         self.framing.is_at_end()
     }
 
-    /// Sends two parts, one after the other, and takes off them what was sent. Fails if the client
-    /// takes nothing for as long as it may be idle.
+    /// Sends two parts, one after the other, and takes off them what was sent. They had `size`
+    /// bytes at first. Fails if the client takes nothing for as long as it may be idle.
     pub(super) fn poll_send(
         &mut self,
         parts: &mut [&[u8]; 2],
+        size: usize,
         task: &mut Context<'_>,
     ) -> Poll<io::Result<()>> {
         loop {
@@ -323,18 +386,31 @@ impl<S: Socket> Connection<S> {
                 both => stream.poll_write_vectored(task, &both.map(IoSlice::new)).map_ok(Some),
             };
             let Poll::Ready(written) = polled? else {
-                return self.poll_idle(task).map(|()| Err(io::ErrorKind::TimedOut.into()));
+                return self.poll_blocked(size, task).map(|()| Err(io::ErrorKind::TimedOut.into()));
             };
             (self.idle_until, self.sent_at) = (None, None);
             match written {
                 None => return Poll::Ready(Ok(())),
                 Some(0) => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
                 Some(written) => {
+                    self.pace.advance(written);
                     let of_first = written.min(parts[0].len());
                     *parts = [&parts[0][of_first..], &parts[1][written - of_first..]];
                 }
             }
         }
+    }
+
+    /// Waits while the client takes no more of a response. Ready if the response is given up.
+    fn poll_blocked(&mut self, size: usize, task: &mut Context<'_>) -> Poll<()> {
+        let encrypted = if self.is_plain() { 0 } else { charges::ENCRYPTED };
+        let held = self.held + size.min(charges::IN_TRANSIT) + encrypted;
+        if !self.account.set(self.holder, held)
+            || self.pace.must_give_way(self.holder, size.max(1), task)
+        {
+            return Poll::Ready(());
+        }
+        self.poll_idle(task)
     }
 }
 

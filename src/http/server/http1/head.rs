@@ -54,6 +54,7 @@ pub(super) enum Fault {
     TargetTooLong,
     TooLarge,
     TooSlow,
+    NoMemory,
 }
 
 /// Reads heads that may arrive in pieces.

@@ -28,6 +28,7 @@ use http::StatusCode;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
+use super::charges;
 use super::service::{Answer, Client, Opening, Service, bare};
 use super::timeouts::Timeouts;
 use crate::{Body, Reply};
@@ -87,14 +88,14 @@ impl Server {
         // Polled once, which has this task woken: each further poll would take a lock.
         let mut stopping = pin!(self.stopping());
         let _ = poll_fn(|task| Poll::Ready(stopping.as_mut().poll(task))).await;
-        let connection = Rc::new(RefCell::new(Connection::new(stream, self.timeouts)));
+        let connection = Rc::new(RefCell::new(Connection::new(stream, client, self.timeouts)));
         let mut writer = Writer::new(&connection, &self.date);
         loop {
-            let next = poll_fn(|task| match connection.borrow_mut().poll_request(task) {
+            let next = poll_fn(|task| match connection.borrow_mut().poll_request(client, task) {
                 Poll::Pending if self.is_stopping.get() => Poll::Ready(Err(NoRequest::Ended)),
                 polled => polled,
             });
-            let (reply, mut terms) = match next.await {
+            let (mut reply, mut terms) = match next.await {
                 Ok((mut request, terms)) => {
                     request.body = body::of(&connection);
                     if writer.has_rest() {
@@ -117,6 +118,7 @@ impl Server {
                 Err(NoRequest::Refused(fault)) => (refusal(fault, client, service), Terms::LAST),
                 Err(NoRequest::Ended) => break,
             };
+            charges::response(&mut reply, || connection.borrow().holder());
             terms.is_last |= self.is_stopping.get() || !response::may_be_followed(&reply, terms);
             if matches!(reply.body, Body::Stream { .. }) && connection.borrow().has_reader() {
                 terms.is_last = true;
@@ -142,6 +144,7 @@ fn refusal(fault: Fault, client: &Client, service: &impl Service) -> Reply {
         Fault::Malformed => bare(StatusCode::BAD_REQUEST),
         Fault::TooLarge => bare(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE),
         Fault::TooSlow => bare(StatusCode::REQUEST_TIMEOUT),
+        Fault::NoMemory => charges::unavailable(),
         Fault::TargetTooLong => service.refuse_target(client),
     }
 }

@@ -15,6 +15,7 @@ use super::connection::{Connection, Socket};
 use super::head::Terms;
 use crate::body::write_framing;
 use crate::event_loop::outbox;
+use crate::server::charges;
 use crate::splice::Sink;
 use crate::{Body, BodyError, ByteStream, Known, Reply};
 use turnpike_observe::clock::Clock;
@@ -181,7 +182,7 @@ impl<'c, S: Socket> Writer<'c, S> {
                     left = left.map(|left| left - piece.len() as u64);
                     let piece = match &sink {
                         Some(sink) => self.connection.borrow_mut().forward(sink, piece)?,
-                        None => piece,
+                        None => charges::piece(piece, self.connection.borrow().holder())?,
                     };
                     self.write_piece(&piece, is_chunked).await?;
                 }
@@ -239,8 +240,8 @@ impl<'c, S: Socket> Writer<'c, S> {
 
     /// Sends what was written, and these bytes behind it.
     async fn flush(&mut self, rest: &[u8]) -> io::Result<()> {
-        let mut parts = [&self.out[..], rest];
-        poll_fn(|task| self.connection.borrow_mut().poll_send(&mut parts, task)).await?;
+        let (mut parts, size) = ([&self.out[..], rest], self.out.len() + rest.len());
+        poll_fn(|task| self.connection.borrow_mut().poll_send(&mut parts, size, task)).await?;
         self.out.clear();
         Ok(())
     }

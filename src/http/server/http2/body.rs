@@ -5,27 +5,45 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, ready};
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use futures_util::Stream;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 
 use super::client_wait::ClientWait;
+use super::meter::{Meter, Metered};
 use super::running::Place;
+use crate::memory::{Holder, Pace};
+use crate::server::charges::{self, no_memory};
 use crate::server::timeouts::{Part, ReadTimeouts, WaitTimer};
 use crate::{BodyError, ByteStream};
 
 /// Maximum number of bytes that hyper gets at once, since it keeps them until they are sent.
 const MAX_PIECE: usize = 32 * 1024;
+/// Length of a response that needs no charge of its own, in bytes.
+const SHORT: usize = 128;
+/// Length of a large body's end that is copied, in bytes. It exceeds what h2 may still have to send
+/// when the response's task ends, after which nothing would make a slow client give way.
+const TAIL: usize = 3 * MAX_PIECE;
 
 /// A request's body. If the client is too slow, it ends with [`BodyError::Stalled`].
 pub(super) struct Arriving {
     body: Incoming,
     wait_timer: WaitTimer,
+    holder: Holder,
+    pace: Pace,
+    /// Its declared length in bytes, and at least one.
+    size: usize,
 }
 
 impl Arriving {
-    pub(super) fn new(body: Incoming, timeouts: ReadTimeouts) -> Self {
-        Self { body, wait_timer: WaitTimer::new(timeouts) }
+    pub(super) fn new(
+        body: Incoming,
+        length: Option<u64>,
+        timeouts: ReadTimeouts,
+        holder: Holder,
+    ) -> Self {
+        let (wait_timer, size) = (WaitTimer::new(timeouts), length.unwrap_or(1) as usize);
+        Self { body, wait_timer, holder, pace: Pace::default(), size }
     }
 }
 
@@ -36,7 +54,9 @@ impl Stream for Arriving {
         let this = self.get_mut();
         loop {
             let Poll::Ready(frame) = Pin::new(&mut this.body).poll_frame(context) else {
-                ready!(this.wait_timer.poll_timeout(Part::Body, context));
+                if !this.pace.must_give_way(this.holder, this.size, context) {
+                    ready!(this.wait_timer.poll_timeout(Part::Body, context));
+                }
                 return Poll::Ready(Some(Err(BodyError::Stalled)));
             };
             this.wait_timer.received();
@@ -44,6 +64,7 @@ impl Stream for Arriving {
                 Ok(Some(frame)) => {
                     // Trailers are dropped, as those of HTTP/1.1.
                     if let Ok(bytes) = frame.into_data() {
+                        this.pace.advance(bytes.len());
                         return Poll::Ready(Some(Ok(bytes)));
                     }
                 }
@@ -70,30 +91,84 @@ pub(super) struct Sent {
     left: Option<u64>,
     /// Why the body has ended early, until hyper is told.
     failure: Option<BodyError>,
-    /// The response's request is being answered until the body has ended.
-    _place: Place,
+    /// The response's request is being answered, and charged, until the body has ended.
+    _request: (Place, Option<Metered>),
+    meter: Rc<Meter>,
+    holder: Holder,
+    /// The charge for `rest`, and its length at first.
+    charge: Option<(Rc<Metered>, usize)>,
     wait: Rc<ClientWait>,
 }
 
+/// A piece of a response, which stays charged until h2 has sent it.
+pub(super) struct Piece {
+    bytes: Bytes,
+    _charge: Rc<Metered>,
+}
+
+impl Buf for Piece {
+    fn remaining(&self) -> usize {
+        self.bytes.len()
+    }
+
+    fn chunk(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    fn advance(&mut self, count: usize) {
+        self.bytes.advance(count);
+    }
+}
+
 impl Sent {
-    pub(super) fn new(body: crate::Body, place: Place, wait: Rc<ClientWait>) -> Self {
+    pub(super) fn new(
+        body: crate::Body,
+        request: (Place, Option<Metered>),
+        (meter, holder): (Rc<Meter>, Holder),
+        wait: Rc<ClientWait>,
+    ) -> Self {
         let (body, rest, left) = match body {
             crate::Body::Empty => (None, Bytes::new(), Some(0)),
             crate::Body::Whole(bytes) => (None, bytes, Some(0)),
             crate::Body::Stream { length, bytes } => (Some(bytes), Bytes::new(), length),
         };
-        Self { body, rest, left, failure: None, _place: place, wait }
+        let (failure, charge) = (None, None);
+        Self { body, rest, left, failure, _request: request, meter, holder, charge, wait }
+    }
+
+    /// Takes the next piece off `rest`, which must not be empty.
+    fn piece(&mut self) -> io::Result<Piece> {
+        let (charge, size) = match self.charge.take() {
+            Some(charged) => charged,
+            None => {
+                self.rest = charges::piece(std::mem::take(&mut self.rest), self.holder)?;
+                let size = self.rest.len();
+                // A short one, such as a rejection, fits into the charge for its stream.
+                let bytes = size.min(charges::IN_TRANSIT).saturating_sub(SHORT);
+                (Rc::new(self.meter.take(bytes).ok_or_else(no_memory)?), size)
+            }
+        };
+        let mut bytes = self.rest.split_to(self.rest.len().min(MAX_PIECE));
+        if size > charges::IN_TRANSIT && self.rest.len() < TAIL {
+            bytes = Bytes::copy_from_slice(&bytes);
+        }
+        self.wait.begin(self.holder, size, bytes.len());
+        match self.rest.is_empty() {
+            true => self.rest = Bytes::new(),
+            false => self.charge = Some((Rc::clone(&charge), size)),
+        }
+        Ok(Piece { bytes, _charge: charge })
     }
 }
 
 impl Body for Sent {
-    type Data = Bytes;
+    type Data = Piece;
     type Error = io::Error;
 
     fn poll_frame(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
-    ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+    ) -> Poll<Option<io::Result<Frame<Piece>>>> {
         let this = self.get_mut();
         if let Some(error) = this.failure.take() {
             return Poll::Ready(Some(Err(io::Error::other(error))));
@@ -121,9 +196,7 @@ impl Body for Sent {
             this.left = this.left.map(|left| left.saturating_sub(piece.len() as u64));
             this.rest = piece;
         }
-        this.wait.begin();
-        let piece = this.rest.split_to(this.rest.len().min(MAX_PIECE));
-        Poll::Ready((!piece.is_empty()).then(|| Ok(Frame::data(piece))))
+        Poll::Ready((!this.rest.is_empty()).then(|| this.piece().map(Frame::data)))
     }
 
     fn is_end_stream(&self) -> bool {

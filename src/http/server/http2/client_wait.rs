@@ -3,7 +3,7 @@
 //! HTTP/2 lets a client hold back each response, and a connection has many. hyper waits for such a
 //! client without an end, and its task holds the whole response meanwhile.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::Rc;
@@ -13,13 +13,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::event_loop::LazyTimer;
+use crate::memory::{Holder, Pace};
 
 /// Timeout for a client to take the next piece of a response.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Since when a response waits for its client, if it does.
-#[derive(Debug, Default)]
-pub(super) struct ClientWait(Cell<Option<Instant>>);
+/// How a response waits for its client.
+#[derive(Default)]
+pub(super) struct ClientWait {
+    /// Since when it waits, if it does, with its holder and the size of what it keeps in memory.
+    waiting: Cell<Option<(Instant, Holder, usize)>>,
+    pace: RefCell<Pace>,
+}
 
 tokio::task_local! {
     static CURRENT: Rc<ClientWait>;
@@ -31,14 +36,15 @@ impl ClientWait {
         CURRENT.try_with(Rc::clone).unwrap_or_default()
     }
 
-    /// The client has got everything so far, and gets another piece now.
-    pub(super) fn begin(&self) {
-        self.0.set(Some(Instant::now()));
+    /// The client has got everything so far, and now gets a piece of a body of `size` bytes.
+    pub(super) fn begin(&self, holder: Holder, size: usize, piece: usize) {
+        self.pace.borrow_mut().advance(piece);
+        self.waiting.set(Some((Instant::now(), holder, size)));
     }
 
     /// The client has got everything so far, and there is nothing more for it yet.
     pub(super) fn end(&self) {
-        self.0.set(None);
+        self.waiting.set(None);
     }
 }
 
@@ -52,8 +58,10 @@ pub(super) async fn limited(task: impl Future<Output = ()>) {
         if task.as_mut().poll(context).is_ready() {
             return Poll::Ready(());
         }
-        let Some(since) = wait.0.get() else { return Poll::Pending };
-        ready!(timer.poll_until(since + TIMEOUT, context));
+        let Some((since, holder, size)) = wait.waiting.get() else { return Poll::Pending };
+        if !wait.pace.borrow_mut().must_give_way(holder, size, context) {
+            ready!(timer.poll_until(since + TIMEOUT, context));
+        }
         tracing::debug!("aborting a response because the client is not reading it");
         Poll::Ready(())
     })

@@ -4,38 +4,75 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::rc::Rc;
+use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::header_blocks::HeaderBlocks;
+use super::meter::{Meter, Metered};
 use crate::event_loop::{Batched, Transport};
+use crate::server::charges::{self, no_memory};
 
-/// A stream whose flushes take effect at the end of the turn.
-pub(super) struct Coalesced<S>(Batched<S>);
+/// The memory of an unfinished header block, in bytes.
+const OPEN_BLOCK: usize = 256 << 10;
+/// The memory of the frames that wait for a client that does not read, in bytes.
+const BLOCKED: usize = 2 * charges::ENCRYPTED;
+
+/// A stream whose flushes take effect at the end of the turn. It charges what the layers around it
+/// buffer, and fails if there is no room for that.
+pub(super) struct Coalesced<S> {
+    stream: Batched<S>,
+    meter: Rc<Meter>,
+    blocks: HeaderBlocks,
+    open_block: Option<Metered>,
+    blocked: Option<Metered>,
+}
 
 impl<S: Transport> Coalesced<S> {
-    pub(super) fn new(stream: S) -> Self {
-        Self(Batched::new(stream))
+    pub(super) fn new(stream: S, meter: Rc<Meter>) -> Self {
+        let (stream, blocks) = (Batched::new(stream), HeaderBlocks::new());
+        Self { stream, meter, blocks, open_block: None, blocked: None }
     }
+
+    fn charged<T>(&mut self, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        charge_while(written.is_pending(), &mut self.blocked, &self.meter, BLOCKED)?;
+        written
+    }
+}
+
+fn charge_while(
+    is_needed: bool,
+    charge: &mut Option<Metered>,
+    meter: &Rc<Meter>,
+    bytes: usize,
+) -> io::Result<()> {
+    if is_needed != charge.is_some() {
+        *charge = is_needed.then(|| meter.take(bytes).ok_or_else(no_memory)).transpose()?;
+    }
+    Ok(())
 }
 
 impl<S: AsyncRead + Transport> AsyncRead for Coalesced<S> {
     fn poll_read(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         task: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(task, buffer)
+        let (this, before) = (self.get_mut(), buffer.filled().len());
+        ready!(Pin::new(&mut this.stream).poll_read(task, buffer))?;
+        let is_open = this.blocks.read(&buffer.filled()[before..]);
+        Poll::Ready(charge_while(is_open, &mut this.open_block, &this.meter, OPEN_BLOCK))
     }
 }
 
 impl<S: Transport> AsyncWrite for Coalesced<S> {
     fn poll_write(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         task: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.0.poll_append(task, &[IoSlice::new(bytes)])
+        self.poll_write_vectored(task, &[IoSlice::new(bytes)])
     }
 
     fn poll_write_vectored(
@@ -43,7 +80,8 @@ impl<S: Transport> AsyncWrite for Coalesced<S> {
         task: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.0.poll_append(task, slices)
+        let written = self.stream.poll_append(task, slices);
+        self.charged(written)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -51,15 +89,15 @@ impl<S: Transport> AsyncWrite for Coalesced<S> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.0.is_queued() {
-            Poll::Ready(Ok(()))
-        } else {
-            Pin::new(&mut self.0).poll_flush(task)
+        if self.stream.is_queued() {
+            return Poll::Ready(Ok(()));
         }
+        let flushed = Pin::new(&mut self.stream).poll_flush(task);
+        self.charged(flushed)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(task)
+        Pin::new(&mut self.stream).poll_shutdown(task)
     }
 }
 
@@ -77,8 +115,8 @@ mod tests {
         let testing = async {
             outbox::start_sender();
             let (near, mut far) = duplex(1000);
-            let (mut stream, sent) =
-                (Coalesced::new(near), Vec::from_iter(0..=u8::MAX).repeat(400));
+            let mut stream = Coalesced::new(near, Meter::new(Default::default()));
+            let sent = Vec::from_iter(0..=u8::MAX).repeat(400);
             stream.write_all(b"first").await.unwrap();
             stream.flush().await.unwrap();
             assert!(far.read_u8().now_or_never().is_none());

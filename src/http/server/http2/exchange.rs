@@ -13,7 +13,10 @@ use hyper::body::Incoming;
 
 use super::body::{Arriving, Sent};
 use super::client_wait::ClientWait;
+use super::meter::Meter;
 use super::running::Running;
+use crate::memory::Holder;
+use crate::server::charges;
 use crate::server::service::{Answer, Client, Received, Service, bad_request, read_target};
 use crate::server::timeouts::ReadTimeouts;
 use crate::{Body, FieldValue, Headers, Known, Name, Reply};
@@ -26,10 +29,16 @@ const UNIQUE: [Known; 4] =
 /// Number of fields that a response has room for at first.
 const USUAL_FIELDS: usize = 12;
 
+/// The memory of a request without its fields and its body, and that of a field without its text,
+/// in bytes.
+const REQUEST: usize = 8 << 10;
+const FIELD: usize = 128;
+
 /// What the requests of a connection have in common.
 pub(super) struct Exchange<A> {
     pub(super) service: Rc<A>,
     pub(super) running: Rc<Running>,
+    pub(super) meter: Rc<Meter>,
     pub(super) client: Client,
     pub(super) timeouts: ReadTimeouts,
 }
@@ -41,24 +50,31 @@ impl<A: Service + 'static> Exchange<A> {
         request: http2::Request<Incoming>,
     ) -> Result<http2::Response<Sent>, Infallible> {
         let wait = ClientWait::current();
+        // Before the wait for a place, in which the request is in memory too.
+        let charge = self.meter.take(memory_of(&request));
+        let request = charge.is_some().then_some(request);
         let place = self.running.begin().await;
         let has_left = Rc::new(Cell::new(false));
         let caller = Rc::clone(&has_left);
         // Allocated first, so that the future is built in place instead of being copied.
         let answering = Box::write(Box::new_uninit(), async move {
-            let is_head = request.method() == http2::Method::HEAD;
-            let answer = match read(request, self.timeouts) {
-                Some(mut request) => {
+            let is_head = request.as_ref().is_some_and(|it| it.method() == http2::Method::HEAD);
+            let mut holder = self.meter.holder;
+            let mut reply = match request.map(|it| read(it, &self, &mut holder)) {
+                Some(Some(mut request)) => {
                     request.caller = Some(Rc::<Cell<bool>>::downgrade(&caller));
-                    Some(self.service.answer(request, &self.client).await)
+                    match self.service.answer(request, &self.client).await {
+                        Answer::Reply(reply) | Answer::Last(reply) => reply,
+                        Answer::Upgrade(_) => bad_request(),
+                    }
                 }
-                None => None,
+                Some(None) => bad_request(),
+                None => charges::unavailable(),
             };
-            let (head, body) = match answer {
-                Some(Answer::Reply(reply) | Answer::Last(reply)) => written(reply, is_head),
-                Some(Answer::Upgrade(_)) | None => written(bad_request(), is_head),
-            };
-            head.map(|()| Sent::new(body, place, wait))
+            charges::response(&mut reply, || holder);
+            let (head, body) = written(reply, is_head);
+            let meter = Rc::clone(&self.meter);
+            head.map(|()| Sent::new(body, (place, charge), (meter, holder), wait))
         });
         Ok(Finishing(Some(Box::into_pin(answering)), has_left).await)
     }
@@ -89,9 +105,23 @@ impl<F: Future> Drop for Finishing<F> {
     }
 }
 
+/// The memory of a request in bytes, with as much of its body as may be in transit.
+fn memory_of(request: &http2::Request<Incoming>) -> usize {
+    let fields =
+        request.headers().iter().map(|(name, value)| FIELD + name.as_str().len() + value.len());
+    let body = charges::in_transit(hyper::body::Body::size_hint(request.body()).exact());
+    let target = request.uri().path_and_query().map_or(0, |it| it.as_str().len());
+    REQUEST + fields.sum::<usize>() + target + body
+}
+
 /// Converts a request to the form that it has in HTTP/1.1: the target is a path, and the host is a
-/// header field. `None` if two readers could read it in two ways.
-fn read(request: http2::Request<Incoming>, timeouts: ReadTimeouts) -> Option<Received> {
+/// header field. `None` if two readers could read it in two ways. Sets `holder` if a trusted proxy
+/// names the caller.
+fn read<A>(
+    request: http2::Request<Incoming>,
+    exchange: &Exchange<A>,
+    holder: &mut Holder,
+) -> Option<Received> {
     let (head, body) = request.into_parts();
     let authority = head.uri.authority().map(http2::uri::Authority::as_str);
     let (mut headers, mut cookies) = (Headers::default(), Vec::new());
@@ -110,10 +140,14 @@ fn read(request: http2::Request<Incoming>, timeouts: ReadTimeouts) -> Option<Rec
     if !cookies.is_empty() {
         headers.append(Name::parsed(b"cookie"), FieldValue::new(&cookies.join(&b"; "[..]))?);
     }
+    *holder = exchange.client.named_holder(&headers).unwrap_or(*holder);
     let length = headers.last(Known::ContentLength).and_then(FieldValue::number);
     let body = match length == Some(0) || hyper::body::Body::is_end_stream(&body) {
         true => Body::Empty,
-        false => Body::Stream { length, bytes: Box::pin(Arriving::new(body, timeouts)) },
+        false => {
+            let arriving = Arriving::new(body, length, exchange.timeouts, *holder);
+            Body::Stream { length, bytes: Box::pin(arriving) }
+        }
     };
     let method = Method::from_bytes(head.method.as_str().as_bytes()).ok()?;
     let (uri, other_form) = read_target(target(&head.uri)?)?;

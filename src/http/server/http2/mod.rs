@@ -8,11 +8,16 @@ mod body;
 mod client_wait;
 mod coalesced;
 mod exchange;
+mod header_blocks;
+mod meter;
 mod running;
 #[cfg(test)]
 mod tests;
 
+use std::cell::Cell;
+use std::future::poll_fn;
 use std::rc::Rc;
+use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
@@ -25,8 +30,10 @@ use tokio::io::AsyncRead;
 use super::service::{Client, Service};
 use super::timeouts::Timeouts;
 use crate::event_loop::Transport;
+use crate::memory::{Holder, Pace};
 use coalesced::Coalesced;
 use exchange::Exchange;
+use meter::Meter;
 use running::Running;
 
 /// Maximum number of requests of a connection that are answered at the same time.
@@ -48,6 +55,13 @@ const MAX_UNSENT: usize = 32 * 1024;
 const MAX_RESETS: usize = 100;
 /// Timeout for the end of a connection after its last response.
 const FAREWELL: Duration = Duration::from_secs(3);
+/// Number of a thread's requests that are not charged yet, at which its connections pause.
+const MAX_UNSTARTED: usize = 256;
+
+thread_local! {
+    /// Number of requests whose tasks have not run yet.
+    static UNSTARTED: Cell<usize> = const { Cell::new(0) };
+}
 
 /// Serves a connection until it ends. When `stopping` is ready, the client is told to send no more
 /// requests, and those that have arrived are answered.
@@ -62,18 +76,26 @@ where
     S: AsyncRead + Transport,
 {
     Box::pin(async move {
-        let running = Rc::new(Running::default());
+        let (running, meter) = (Rc::new(Running::default()), Meter::new(client.holder()));
         let exchange = Rc::new(Exchange {
             service,
             running: Rc::clone(&running),
+            meter: Rc::clone(&meter),
             client,
             timeouts: timeouts.read,
         });
         let answer = service_fn(move |request| Rc::clone(&exchange).answer(request));
-        let connection = builder().serve_connection(TokioIo::new(Coalesced::new(stream)), answer);
-        let mut connection = Box::pin(connection);
+        let (holder, stream) = (meter.holder, TokioIo::new(Coalesced::new(stream, meter)));
+        let mut connection = Box::pin(builder().serve_connection(stream, answer));
+        let serving = poll_fn(|task| {
+            if UNSTARTED.get() < MAX_UNSTARTED {
+                return connection.as_mut().poll(task);
+            }
+            task.waker().wake_by_ref();
+            Poll::Pending
+        });
         let has_ended = tokio::select! {
-            ended = connection.as_mut() => {
+            ended = serving => {
                 if let Err(error) = ended {
                     tracing::debug!(%error, "an HTTP/2 connection was closed");
                 }
@@ -81,6 +103,7 @@ where
             }
             () = stopping => false,
             () = running.is_unused(timeouts) => false,
+            () = gives_way(&running, holder) => false,
         };
         if !has_ended {
             connection.as_mut().graceful_shutdown();
@@ -93,6 +116,19 @@ where
         // What a client has asked for is finished without it, too, and counted and logged.
         running.is_idle(Duration::ZERO).await;
     })
+}
+
+/// Waits until a connection without requests has to give way.
+async fn gives_way(running: &Running, holder: Holder) {
+    let (mut pace, mut seen) = (Pace::default(), 0);
+    poll_fn(|task| {
+        let begun = running.begun();
+        if std::mem::replace(&mut seen, begun) != begun || running.is_busy() {
+            pace.restart();
+        }
+        if pace.must_give_way(holder, 0, task) { Poll::Ready(()) } else { Poll::Pending }
+    })
+    .await;
 }
 
 fn builder() -> Builder<ThisThread> {
@@ -117,6 +153,11 @@ where
 {
     fn execute(&self, task: F) {
         // Boxed, because a future is copied several times on its way into a task.
-        tokio::task::spawn_local(client_wait::limited(Box::pin(task)));
+        let task = client_wait::limited(Box::pin(task));
+        UNSTARTED.set(UNSTARTED.get() + 1);
+        tokio::task::spawn_local(async {
+            UNSTARTED.set(UNSTARTED.get() - 1);
+            task.await;
+        });
     }
 }

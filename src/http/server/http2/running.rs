@@ -18,8 +18,8 @@ use crate::server::timeouts::Timeouts;
 #[derive(Debug, Default)]
 pub(super) struct Running {
     number: Cell<u32>,
-    /// Whether there was a request.
-    has_begun: Cell<bool>,
+    /// Number of requests so far.
+    begun: Cell<u64>,
     /// Notified when the connection becomes busy or idle, and when it has room again.
     changed: Notify,
 }
@@ -34,11 +34,21 @@ impl Running {
         while self.number.get() >= MAX_STREAMS {
             self.changed.notified().await;
         }
-        self.has_begun.set(true);
+        self.begun.set(self.begun.get() + 1);
         if self.number.replace(self.number.get() + 1) == 0 {
             self.changed.notify_waiters();
         }
         Place(Rc::clone(self))
+    }
+
+    /// The number of requests so far.
+    pub(super) fn begun(&self) -> u64 {
+        self.begun.get()
+    }
+
+    /// Whether a request is being answered.
+    pub(super) fn is_busy(&self) -> bool {
+        self.number.get() > 0
     }
 
     /// Waits until there was no request for this long.
@@ -48,7 +58,7 @@ impl Running {
 
     /// Waits until the client has sent no request for too long.
     pub(super) async fn is_unused(&self, timeouts: Timeouts) {
-        self.is_idle_for(|| match self.has_begun.get() {
+        self.is_idle_for(|| match self.begun() > 0 {
             true => timeouts.idle,
             false => timeouts.read.head,
         })

@@ -10,14 +10,13 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use http::StatusCode;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::{coop, spawn_local, yield_now};
 use tokio::time::sleep;
 
-use super::service::whole;
-use crate::{Name, Reply};
+use super::charges::unavailable;
+use crate::Reply;
 pub use controller::Admission;
 use controller::{Controller, RETRY_AFTER};
 
@@ -154,13 +153,7 @@ impl Admission {
         if self == Self::RejectLater {
             sleep(RETRY_AFTER).await;
         }
-        let body = r#"{"message":"Service Unavailable"}"#;
-        let mut reply = whole(StatusCode::SERVICE_UNAVAILABLE, "application/json", body.into());
-        let mut digits = itoa::Buffer::new();
-        reply
-            .headers
-            .append_text(Name::parsed(b"Retry-After"), digits.format(RETRY_AFTER.as_secs()));
-        reply
+        unavailable()
     }
 }
 

@@ -13,6 +13,7 @@ use std::net::IpAddr;
 use tokio::net::TcpStream;
 
 use crate::Headers;
+use crate::memory::Holder;
 
 pub use caller::{Caller, Via};
 pub use forwarded::InvalidForwardedFor;
@@ -32,6 +33,11 @@ impl Proxied {
     /// The address of the client that opened the connection, unless the proxy has withheld it.
     pub fn address(&self) -> Option<IpAddr> {
         (self.source.via != Via::Unnamed).then_some(self.source.address)
+    }
+
+    /// Whom the connection is charged to.
+    pub fn holder(&self) -> Holder {
+        self.address().filter(|_| self.trusted.is_none()).map_or(Holder::TRUSTED, Holder::from)
     }
 
     /// Examines a new connection, and consumes its PROXY header. `None` if the peer is not trusted;

@@ -138,7 +138,7 @@ async fn authenticate(
     let hash = match request.packed_hash.take() {
         Some(hash) => hash,
         None => {
-            let body = backends.request_body(request.take_body()).await?;
+            let body = backends.request_body(request.take_body(), &head).await?;
             let hash = hash(&body).await;
             request.body = if body.is_empty() { Body::Empty } else { Body::Whole(body) };
             hash

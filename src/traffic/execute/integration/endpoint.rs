@@ -10,7 +10,7 @@ use crate::execute::Backends;
 use crate::execute::failures::refuse;
 use crate::execute::monitoring::log_lines;
 use crate::execute::state::{Context, Outcome, Routed};
-use crate::message::{Peer, Refusal};
+use crate::message::{Head, Peer, Refusal};
 use crate::stage::{CompiledHttp, CompiledIntegration, TargetKind};
 use turnpike_http::Body;
 use turnpike_http::client::http1::{self, Exchange};
@@ -54,7 +54,7 @@ pub(super) async fn call(
     let mut answer = result.map_err(|error| refuse(error).at_backend(&call.origin.authority))?;
     if matches!(answer.body, Body::Stream { .. }) {
         outcome.integration_status = Some(answer.status);
-        let result = Box::pin(buffer(&mut answer, &exchange, backends)).await;
+        let result = Box::pin(buffer(&mut answer, &exchange, &routed.request, backends)).await;
         outcome.integration_latency = Some(started.elapsed());
         result?;
     }
@@ -99,13 +99,14 @@ fn route(
 async fn buffer(
     answer: &mut http1::Answer,
     exchange: &Exchange,
+    request: &Head,
     backends: &Backends,
 ) -> Result<(), Refusal> {
     let is_whole = exchange.is_buffered && !http1::is_event_stream(&answer.headers);
     // Many callers read nothing until they have sent their whole request.
     if is_whole && (answer.body.length().is_none() || exchange.is_uploading()) {
         answer.body = Body::Whole(tokio::select! {
-            body = backends.response_body(answer.body.take()) => body?,
+            body = backends.response_body(answer.body.take(), request) => body?,
             error = exchange.caller_left() => return Err(refuse(error)),
         });
     }

@@ -5,6 +5,8 @@ pub(super) mod lambda;
 pub(super) mod rights;
 pub(super) mod service;
 
+use std::rc::Rc;
+
 use bytes::Bytes;
 use tokio::time::Instant;
 
@@ -75,7 +77,8 @@ async fn receive(
     if outcome.is_traced() && !routed.method.integration.streams() {
         answer.body = answer.body.take().gathered(SHOWN).await.map_err(broken)?;
     } else if outcome.is_test() {
-        answer.body = Body::Whole(backends.response_body(answer.body.take()).await?);
+        let reading = backends.response_body(answer.body.take(), outcome.context().head());
+        answer.body = Body::Whole(reading.await?);
     }
     log_lines::answer(outcome, answer, took);
     outcome.decided("integration", |_| {
@@ -92,12 +95,13 @@ async fn invoke(
     outcome: &mut Outcome,
 ) -> Result<Bytes, Refusal> {
     let (timeout, started) = (invocation.call.timeout, Instant::now());
+    let request = Rc::clone(outcome.context().received());
     let sending = |call: &http1::Call| log_lines::invocation(outcome, call, shown.as_deref());
     let answering = async {
         let answering = backends.lambda.invoke(&backends.client, invocation, sending);
         let answer = answering.await.map_err(refused)?;
         let http1::Answer { status, headers, body } = answer;
-        let body = backends.memory.whole(body, MAX_PAYLOAD, broken).await?;
+        let body = backends.memory.whole(&request, body, MAX_PAYLOAD, broken).await?;
         Ok((http1::Answer { status, headers, body: Body::Whole(body.clone()) }, body))
     };
     let result =

@@ -46,7 +46,7 @@ pub(crate) async fn prepare(
     let context = outcome.context();
     let named = (&*function.name, &*function.region);
     let identity = of_function(&compiled.rights, named, context, backends)?;
-    let body = backends.request_body(routed.request.take_body()).await?;
+    let body = backends.request_body(routed.request.take_body(), &routed.request).await?;
     // A message that is to be converted to binary must be valid base64.
     if context.kind.is_websocket()
         && compiled.content_handling == Some(ContentHandling::ConvertToBinary)

@@ -141,7 +141,7 @@ async fn mocked(
     context: &Rc<Context>,
     overrides: &mut Option<Overrides>,
 ) -> Result<Option<i64>, Refusal> {
-    let body = backends.request_body(routed.request.take_body()).await?;
+    let body = backends.request_body(routed.request.take_body(), &routed.request).await?;
     let content = convert(body, mock.content_handling, context)?;
     let may_lack_status = mock.templates.is_empty() || context.kind.is_websocket();
     let said = match transform(&mock.templates, &content, document, context, overrides).await? {
@@ -188,7 +188,7 @@ async fn called(
     if let Body::Stream { length, .. } = call.body {
         let longest = if call.method.is_idempotent() { KEPT } else { GATHERED };
         if length.is_none_or(|length| length <= longest) {
-            call.body = Body::Whole(backends.request_body(call.body.take()).await?);
+            call.body = Body::Whole(backends.request_body(call.body.take(), context.head()).await?);
         }
     }
     Ok(call)

@@ -220,7 +220,7 @@ pub(super) async fn fill(
     let method = call.verb.clone().unwrap_or_else(|| routed.request.method.clone());
     let mut body = routed.request.take_body();
     if !proxy || call.content_handling.is_some() || call.maps_body {
-        body = Body::Whole(backends.request_body(body).await?);
+        body = Body::Whole(backends.request_body(body, context.head()).await?);
     }
     let mut values = match call.mapped.is_empty() {
         true => Values::default(),
@@ -234,7 +234,8 @@ pub(super) async fn fill(
                 transform(&call.templates, &content, document, context, overrides).await?;
             if let Some(rendered) = rendered {
                 drop((body, content));
-                body = Body::Whole(backends.memory.hold(rendered.into_owned()).await?);
+                let held = backends.memory.hold(context.head(), rendered.into_owned());
+                body = Body::Whole(held.await?);
             }
             if !bears_body(&method) {
                 body = Body::Empty;

@@ -49,7 +49,7 @@ pub(super) async fn map(
         Refusal::configuration(format_args!("Unable to transform response: {error}"))
     })?;
     drop(content);
-    let rendered = memory.hold(rendered.into_owned()).await?;
+    let rendered = memory.hold(context.head(), rendered.into_owned()).await?;
     match is_decoded_last {
         true => Ok(convert(rendered, &headers, handling, context)?.bytes),
         false => Ok(rendered),

@@ -28,7 +28,8 @@ pub(super) async fn map(
             let (status, headers, body) = of_function(&payload, *format)?;
             drop(payload);
             outcome.function_status = Some(status);
-            (status, headers, Body::Whole(backends.memory.hold(body).await?), Author::Function)
+            let body = backends.memory.hold(outcome.context().head(), body).await?;
+            (status, headers, Body::Whole(body), Author::Function)
         }
         (Answer::Mock(status), _) => (
             final_status(&status.unwrap_or(200).to_string())?,
@@ -64,7 +65,8 @@ async fn apply(
     context: &Context,
 ) -> Result<(), Refusal> {
     if mappings.read_body() {
-        mapped.body = Body::Whole(backends.response_body(mapped.body.take()).await?);
+        mapped.body =
+            Body::Whole(backends.response_body(mapped.body.take(), context.head()).await?);
     }
     let mut changed = Changed { headers: mapped.headers.clone(), ..Changed::default() };
     Message { context, path: "", headers: &mapped.headers, body: &mapped.body }

@@ -77,7 +77,8 @@ pub(super) async fn map(
         access_log::share(outcome, status, &routed.method.response_variables);
     }
     let context = outcome.context();
-    let received = Received { status: own, headers, body: backends.response_body(body).await? };
+    let body = backends.response_body(body, context.head()).await?;
+    let received = Received { status: own, headers, body };
     let mut headers = header_mapping::map(response, &received, error.as_deref(), context)?;
     let memory = &backends.memory;
     let body = body::map(response, received, &mut headers, memory, context, &mut overrides).await?;
@@ -119,7 +120,8 @@ async fn sort<'r>(
             let mut mapped = proxy_answer::map(&payload, outcome.context())?;
             drop(payload);
             if let Body::Whole(body) = mapped.body {
-                mapped.body = Body::Whole(backends.memory.hold(body).await?);
+                mapped.body =
+                    Body::Whole(backends.memory.hold(outcome.context().head(), body).await?);
             }
             return Ok(Sorted::Passes(of_function(mapped, outcome)));
         }
@@ -146,7 +148,7 @@ async fn sort<'r>(
     if let CompiledIntegration::Aws(service) = integration
         && service.is_lambda()
     {
-        let bytes = backends.response_body(body).await?;
+        let bytes = backends.response_body(body, outcome.context().head()).await?;
         error = Some(error_message(&bytes));
         has_failed = headers.last_text(FUNCTION_ERROR).is_some();
         body = Body::Whole(bytes);

@@ -15,15 +15,22 @@ use http::{HeaderValue, StatusCode};
 
 use crate::authorizer::{hash, is_signed};
 use crate::execute::failures::broken;
-use crate::execute::memory::BodyMemory;
+use crate::execute::memory::{BodyMemory, grow, reserve};
 use crate::execute::state::{Context, Located};
 use crate::message::{Details, Refusal};
-use turnpike_http::{Body, BodyError, ByteStream, Known, Reply};
+use turnpike_http::memory::{self, Charge};
+use turnpike_http::{Body, BodyError, ByteStream, Known, MAX_UNCOUNTED, Reply};
 use turnpike_model::rest::GatewayResponseType;
 
 /// Length of the pieces in which a body is compressed, in bytes. Other requests run between two
 /// pieces.
 const PIECE: usize = 64 * 1024;
+/// Length of the pieces in which a body is decompressed, in bytes. Each can grow a thousandfold.
+const PACKED_PIECE: usize = 256;
+/// Number of decompressed or consumed bytes after which other requests run.
+const UNPACKED_PER_TURN: usize = 64 * 1024;
+/// The memory of an encoder, in bytes.
+const ENCODER: usize = 384 * 1024;
 
 /// A content coding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +72,8 @@ pub(crate) async fn inflate(
         Some(_) if located.request.is_inflated => return Ok(()),
         Some(name) => Coding::named(name),
     };
-    let body = memory.whole(located.request.take_body(), limit, Refusal::body).await?;
+    let body = located.request.take_body();
+    let body = memory.whole(&located.request, body, limit, Refusal::body).await?;
     if body.is_empty() {
         return Ok(());
     }
@@ -73,8 +81,8 @@ pub(crate) async fn inflate(
     if is_signed(&located.request) {
         located.request.packed_hash = Some(Box::pin(hash(&body)).await);
     }
-    let decompressing = Box::pin(Decoder::new(coding, limit).decompress(body));
-    let body = memory.hold(decompressing.await?).await?;
+    let charge = memory.charge(&located.request);
+    let body = Box::pin(Decoder::new(coding, limit).decompress(body, charge)).await?;
     located.request.is_inflated = true;
     located.request.body = if body.is_empty() { Body::Empty } else { Body::Whole(body) };
     Ok(())
@@ -101,6 +109,8 @@ impl Write for Taken {
             self.is_over = true;
             return Err(io::ErrorKind::FileTooLarge.into());
         }
+        let total = self.bytes.len() + bytes.len();
+        reserve(&mut self.bytes, total);
         self.bytes.extend_from_slice(bytes);
         Ok(bytes.len())
     }
@@ -127,14 +137,24 @@ impl Decoder {
         }
     }
 
-    /// Decompresses a body.
-    async fn decompress(mut self, mut body: Bytes) -> Result<Bytes, Refusal> {
-        while !body.is_empty() {
-            self.write(&body.split_to(body.len().min(PIECE)))?;
-            // A large body must not block the worker.
-            tokio::task::yield_now().await;
+    /// Decompresses a body, and charges the result as it grows.
+    async fn decompress(mut self, body: Bytes, mut charge: Charge) -> Result<Bytes, Refusal> {
+        // The packed body stays charged meanwhile, and both together may exceed a small budget.
+        let (packed, mut paused_at) = (body.len(), 0);
+        for (index, piece) in body.chunks(PACKED_PIECE).enumerate() {
+            self.write(piece)?;
+            let length = self.taken().bytes.len();
+            let work = length + index * PACKED_PIECE;
+            if work - paused_at >= UNPACKED_PER_TURN {
+                grow(&mut charge, length.saturating_sub(packed)).await?;
+                tokio::task::yield_now().await;
+                paused_at = work;
+            }
         }
-        self.finish()
+        drop(body);
+        let unpacked = self.finish()?;
+        grow(&mut charge, unpacked.len()).await?;
+        Ok(if unpacked.len() > MAX_UNCOUNTED { charge.attach(unpacked) } else { unpacked })
     }
 
     /// Decompresses the next piece.
@@ -209,8 +229,11 @@ pub(crate) async fn deflate(reply: &mut Reply, context: &Context) -> Result<(), 
         Body::Whole(bytes) => !bytes.is_empty() && bytes.len() as u64 >= u64::from(minimum),
         Body::Stream { .. } => true,
     };
-    if is_long {
-        reply.body = deflated(reply.body.take(), coding);
+    let is_at_once = matches!(&reply.body, Body::Whole(bytes) if bytes.len() <= PIECE);
+    let state = if is_at_once { 0 } else { ENCODER };
+    // Without room for the encoder, the response is sent as it is.
+    if is_long && let Some(charge) = memory::take(context.head().holder(), state) {
+        reply.body = deflated(reply.body.take(), coding, charge);
         reply.headers.remove(Known::ContentLength);
         reply.headers.append(Known::ContentEncoding, coding.name());
     }
@@ -267,7 +290,7 @@ impl Encoder {
 }
 
 /// Compresses a body while it is sent.
-fn deflated(body: Body, coding: Coding) -> Body {
+fn deflated(body: Body, coding: Coding, charge: Charge) -> Body {
     let bytes: ByteStream = match body {
         Body::Empty => return Body::Empty,
         Body::Whole(bytes) if bytes.len() <= PIECE => {
@@ -284,17 +307,17 @@ fn deflated(body: Body, coding: Coding) -> Body {
         })),
         Body::Stream { bytes, .. } => bytes,
     };
-    let state = Some((bytes, Encoder::new(coding)));
+    let state = Some((bytes, Encoder::new(coding), charge));
     let bytes: Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>>>> =
         Box::pin(stream::try_unfold(state, |state| async {
-            let Some((mut bytes, mut encoder)) = state else { return Ok(None) };
+            let Some((mut bytes, mut encoder, charge)) = state else { return Ok(None) };
             let failed = |error: io::Error| BodyError::Broken(error.to_string());
             loop {
                 match bytes.next().await {
                     Some(piece) => {
                         let out = encoder.write(&piece?).map_err(failed)?;
                         if !out.is_empty() {
-                            return Ok(Some((out, Some((bytes, encoder)))));
+                            return Ok(Some((out, Some((bytes, encoder, charge)))));
                         }
                     }
                     None => return Ok(Some((encoder.finish().map_err(failed)?, None))),

@@ -18,6 +18,8 @@ use turnpike_http::websocket::{self, Message};
 /// Maximum number of messages of one connection that are processed concurrently. At the limit no
 /// further message is read: a client that is faster than its backends has to wait.
 const MAX_IN_FLIGHT: usize = 16;
+/// The memory that processing a message takes without the message, in bytes.
+const STATE: usize = 8 << 10;
 
 /// Processes messages concurrently (docs/aws-behaviour/websocket.md#frames). Replies are sent in
 /// the order in which they become available.
@@ -25,7 +27,8 @@ pub(super) struct InFlightMessages {
     execute: Rc<Execute>,
     connection: Rc<Connection>,
     registration: Registration,
-    in_flight: Vec<InFlight>,
+    /// The messages with their lengths.
+    in_flight: Vec<(InFlight, usize)>,
 }
 
 type InFlight = Pin<Box<dyn Future<Output = Answered>>>;
@@ -43,11 +46,17 @@ impl InFlightMessages {
         &self.registration
     }
 
+    /// The bytes that the messages take. One short message is free, because a charge takes a lock.
+    #[inline]
+    pub(super) fn memory(&self) -> usize {
+        self.in_flight.iter().map(|(_, length)| STATE + length).sum::<usize>().saturating_sub(STATE)
+    }
+
     /// Polls the messages in flight, and passes the frames of each reply to `reply`.
     pub(super) fn poll(&mut self, context: &mut Context<'_>, mut reply: impl FnMut(Bytes)) {
         let mut at = 0;
         while at < self.in_flight.len() {
-            match self.in_flight[at].as_mut().poll(context) {
+            match self.in_flight[at].0.as_mut().poll(context) {
                 Poll::Pending => at += 1,
                 Poll::Ready(answered) => {
                     drop(self.in_flight.remove(at));
@@ -65,7 +74,7 @@ impl InFlightMessages {
 
     /// Waits for the messages in flight, whose replies nobody receives any more.
     pub(super) async fn drain(self) -> Registration {
-        join_all(self.in_flight).await;
+        join_all(self.in_flight.into_iter().map(|(message, _)| message)).await;
         self.registration
     }
 
@@ -97,6 +106,7 @@ impl MessageHandler for InFlightMessages {
     ) -> Option<Bytes> {
         let (execute, connection) = (Rc::clone(&self.execute), Rc::clone(&self.connection));
         let Message { bytes, is_binary } = message;
+        let length = bytes.len();
         let message =
             if is_binary { socket::Message::Bytes(bytes) } else { socket::Message::Text(bytes) };
         let mut future: InFlight =
@@ -104,7 +114,7 @@ impl MessageHandler for InFlightMessages {
         match future.as_mut().poll(context) {
             Poll::Ready(answered) => self.finish(answered),
             Poll::Pending => {
-                self.in_flight.push(future);
+                self.in_flight.push((future, length));
                 None
             }
         }

@@ -7,6 +7,7 @@
 
 mod activity;
 mod frame_limiter;
+mod holdings;
 mod in_flight;
 mod linger;
 mod send_queue;
@@ -30,11 +31,13 @@ use super::connection_limiter::Permit;
 use super::handle::{CloseConnection, Deliver, DeliveryError, Describe, Description, GetRecord};
 use super::registry::{NewConnection, Registry};
 use crate::execute::Connection;
+use holdings::Buffers;
 use in_flight::InFlightMessages;
 use session::{CloseStatus, PollContext, Session};
 use timers::{TimerId, Wake};
 use turnpike_http::client_stream::ClientStream;
 
+pub(super) use holdings::Holdings;
 pub(super) use thread_context::ThreadContext;
 
 /// A connection.
@@ -51,6 +54,7 @@ struct OpenConnection {
     messages: InFlightMessages,
     timer: Option<TimerId>,
     permit: Permit,
+    holdings: Holdings,
     /// Whether another node has run `$disconnect`.
     skip_disconnect: bool,
 }
@@ -65,6 +69,7 @@ pub(super) struct AcceptedConnection {
     pub(super) unread: Vec<u8>,
     pub(super) groups: Vec<Box<str>>,
     pub(super) permit: Permit,
+    pub(super) holdings: Holdings,
 }
 
 impl ConnectionActor {
@@ -74,7 +79,8 @@ impl ConnectionActor {
         registry: &Registry,
         accepted: AcceptedConnection,
     ) {
-        let AcceptedConnection { connection, response, socket, unread, groups, permit } = accepted;
+        let AcceptedConnection { connection, response, socket, unread, groups, permit, holdings } =
+            accepted;
         Self::create(|actor| {
             let new = NewConnection {
                 id: connection.id,
@@ -87,8 +93,14 @@ impl ConnectionActor {
             let session = Session::new(socket, Bytes::from(response), unread, Instant::now());
             let execute = Rc::clone(&context.execute);
             let messages = InFlightMessages::new(execute, Rc::clone(&connection), registration);
-            let open =
-                OpenConnection { session, messages, timer: None, permit, skip_disconnect: false };
+            let open = OpenConnection {
+                session,
+                messages,
+                timer: None,
+                permit,
+                holdings,
+                skip_disconnect: false,
+            };
             Self { context: Rc::clone(context), connection, open: Some(open) }
         });
     }
@@ -96,12 +108,14 @@ impl ConnectionActor {
     /// Makes progress with the session and the messages. Ready when the connection has ended.
     fn poll(&mut self, actor: &mut Context<Self>, task: &mut task::Context<'_>) -> Poll<()> {
         let Some(open) = &mut self.open else { return Poll::Ready(()) };
-        let OpenConnection { session, messages, timer, .. } = open;
+        let OpenConnection { session, messages, timer, holdings, .. } = open;
         let (context, now) = (&self.context, Instant::now());
         messages.poll(task, |frames| session.reply(frames, now));
         let mut cx = PollContext { task, limits: &context.limits, now, handler: messages };
         let polled = context.with_buffer(|buffer| session.poll(&mut cx, buffer));
-        if polled.is_ready() {
+        let (waiting, moved) = session.buffered();
+        let buffers = Buffers { waiting, working: messages.memory() + session.unparsed(), moved };
+        if polled.is_ready() || !holdings.keep(buffers, task) {
             self.end(actor);
             return Poll::Ready(());
         }
@@ -115,7 +129,7 @@ impl ConnectionActor {
     fn end(&mut self, actor: &mut Context<Self>) {
         actor.stop();
         let Some(open) = self.open.take() else { return };
-        let OpenConnection { session, messages, timer, permit, skip_disconnect } = open;
+        let OpenConnection { session, messages, timer, permit, holdings, skip_disconnect } = open;
         let owns_disconnect = messages.registration().owns_disconnect();
         self.context.timers.cancel(timer);
         let (socket, status) = session.finish();
@@ -129,7 +143,7 @@ impl ConnectionActor {
             // The socket is polled first, so that `$disconnect` finds the connection closed.
             let ended = join3(linger::close(socket), messages.drain(), disconnect);
             let ((), registration, ()) = ended.await;
-            drop((registration, permit));
+            drop((registration, permit, holdings));
         });
     }
 }

@@ -7,6 +7,8 @@ use bytes::{Buf, Bytes};
 
 /// Maximum number of entries. It is limited because each costs memory besides its bytes.
 const MAX_ENTRIES: usize = 4096;
+/// The memory of an entry without its bytes.
+const ENTRY: usize = 64;
 /// Maximum number of entries that are written in one call.
 pub(super) const MAX_SLICES: usize = 32;
 
@@ -24,6 +26,11 @@ pub(super) struct SendQueue {
 impl SendQueue {
     pub(super) fn is_empty(&self) -> bool {
         self.first.is_none()
+    }
+
+    /// The bytes that the entries take.
+    pub(super) fn memory(&self) -> usize {
+        self.bytes + self.rest.as_ref().map_or(0, |rest| rest.len() * ENTRY)
     }
 
     /// Whether `more` bytes fit if the queue may hold `limit`. An empty queue always has room, so

@@ -92,6 +92,8 @@ pub(super) struct Session<S> {
     queue: SendQueue,
     /// Since when the socket has not accepted any bytes.
     blocked_since: Option<Instant>,
+    /// Number of bytes that were read or written since the last call of `buffered`.
+    moved: usize,
     opened_at: Instant,
     activity: Activity,
     frame_limiter: FrameLimiter,
@@ -141,6 +143,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
             unparsed: unread.into(),
             queue,
             blocked_since: None,
+            moved: 0,
             opened_at: now,
             activity: Activity::new(now),
             frame_limiter: FrameLimiter::new(now),
@@ -205,6 +208,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
     /// Whether messages are received and sent.
     pub(super) fn is_open(&self) -> bool {
         self.state == State::Open
+    }
+
+    /// The bytes in memory that wait for the client, and those that it has sent or read since the
+    /// last call. A queue that is about to be written does not count.
+    #[inline]
+    pub(super) fn buffered(&mut self) -> (usize, usize) {
+        let unsent = if self.blocked_since.is_some() { self.queue.memory() } else { 0 };
+        (self.reader.memory() + unsent, std::mem::take(&mut self.moved))
+    }
+
+    /// The bytes that were read, and wait until there is room for more messages.
+    #[inline]
+    pub(super) fn unparsed(&self) -> usize {
+        self.unparsed.len()
     }
 
     /// The connection's traffic.
@@ -322,6 +339,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
                 Poll::Pending => return,
                 Poll::Ready(Ok(())) if !read.filled().is_empty() => {
                     let bytes = read.filled_mut();
+                    self.moved += bytes.len();
                     let used = self.parse(bytes, cx);
                     self.unparsed = bytes[used..].into();
                 }
@@ -420,6 +438,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
             match polled {
                 Poll::Ready(Ok(written)) if written > 0 => {
                     self.queue.advance(written);
+                    self.moved += written;
                     self.blocked_since = None;
                 }
                 Poll::Ready(_) => return self.abort(),

@@ -30,7 +30,7 @@ pub(in crate::execute) async fn called(
 ) -> Result<Box<http1::Call>, Refusal> {
     let mut body = routed.request.take_body();
     if integration.request.read_body() {
-        body = Body::Whole(backends.request_body(body).await?);
+        body = Body::Whole(backends.request_body(body, context.head()).await?);
     }
     let request = context.head();
     let mut headers = headers(request, trace);

@@ -25,7 +25,8 @@ pub(in crate::execute) async fn called(
     backends: &Backends,
     context: &Context,
 ) -> Result<ServiceCall, Refusal> {
-    let body = Body::Whole(backends.request_body(routed.request.take_body()).await?);
+    let body =
+        Body::Whole(backends.request_body(routed.request.take_body(), &routed.request).await?);
     let message =
         Message { context, path: &routed.path, headers: &context.head().headers, body: &body };
     let (mut values, mut region) = (Vec::new(), context.region().to_owned());
@@ -56,7 +57,7 @@ pub(in crate::execute) async fn called(
     let mut call = backends.aws.call(&place, &input, timeout).map_err(Refusal::configuration)?;
     drop((body, values, input));
     if let Body::Whole(made) = call.body {
-        call.body = Body::Whole(backends.memory.hold(made).await?);
+        call.body = Body::Whole(backends.memory.hold(context.head(), made).await?);
     }
     Ok(ServiceCall { call, place, function: None })
 }

@@ -1,0 +1,30 @@
+//! The budget for all memory that a node holds for its peers (docs/limits.md#memory-for-callers).
+//!
+//! Three rules keep one peer from taking what all share:
+//!
+//! - Memory is charged to a [`Holder`] until it is freed. The servers charge connections, requests
+//!   and unsent responses themselves, so no service can omit them.
+//! - No holder can have the whole budget (`shares`).
+//! - While memory is short, a connection that waits for a slow peer gives way ([`Pace`]).
+//!
+//! Each listener's thread works with one [`Budget`]. A thread without one has no limit.
+
+mod account;
+mod pace;
+
+mod current;
+
+mod budget;
+
+mod ledger;
+
+mod shares;
+#[cfg(test)]
+mod tests;
+
+pub use account::Account;
+pub use budget::{Budget, Charge, Event};
+pub use current::{has_most, hold, install, take};
+pub use ledger::Holder;
+pub use pace::Pace;
+pub use shares::{Place, Places};

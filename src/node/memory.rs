@@ -1,0 +1,58 @@
+//! The node's memory budgets for its peers (docs/limits.md#memory-for-callers).
+
+use super::config::{Config, Options};
+use turnpike_http::memory::{Budget, Event};
+use turnpike_observe::metrics::{self, Metric};
+use turnpike_observe::process;
+
+/// The memory that is assumed where the system does not report it, in bytes.
+const USUAL_MEMORY: u64 = 1 << 30;
+/// Minimum memory for the connections and requests of operators, in bytes.
+const MIN_FOR_OPERATORS: u64 = 64 << 20;
+
+/// Operators have a budget of their own, so that callers can't keep them or health checks out.
+#[derive(Clone)]
+pub(super) struct Budgets {
+    pub(super) callers: Budget,
+    pub(super) operators: Budget,
+}
+
+impl Budgets {
+    pub(super) fn new(config: &Config, options: &Options) -> Self {
+        let (memory, bodies) = (process::memory().unwrap_or(USUAL_MEMORY), config.limits.bodies);
+        let default = || bodies.max(memory / 4).saturating_add(memory / 8);
+        let responses = config.control_bodies / 4;
+        let operators = responses + (memory / 16).max(MIN_FOR_OPERATORS);
+        Self {
+            callers: Budget::new(options.callers_memory.unwrap_or_else(default), bodies, |event| {
+                report(event, "callers", [metrics::BODIES, metrics::BODIES_REFUSED]);
+            }),
+            operators: Budget::new(operators, responses, |event| {
+                let bodies = [metrics::CONTROL_BODIES, metrics::CONTROL_BODIES_REJECTED];
+                report(event, "operators", bodies);
+            }),
+        }
+    }
+}
+
+fn report(event: Event, peers: &'static str, [bodies, rejected_bodies]: [Metric; 2]) {
+    let denied = |reason: &'static str| {
+        let name = metrics::PEER_MEMORY_DENIED.name;
+        ::metrics::counter!(name, "peers" => peers, "reason" => reason).increment(1);
+    };
+    match event {
+        Event::Charged { bytes, is_body } => {
+            ::metrics::gauge!(metrics::PEER_MEMORY.name, "peers" => peers).increment(bytes);
+            if is_body {
+                metrics::gauge_of(bodies).increment(bytes);
+            }
+        }
+        Event::Rejected { is_body } => {
+            denied("full");
+            if is_body {
+                metrics::counter_of(rejected_bodies).increment(1);
+            }
+        }
+        Event::GaveWay => denied("slow"),
+    }
+}

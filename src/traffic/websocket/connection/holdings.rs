@@ -1,0 +1,49 @@
+//! Charges the memory of a connection to its client's share of the node's budget.
+
+use std::task::Context;
+
+use turnpike_http::memory::{self, Account, Charge, Holder, Pace};
+
+/// The bytes of short messages, which a connection's own charge includes.
+const ALLOWANCE: usize = 1024;
+/// The memory of an idle connection without and with TLS, in bytes.
+const PLAIN: usize = 2560;
+const SECURE: usize = 12 << 10;
+
+/// The charges of one connection.
+pub(in crate::websocket) struct Holdings {
+    connection: Charge,
+    messages: Account,
+    pace: Pace,
+}
+
+/// What a connection has in memory.
+pub(super) struct Buffers {
+    /// The bytes that wait for the client to send or to read more.
+    pub(super) waiting: usize,
+    /// The bytes that wait for backends.
+    pub(super) working: usize,
+    /// The bytes that the client has sent or read since the last report.
+    pub(super) moved: usize,
+}
+
+impl Holdings {
+    /// Charges a new connection. `None` if there is no room for it.
+    pub(in crate::websocket) fn new(holder: Holder, is_secure: bool) -> Option<Self> {
+        let connection = memory::take(holder, if is_secure { SECURE } else { PLAIN })?;
+        Some(Self { connection, messages: Account::new(ALLOWANCE), pace: Pace::default() })
+    }
+
+    /// Charges the buffers. Returns `false` if the connection has to be dropped with them.
+    #[inline]
+    pub(super) fn keep(&mut self, buffers: Buffers, task: &Context<'_>) -> bool {
+        let (Buffers { waiting, working, moved }, holder) = (buffers, self.connection.holder());
+        self.pace.advance(moved);
+        if waiting <= ALLOWANCE {
+            self.pace.restart();
+        } else if self.pace.must_give_way(holder, waiting, task) {
+            return false;
+        }
+        self.messages.set(holder, waiting + working)
+    }
+}
