@@ -20,6 +20,7 @@ mod plan;
 mod policy;
 mod prepare;
 mod references;
+mod replaced_values;
 mod resources;
 mod review;
 mod signals;

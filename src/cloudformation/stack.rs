@@ -195,7 +195,7 @@ pub(crate) struct Instance {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) warnings: Vec<String>,
     /// The properties that release 0.2.0 accepted, which did not enforce the constraints of AWS's
-    /// models. Updates and replacements keep them.
+    /// models. Updates and replacements keep them, but only the hashes of replaced strings.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) legacy: Option<Value>,
 }
@@ -255,6 +255,18 @@ impl Resource {
             it.legacy.get_or_insert_with(|| it.properties.clone());
         }
         self
+    }
+
+    /// The resource as it is stored.
+    pub(crate) fn without_replaced_values(&self) -> Self {
+        let mut stored = self.clone();
+        for it in stored.current.iter_mut().chain(&mut stored.replaced).chain(&mut stored.obsolete)
+        {
+            if let Some(legacy) = &mut it.legacy {
+                crate::replaced_values::hide(legacy, &it.properties);
+            }
+        }
+        stored
     }
 
     /// Marks the attributes that may be secret, if an earlier release stored the resource. Those

@@ -170,7 +170,8 @@ impl<'a> Phase<'a> {
 
     pub(super) async fn save(&self, resource: &Resource, with: Edit) -> Result<(), Error> {
         let key = self.context.stack.resources().key(&resource.name);
-        self.context.commit(with.put(&key, &self.store.seal(resource))).await?;
+        let sealed = self.store.seal(&resource.without_replaced_values());
+        self.context.commit(with.put(&key, &sealed)).await?;
         self.resources.borrow_mut().insert(resource.name.clone(), resource.clone());
         Ok(())
     }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use serde_json::Value;
 
+use crate::replaced_values;
 use crate::stack::Instance;
 use crate::template::scalar;
 use turnpike_control::Exempt;
@@ -14,7 +15,8 @@ use turnpike_control::Exempt;
 /// [`Instance::legacy`]. A value that the template has copied to another property is not exempt,
 /// because it was never validated for that property.
 pub(super) fn exempt(instance: &Instance) -> Exempt {
-    let Some(legacy) = instance.legacy.clone() else { return Rc::new(|_: &Value| false) };
+    let Some(mut legacy) = instance.legacy.clone() else { return Rc::new(|_: &Value| false) };
+    replaced_values::restore(&mut legacy, &instance.properties);
     let (id, arn) = (instance.id.clone(), instance.attributes.get("Arn").cloned());
     let properties = instance.properties.clone();
     Rc::new(move |value: &Value| {

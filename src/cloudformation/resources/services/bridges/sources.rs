@@ -76,14 +76,14 @@ pub(super) fn targets(step: &Step<'_>) -> Result<Vec<Target>, Error> {
         BUCKET | CDK_NOTIFICATIONS => (&properties["NotificationConfiguration"][list], function),
         _ => return Ok(Vec::new()),
     };
+    // An emulator ignores the queue policy that allows only the bridge's own source.
+    if names_bridge(properties) {
+        let why = "a target is the queue of a bridge. Name the function or log group instead";
+        return Err(refusal(&step.declared(), why));
+    }
     let mut all: Vec<Target> = Vec::new();
     for item in items(declared) {
         let function = text(&item[member]);
-        // An emulator ignores the queue policy that allows only the bridge's own source.
-        if function.contains(":sqs:") && function.contains(QUEUE_PREFIX) {
-            let why = "a target is the queue of a bridge. Name the function or log group instead";
-            return Err(refusal(&step.declared(), why));
-        }
         let is_function = arn::service(function) == Some("lambda");
         if !is_function && !is_cluster_log_group(step, function) {
             continue;
@@ -115,6 +115,16 @@ pub(super) fn targets(step: &Step<'_>) -> Result<Vec<Target>, Error> {
         });
     }
     Ok(all)
+}
+
+/// Whether any property has the ARN of a bridge's queue. A template's nesting limits the recursion.
+fn names_bridge(value: &Value) -> bool {
+    match value {
+        Value::String(it) => it.contains(":sqs:") && it.contains(QUEUE_PREFIX),
+        Value::Array(all) => all.iter().any(names_bridge),
+        Value::Object(all) => all.values().any(names_bridge),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    }
 }
 
 fn input(target: &Value) -> Input {
