@@ -12,16 +12,18 @@ mod patterns;
 mod rules;
 mod targets;
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
-use turnpike_control::access::Needs;
+use turnpike_control::access::{Need, Needs};
 use turnpike_control::bodies::Expected;
 use turnpike_control::protocols::Json;
 use turnpike_control::wire::aws_json::{self, told};
 use turnpike_control::wire::{Call, Error};
 use turnpike_control::{Context, Control, Service};
 use turnpike_identity::sigv4;
-use turnpike_model::json::text;
+use turnpike_model::json::{items, text};
 
 /// This service.
 pub const SERVICE: Service = Service {
@@ -47,6 +49,12 @@ fn unknown_operation(name: &str) -> Error {
     )
 }
 
+/// The name of a bus that is given by its name or its ARN.
+fn bus_name(given: &Value) -> &str {
+    let name = text(given).split_once(":event-bus/").map_or(text(given), |(_, name)| name);
+    if name.is_empty() { "default" } else { name }
+}
+
 /// A call that has found its operation.
 struct Target<'a> {
     context: &'a Context,
@@ -64,10 +72,8 @@ impl<'a> Target<'a> {
 
     /// The name of the bus that the call is about. A call may give its ARN instead.
     fn bus(&self) -> &str {
-        let is_deletion = self.context.operation() == "DeleteEventBus";
-        let given = text(&self.body[if is_deletion { "Name" } else { "EventBusName" }]);
-        let name = given.split_once(":event-bus/").map_or(given, |(_, name)| name);
-        if name.is_empty() { "default" } else { name }
+        let is_own = self.context.operation().ends_with("EventBus");
+        bus_name(&self.body[if is_own { "Name" } else { "EventBusName" }])
     }
 
     /// The name of the rule that the call is about.
@@ -87,6 +93,34 @@ impl<'a> Target<'a> {
             bus => format!("rule/{bus}/{}", self.rule_name()),
         };
         Ok(vec![self.context.need(self.context.arn(&resource)).also_in(&self.region)])
+    }
+
+    /// The call's bus, or those of its events.
+    fn buses(&self) -> Needs {
+        let entries = items(&self.body["Entries"]).iter().map(|it| bus_name(&it["EventBusName"]));
+        let is_own = self.context.operation() != "PutEvents" || entries.len() == 0;
+        let names: BTreeSet<_> = entries.chain(is_own.then(|| self.bus())).collect();
+        Ok(names.into_iter().flat_map(|name| self.of_bus(name)).collect())
+    }
+
+    /// The bus that a call tags, archives or replays to. All but tags need [`Self::everything`] too.
+    fn named_bus(&self) -> Needs {
+        let body = self.body;
+        let arns = [&body["ResourceARN"], &body["EventSourceArn"], &body["Destination"]["Arn"]];
+        let is_bus = |arn: &Value| text(arn).contains(":event-bus/");
+        let buses = arns.into_iter().filter(|arn| is_bus(arn));
+        let mut needs: Vec<_> = buses.flat_map(|arn| self.of_bus(bus_name(arn))).collect();
+        if !(is_bus(arns[0]) && self.context.operation().contains("Resource")) {
+            needs.extend(self.everything()?);
+        }
+        Ok(needs)
+    }
+
+    /// Partners' buses have slashes in their names, and moto reads `a/b` as the bus `b`.
+    fn of_bus(&self, name: &str) -> Vec<Need> {
+        let names = [name].into_iter().chain(name.rsplit_once('/').map(|(_, last)| last));
+        let arns = names.map(|name| self.context.arn(&format!("event-bus/{name}")));
+        arns.map(|arn| self.context.need(arn).also_in(&self.region)).collect()
     }
 
     /// All resources, for the operations whose input only the emulator interprets.

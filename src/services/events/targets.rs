@@ -67,7 +67,9 @@ impl Target<'_> {
         let given = self.given_targets()?;
         // The cluster would deliver these events with the permissions of the bridge's own rule.
         let is_bridge = |it: &str| it.contains(":sqs:") && it.contains(QUEUE_PREFIX);
-        if given.iter().any(|target| is_bridge(text(&target["Arn"]))) {
+        if given.iter().any(|target| {
+            is_bridge(text(&target["Arn"])) || is_bridge(text(&target["DeadLetterConfig"]["Arn"]))
+        }) {
             return Err(Error::validation(
                 "A target is the queue of a bridge. Name the function or log group instead.",
             ));
