@@ -4,9 +4,12 @@ use std::collections::HashMap;
 
 use super::condition::{Condition, OPERATORS};
 use super::scanner::{InvalidPattern, Scanner};
+use turnpike_model::work;
 
 /// Maximum number of fields that a message is split into; the last one has the rest.
 const MAX_FIELDS: usize = 1024;
+/// The steps of a call's budget that testing one field takes.
+const STEPS_PER_TEST: usize = 4;
 
 /// The fields of a pattern: runs of them, with an ellipsis between each two.
 pub(super) struct Fields(Vec<Run>);
@@ -93,6 +96,8 @@ impl Run {
     fn begins(&self, values: &[&str]) -> bool {
         let holds = |(own, condition): &(usize, Condition<String>)| {
             condition.holds(&|name, test| {
+                // A run after an ellipsis is tried at every field.
+                work::charge(STEPS_PER_TEST);
                 let at = if self.names[*own] == *name { Some(own) } else { self.places.get(name) };
                 at.is_some_and(|at| test.passes(values[*at]))
             })

@@ -13,13 +13,13 @@ pub(super) fn rename(root: &mut Value, log: &mut Log) {
     let pointer = models_pointer(root);
     let Some(Value::Object(schemas)) = root.pointer_mut(pointer) else { return };
     let mut taken: HashSet<String> = schemas.keys().cloned().collect();
-    let mut renamed = HashMap::new();
+    let (mut renamed, mut numbers) = (HashMap::new(), HashMap::new());
     for (mut name, schema) in std::mem::take(schemas) {
         if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
             let base = alphanumeric(&name);
-            let (mut new, mut number) = (base.clone(), 1);
+            let (mut new, number) = (base.clone(), numbers.entry(base.clone()).or_insert(1));
             while !taken.insert(new.clone()) {
-                number += 1;
+                *number += 1;
                 new = format!("{base}{number}");
             }
             let change = format!("renamed to {new}, because model names must be alphanumeric");

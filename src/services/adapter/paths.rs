@@ -177,7 +177,12 @@ impl Variables {
         let own = part.split_once('{').map_or("", |(_, rest)| rest.trim_start_matches('*'));
         let own = own.split(['}', ':', '+']).next().unwrap_or_default();
         let mut name = if is_name(own) && own.len() < 100 { own } else { "segment" }.to_owned();
-        while parent.contains(&format!("{{{name}}}")) {
+        let is_taken = |name: &str| parent.contains(&format!("{{{name}}}"));
+        if is_taken(&format!("{name}___")) {
+            // Otherwise, names would grow with their number.
+            name += &parent.len().to_string();
+        }
+        while is_taken(&name) {
             name.push('_');
         }
         self.known.entry(parent.to_owned()).or_insert(name).clone()
