@@ -11,8 +11,6 @@ const ALWAYS_ADMITTED: u32 = 64;
 /// The interval, as a multiple of the target. The delay must persist for one interval before
 /// shedding starts, and throughput is averaged over one interval.
 const INTERVAL: u32 = 5;
-/// Minimum number of long turns before shedding starts, so that one burst or stall cannot start it.
-const MIN_TURNS: u32 = 3;
 /// The time without a rejection after which shedding ends, as a multiple of the target.
 const RECOVERY: u32 = 10;
 /// Maximum duration of a turn that drains waiting connections, as a multiple of the target.
@@ -31,6 +29,9 @@ pub(super) struct Controller {
     turn_start: Instant,
     /// Number of requests in the current turn.
     requests: u32,
+    /// When a request of it was last seen, and its duration until then without pauses.
+    seen: Instant,
+    worked: Duration,
     /// Start of the period in which `rejections` are counted.
     period_start: Instant,
     rejections: u32,
@@ -49,17 +50,15 @@ enum State {
 /// The long turns so far.
 #[derive(Clone, Copy)]
 struct Evidence {
-    /// End of the last long turn.
+    /// End of the last long turn, or the time at which the first was found to be long.
     last_long: Instant,
     /// The thread's CPU time then.
     cpu: Option<Duration>,
     /// Number of requests since then. A request may arrive in a short turn and cause a long one,
     /// because most of its work can follow the backend's response.
     requests: u32,
-    /// Number of turns that count as overloaded.
-    turns: u32,
-    /// Their CPU time.
-    busy: Duration,
+    /// The duration of the turns that count as overloaded.
+    delay: Duration,
 }
 
 /// The number of requests that a turn admits, and the measurement that sets the next number.
@@ -88,7 +87,8 @@ pub enum Admission {
 impl Controller {
     pub(super) fn new(target: Duration, now: Instant) -> Self {
         let state = State::Calm;
-        Self { target, state, turn_start: now, requests: 0, period_start: now, rejections: 0 }
+        let (turn_start, seen, period_start, worked) = (now, now, now, Duration::ZERO);
+        Self { target, state, turn_start, requests: 0, seen, worked, period_start, rejections: 0 }
     }
 
     /// Returns `false` while every turn and every request must be reported.
@@ -112,18 +112,40 @@ impl Controller {
     }
 
     pub(super) fn start_turn(&mut self, now: Instant) {
-        (self.turn_start, self.requests) = (now, 0);
+        (self.turn_start, self.requests, self.seen, self.worked) = (now, 0, now, Duration::ZERO);
     }
 
-    /// Counts a request of the current turn, and decides about it.
-    pub(super) fn admit(&mut self, now: impl FnOnce() -> Instant) -> Admission {
-        self.requests = self.requests.saturating_add(1);
+    /// Counts requests of the current turn that were admitted without a decision.
+    pub(super) fn count(&mut self, requests: u32) {
+        self.requests = self.requests.saturating_add(requests);
+    }
+
+    /// Counts a request of the current turn, and decides about it. A turn grows with the backlog, so
+    /// shedding may start within one. `cpu` returns the thread's CPU time if the system reports it,
+    /// and is called only in a long turn.
+    pub(super) fn admit(
+        &mut self,
+        now: Instant,
+        cpu: impl FnOnce() -> Option<Duration>,
+    ) -> Admission {
+        self.count(1);
+        self.note(now);
+        let elapsed = now - self.turn_start;
+        match self.state {
+            _ if elapsed <= self.target => {}
+            State::Calm => self.state = State::Watching(Evidence::none(now, cpu())),
+            State::Watching(it) if it.delay + elapsed >= self.target * INTERVAL => {
+                if let shedding @ State::Shedding(_) = self.judge(it, now, cpu()) {
+                    self.state = shedding;
+                }
+            }
+            State::Watching(_) | State::Shedding(_) => {}
+        }
         let State::Shedding(allowance) = &mut self.state else { return Admission::Admit };
         if self.requests <= allowance.per_turn {
             allowance.admitted += 1;
             return Admission::Admit;
         }
-        let now = now();
         allowance.last_rejection = now;
         if now - self.period_start >= RETRY_AFTER {
             (self.period_start, self.rejections) = (now, 0);
@@ -132,18 +154,21 @@ impl Controller {
         if self.rejections <= MAX_IMMEDIATE { Admission::Reject } else { Admission::RejectLater }
     }
 
-    /// Ends a turn and starts the next. `cpu` returns the thread's CPU time if the system reports
-    /// it, and is called only after a long turn.
+    /// Ends a turn and starts the next.
     pub(super) fn end_turn(&mut self, now: Instant, cpu: impl FnOnce() -> Option<Duration>) {
         let (target, is_long) = (self.target, now - self.turn_start > self.target);
+        self.note(now);
         self.state = match self.state {
             State::Calm if is_long => State::Watching(Evidence::none(now, cpu())),
-            State::Watching(evidence) if is_long => self.after_long_turn(evidence, now, cpu()),
+            State::Watching(evidence) if is_long => self.judge(evidence, now, cpu()),
             State::Watching(it) if now - it.last_long <= target => {
                 State::Watching(Evidence { requests: it.requests + self.requests, ..it })
             }
             State::Calm | State::Watching(_) => State::Calm,
-            State::Shedding(it) if now - it.last_rejection > target * RECOVERY => State::Calm,
+            // One turn can be longer than the recovery, if it has the work of earlier requests.
+            State::Shedding(it) if !is_long && now - it.last_rejection > target * RECOVERY => {
+                State::Calm
+            }
             State::Shedding(it) if now - it.since >= target * INTERVAL => {
                 let per_turn = self.per_turn(it.admitted, now - it.since);
                 State::Shedding(Allowance { per_turn, since: now, admitted: 0, ..it })
@@ -153,22 +178,30 @@ impl Controller {
         self.start_turn(now);
     }
 
-    fn after_long_turn(&self, before: Evidence, now: Instant, cpu: Option<Duration>) -> State {
-        // Time in which the thread did not run is not load: the machine may be paused or starved.
+    /// A longer gap between two requests than the target may be a pause of the machine.
+    fn note(&mut self, now: Instant) {
+        self.worked += (now - std::mem::replace(&mut self.seen, now)).min(self.target);
+    }
+
+    /// The state after a long turn, if it ended now.
+    fn judge(&self, before: Evidence, now: Instant, cpu: Option<Duration>) -> State {
         // The short turns since the last reading are assumed to have been busy.
         let used = cpu.zip(before.cpu).map(|(cpu, before)| cpu.saturating_sub(before));
-        let short_turns = self.turn_start - before.last_long;
+        let short_turns = self.turn_start.saturating_duration_since(before.last_long);
         let busy = used.map_or(now - self.turn_start, |used| used.saturating_sub(short_turns));
+        // A turn that needs less CPU time than the target is no backlog: the machine was paused or
+        // starved. The start of the first turn was not measured, so that turn is not held against it.
+        let (is_backlog, is_first) = (busy > self.target, before.last_long > self.turn_start);
         let requests = before.requests.saturating_add(self.requests);
-        let (turns, busy) = match requests {
-            _ if busy <= self.target => (0, Duration::ZERO),
-            ..=ALWAYS_ADMITTED => (before.turns, before.busy),
-            _ => (before.turns + 1, before.busy + busy),
+        let delay = match requests {
+            _ if !is_backlog && !is_first => Duration::ZERO,
+            ..=ALWAYS_ADMITTED => before.delay,
+            _ => before.delay + busy.max(self.worked),
         };
-        if turns < MIN_TURNS || busy < self.target * INTERVAL {
-            return State::Watching(Evidence { turns, busy, ..Evidence::none(now, cpu) });
+        if !is_backlog || requests <= ALWAYS_ADMITTED || delay < self.target * INTERVAL {
+            return State::Watching(Evidence { delay, ..Evidence::none(now, cpu) });
         }
-        let per_turn = self.per_turn(requests, now - before.last_long);
+        let per_turn = self.per_turn(requests, now - before.last_long.min(self.turn_start));
         State::Shedding(Allowance { per_turn, since: now, admitted: 0, last_rejection: now })
     }
 
@@ -181,7 +214,7 @@ impl Controller {
 
 impl Evidence {
     fn none(last_long: Instant, cpu: Option<Duration>) -> Self {
-        Self { last_long, cpu, requests: 0, turns: 0, busy: Duration::ZERO }
+        Self { last_long, cpu, requests: 0, delay: Duration::ZERO }
     }
 }
 
@@ -196,28 +229,29 @@ mod tests {
 
     /// A turn of 400 ms with one request per millisecond.
     const FULL: Turns = (1, 400, 400, 400);
-    /// One turn that starts the watching, and three that fill the interval.
-    const OVERLOAD: Turns = (4, 400, 400, 400);
+    /// Turns that fill the interval, and end with it.
+    const OVERLOAD: Turns = (2, 500, 500, 500);
 
     /// Each case has a name, its turns, and the numbers of immediate and delayed rejections.
     const CASES: &[(&str, &[Turns], [usize; 2])] = &[
         ("a busy worker with short turns", &[(100, 200, 200, 2000)], [0, 0]),
-        ("a burst", &[(1, 5000, 5000, 5000), (9, 1, 1, 1), FULL], [0, 0]),
-        ("a few very long turns", &[(4, 5000, 5000, 500)], [0, 0]),
-        ("less than an interval", &[(5, 250, 250, 400)], [0, 0]),
-        ("a stall", &[FULL, (1, 60_000, 60_000, 1), FULL, FULL, FULL], [0, 0]),
-        ("a pause", &[(3, 400, 400, 400), (1, 60_000, 100, 400), (3, 400, 400, 400)], [0, 0]),
+        ("a burst", &[(1, 900, 900, 900), (300, 1, 1, 1), FULL], [0, 0]),
+        ("one very long turn", &[(1, 2500, 2500, 1250)], [751, 0]),
+        ("a fifth of a core", &[(1, 10_000, 2000, 1250)], [1099, 0]),
+        ("less than an interval", &[(3, 250, 250, 400)], [0, 0]),
+        ("a stall", &[FULL, (1, 60_000, 60_000, 1), FULL], [0, 0]),
+        ("a pause", &[(2, 400, 400, 400), (1, 60_000, 100, 400), (2, 400, 400, 400)], [0, 0]),
         ("a starved machine", &[(100, 2000, 150, 500)], [0, 0]),
         ("few clients with expensive requests", &[(100, 640, 640, 64), FULL, FULL], [0, 0]),
-        ("bursts with a gap", &[(3, 400, 400, 400), (3, 100, 0, 0), OVERLOAD], [0, 0]),
-        ("overload", &[OVERLOAD, FULL, FULL], [400, 0]),
-        ("a short turn in between", &[(3, 400, 400, 400), (1, 9, 9, 9), FULL, FULL], [200, 0]),
-        ("expensive requests", &[(4, 1000, 1000, 100), (1, 640, 640, 100)], [36, 0]),
-        ("more throughput", &[OVERLOAD, (10, 100, 100, 200), (1, 200, 200, 450)], [50, 0]),
-        ("overload that returns soon", &[OVERLOAD, (4, 200, 0, 0), FULL], [200, 0]),
-        ("a burst after recovery", &[OVERLOAD, (11, 200, 0, 0), FULL], [0, 0]),
-        ("a flood", &[OVERLOAD, (1, 400, 400, 5200)], [2000, 3000]),
-        ("a longer flood", &[OVERLOAD, (1, 400, 400, 5200), (2, 250, 0, 0), FULL], [2200, 3000]),
+        ("bursts with a gap", &[(2, 400, 400, 400), (3, 100, 0, 0), FULL, FULL], [0, 0]),
+        ("overload", &[OVERLOAD, FULL, FULL], [401, 0]),
+        ("a short turn in between", &[(1, 500, 500, 500), (1, 1, 1, 1), OVERLOAD], [301, 0]),
+        ("expensive requests", &[(1, 1000, 1000, 100), (1, 640, 640, 100)], [37, 0]),
+        ("more throughput", &[OVERLOAD, (10, 100, 100, 200), (1, 200, 200, 450)], [51, 0]),
+        ("overload that returns soon", &[OVERLOAD, (4, 200, 0, 0), FULL], [201, 0]),
+        ("a burst after recovery", &[OVERLOAD, (11, 200, 0, 0), FULL], [1, 0]),
+        ("a flood", &[OVERLOAD, (1, 400, 400, 5199)], [2000, 3000]),
+        ("a longer flood", &[OVERLOAD, (1, 400, 400, 5199), (3, 250, 0, 0), FULL], [2336, 3000]),
     ];
 
     /// Returns the numbers of immediate and delayed rejections.
@@ -227,10 +261,12 @@ mod tests {
         for &(count, millis, cpu_millis, requests) in turns {
             let duration = Duration::from_millis(millis);
             for _ in 0..count {
-                all.extend(
-                    (1..=requests).map(|at| controller.admit(|| now + duration * at / requests)),
-                );
-                (now, cpu) = (now + duration, cpu + Duration::from_millis(cpu_millis));
+                let used = Duration::from_millis(cpu_millis);
+                all.extend((1..=requests).map(|at| {
+                    let cpu = || knows_cpu.then_some(cpu + used * at / requests);
+                    controller.admit(now + duration * at / requests, cpu)
+                }));
+                (now, cpu) = (now + duration, cpu + used);
                 controller.end_turn(now, || knows_cpu.then_some(cpu));
             }
         }
@@ -247,7 +283,7 @@ mod tests {
 
     #[test]
     fn elapsed_time_replaces_unknown_cpu_time() {
-        assert_eq!(run(&[(5, 400, 0, 400)], false), [200, 0]);
+        assert_eq!(run(&[(2, 500, 0, 500), (1, 400, 0, 400)], false), [201, 0]);
     }
 
     #[test]
@@ -256,13 +292,13 @@ mod tests {
         let mut controller = Controller::new(TARGET, now);
         for _ in 0..4 {
             assert!(!controller.drains_connections(now));
-            assert!((0..400).all(|_| controller.admit(|| now) == Admission::Admit));
+            assert!((0..400).all(|_| controller.admit(now, || None) == Admission::Admit));
             now += TARGET * 2;
             controller.end_turn(now, || None);
         }
         assert!(controller.drains_connections(now));
         assert!(!controller.drains_connections(now + TARGET * MAX_DRAIN));
-        while controller.admit(|| now) != Admission::RejectLater {}
+        while controller.admit(now, || None) != Admission::RejectLater {}
         assert!(!controller.drains_connections(now));
     }
 
@@ -278,7 +314,7 @@ mod tests {
             let (began, due, earlier) = (now, now * factor / 1000 + 1, admitted);
             admitted = 0;
             for _ in arrived..due {
-                let is_admitted = controller.admit(|| at(now)) == Admission::Admit;
+                let is_admitted = controller.admit(at(now), || None) == Admission::Admit;
                 admitted += u64::from(is_admitted);
                 now += if is_admitted { 1000 - deferred } else { REJECTION };
             }

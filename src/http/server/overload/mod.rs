@@ -21,7 +21,7 @@ pub use controller::Admission;
 use controller::{Controller, RETRY_AFTER};
 
 /// Number of requests after which a calm worker measures a turn.
-const SAMPLE_EVERY: u32 = 128;
+const SAMPLE_EVERY: u32 = 32;
 /// The probe's pause after a turn without requests, which keeps it from spinning.
 const IDLE_PAUSE: Duration = Duration::from_millis(1);
 /// Minimum time between two warnings of the process.
@@ -42,6 +42,7 @@ pub struct Shedder;
 
 struct Probe {
     controller: RefCell<Controller>,
+    cpu_time: fn() -> Option<Duration>,
     is_measuring: Cell<bool>,
     /// Number of rejections that the metric does not include yet.
     rejected: Cell<u64>,
@@ -63,13 +64,14 @@ impl Shedder {
         }
         let probe = Rc::new(Probe {
             controller: RefCell::new(Controller::new(delay, Instant::now())),
+            cpu_time,
             is_measuring: Cell::new(false),
             rejected: Cell::new(0),
             connections_wait: Cell::new(0),
             wake: Notify::new(),
         });
         if PROBE.with(|slot| slot.set(Rc::clone(&probe))).is_ok() {
-            spawn_local(probe.run(cpu_time, count));
+            spawn_local(probe.run(count));
         }
     }
 
@@ -101,15 +103,15 @@ impl Shedder {
 
 impl Probe {
     fn admit(&self) -> Admission {
-        let mut controller = self.controller.borrow_mut();
-        if controller.is_calm() {
-            UNCHECKED.set(SAMPLE_EVERY);
-            if !self.is_measuring.replace(true) {
-                controller.start_turn(Instant::now());
-                self.wake.notify_one();
-            }
+        let (mut controller, now) = (self.controller.borrow_mut(), Instant::now());
+        if controller.is_calm() && self.is_measuring.replace(true) {
+            controller.count(SAMPLE_EVERY);
+        } else if controller.is_calm() {
+            controller.start_turn(now);
+            self.wake.notify_one();
         }
-        let admission = controller.admit(Instant::now);
+        let admission = controller.admit(now, self.cpu_time);
+        UNCHECKED.set(if controller.is_calm() { SAMPLE_EVERY } else { 0 });
         self.rejected.set(self.rejected.get() + u64::from(admission != Admission::Admit));
         admission
     }
@@ -120,7 +122,7 @@ impl Probe {
         runs > 0 && self.controller.borrow().drains_connections(Instant::now())
     }
 
-    async fn run(self: Rc<Self>, cpu_time: fn() -> Option<Duration>, count: fn(u64)) {
+    async fn run(self: Rc<Self>, count: fn(u64)) {
         // Registered now, so that the first rejections are an increase from zero.
         count(0);
         loop {
@@ -130,7 +132,7 @@ impl Probe {
                     yield_now().await;
                 }
                 let had_requests = self.controller.borrow().has_requests();
-                self.controller.borrow_mut().end_turn(Instant::now(), cpu_time);
+                self.controller.borrow_mut().end_turn(Instant::now(), self.cpu_time);
                 if let rejected @ 1.. = self.rejected.take() {
                     count(rejected);
                     warn();
