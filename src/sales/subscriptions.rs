@@ -156,13 +156,18 @@ impl Sales {
         Box::pin(async move {
             self.catalog.fresh().await?;
             let former = self.former_usage(&self.account(portal, customer)?, plan).await?;
-            self.change(|| {
+            let changing = self.change(|| {
                 let mut account = self.account(portal, customer)?;
                 account.record.rejected.take_if(|(rejected, _)| rejected == plan);
                 let change = decide(&mut account, &former)?;
                 Ok(Change { edit: account.save(change.edit), ..change })
-            })
-            .await
+            });
+            let result = changing.await?;
+            // The change is made, and without the correction the customer only has fewer requests.
+            if let Err(error) = self.correct_carried(portal, customer, plan).await {
+                tracing::warn!(%error, "failed to correct the usage that a plan has taken over");
+            }
+            Ok(result)
         })
     }
 

@@ -40,6 +40,8 @@ keys! {
         = "usageplans/{plan}/keys/{key}";
     /// The common parent of a plan's usage documents; no document itself.
     usage_of_plan(plan: &UsagePlanId) -> Key<Usage> = "usage/{plan}";
+    /// The months of an API key's usage in a plan.
+    usage_of(plan: &UsagePlanId, key: &ApiKeyId) -> Prefix<Usage> = "usage/{plan}/{key}/";
     /// The current quota day, which all leases depend on.
     open_day() -> Key<OpenDay> = "openday";
     /// The scope of throttles, and the account's limit.

@@ -217,7 +217,7 @@ impl Execute {
             Some(_) => Box::pin(token_holder::identify(admitted, keys, outcome)).await?,
         };
         let keyed = throttle::pass(keyed, outcome).await?;
-        let admitted = quota::spend(keyed, outcome).await?;
+        let admitted = quota::spend(keyed, keys, outcome).await?;
         let mut reply = perform(admitted, &self.backends, outcome).await?;
         compression::deflate(&mut reply, outcome.context()).await?;
         Ok(reply)

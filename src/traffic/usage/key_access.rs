@@ -21,7 +21,7 @@ use super::local_tokens::LocalTokens;
 use super::rate_limiter::RateLimiter;
 use super::shared_bucket::TOKEN_LIFETIME;
 use super::waiters::Waiter;
-use turnpike_catalog::Catalog;
+use turnpike_catalog::{Catalog, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{KeyLink, Verb};
 
@@ -43,7 +43,8 @@ const MAX_WAITING: usize = 10_000;
 /// A key in a plan, for as long as it is in use on this node.
 pub(super) struct PlanKey {
     pub(super) quota: Arc<LocalQuota>,
-    is_deleted: AtomicBool,
+    /// Whether the plan was deleted, or the key has left it.
+    is_gone: AtomicBool,
     /// When requests wait for tokens again, by the calendar.
     skip_wait_until: AtomicU64,
     /// The tokens of the key's own rate, which has no method, and of its rates for single methods.
@@ -108,7 +109,7 @@ pub enum Denied {
     Quota,
     /// Whether the quota has anything left could not be found out in time.
     Unknown,
-    /// The plan was deleted meanwhile.
+    /// The plan was deleted meanwhile, or the key has left it.
     Gone,
 }
 
@@ -122,7 +123,7 @@ impl PlanKey {
     ) -> Self {
         Self {
             quota: Arc::new(quota),
-            is_deleted: AtomicBool::new(false),
+            is_gone: AtomicBool::new(false),
             skip_wait_until: AtomicU64::new(0),
             rates: Mutex::default(),
             granted: Mutex::default(),
@@ -188,10 +189,16 @@ impl PlanKey {
         }
     }
 
-    /// Ends all waiting for tokens, because the plan was deleted.
-    pub(super) fn plan_deleted(&self) {
-        self.is_deleted.store(true, Ordering::Release);
+    /// Notes whether the key is no longer in the plan, which ends all waiting for tokens.
+    pub(super) fn set_gone(&self, is_gone: bool) {
+        self.is_gone.store(is_gone, Ordering::Release);
         self.quota.notify_waiters();
+    }
+
+    /// Whether the catalog has the key in the plan.
+    pub(super) fn is_member(&self) -> bool {
+        let membership = keys::usage_plan_key(&self.quota.limits.load().plan.id, &self.quota.key);
+        self.catalog.read(|documents| documents.exists(&membership))
     }
 
     fn want_tokens(&self) {
@@ -263,7 +270,8 @@ impl PlanKey {
             if self.quota.is_exhausted(today) {
                 return Err(Denied::Quota);
             }
-            if self.is_deleted.load(Ordering::Acquire) {
+            // The flag may lag behind a return to the plan.
+            if self.is_gone.load(Ordering::Acquire) && !self.is_member() {
                 return Err(Denied::Gone);
             }
             self.want_tokens();

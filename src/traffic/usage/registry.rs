@@ -260,6 +260,7 @@ impl ChangeListener for PlanRegistry {
         self.shared.store.refresh_open_day();
         for plan in self.shared.plans.lock().values() {
             plan.revoke();
+            plan.keys.values().for_each(|key| key.set_gone(!key.is_member()));
         }
     }
 }
@@ -326,13 +327,16 @@ impl Shared {
         let mut plans = self.plans.lock();
         let Some(plan) = plans.get(id) else { return };
         if let Some(key) = key {
-            plan.keys.get(key).into_iter().for_each(|key| key.revoke_access());
-            return;
+            let Some(known) = plan.keys.get(key) else { return };
+            known.revoke_access();
+            // A key that returns to the plan may have used these tokens' share in another one.
+            plan.handle.plan_changed(Vec::from_iter(revoke_tokens(&known.quota)));
+            return known.set_gone(!known.is_member());
         }
         plan.revoke();
         let exists = self.store.catalog.read(|documents| documents.exists(&keys::usage_plan(id)));
         if let Some(deleted) = (!exists).then(|| plans.remove(id)).flatten() {
-            deleted.keys.values().for_each(|key| key.plan_deleted());
+            deleted.keys.values().for_each(|key| key.set_gone(true));
             deleted.handle.plan_deleted();
         }
     }

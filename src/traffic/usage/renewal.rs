@@ -171,7 +171,7 @@ impl<S: LeaseStore> Ledger<'_, S> {
         })
     }
 
-    /// Decides on one lease. None if the plan has no quota any more.
+    /// Decides on one lease. None if the plan has no quota any more, or the key has left it.
     fn decide_one(
         &self,
         documents: &Documents<'_>,
@@ -182,7 +182,12 @@ impl<S: LeaseStore> Ledger<'_, S> {
     ) -> Result<Option<(Edit, Lease)>, turnpike_catalog::Error> {
         let Some(quota) = plan.value.quota else { return Ok(None) };
         let window = quota.period.window(today);
-        let mut edit = Edit::new().rely_on(&keys::usage_plan(self.plan), plan);
+        // The usage of a key that has left is final, so that another plan can take it over.
+        let membership = keys::usage_plan_key(self.plan, &local.key);
+        if !documents.exists(&membership) {
+            return Ok(None);
+        }
+        let mut edit = Edit::new().rely_on(&keys::usage_plan(self.plan), plan).require(&membership);
         let mut months = Vec::new();
         let mut current: Option<Stored<Usage>> = None;
         for first in (Window { last: today, ..window }).months() {
@@ -282,7 +287,7 @@ mod tests {
     use turnpike_catalog::TestCatalog;
     use turnpike_model::id::{ApiKeyId, UsagePlanId};
     use turnpike_model::rest::usage::OpenDay;
-    use turnpike_model::rest::{Quota, QuotaPeriod};
+    use turnpike_model::rest::{Quota, QuotaPeriod, UsagePlanKey};
 
     const TODAY: Day = 20_782;
 
@@ -345,7 +350,10 @@ mod tests {
             number: Cell::new(1),
             is_changing: Cell::new(false),
         };
-        let created = Edit::new().create(&keys::usage_plan(&plan.id), &plan);
+        let member = UsagePlanKey { key: local.key.clone() };
+        let created = Edit::new()
+            .create(&keys::usage_plan(&plan.id), &plan)
+            .create(&keys::usage_plan_key(&plan.id, &local.key), &member);
         store
             .commit(created.create(&keys::open_day(), &OpenDay { day: TODAY }))
             .await

@@ -2,6 +2,7 @@
 //! are not counted.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use http::StatusCode;
 
@@ -9,25 +10,52 @@ use super::api_key::forbidden;
 use super::throttle::too_many;
 use crate::execute::state::{Admitted, Keyed, Outcome};
 use crate::message::{Details, Refusal};
-use crate::usage::{Denied, KeyAccess};
+use crate::usage::{Denied, KeyAccess, KeyCache};
 use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::execution_log::AccessLine;
 
+/// Maximum number of times that a waiting request follows its key to another plan.
+const MAX_MOVES: u8 = 16;
+
 /// Counts the request. Source: docs/aws-behaviour/requests.md#quotas.
-pub(crate) async fn spend(keyed: Keyed, outcome: &mut Outcome) -> Result<Admitted, Refusal> {
+pub(crate) async fn spend(
+    keyed: Keyed,
+    keys: &KeyCache,
+    outcome: &mut Outcome,
+) -> Result<Admitted, Refusal> {
     let Keyed { admitted, key } = keyed;
-    let Some(key) = key else {
+    let Some(mut key) = key else {
         succeeded(&admitted, "", outcome);
         return Ok(admitted);
     };
-    spend_of(&key, outcome).await?;
+    let (stage, mut moves) = (&admitted.0.stage, 0);
+    let spent = loop {
+        let spent = key.spend().await;
+        // The key may have moved to another plan of the stage while the request waited.
+        let has_left = spent == Err(Denied::Gone) && moves < MAX_MOVES;
+        match has_left.then(|| keys.access(key.value(), &stage.api, &stage.name)) {
+            Some(Ok(Some(moved))) => (key, moves) = (moved, moves + 1),
+            _ => break spent,
+        }
+        outcome.context_mut().key = Some(Arc::clone(&key));
+    };
+    conclude(spent, &key, outcome)?;
     succeeded(&admitted, key.value(), outcome);
     Ok(admitted)
 }
 
 /// Counts a request or message in a key's quota.
 pub(crate) async fn spend_of(key: &KeyAccess, outcome: &mut Outcome) -> Result<(), Refusal> {
-    match key.spend().await {
+    conclude(key.spend().await, key, outcome)
+}
+
+#[inline]
+fn conclude(
+    spent: Result<(), Denied>,
+    key: &KeyAccess,
+    outcome: &mut Outcome,
+) -> Result<(), Refusal> {
+    match spent {
         Ok(()) => {
             outcome.decided("quota", |_| "counted".to_owned());
             Ok(())
@@ -44,7 +72,9 @@ pub(crate) async fn spend_of(key: &KeyAccess, outcome: &mut Outcome) -> Result<(
             )),
             validation: None,
         })),
-        Err(Denied::Gone) => Err(forbidden("the API key's usage plan has just been deleted")),
+        Err(Denied::Gone) => {
+            Err(forbidden("the API key has just left its usage plan, or the plan was deleted"))
+        }
         Err(Denied::Unknown) => Err(too_many(Cow::Borrowed(
             "timed out while checking the remaining quota with the cluster",
         ))),

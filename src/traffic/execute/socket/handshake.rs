@@ -155,7 +155,7 @@ impl Execute {
         let admitted = access::admit(routed, self.signers(), &self.backends, outcome).await?;
         let keyed = api_key::identify(admitted, &self.callers.keys, outcome)?;
         let keyed = throttle::pass_plan(keyed, outcome).await?;
-        let Admitted(routed) = quota::spend(keyed, outcome).await?;
+        let Admitted(routed) = quota::spend(keyed, &self.callers.keys, outcome).await?;
         if !route.has_target {
             outcome.decided("integration", |_| {
                 "$connect has no integration; the connection is accepted".to_owned()

@@ -21,7 +21,7 @@ use crate::usage::limits::{Limits, trial_plan};
 use turnpike_catalog::{Edit, Proposal, TestCatalog, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::usage::{Record, Window};
-use turnpike_model::rest::{Quota, QuotaPeriod};
+use turnpike_model::rest::{Quota, QuotaPeriod, UsagePlanKey};
 
 /// The end of a day, a week and a month, as time since 1970.
 const MIDNIGHT: std::time::Duration = std::time::Duration::from_secs(1_793_491_200);
@@ -172,7 +172,10 @@ impl World {
             coverage: RefCell::default(),
             task_failed: Notify::new(),
         });
-        let result = Edit::new()
+        let join = |edit: Edit, key: &ApiKeyId| {
+            edit.create(&keys::usage_plan_key(&plan.id, key), &UsagePlanKey { key: key.clone() })
+        };
+        let result = (world.keys.iter().fold(Edit::new(), join))
             .create(&keys::usage_plan(&plan.id), &plan)
             .propose()
             .and_then(|edit| world.append(&edit));
