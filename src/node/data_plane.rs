@@ -11,7 +11,6 @@ use turnpike_control::PublicUrl;
 use turnpike_functions::{ArnScope, Functions, Settings as FunctionSettings};
 use turnpike_http::client::Upstream;
 use turnpike_http::client::pool::Pools;
-use turnpike_http::memory::Budget;
 use turnpike_iam::Iam;
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::Recorder;
@@ -201,7 +200,7 @@ pub(super) fn reach(
     config: &Config,
     catalog: &Catalog,
     clock: &Clock,
-    (DataPlane { tls, balancers, telemetry, directory, .. }, memory): (&DataPlane, &Budget),
+    DataPlane { tls, balancers, telemetry, directory, .. }: &DataPlane,
     iam: &Iam,
     sockets: &Sockets,
 ) -> Result<(Reach, Option<Functions>), Error> {
@@ -234,7 +233,7 @@ pub(super) fn reach(
     let issuers =
         Issuers::new(clock.clone(), config.user_pools.clone(), config.destinations.clone())
             .with_endpoints(&aws);
-    let memory = BodyMemory::new(memory.clone());
+    let memory = BodyMemory::new(sockets.memory.callers.clone());
     let (tls, balancers) = (Arc::clone(tls.plain()), balancers.clone());
     let cluster =
         Arc::new(ClusterServices::new(iam.clone(), catalog.clone(), sockets.admin_address()?));

@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use super::acceptor::Acceptor;
 use super::feeds::Feeds;
 use super::handlers::{self, Role};
+use super::memory::Budgets;
 use super::portals::Sites;
 use super::service_proxy::Local;
 use super::shared::Shared;
@@ -58,6 +59,8 @@ pub(super) struct Sockets {
     proxy: Option<TcpListener>,
     /// The settings of listeners with TLS.
     tls: Option<Arc<tls::Settings>>,
+    /// The memory for their peers.
+    pub(super) memory: Budgets,
 }
 
 /// A listener: what it serves, and its flag.
@@ -172,7 +175,7 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 /// Takes all ports before anything is served, so that one that is taken is reported at once.
-pub(super) fn bind(config: &Config) -> Result<Sockets, Error> {
+pub(super) fn bind(config: &Config, options: &Options) -> Result<Sockets, Error> {
     let bind = |(what, flag): Name, address: SocketAddr| {
         listen(address).map_err(|source| Error::Listen {
             what,
@@ -185,6 +188,7 @@ pub(super) fn bind(config: &Config) -> Result<Sockets, Error> {
         |name, address: Option<SocketAddr>| address.map(|address| bind(name, address)).transpose();
     let tls = config.tls.as_ref();
     Ok(Sockets {
+        memory: Budgets::new(config, options),
         gateway: bind(GATEWAY, config.gateway)?,
         admin: bind(ADMIN, config.admin)?,
         metrics: bind(METRICS, config.metrics)?,
@@ -212,7 +216,10 @@ pub(super) fn serve(
         tls.serve_domains(&shared.control.catalog, shared.directory.names(), &shared.owner);
     }
     let (mut traffic, mut others) = (Vec::new(), Vec::new());
-    let threads = (handlers::control_threads(shared.clone()), Sites::new(&shared));
+    let threads = (
+        handlers::control_threads(shared.clone()),
+        Sites::new(&shared, sockets.tls_gateway.is_some()),
+    );
     let tls = sockets.tls.as_ref();
     for (name, socket, role, tls) in [
         (GATEWAY, Some(sockets.gateway), Role::Gateway, None),

@@ -172,15 +172,13 @@ impl Node {
     /// Starts a node. Runs in an actix system, and returns when the node serves. Ports come first:
     /// one that is taken is found before anything is made.
     pub async fn start_with(config: Config, options: Options) -> Result<Self, Error> {
-        let (recorder, sockets) = (Recorder::install()?, listeners::bind(&config)?);
+        let (recorder, sockets) = (Recorder::install()?, listeners::bind(&config, &options)?);
         let (clock, admin) = (Clock::system(), sockets.admin_address()?);
         let (cluster, catalog, reporter, _reports) = join(&config).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
         let (settings, owner) = (settings(&config, &root, &sockets)?, owner(&config));
-        let memory = memory::Budgets::new(&config, &options);
-        let (reach, functions) =
-            reach(&config, &catalog, &clock, (&plane, &memory.callers), &iam, &sockets)?;
+        let (reach, functions) = reach(&config, &catalog, &clock, &plane, &iam, &sockets)?;
         let invoker = invoker(&config, &plane.tls, &reach, &clock, &owner);
         let control = control(catalog, &clock, iam, (&reach, &plane), settings, functions.clone());
         let (control, stacks) = services::add(control, invoker, &plane, &options, admin);
@@ -211,7 +209,7 @@ impl Node {
             console: config.console.clone(),
             admin_port: admin.port(),
             reporter,
-            memory,
+            memory: sockets.memory.clone(),
         };
         let (service, departure) = (shared.service.clone(), shared.departure.clone());
         let (servers, addresses, events) = serve(sockets, shared, &config, options, plane.orphans)?;

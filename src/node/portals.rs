@@ -16,6 +16,7 @@ use futures_util::future::ready;
 
 use super::portal_threads::{PortalThreads, busy};
 use super::shared::Shared;
+use turnpike_control::Settings;
 use turnpike_http::memory::{self, Holder};
 use turnpike_http::server::{Admission, Application, Caller, Shedder, Via};
 use turnpike_model::portal_site::parse_default_host;
@@ -24,19 +25,26 @@ use turnpike_portal::{Address, Directory, Request, Response};
 
 /// Timeout for the whole body of a request.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Tells browsers to use only TLS for a year.
+const STRICT_TRANSPORT: &str = "max-age=31536000";
 
 /// The portals of a node. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Sites {
     directory: Directory,
     threads: Arc<PortalThreads>,
+    settings: Arc<Settings>,
+    /// Whether the node serves APIs and portals over TLS itself.
+    has_tls: bool,
 }
 
 impl Sites {
-    pub(super) fn new(shared: &Shared) -> Self {
+    pub(super) fn new(shared: &Shared, has_tls: bool) -> Self {
         Self {
             directory: shared.portals.clone(),
             threads: Arc::new(PortalThreads::new(shared.clone())),
+            settings: Arc::new(shared.control.settings.clone()),
+            has_tls,
         }
     }
 
@@ -47,10 +55,7 @@ impl Sites {
             let sites = self.clone();
             Box::pin(async move {
                 let response = match Shedder::admit() {
-                    Admission::Admit => match sites.read(request, &authority, is_secure).await {
-                        Ok(request) => sites.page(address, request).await,
-                        Err(rejection) => rejection,
-                    },
+                    Admission::Admit => sites.serve(address, request, &authority, is_secure).await,
                     rejected => {
                         // A rejection that is delayed must not hold the request's memory.
                         drop(request);
@@ -76,6 +81,46 @@ impl Sites {
         })
     }
 
+    /// Serves a request. A site with an `https` address is served only over TLS.
+    async fn serve(
+        &self,
+        address: Address,
+        request: actix_http::Request,
+        authority: &Authority,
+        is_secure: bool,
+    ) -> Response {
+        let reported = request.extensions().get::<Caller>().and_then(|it| it.is_secure);
+        let (mut is_secure, own) = (reported.unwrap_or(is_secure), self.secure_origin(&address));
+        if let Some(own) = own.as_ref().filter(|_| !is_secure) {
+            // Behind a proxy that is not trusted, a redirect would never end. A client that lies
+            // exposes only its own request, and no page can make a browser send the header.
+            let claimed = request.headers().get("x-forwarded-proto").filter(|_| reported.is_none());
+            if !claimed.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"https")) {
+                let target = request.uri().path_and_query().map_or("/", |it| it.as_str());
+                return Response::plain(StatusCode::PERMANENT_REDIRECT, "Use HTTPS.")
+                    .with_header("location", &format!("{own}{target}"));
+            }
+            is_secure = true;
+        }
+        let response = match read(request, authority, is_secure).await {
+            Ok(request) => self.page(address, request).await,
+            Err(rejection) => rejection,
+        };
+        match own {
+            Some(_) => response.with_header("strict-transport-security", STRICT_TRANSPORT),
+            None => response,
+        }
+    }
+
+    /// The origin of a site's address, if that has TLS.
+    fn secure_origin(&self, address: &Address) -> Option<String> {
+        let (portal, slot, domain) = address.site()?;
+        let own = self.settings.portal_address(portal, slot, domain);
+        // Otherwise, the scheme of a custom domain name is only a guess.
+        let is_known = self.settings.public_url.is_some() || self.has_tls;
+        (is_known && own.scheme == "https").then(|| own.to_string())
+    }
+
     /// Renders a page, and charges it to its visitor until it is sent.
     async fn page(&self, address: Address, request: Request) -> Response {
         let holder =
@@ -92,37 +137,33 @@ impl Sites {
         let authority = request.uri().authority().cloned().or_else(named)?;
         Some((self.directory.find(authority.host())?, authority))
     }
+}
 
-    async fn read(
-        &self,
-        mut request: actix_http::Request,
-        authority: &Authority,
-        is_secure: bool,
-    ) -> Result<Request, Response> {
-        let late =
-            |_| Response::plain(StatusCode::REQUEST_TIMEOUT, "The request's body timed out.");
-        let body = tokio::time::timeout(BODY_TIMEOUT, body(request.take_payload()));
-        let body = body.await.map_err(late)??;
-        let caller = request.extensions().get::<Caller>().copied();
-        let reported = caller.and_then(|it| it.is_secure);
-        let (scheme, usual) =
-            if reported.unwrap_or(is_secure) { ("https", 443) } else { ("http", 80) };
-        let port = authority.port_u16().filter(|port| *port != usual);
-        let port = port.map(|port| format!(":{port}")).unwrap_or_default();
-        let method = request.method().clone();
-        Ok(Request {
-            method: if method == Method::HEAD { Method::GET } else { method },
-            path: request.path().to_owned(),
-            query: request.uri().query().unwrap_or_default().to_owned(),
-            headers: without_console_cookies(request.headers()).collect(),
-            body,
-            client: request
-                .peer_addr()
-                .map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |it| it.ip().to_canonical()),
-            via: caller.map_or(Via::Direct, |it| it.via),
-            origin: format!("{scheme}://{}{port}", authority.host().to_ascii_lowercase()),
-        })
-    }
+async fn read(
+    mut request: actix_http::Request,
+    authority: &Authority,
+    is_secure: bool,
+) -> Result<Request, Response> {
+    let late = |_| Response::plain(StatusCode::REQUEST_TIMEOUT, "The request's body timed out.");
+    let body = tokio::time::timeout(BODY_TIMEOUT, body(request.take_payload()));
+    let body = body.await.map_err(late)??;
+    let caller = request.extensions().get::<Caller>().copied();
+    let (scheme, usual) = if is_secure { ("https", 443) } else { ("http", 80) };
+    let port = authority.port_u16().filter(|port| *port != usual);
+    let port = port.map(|port| format!(":{port}")).unwrap_or_default();
+    let method = request.method().clone();
+    Ok(Request {
+        method: if method == Method::HEAD { Method::GET } else { method },
+        path: request.path().to_owned(),
+        query: request.uri().query().unwrap_or_default().to_owned(),
+        headers: without_console_cookies(request.headers()).collect(),
+        body,
+        client: request
+            .peer_addr()
+            .map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |it| it.ip().to_canonical()),
+        via: caller.map_or(Via::Direct, |it| it.via),
+        origin: format!("{scheme}://{}{port}", authority.host().to_ascii_lowercase()),
+    })
 }
 
 /// Reads a form. The server has charged it to the visitor.

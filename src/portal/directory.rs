@@ -1,7 +1,4 @@
-//! Finds the site of a host name without a lock, and keeps each site's decoded publication.
-//!
-//! An account has a limited number of portals, each with two sites of limited size. These limits
-//! bound the directory's memory.
+//! Finds the site of a host name without a lock.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -9,9 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
-use tokio::sync::OnceCell;
 
-use crate::site::Site;
 use turnpike_catalog::{Catalog, ChangeListener, Documents, Error, keys};
 use turnpike_model::portal_site::{Release, Slot, parse_default_host};
 
@@ -39,7 +34,6 @@ pub(crate) struct Served {
     pub(crate) portal: String,
     pub(crate) slot: Slot,
     pub(crate) release: Release,
-    site: OnceCell<Option<Site>>,
 }
 
 /// A host name that belongs to a portal. The name may have no site, for example while the portal is
@@ -79,7 +73,7 @@ impl Directory {
         hosts.portals.iter().any(|id| id == portal).then(|| Address(site.cloned()))
     }
 
-    /// Reads all sites. A release that has not changed keeps its decoded publication.
+    /// Reads all sites. A release that has not changed stays the same value, and so stays decoded.
     fn read(&self, documents: &Documents<'_>) -> Result<Hosts, Error> {
         let previous = self.0.hosts.load();
         let known: HashMap<_, _> = previous.sites.iter().map(|it| (&it.release.id, it)).collect();
@@ -91,10 +85,10 @@ impl Directory {
                 let state = documents.get(&keys::portal_site(&portal.id, slot))?;
                 let Some(release) = state.and_then(|it| it.value.release) else { continue };
                 let kept = known.get(&release.id).map(|served| Arc::clone(served));
-                let (portal, site) = (portal.id.clone(), OnceCell::new());
+                let portal = portal.id.clone();
                 hosts
                     .sites
-                    .push(kept.unwrap_or_else(|| Arc::new(Served { portal, slot, release, site })));
+                    .push(kept.unwrap_or_else(|| Arc::new(Served { portal, slot, release })));
             }
             hosts.portals.push(portal.id);
         }
@@ -121,17 +115,9 @@ impl ChangeListener for Directory {
     }
 }
 
-impl Served {
-    /// The site, which the first request decodes on a helper thread. Returns `None` if the
-    /// publication was removed or is damaged.
-    pub(crate) async fn site(&self, catalog: &Catalog) -> Option<&Site> {
-        let decode = || async {
-            let key = keys::portal_publication(&self.portal, self.slot);
-            let (encoded, portal) = (catalog.read(|it| it.pick(&key))?, self.portal.clone());
-            let decode = move || encoded.read().map(|publication| Site::new(portal, publication));
-            let site = tokio::task::spawn_blocking(decode).await.ok()?;
-            site.inspect_err(|error| tracing::error!(%error, "failed to read a portal's site")).ok()
-        };
-        self.site.get_or_init(decode).await.as_ref()
+impl Address {
+    /// The portal, the slot and the custom domain name of the site, if the name has one.
+    pub fn site(&self) -> Option<(&str, Slot, Option<&str>)> {
+        self.0.as_ref().map(|it| (it.portal.as_str(), it.slot, it.release.domain.as_deref()))
     }
 }

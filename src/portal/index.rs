@@ -48,6 +48,11 @@ impl Index {
         index
     }
 
+    /// The approximate memory, in bytes. Each text is kept twice.
+    pub(crate) fn memory(&self) -> usize {
+        2 * (self.size + self.entries.len() * size_of::<Entry>())
+    }
+
     fn add_product(&mut self, product: &PublishedProduct) {
         let entry = |href, title: &str| Entry {
             href,

@@ -7,6 +7,7 @@ mod account;
 mod assets;
 mod call;
 mod content;
+mod decoded;
 mod directory;
 mod failure;
 mod host;

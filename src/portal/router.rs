@@ -5,6 +5,7 @@ use http::StatusCode;
 
 use crate::account::{self, Providers};
 use crate::content::{downloads, home, product, search};
+use crate::decoded::DecodedSites;
 use crate::directory::Address;
 use crate::host::Host;
 use crate::limits::Limits;
@@ -27,6 +28,7 @@ pub struct Portals {
     sales: Sales,
     providers: Providers,
     limits: Limits,
+    sites: DecodedSites,
 }
 
 impl Portals {
@@ -38,6 +40,7 @@ impl Portals {
             sales,
             providers: Providers::new(issuers),
             limits: Limits::default(),
+            sites: DecodedSites::new(),
         }
     }
 
@@ -68,7 +71,7 @@ impl Portals {
                 Some(preview::admit(request, &served.release, catalog, clock.seconds())?)
             }
         };
-        let site = served.site(catalog).await?;
+        let site = &*self.sites.get(served, catalog).await?;
         let (sales, limits) = (self.sales.for_client(request.client), &self.limits);
         let (is_preview, reader) = (token.is_some(), None);
         let mut visit =

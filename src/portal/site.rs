@@ -2,6 +2,7 @@
 
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
+use serde_json::Value;
 use turnpike_model::portal::EndpointPage;
 use turnpike_model::portal_site::{
     Publication, PublishedEndpoint, PublishedProduct, PublishedStage,
@@ -27,6 +28,8 @@ pub struct Site {
     pub(crate) index: Index,
     /// Generated files, by their paths.
     pub(crate) downloads: Cache<String, Download, BySize>,
+    /// The approximate memory of the publication and the index, in bytes.
+    content: usize,
 }
 
 /// An endpoint page with its product and its stage.
@@ -44,7 +47,15 @@ impl Site {
     pub(crate) fn new(portal: String, publication: Publication) -> Self {
         let (assets, index) = (Assets::new(&publication), Index::new(&publication));
         let downloads = Cache::with_weighter(USUAL_DOWNLOADS, MAX_DOWNLOADS, BySize);
-        Self { portal, publication, assets, index, downloads }
+        let content = publication.products.iter().map(memory_of_product).sum::<usize>()
+            + publication.logo.as_ref().map_or(0, |logo| 2 * logo.data.len())
+            + index.memory();
+        Self { portal, publication, assets, index, downloads, content }
+    }
+
+    /// The approximate memory, in bytes.
+    pub(crate) fn memory(&self) -> u64 {
+        self.content as u64 + self.downloads.weight()
     }
 
     /// Finds a product by its ID.
@@ -65,6 +76,25 @@ impl Endpoint<'_> {
     pub fn href(&self) -> String {
         paths::endpoint(self.product, self.published)
     }
+}
+
+fn memory_of_product(product: &PublishedProduct) -> usize {
+    let pages = product.pages.iter().chain(&product.overview).map(|page| page.body.len());
+    let overrides = product.endpoints().flat_map(|it| it.page.overrides.values()).map(String::len);
+    pages.chain(overrides).chain(product.stages.iter().map(|it| memory_of(&it.document))).sum()
+}
+
+/// The parser limits the nesting of a document, and thereby this recursion.
+fn memory_of(value: &Value) -> usize {
+    let member =
+        |(name, value): (&String, &Value)| size_of::<Value>() + name.len() + memory_of(value);
+    size_of::<Value>()
+        + match value {
+            Value::String(text) => text.len(),
+            Value::Array(items) => items.iter().map(memory_of).sum(),
+            Value::Object(members) => members.iter().map(member).sum(),
+            Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+        }
 }
 
 /// Whether a stage belongs to a WebSocket API.

@@ -7,7 +7,7 @@ use crate::error::{Error, Result};
 use crate::records::{CustomerRecord, Owner, Shop};
 use crate::sales::Sales;
 use crate::types::{Customer, CustomerStatus};
-use turnpike_catalog::{Edit, Key, Stored, keys};
+use turnpike_catalog::{Documents, Edit, Key, Stored, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId, lowercase_alphanumeric};
 use turnpike_model::rest::{ApiKey, UsagePlan};
 
@@ -109,6 +109,22 @@ impl Sales {
         let Some(record) = found.as_ref().map(|found| found.value.clone()) else { return Ok(None) };
         let key = self.get(&keys::api_key(&record.account_key))?;
         Ok(Some(Account { portal: portal.to_owned(), record, found, key }))
+    }
+
+    /// The edit that must accompany the deletion of an API key. The customer whose account key it is
+    /// keeps the state that the key has.
+    pub fn keep_suspension(
+        documents: &Documents<'_>,
+        key: &ApiKey,
+    ) -> std::result::Result<Edit, turnpike_catalog::Error> {
+        let owner = documents.get(&keys::account_owner::<Owner>(&key.id))?;
+        let Some(Owner { portal, customer }) = owner.map(|it| it.value) else {
+            return Ok(Edit::new());
+        };
+        let place = keys::portal_customer::<CustomerRecord>(&portal, &customer);
+        let Some(found) = documents.get(&place)? else { return Ok(Edit::new()) };
+        let record = CustomerRecord { was_suspended: !key.enabled, ..found.value.clone() };
+        Ok(Edit::new().update(&place, &found, &record))
     }
 
     pub(crate) fn account(&self, portal: &str, id: &str) -> Result<Account> {
@@ -240,7 +256,16 @@ fn email_entry(portal: &str, email: &str, suffix: &str) -> Key<Owner> {
 
 /// Validates an email address, and converts it to lowercase.
 pub(crate) fn checked_email(email: &str) -> Result<String> {
-    let email = email.trim().to_lowercase();
+    // The Kelvin sign would become a `k`, and so another person's address.
+    let is_own_capital = |it: char| {
+        it.to_lowercase().eq([it]) || it.to_lowercase().flat_map(char::to_uppercase).eq([it])
+    };
+    let email = email.trim();
+    let email = if email.chars().all(is_own_capital) {
+        email.to_lowercase()
+    } else {
+        email.to_ascii_lowercase()
+    };
     let has_parts = email.rsplit_once('@').is_some_and(|(a, b)| !a.is_empty() && !b.is_empty());
     let is_printable = !email.contains(|it: char| it.is_whitespace() || it.is_control());
     if has_parts && is_printable && email.len() <= MAX_EMAIL {
@@ -262,6 +287,8 @@ mod tests {
         for (given, expected) in [
             (" Ada@Example.COM ", Some("ada@example.com")),
             ("a/b%2F@example.com", Some("a/b%2f@example.com")),
+            ("Ärger@example.com", Some("ärger@example.com")),
+            ("\u{212a}Ate@example.com", Some("\u{212a}ate@example.com")),
             ("ada", None),
             ("@example.com", None),
             ("ada@", None),

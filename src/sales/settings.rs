@@ -51,6 +51,13 @@ pub struct WebhookChange {
 }
 
 impl Sales {
+    /// The edit that gives a new portal its settings: only invited customers can sign in.
+    pub fn new_shop(portal: &str) -> Edit {
+        let settings =
+            Settings { open_sign_up: false, admits_user_pool: true, ..Settings::default() };
+        Edit::new().put(&keys::shop(portal), &Shop { settings, offers: Vec::new() })
+    }
+
     /// Returns a portal's settings, or the defaults.
     pub fn settings(&self, portal: &str) -> Result<Settings> {
         Ok(self.shop(portal)?.settings)
@@ -70,6 +77,7 @@ impl Sales {
         change.check()?;
         self.change_shop(portal, |Shop { settings, .. }| {
             settings.open_sign_up = change.open_sign_up.unwrap_or(settings.open_sign_up);
+            settings.admits_user_pool &= change.open_sign_up.is_none();
             settings.grace_period = change.grace_period.unwrap_or(settings.grace_period);
             let mut edit = Edit::new();
             if let Some(provider) = &change.provider {

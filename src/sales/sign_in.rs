@@ -179,7 +179,8 @@ impl Sales {
             Some(None) => true,
             None => false,
         };
-        if !self.settings(portal)?.open_sign_up {
+        let settings = self.settings(portal)?;
+        if !(settings.open_sign_up || (settings.admits_user_pool && identity.is_from_user_pool)) {
             return Err(Error::Denied(
                 "This portal is open only to invited customers. Request an invitation, and verify \
                  your email address with your sign-in provider."

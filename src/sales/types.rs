@@ -16,18 +16,23 @@ pub struct Settings {
     pub provider_generation: u64,
     /// Whether users of the provider can become customers without an invitation.
     pub open_sign_up: bool,
+    /// Whether the users of the portal's user pool need no invitation, although sign-up is closed.
+    /// That holds until the seller decides, because AWS's operations have no invitations.
+    pub admits_user_pool: bool,
     /// Number of seconds for which the old key of a roll continues to work.
     pub grace_period: u32,
     /// The receiver of events.
     pub webhook: Option<Webhook>,
 }
 
+/// The settings of a portal that an earlier release created. New portals store their own.
 impl Default for Settings {
     fn default() -> Self {
         Self {
             provider: None,
             provider_generation: 0,
             open_sign_up: true,
+            admits_user_pool: false,
             grace_period: 86_400,
             webhook: None,
         }
@@ -121,6 +126,8 @@ pub struct Identity {
     pub email_verified: bool,
     /// `name`.
     pub name: Option<String>,
+    /// Whether the issuer is the user pool in the portal's `cognitoConfig`.
+    pub is_from_user_pool: bool,
 }
 
 /// A customer's subscription to a usage plan.

@@ -15,6 +15,8 @@ use turnpike_sales::Customer;
 /// Minimum and maximum length of a password, in characters.
 const MIN_LENGTH: usize = 12;
 const MAX_LENGTH: usize = 256;
+/// Maximum length of an address that a rejected form repeats, in bytes.
+const MAX_EMAIL: usize = 254;
 /// The CSRF token of a browser that has no session yet.
 const FORM: Cookie = Cookie { name: "portal-form", lifetime: 24 * 3600 };
 /// The address with which the browser last signed in. Such a browser has its own limit of wrong
@@ -27,11 +29,12 @@ static HASHES: HashQueue = HashQueue::new();
 pub(super) fn sign_in_page(visit: &Visit<'_>, failure: Option<&Failure>) -> Response {
     let (parameters, form) = (visit.request.parameters(), visit.request.form());
     let next = sign_in::next(if failure.is_some() { &form } else { &parameters });
+    let email = form.last("email").filter(|email| email.len() <= MAX_EMAIL);
     let fields = html! {
         input type="hidden" name="next" value=(next);
         label {
             "Email address"
-            input type="email" name="email" value=[form.last("email")] autocomplete="username"
+            input type="email" name="email" value=[email] autocomplete="username"
                 required autofocus;
         }
         label {

@@ -133,6 +133,7 @@ impl Providers {
             // Cognito sends a string for federated users and from its UserInfo endpoint.
             email_verified: claims["email_verified"] == true || claims["email_verified"] == "true",
             name: text("name"),
+            is_from_user_pool: matches!(method, SignInMethod::UserPool { .. }),
         })
     }
 

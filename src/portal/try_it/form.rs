@@ -11,6 +11,8 @@ use turnpike_reference::{Location, Operation, Parameter, Shape};
 
 /// The field for query parameters that the operation does not declare, as proxy methods have them.
 pub(super) const OTHER_QUERY: &str = "query";
+/// Maximum size of a rejected form whose values the page repeats, in bytes.
+pub(super) const MAX_REPEATED: usize = 16 << 10;
 const METHOD: &str = "method";
 const MEDIA_TYPE: &str = "media-type";
 const BODY: &str = "body";
@@ -36,6 +38,7 @@ pub(super) fn render(visit: &Visit<'_>, callable: &Callable<'_>, values: &Values
     let mut parameters = operation.parameters();
     parameters.retain(|it| !credentials.supplies(it.location, it.name));
     let (page, form) = (endpoint.href(), visit.request.form());
+    let others = form.last(OTHER_QUERY).filter(|it| it.len() <= MAX_REPEATED);
     html! {
         form .fields method="post" action={ (page) "#try-result" } {
             @if let Some(reader) = &visit.reader { (reader.csrf) }
@@ -50,7 +53,7 @@ pub(super) fn render(visit: &Visit<'_>, callable: &Callable<'_>, values: &Values
             @if !parameters.iter().any(|it| it.location == Location::Query) {
                 label {
                     span { "Query " span .muted { "optional" } }
-                    input name=(OTHER_QUERY) value=[form.last(OTHER_QUERY)] placeholder="name=value&other=value"
+                    input name=(OTHER_QUERY) value=[others] placeholder="name=value&other=value"
                         autocomplete="off" autocapitalize="off" spellcheck="false";
                 }
             }

@@ -59,6 +59,9 @@ pub(crate) async fn send(visit: &Visit<'_>, endpoint: Endpoint<'_>) -> Option<Re
     };
     let values = form::posted(&visit.request.form(), &callable.operation);
     let outcome = callable.call(visit, &values).await;
+    // Anybody can post a form that is rejected, and escaping makes it six times as long.
+    let is_repeated = outcome.is_ok() || visit.request.body.len() <= form::MAX_REPEATED;
+    let values = if is_repeated { values } else { callable.operation.example_request() };
     let content = html! { (form::render(visit, &callable, &values)) (result::render(&outcome)) };
     let page = endpoint::page(visit, endpoint, section(content));
     Some(match outcome {

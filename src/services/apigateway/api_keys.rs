@@ -11,6 +11,7 @@ use turnpike_control::wire::{
 };
 use turnpike_model::id::{ApiId, ApiKeyId, StageName};
 use turnpike_model::rest::{ApiKey, HolderValue, SealedValue};
+use turnpike_sales::Sales;
 
 /// AWS's message for a key that there isn't.
 pub(super) const MISSING: &str = "Invalid API Key identifier specified";
@@ -168,7 +169,8 @@ impl Target<'_> {
     pub(super) async fn delete_api_key(&self, key: &str) -> Result<Answer, Error> {
         let key = ApiKeyId::new(key);
         let found = self.read(|documents| find(documents, &key))?;
-        self.publish(self.control.catalog.delete_api_key(&found)?).await?;
+        let kept = self.read(|documents| Ok(Sales::keep_suspension(documents, &found.value)?))?;
+        self.publish(self.control.catalog.delete_api_key(&found)?.and(kept)).await?;
         Ok(Answer::empty(202))
     }
 }

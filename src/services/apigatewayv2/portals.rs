@@ -56,6 +56,7 @@ impl Target<'_> {
         self.read(|documents| {
             room_in("An account", documents, &keys::portals(), "portals", MAX_PORTALS)
         })?;
+        let edit = edit.and(turnpike_sales::Sales::new_shop(&portal.id));
         self.commit(edit.create(&keys::portal(&portal.id), &portal)).await?;
         Ok(Answer::json(201, self.portal_members(&portal)?))
     }

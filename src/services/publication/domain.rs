@@ -3,21 +3,29 @@
 use super::Failure;
 use crate::apigateway::domain_name_checks::is_name;
 use turnpike_catalog::{Documents, Edit, keys};
-use turnpike_control::Control;
+use turnpike_control::access::Need;
+use turnpike_control::{Context, Control};
 use turnpike_model::arn;
 use turnpike_model::portal_site::{PortalDomain, parse_default_host};
 use turnpike_model::rest::{Strings, name_in_label};
 
 /// Returns the name in `acmManaged`, and the edit that claims it for a portal.
 pub(super) fn claim(
-    control: &Control,
+    context: &Context,
     portal: &str,
     wanted: &Strings,
     problems: &mut Vec<String>,
 ) -> Result<(String, Edit), Failure> {
     let member = |name: &str| wanted.get(name).cloned().unwrap_or_default();
     let (name, certificate_arn) = (member("domainName").to_lowercase(), member("certificateArn"));
-    let key = keys::portal_domain(&name);
+    let (control, key) = (&context.control, keys::portal_domain(&name));
+    let owner = control.catalog.read(|documents| documents.get(&key))?;
+    if owner.is_none_or(|found| found.value.portal != portal) {
+        // The portal takes the name's requests from any API that a wildcard or a path serves there.
+        let region = &control.settings.region;
+        let all = format!("arn:{}:apigateway:{region}::/domainnames", arn::partition(region));
+        Need::new("apigateway:POST", all).check(&context.caller).map_err(Failure::Call)?;
+    }
     let edit = control.catalog.read(|documents| {
         let owner = documents.get(&key)?.map(|found| found.value.portal);
         let other = owner.filter(|id| id != portal && documents.exists(&keys::portal(id)));

@@ -91,7 +91,7 @@ async fn attempt(
 ) -> Result<(Edit, Release), Failure> {
     let (domain, edit) = match portal.domain.as_ref().filter(|_| slot == Slot::Live) {
         Some(wanted) => {
-            let (name, edit) = domain::claim(&context.control, &portal.id, wanted, problems)?;
+            let (name, edit) = domain::claim(context, &portal.id, wanted, problems)?;
             (Some(name), edit)
         }
         None => (None, Edit::new()),

@@ -74,15 +74,15 @@ def node(tmp_path_factory: pytest.TempPathFactory, provider: Provider) -> Iterat
         yield started
 
 
-def connect(store: Store, issuer: str, client: str = "client-1") -> Store:
+def connect(store: Store, issuer: str, client: str = "client-1", **more: object) -> Store:
     settings = {"issuer": issuer, "clientId": client, "clientSecret": "hush"}
-    store.admin("PUT", "settings", provider=settings)
+    store.admin("PUT", "settings", provider=settings, **more)
     return store
 
 
 @pytest.fixture(scope="module")
 def store(node: Node, provider: Provider) -> Store:
-    return connect(Store(node), f"{provider.url}/own")
+    return connect(Store(node), f"{provider.url}/own", openSignUp=True)
 
 
 def sign_in(
@@ -204,3 +204,16 @@ def test_a_user_pool_guards_all_pages(node: Node, provider: Provider) -> None:
     assert sign_in(client, {}, start=start).status == 403
     assert "250,000" in sign_in(client, {"iss": POOL_ISSUER}, start=start).text
     assert client.sent_to.startswith(f"{provider.url}/oauth2/authorize?")
+
+
+def test_a_provider_does_not_open_a_portal(node: Node, provider: Provider) -> None:
+    store = connect(Store(node), f"{provider.url}/own")
+    store.admin("POST", "invitations", email="kate@example.com")
+    for email, is_admitted in [
+        ("stranger@example.com", False),
+        ("\N{KELVIN SIGN}ate@example.com", False),
+        ("Kate@example.com", True),
+    ]:
+        client = store.client()
+        sign_in(client, {"sub": email, "email": email, "email_verified": True})
+        assert client.is_signed_in() == is_admitted, email
