@@ -47,7 +47,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             // Helpers of the phases.
             "backends monitoring rendering",
             "transform validation",
-            "failures memory",
+            "ambiguity failures memory offload",
             // A request's state, and the header rules that it applies.
             "state",
             "headers",

@@ -21,6 +21,7 @@ pub mod logs;
 mod package;
 pub mod portal;
 pub mod portal_site;
+pub mod readings;
 pub mod rest;
 pub mod sampling;
 pub mod throttling;

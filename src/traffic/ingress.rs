@@ -8,14 +8,14 @@ use futures_util::future::LocalBoxFuture;
 use http::{Method, StatusCode, Version};
 use uuid::Uuid;
 
-use crate::execute::Execute;
+use crate::execute::{Execute, MAPPED_FOR};
 use crate::ids;
 use crate::message::{Head, Peer, Request, TlsClient, Via};
 use crate::websocket::{self, Management, Upgrader};
 use turnpike_http::client_stream::ClientStream;
 use turnpike_http::server::{
-    Admission, Answer, Application, Client, InvalidForwardedFor, Proxied, Received, Server,
-    Service, Shedder, bad_request, whole,
+    Admission, Answer, Application, Client, Proxied, Received, Server, Service, Shedder,
+    bad_request, whole,
 };
 use turnpike_http::{Body, FieldValue, Headers, Known, Reply, RequestUri};
 
@@ -113,9 +113,9 @@ impl Service for Connection {
         let caller = received.caller.take();
         let mut request = apis.request(received, host, client, self.tls.clone());
         if let Some(proxied) = &client.proxied
-            && let Err(invalid) = use_caller(proxied, &mut request, &apis.execute)
+            && let Err(rejection) = use_caller(proxied, &mut request, &apis.execute)
         {
-            return invalid.into();
+            return rejection;
         }
         if may_upgrade && websocket::is_upgrade(&request) {
             let opening = Box::pin(apis.upgrader.upgrade(request)).await;
@@ -156,12 +156,13 @@ impl Service for Connection {
 /// Replaces the proxy's address, scheme and port with the caller's. The headers stay as they
 /// arrived, because a signature may cover them.
 #[inline(never)]
-fn use_caller(
-    proxied: &Proxied,
-    request: &mut Request,
-    execute: &Execute,
-) -> Result<(), InvalidForwardedFor> {
+fn use_caller(proxied: &Proxied, request: &mut Request, execute: &Execute) -> Result<(), Answer> {
     let caller = proxied.caller(&request.headers)?;
+    // Using the proxy's address instead would let any caller hide behind it by sending the mark.
+    if request.is_from_gateway() && is_mapped(caller.address, proxied, request, execute) {
+        let body = r#"{"message":"The X-Forwarded-For header was set by an integration of this cluster. Remove its mapping, or map context.identity.sourceIp."}"#;
+        return Err(Answer::Reply(whole(StatusCode::FORBIDDEN, "application/json", body.into())));
+    }
     // A node may be in a trusted network, and its integrations can name any caller.
     let via = if execute.excludes(request) { Via::Unnamed } else { caller.via };
     let head = request.head_mut();
@@ -169,6 +170,20 @@ fn use_caller(
     head.secure = caller.is_secure.unwrap_or(head.secure);
     head.port = caller.port.unwrap_or(head.port);
     Ok(())
+}
+
+/// Whether a mapping of one of this cluster's APIs has chosen the caller's address.
+#[cold]
+fn is_mapped(address: IpAddr, proxied: &Proxied, request: &Request, execute: &Execute) -> bool {
+    request.headers.all(MAPPED_FOR).filter_map(FieldValue::text).any(|mark| {
+        let (place, entries) = mark.split_once(' ').unwrap_or_default();
+        let mut mapped = Headers::default();
+        mapped.append_text(Known::ForwardedFor, entries);
+        place.split_once('/').is_some_and(|(api, stage)| execute.has_stage(api, stage))
+            && proxied
+                .caller(&mapped)
+                .is_ok_and(|it| it.via != Via::Direct && it.address == address)
+    })
 }
 
 /// Removes the cookies whose names begin with `prefix`.

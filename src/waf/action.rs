@@ -144,9 +144,7 @@ pub fn is_reserved_header(name: &str) -> bool {
 /// that follow CGI do not distinguish underscores from hyphens.
 #[inline]
 pub fn has_inserted_prefix(name: &Name<'_>) -> bool {
-    let fold = |byte: &u8| if *byte == b'_' { b'-' } else { byte.to_ascii_lowercase() };
-    let start = name.as_bytes().get(..INSERTED_PREFIX.len());
-    start.is_some_and(|start| start.iter().map(fold).eq(INSERTED_PREFIX.bytes()))
+    name.resembles_start(INSERTED_PREFIX)
 }
 
 fn inserted(settings: &Value) -> Result<HeaderList, Invalid> {

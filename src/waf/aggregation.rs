@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::addresses::Forwarded;
 use crate::definition::{Problem, choice, invalid, items, text, unsupported};
-use crate::field::Field;
+use crate::field::{Field, Workspace};
 use crate::labels::Labels;
 use crate::rates::RateKey;
 use crate::request::Request;
@@ -144,7 +144,12 @@ impl Part {
             Self::Forwarded(header) => header.any(request, |address| {
                 address.map_or_else(|| header.fallback && add(&[]), add_address)
             }),
-            Self::Field(field, steps) => field.any(request, |value| add(&steps.apply(value))),
+            Self::Field(field, steps) => {
+                // Otherwise, each spelling of a path would have its own count.
+                let path = request.spellings.map_or(request.path, |it| it.canonical(request.path));
+                let request = Request { path, ..*request };
+                field.any(&request, &Workspace::default(), |value| add(&steps.apply(value)))
+            }
             Self::Method => add(request.method),
             Self::Labels(labels) => {
                 labels.iter().any(|(rule, label)| matched.contains(rule) && add(label.as_bytes()))

@@ -5,10 +5,10 @@ use turnpike_model::waf::{Kind, Referenced, Resource};
 use crate::addresses::IpSet;
 use crate::aggregation::Aggregation;
 use crate::definition::{Invalid, invalid};
+use crate::pattern::Pattern;
 use crate::rates::RateRule;
 use crate::rules::{Rules, Unenforced, member};
 use crate::statement::Statement;
-use crate::text_test::pattern_set;
 use crate::web_acl::WebAcl;
 
 /// The properties of a valid definition.
@@ -22,15 +22,30 @@ pub struct Report {
 
 /// Validates a resource of any type by compiling it.
 pub fn check(resource: &Resource, referenced: &Referenced) -> Result<Report, Invalid> {
+    report(resource, referenced, true)
+}
+
+/// The same without compiling the patterns of rules, which may be most of the work.
+pub fn describe(resource: &Resource, referenced: &Referenced) -> Result<Report, Invalid> {
+    report(resource, referenced, false)
+}
+
+fn report(
+    resource: &Resource,
+    referenced: &Referenced,
+    has_patterns: bool,
+) -> Result<Report, Invalid> {
     match resource.kind {
         Kind::IpSet => IpSet::new(resource).map(|_| Report::default()),
-        Kind::RegexPatternSet => pattern_set(resource).map(|_| Report::default()),
+        Kind::RegexPatternSet => Pattern::set(resource).map(|_| Report::default()),
         Kind::WebAcl => {
-            let WebAcl { capacity, unenforced, .. } = WebAcl::compile(resource, referenced)?;
+            let WebAcl { capacity, unenforced, .. } =
+                WebAcl::new(resource, referenced, has_patterns)?;
             Ok(Report { capacity, unenforced })
         }
         Kind::RuleGroup => {
-            let Rules { compiler, unenforced, .. } = Rules::compile(resource, referenced)?;
+            let Rules { compiler, unenforced, .. } =
+                Rules::compile(resource, referenced, has_patterns)?;
             let capacity = compiler.capacity();
             match member(resource, "Capacity").as_u64().filter(|reserved| *reserved < capacity) {
                 Some(reserved) => Err(Invalid::Limit(format!(
@@ -52,7 +67,7 @@ pub fn address_rate_rule(
     rule: &str,
 ) -> Option<Result<RateRule, Invalid>> {
     let name = group_rule.map_or_else(|| rule.to_owned(), |group| format!("{group}/{rule}"));
-    let rules = match Rules::compile(web_acl, referenced) {
+    let rules = match Rules::compile(web_acl, referenced, false) {
         Ok(rules) => rules.enforced,
         Err(error) => return Some(Err(error)),
     };

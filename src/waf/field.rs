@@ -1,17 +1,30 @@
 //! The part of a request that a statement inspects: WAFv2's `FieldToMatch`.
 
+use std::cell::OnceCell;
+
 use serde_json::Value;
 use turnpike_http::{Known, Name};
 
 use crate::addresses::header_name;
 use crate::definition::{Invalid, Problem, choice, invalid, items, one_of, text, unsupported};
-use crate::json_body::{self, MatchScope};
+use crate::effort::Effort;
+use crate::json_body::{self, MatchScope, Parsed};
 use crate::request::Request;
 
 /// Headers or cookies are oversize above this number of bytes, as at AWS.
 const MAX_BYTES: usize = 8192;
 /// Headers or cookies are oversize above this count, as at AWS.
 const MAX_COUNT: usize = 200;
+
+/// The effort of splitting one byte of headers or of a query into values.
+const EFFORT_PER_BYTE: usize = 12;
+
+/// What the fields of one request share.
+#[derive(Default)]
+pub(crate) struct Workspace {
+    pub(crate) effort: Effort,
+    json: OnceCell<Box<Parsed>>,
+}
 
 /// The statement's result in an exceptional case. `None` continues the inspection.
 type Forced = Option<bool>;
@@ -90,25 +103,43 @@ impl Field {
 
     /// Returns `true` if `test` accepts one of the field's values. An absent field has no values.
     #[inline]
-    pub(crate) fn any(&self, request: &Request<'_>, test: impl Fn(&[u8]) -> bool) -> bool {
+    pub(crate) fn any(
+        &self,
+        request: &Request<'_>,
+        space: &Workspace,
+        test: impl Fn(&[u8]) -> bool,
+    ) -> bool {
         let value = match self {
             Self::Method => request.method,
             Self::Path => request.path.as_bytes(),
             Self::Query if request.query.is_empty() => return false,
             Self::Query => request.query.as_bytes(),
-            _ => return self.any_of_many(request, &test),
+            _ => return self.any_of_many(request, space, &test),
         };
         test(value)
     }
 
     #[inline(never)]
-    fn any_of_many(&self, request: &Request<'_>, test: &dyn Fn(&[u8]) -> bool) -> bool {
+    fn any_of_many(
+        &self,
+        request: &Request<'_>,
+        space: &Workspace,
+        test: &dyn Fn(&[u8]) -> bool,
+    ) -> bool {
         let headers = request.headers;
         let are_headers_oversize =
             || headers.wire_size() > MAX_BYTES || headers.iter().count() > MAX_COUNT;
         let forced = |oversize: Forced, is_oversize: bool| oversize.filter(|_| is_oversize);
+        let can_split = |length: usize| space.effort.spend(EFFORT_PER_BYTE * length);
         match self {
             Self::Method | Self::Path | Self::Query => false,
+            Self::Argument(_) | Self::AllArguments if !can_split(request.query.len()) => false,
+            Self::Headers(Selection { names, .. }) | Self::Cookies(Selection { names, .. })
+                if !can_split(headers.wire_size() * (1 + names.len() / 4)) =>
+            {
+                false
+            }
+            Self::HeaderOrder(_) if !can_split(headers.wire_size()) => false,
             Self::Header(name) => headers.all(name).any(|value| test(value.as_bytes())),
             Self::Argument(name) => request.argument(name).any(test),
             Self::AllArguments => request.arguments().any(|(_, value)| test(value)),
@@ -137,7 +168,7 @@ impl Field {
                 forced(*it, request.is_body_oversize).unwrap_or_else(|| test(request.body))
             }
             Self::Json(it) => forced(it.oversize, request.is_body_oversize)
-                .unwrap_or_else(|| it.matches(request, test)),
+                .unwrap_or_else(|| it.matches(request, space, test)),
         }
     }
 }
@@ -200,9 +231,20 @@ impl JsonBody {
         Ok(Self { paths, scope, oversize, malformed })
     }
 
-    fn matches(&self, request: &Request<'_>, test: &dyn Fn(&[u8]) -> bool) -> bool {
-        let (has_matched, parsed) = json_body::search(request.body, &self.paths, self.scope, test);
-        let Err(error) = parsed else { return has_matched };
+    fn matches(
+        &self,
+        request: &Request<'_>,
+        space: &Workspace,
+        test: &dyn Fn(&[u8]) -> bool,
+    ) -> bool {
+        let Workspace { effort, json } = space;
+        if json.get().is_none() && !effort.spend(json_body::EFFORT_PER_BYTE * request.body.len()) {
+            return false;
+        }
+        let parsed = json.get_or_init(|| Box::new(Parsed::new(request.body)));
+        let has_matched = effort.spend(parsed.effort(&self.paths))
+            && parsed.search(&self.paths, self.scope, test);
+        let Err(error) = &parsed.result else { return has_matched };
         let is_truncated = request.is_body_oversize && error.is_eof();
         match self.malformed {
             Malformed::Result(result) if !is_truncated => result,

@@ -1,7 +1,7 @@
-//! Inspects the keys and values of a JSON body while parsing it. No document is built, so duplicate
-//! keys and the start of a truncated body are inspected too.
+//! Lists the keys and values of a JSON body, once for all rules. Unlike a document, the list has
+//! duplicate keys and the start of a truncated body too.
 
-use std::fmt::{self, Write};
+use std::fmt;
 use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
@@ -14,20 +14,70 @@ pub(crate) struct MatchScope {
     pub(crate) values: bool,
 }
 
-/// Returns whether `test` accepts an element below one of `paths`, and the parser's result.
-/// `paths` are JSON Pointers; an empty list includes everything.
-pub(crate) fn search(
-    body: &[u8],
-    paths: &[String],
-    scope: MatchScope,
-    test: &dyn Fn(&[u8]) -> bool,
-) -> (bool, serde_json::Result<()>) {
-    let mut search = Search { paths, scope, test, at: String::new(), has_matched: false };
-    // Many backends skip a byte order mark and replace invalid UTF-8, so neither may end the search.
-    let body = parsable(&String::from_utf8_lossy(body));
-    let mut parser = serde_json::Deserializer::from_str(body.trim_start_matches('\u{feff}'));
-    let result = (&mut search).deserialize(&mut parser).and_then(|()| parser.end());
-    (search.has_matched, result)
+/// The effort of parsing one byte, and that of visiting one token for one path.
+pub(crate) const EFFORT_PER_BYTE: usize = 300;
+const EFFORT_PER_TOKEN: usize = 40;
+
+/// The keys and values of a body, up to its first error.
+pub(crate) struct Parsed {
+    tokens: Vec<Token>,
+    pub(crate) result: serde_json::Result<()>,
+}
+
+enum Token {
+    Key(String),
+    Value(String),
+    /// The start of an element, with its step in a JSON Pointer.
+    Enter(String),
+    Leave,
+}
+
+impl Parsed {
+    pub(crate) fn new(body: &[u8]) -> Self {
+        // Many backends skip a byte order mark and replace invalid UTF-8, so neither may end the search.
+        let (body, mut reader) = (parsable(&String::from_utf8_lossy(body)), Reader(Vec::new()));
+        let mut parser = serde_json::Deserializer::from_str(body.trim_start_matches('\u{feff}'));
+        let result = (&mut reader).deserialize(&mut parser).and_then(|()| parser.end());
+        Self { tokens: reader.0, result }
+    }
+
+    /// The effort of a search, without its tests.
+    pub(crate) fn effort(&self, paths: &[String]) -> usize {
+        EFFORT_PER_TOKEN * self.tokens.len() * (1 + paths.len())
+    }
+
+    /// Returns whether `test` accepts an element below one of `paths`. They are JSON Pointers; an
+    /// empty list includes everything.
+    pub(crate) fn search(
+        &self,
+        paths: &[String],
+        scope: MatchScope,
+        test: &dyn Fn(&[u8]) -> bool,
+    ) -> bool {
+        let (mut at, mut lengths) = (String::new(), Vec::new());
+        let is_below = |at: &str, path: &String| {
+            let rest = at.strip_prefix(path.trim_end_matches('/'));
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        };
+        self.tokens.iter().any(|token| {
+            let (is_in_scope, text) = match token {
+                Token::Key(key) => (scope.keys, key),
+                Token::Value(value) => (scope.values, value),
+                Token::Enter(step) => {
+                    lengths.push(at.len());
+                    at.extend(["/", step]);
+                    return false;
+                }
+                Token::Leave => {
+                    at.truncate(lengths.pop().unwrap_or(0));
+                    return false;
+                }
+            };
+            is_in_scope
+                && (paths.is_empty() || paths.iter().any(|path| is_below(&at, path)))
+                && test(text.as_bytes())
+        })
+    }
 }
 
 /// Rewrites the valid JSON that the parser would reject. A number, which may be out of range,
@@ -55,43 +105,24 @@ fn parsable(body: &str) -> String {
     token.replace_all(body, rewritten).into_owned()
 }
 
-struct Search<'s> {
-    paths: &'s [String],
-    scope: MatchScope,
-    test: &'s dyn Fn(&[u8]) -> bool,
-    /// The pointer of the current element.
-    at: String,
-    has_matched: bool,
-}
+struct Reader(Vec<Token>);
 
-impl Search<'_> {
-    fn inspect(&mut self, is_in_scope: bool, text: &str) {
-        let contains = |path: &String| {
-            let rest = self.at.strip_prefix(path.trim_end_matches('/'));
-            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-        };
-        self.has_matched = self.has_matched
-            || (is_in_scope
-                && (self.paths.is_empty() || self.paths.iter().any(contains))
-                && (self.test)(text.as_bytes()));
-    }
-
+impl Reader {
     fn value<E>(&mut self, value: impl fmt::Display) -> Result<(), E> {
-        self.inspect(self.scope.values, &value.to_string());
+        self.0.push(Token::Value(value.to_string()));
         Ok(())
     }
 
-    /// Runs `read` with the pointer extended by one step.
-    fn below<T>(&mut self, step: impl fmt::Display, read: impl FnOnce(&mut Self) -> T) -> T {
-        let length = self.at.len();
-        let _ = write!(self.at, "/{step}");
+    /// Runs `read` for the element at a step.
+    fn below<T>(&mut self, step: String, read: impl FnOnce(&mut Self) -> T) -> T {
+        self.0.push(Token::Enter(step));
         let result = read(self);
-        self.at.truncate(length);
+        self.0.push(Token::Leave);
         result
     }
 }
 
-impl<'de> DeserializeSeed<'de> for &mut Search<'_> {
+impl<'de> DeserializeSeed<'de> for &mut Reader {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, parser: D) -> Result<(), D::Error> {
@@ -99,7 +130,7 @@ impl<'de> DeserializeSeed<'de> for &mut Search<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for &mut Search<'_> {
+impl<'de> Visitor<'de> for &mut Reader {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -120,7 +151,7 @@ impl<'de> Visitor<'de> for &mut Search<'_> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
         let mut index = 0_usize;
-        while self.below(index, |search| items.next_element_seed(search))?.is_some() {
+        while self.below(index.to_string(), |it| items.next_element_seed(it))?.is_some() {
             index += 1;
         }
         Ok(())
@@ -128,9 +159,9 @@ impl<'de> Visitor<'de> for &mut Search<'_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<(), A::Error> {
         while let Some(key) = members.next_key::<String>()? {
-            self.inspect(self.scope.keys, &key);
             let step = key.replace('~', "~0").replace('/', "~1");
-            self.below(step, |search| members.next_value_seed(search))?;
+            self.0.push(Token::Key(key));
+            self.below(step, |it| members.next_value_seed(it))?;
         }
         Ok(())
     }

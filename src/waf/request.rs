@@ -6,6 +6,8 @@ use std::time::Duration;
 use percent_encoding::percent_decode;
 use turnpike_http::{Headers, Known};
 
+use crate::spellings::Spellings;
+
 /// The parts of a request that rules can inspect.
 #[derive(Clone, Copy)]
 pub struct Request<'r> {
@@ -23,8 +25,10 @@ pub struct Request<'r> {
     pub now: Duration,
     /// The start of the body, up to the web ACL's limit.
     pub body: &'r [u8],
-    /// Whether the body is longer than that limit.
+    /// Whether the body is longer than that limit, or is compressed.
     pub is_body_oversize: bool,
+    /// The other readings of the path and the header names, if there are any.
+    pub spellings: Option<&'r Spellings>,
 }
 
 impl<'r> Request<'r> {
@@ -41,7 +45,8 @@ impl<'r> Request<'r> {
     /// The values of the arguments with this lowercase name, in any spelling of the name.
     pub(crate) fn argument(&self, name: &[u8]) -> impl Iterator<Item = &'r [u8]> {
         let is_named = move |given: &[u8]| {
-            percent_decode(given).map(|byte| byte.to_ascii_lowercase()).eq(name.iter().copied())
+            let fold = |byte: u8| if byte == b'+' { b' ' } else { byte.to_ascii_lowercase() };
+            percent_decode(given).map(fold).eq(name.iter().copied().map(fold))
         };
         self.arguments().filter(move |(given, _)| is_named(given)).map(|(_, value)| value)
     }

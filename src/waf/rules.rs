@@ -72,9 +72,14 @@ pub(crate) fn member<'r>(resource: &'r Resource, name: &str) -> &'r Value {
 }
 
 impl<'c> Rules<'c> {
-    pub(crate) fn compile(root: &'c Resource, referenced: &'c Referenced) -> Result<Self, Invalid> {
+    pub(crate) fn compile(
+        root: &'c Resource,
+        referenced: &'c Referenced,
+        has_patterns: bool,
+    ) -> Result<Self, Invalid> {
         let (enforced, unenforced) = Default::default();
-        let mut rules = Self { compiler: Compiler::new(referenced), enforced, unenforced, root };
+        let mut rules =
+            Self { compiler: Compiler::new(referenced, has_patterns), enforced, unenforced, root };
         for rule in sorted(root)? {
             let name = text(rule, "Name")?;
             let added = match &rule["Statement"]["RuleGroupReferenceStatement"] {

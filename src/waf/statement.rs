@@ -5,18 +5,19 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use regex::bytes::Regex;
 use serde_json::Value;
 use turnpike_model::waf::{Kind, Referenced, Resource};
 
 use crate::addresses::{Forwarded, IpSet, Position};
 use crate::aggregation::Aggregation;
 use crate::definition::{Invalid, Problem, choice, invalid, items, number, text, unsupported};
-use crate::field::Field;
+use crate::field::{Field, Workspace};
 use crate::labels::Labels;
+use crate::pattern::Pattern;
 use crate::rates::{RateRule, Rates};
 use crate::request::Request;
-use crate::text_test::{TextTest, pattern_set};
+use crate::spellings::Spellings;
+use crate::text_test::TextTest;
 use crate::transform::Transformations;
 
 /// Maximum nesting of statements.
@@ -24,11 +25,16 @@ const MAX_DEPTH: usize = 20;
 /// The windows of rate-based rules, in seconds.
 const WINDOWS: [u64; 4] = [60, 120, 300, 600];
 const DEFAULT_WINDOW: u64 = 300;
+/// The effort of one transformation for one byte.
+const EFFORT_PER_STEP: usize = 8;
 
 pub(crate) enum Statement {
     /// Matches every request, for the default action.
     Always,
-    Text(Field, Transformations, TextTest),
+    Text(Text),
+    /// A test of the path with capital letters, and the same test in lowercase. The second one only
+    /// stops requests: backends that ignore case serve `/getsecret` as `/getSecret`.
+    MixedCase(Box<[Statement; 2]>),
     Addresses(Arc<IpSet>, Option<Forwarded>),
     /// Matches if one of these earlier rules has matched.
     Label(Vec<usize>),
@@ -38,6 +44,14 @@ pub(crate) enum Statement {
     Not(Box<Statement>),
 }
 
+pub(crate) struct Text {
+    field: Field,
+    steps: Transformations,
+    test: TextTest,
+    /// The worst effort for one byte of a value.
+    weight: usize,
+}
+
 pub(crate) struct Rate {
     pub(crate) rule: RateRule,
     pub(crate) aggregation: Aggregation,
@@ -45,11 +59,54 @@ pub(crate) struct Rate {
 }
 
 /// The request and the state that a statement is evaluated against.
+#[derive(Clone, Copy)]
 pub(crate) struct Subject<'s> {
     pub(crate) request: &'s Request<'s>,
     pub(crate) rates: &'s Rates,
     /// The earlier rules that have matched.
     pub(crate) matched: &'s [usize],
+    pub(crate) space: &'s Workspace,
+    /// Whether a match helps the request to pass.
+    pub(crate) permits: bool,
+}
+
+impl Text {
+    #[inline(always)]
+    fn matches(&self, request: &Request<'_>, space: &Workspace) -> bool {
+        let Self { field, steps, test, weight } = self;
+        field.any(request, space, |value| {
+            (*weight == 0 || space.effort.spend(weight * (value.len() + 1)))
+                && if steps.is_empty() {
+                    test.holds(value)
+                } else {
+                    test.holds(&steps.apply(value))
+                }
+        })
+    }
+
+    /// A statement that stops requests matches if any reading does. One that lets them pass must
+    /// also match the readings that omit a part of the path, unless it asks for that part.
+    #[inline(never)]
+    fn matches_spellings(&self, subject: &Subject<'_>, spellings: &Spellings) -> bool {
+        let Subject { request, space, permits, .. } = *subject;
+        let as_sent = self.matches(request, space);
+        let matches_path = |path: &String| self.matches(&Request { path, ..*request }, space);
+        match (&self.field, &spellings.headers) {
+            _ if matches!(self.test, TextTest::Size(..)) => as_sent,
+            (Field::Path, _) if permits => {
+                as_sent
+                    && (self.test.names_irregular_path()
+                        || spellings.shortened.iter().all(matches_path))
+            }
+            (Field::Path, _) => {
+                as_sent || spellings.paths.as_ref().is_none_or(|all| all.iter().any(matches_path))
+            }
+            (Field::Header(_) | Field::Headers(_), Some(headers)) if !permits => {
+                as_sent || self.matches(&Request { headers, ..*request }, space)
+            }
+            _ => as_sent,
+        }
+    }
 }
 
 impl Statement {
@@ -58,42 +115,45 @@ impl Statement {
     pub(crate) fn matches(&self, subject: &Subject<'_>) -> bool {
         match self {
             Self::Always => true,
-            Self::Text(field, steps, test) if steps.is_empty() => {
-                field.any(subject.request, |value| test.holds(value))
-            }
-            Self::Text(field, steps, test) => {
-                field.any(subject.request, |value| test.holds(&steps.apply(value)))
-            }
+            Self::Text(text) => match subject.request.spellings {
+                None => text.matches(subject.request, subject.space),
+                Some(spellings) => text.matches_spellings(subject, spellings),
+            },
             _ => self.other_matches(subject),
         }
     }
 
     fn other_matches(&self, subject: &Subject<'_>) -> bool {
-        let Subject { request, rates, matched } = *subject;
+        let Subject { request, rates, matched, space, permits } = *subject;
         match self {
             Self::Always | Self::Text(..) => self.matches(subject),
+            Self::MixedCase(both) => {
+                both[0].matches(subject) || (!permits && both[1].matches(subject))
+            }
             Self::Addresses(set, None) => set.contains(request.address),
             Self::Addresses(set, Some(header)) => header
                 .any(request, |address| address.map_or(header.fallback, |it| set.contains(it))),
             Self::Label(rules) => matched.iter().any(|rule| rules.contains(rule)),
             Self::Rate(rate) => {
+                // A rule that is interrupted runs again, and must not count twice.
                 rate.scope.matches(subject)
+                    && !space.effort.is_interrupted()
                     && (rate.aggregation)
                         .count(request, matched, |key| rates.count(&rate.rule, key, request.now))
             }
             Self::And(all) => all.iter().all(|statement| statement.matches(subject)),
             Self::Or(all) => all.iter().any(|statement| statement.matches(subject)),
-            Self::Not(statement) => !statement.matches(subject),
+            Self::Not(statement) => !statement.matches(&Subject { permits: !permits, ..*subject }),
         }
     }
 
     pub(crate) fn reads_body(&self) -> bool {
         match self {
-            Self::Text(field, ..) => matches!(field, Field::Body(_) | Field::Json(_)),
+            Self::Text(text) => matches!(text.field, Field::Body(_) | Field::Json(_)),
             Self::Rate(rate) => rate.scope.reads_body(),
             Self::And(all) | Self::Or(all) => all.iter().any(Self::reads_body),
             Self::Not(statement) => statement.reads_body(),
-            Self::Always | Self::Addresses(..) | Self::Label(_) => false,
+            Self::Always | Self::MixedCase(_) | Self::Addresses(..) | Self::Label(_) => false,
         }
     }
 }
@@ -105,7 +165,9 @@ pub(crate) struct Compiler<'c> {
     /// The capacity so far, in AWS's web ACL capacity units.
     capacity: u64,
     ip_sets: HashMap<&'c str, Arc<IpSet>>,
-    pattern_sets: HashMap<&'c str, Vec<Regex>>,
+    pattern_sets: HashMap<&'c str, Vec<Pattern>>,
+    /// Whether patterns are compiled. If not, none matches.
+    has_patterns: bool,
     /// AWS charges once for the same transformations of the same field.
     charged: HashSet<String>,
 }
@@ -114,9 +176,17 @@ impl<'c> Compiler<'c> {
     /// Maximum capacity of a web ACL or a rule group, as at AWS.
     const MAX_CAPACITY: u64 = 5_000;
 
-    pub(crate) fn new(referenced: &'c Referenced) -> Self {
+    pub(crate) fn new(referenced: &'c Referenced, has_patterns: bool) -> Self {
         let (ip_sets, pattern_sets, charged) = Default::default();
-        Self { referenced, labels: Labels::default(), capacity: 0, ip_sets, pattern_sets, charged }
+        Self {
+            referenced,
+            labels: Labels::default(),
+            capacity: 0,
+            ip_sets,
+            pattern_sets,
+            has_patterns,
+            charged,
+        }
     }
 
     pub(crate) fn capacity(&self) -> u64 {
@@ -197,10 +267,16 @@ impl<'c> Compiler<'c> {
                 test => self.text(body, test, 2),
             },
             "SizeConstraintStatement" => self.text(body, TextTest::size(body)?, 1),
-            "RegexMatchStatement" => self.text(body, TextTest::pattern(body)?, 3),
+            "RegexMatchStatement" => {
+                let pattern = self.has_patterns.then(|| Pattern::new(body)).transpose()?;
+                self.text(body, TextTest::Patterns(pattern.into_iter().collect()), 3)
+            }
             "RegexPatternSetReferenceStatement" => {
                 let set = self.resource(body, Kind::RegexPatternSet)?;
-                let patterns = cached(&mut self.pattern_sets, set, pattern_set)?;
+                let patterns = match self.has_patterns {
+                    true => cached(&mut self.pattern_sets, set, Pattern::set)?,
+                    false => Vec::new(),
+                };
                 self.text(body, TextTest::Patterns(patterns), 25)
             }
             "IPSetReferenceStatement" => Ok(self.addresses(body)?),
@@ -230,7 +306,18 @@ impl<'c> Compiler<'c> {
         if self.charged.insert(key) {
             self.charge(10 * steps.count())?;
         }
-        Ok(Statement::Text(field, steps, test))
+        let weight = test.weight() + EFFORT_PER_STEP * steps.count() as usize;
+        let lowercase = test.in_lowercase().filter(|_| matches!(field, Field::Path));
+        let given = Statement::Text(Text { field, steps, test, weight });
+        let Some(test) = lowercase else { return Ok(given) };
+        let steps = Transformations::new(statement)?.then_lowercase();
+        let lowercase = Statement::Text(Text {
+            field: Field::Path,
+            steps,
+            test,
+            weight: weight + EFFORT_PER_STEP,
+        });
+        Ok(Statement::MixedCase(Box::new([given, lowercase])))
     }
 
     fn addresses(&mut self, statement: &Value) -> Result<Statement, Invalid> {

@@ -125,12 +125,13 @@ fn matches(acl: &WebAcl, rates: &Rates, request: &str) -> String {
         now: Duration::from_secs(1_000_000),
         body: &[],
         is_body_oversize: false,
+        spellings: None,
     };
     let mut inspection = Inspection::default();
     let decided = acl.inspect_head(&mut inspection, &request, rates).unwrap_or_else(|| {
         request.body = &body.as_bytes()[..body.len().min(acl.body_limit)];
         request.is_body_oversize = body.len() > acl.body_limit;
-        acl.inspect_rest(&mut inspection, &request, rates)
+        acl.inspect_rest(&mut inspection, &request, rates).expect("no limit")
     });
     let names = inspection.counted.iter().chain([&decided]).map(|it| &*acl.rules[*it].name);
     names.filter(|name| *name != "Default_Action").collect::<Vec<_>>().join(" ")

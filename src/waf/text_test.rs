@@ -5,18 +5,13 @@ use std::cmp::Ordering::{self, Equal, Greater, Less};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use memchr::memmem::Finder;
-use regex::bytes::{Regex, RegexBuilder};
 use serde_json::Value;
-use turnpike_model::waf::Resource;
 
-use crate::definition::{Invalid, invalid, items, number, one_of, text};
+use crate::definition::{Invalid, invalid, number, one_of, text};
+use crate::pattern::Pattern;
 
 /// Maximum length of a search string in bytes, as at AWS.
 const MAX_SEARCH_STRING: usize = 200;
-/// Maximum number of patterns in a set, as at AWS.
-const MAX_PATTERNS: usize = 10;
-/// Maximum size of a compiled pattern, and of each thread's cache for it, in bytes.
-const MAX_REGEX_BYTES: usize = 256 * 1024;
 
 pub(crate) enum TextTest {
     Exactly(Vec<u8>),
@@ -25,7 +20,7 @@ pub(crate) enum TextTest {
     Contains(Box<Finder<'static>>),
     ContainsWord(Vec<u8>),
     /// One of these patterns matches.
-    Patterns(Vec<Regex>),
+    Patterns(Vec<Pattern>),
     /// The value's length has one of these orderings relative to this size.
     Size(u64, &'static [Ordering]),
 }
@@ -69,9 +64,46 @@ impl TextTest {
         Ok(Self::Size(number(statement, "Size")?, one_of(statement, "ComparisonOperator", &table)?))
     }
 
-    /// Reads a `RegexMatchStatement`.
-    pub(crate) fn pattern(statement: &Value) -> Result<Self, Invalid> {
-        Ok(Self::Patterns(vec![regex(statement)?]))
+    /// The same test for a value in lowercase, if it is a byte match with capital letters. A pattern
+    /// has none: `[A-Z]` would match every letter.
+    pub(crate) fn in_lowercase(&self) -> Option<Self> {
+        let lower = |text: &[u8]| {
+            text.iter().any(u8::is_ascii_uppercase).then(|| text.to_ascii_lowercase())
+        };
+        match self {
+            Self::Exactly(text) => lower(text).map(Self::Exactly),
+            Self::StartsWith(text) => lower(text).map(Self::StartsWith),
+            Self::EndsWith(text) => lower(text).map(Self::EndsWith),
+            Self::ContainsWord(text) => lower(text).map(Self::ContainsWord),
+            Self::Contains(finder) => lower(finder.needle())
+                .map(|it| Self::Contains(Box::new(Finder::new(&it).into_owned()))),
+            Self::Patterns(_) | Self::Size(..) => None,
+        }
+    }
+
+    /// Whether it asks for a semicolon, a repeated slash or a trailing slash in a path.
+    pub(crate) fn names_irregular_path(&self) -> bool {
+        let is_irregular =
+            |text: &[u8]| text.contains(&b';') || text.windows(2).any(|it| it == b"//");
+        match self {
+            Self::Exactly(text) | Self::EndsWith(text) => {
+                is_irregular(text) || text.ends_with(b"/")
+            }
+            Self::StartsWith(text) => is_irregular(text),
+            Self::Contains(finder) => is_irregular(finder.needle()),
+            Self::Patterns(patterns) => patterns.iter().any(|it| it.names_irregular_path),
+            Self::ContainsWord(_) | Self::Size(..) => false,
+        }
+    }
+
+    /// The worst effort for one byte of a value.
+    pub(crate) fn weight(&self) -> usize {
+        match self {
+            Self::Exactly(_) | Self::StartsWith(_) | Self::EndsWith(_) | Self::Size(..) => 0,
+            Self::Contains(_) => 2,
+            Self::ContainsWord(_) => 8,
+            Self::Patterns(patterns) => patterns.iter().map(|pattern| pattern.weight).sum(),
+        }
     }
 
     #[inline]
@@ -90,34 +122,4 @@ impl TextTest {
 
 fn is_in_word(byte: &u8) -> bool {
     byte.is_ascii_alphanumeric() || *byte == b'_'
-}
-
-/// Compiles the patterns of a regex pattern set.
-pub(crate) fn pattern_set(resource: &Resource) -> Result<Vec<Regex>, Invalid> {
-    let patterns = resource.definition.get("RegularExpressionList").map_or(&[][..], items);
-    if patterns.len() > MAX_PATTERNS {
-        let count = patterns.len();
-        return Err(Invalid::Limit(format!(
-            "the set has {count} patterns, but at most {MAX_PATTERNS} are allowed; split it"
-        )));
-    }
-    patterns.iter().map(regex).collect()
-}
-
-/// Patterns match bytes, so that invalid UTF-8 in a request cannot evade `.` or a negated class.
-fn regex(holder: &Value) -> Result<Regex, Invalid> {
-    let pattern = text(holder, "RegexString")?;
-    // AWS reads `\<` and `\>` as the characters, but this library reads them as word boundaries.
-    let parts = pattern.split(r"\\").map(|part| part.replace(r"\<", "<").replace(r"\>", ">"));
-    let translated = parts.collect::<Vec<_>>().join(r"\\");
-    let build = |is_unicode| {
-        let mut builder = RegexBuilder::new(&translated);
-        builder.unicode(is_unicode).size_limit(MAX_REGEX_BYTES).dfa_size_limit(MAX_REGEX_BYTES);
-        builder.build()
-    };
-    build(false).or_else(|_| build(true)).or_else(|error| {
-        let error = error.to_string();
-        let cause = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
-        invalid(format!("the pattern {pattern:?} is invalid: {cause}"))
-    })
 }

@@ -83,6 +83,12 @@ impl Transformations {
     }
 
     /// Whether the text stays as it is.
+    /// The same with `LOWERCASE` at the end.
+    pub(crate) fn then_lowercase(mut self) -> Self {
+        self.0.push(|text| Some(text.to_ascii_lowercase()));
+        self
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

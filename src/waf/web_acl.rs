@@ -1,9 +1,13 @@
 //! A compiled web ACL, and the inspection of a request.
 
+use std::time::Instant;
+
 use turnpike_model::waf::{Referenced, Resource};
 
 use crate::action::Action;
 use crate::definition::{Invalid, one_of};
+use crate::effort::Effort;
+use crate::field::Workspace;
 use crate::rates::Rates;
 use crate::request::Request;
 use crate::rules::{Rule, Rules, Unenforced, member};
@@ -25,18 +29,47 @@ pub struct WebAcl {
     head_rules: usize,
 }
 
-/// The progress of one request through the rules.
+/// The progress of one request through the rules. By default, its work has no limit.
 #[derive(Default)]
 pub struct Inspection {
     next: usize,
     /// The indices of the `Count` rules that have matched.
     pub counted: Vec<usize>,
+    space: Workspace,
+}
+
+impl Inspection {
+    /// An inspection that is interrupted before it could take about half a millisecond.
+    #[inline]
+    pub fn brief() -> Self {
+        let mut inspection = Self::default();
+        inspection.space.effort = Effort::brief(None);
+        inspection
+    }
+
+    /// Whether it has stopped at a rule for which its limit was too low.
+    pub fn is_interrupted(&self) -> bool {
+        self.space.effort.is_interrupted()
+    }
+
+    /// Lets it go on until the deadline, or without one as briefly as at first.
+    pub fn extend(&mut self, deadline: Option<Instant>) {
+        self.space.effort = Effort::brief(deadline);
+    }
 }
 
 impl WebAcl {
     /// Compiles a web ACL with the resources that it references.
     pub fn compile(resource: &Resource, referenced: &Referenced) -> Result<Self, Invalid> {
-        let mut rules = Rules::compile(resource, referenced)?;
+        Self::new(resource, referenced, true)
+    }
+
+    pub(crate) fn new(
+        resource: &Resource,
+        referenced: &Referenced,
+        has_patterns: bool,
+    ) -> Result<Self, Invalid> {
+        let mut rules = Rules::compile(resource, referenced, has_patterns)?;
         rules.add_default()?;
         let Rules { compiler, enforced: rules, unenforced, .. } = rules;
         Ok(Self {
@@ -60,25 +93,32 @@ impl WebAcl {
         run(&self.rules[..self.head_rules], inspection, request, rates)
     }
 
-    /// Runs the remaining rules. Returns the index of the rule that decided.
+    /// Runs the remaining rules. Returns the index of the rule that decided, unless the inspection
+    /// was interrupted.
     pub fn inspect_rest(
         &self,
         inspection: &mut Inspection,
         request: &Request<'_>,
         rates: &Rates,
-    ) -> usize {
-        run(&self.rules, inspection, request, rates).unwrap_or(self.rules.len() - 1)
+    ) -> Option<usize> {
+        run(&self.rules, inspection, request, rates)
     }
 }
 
 fn run(
     rules: &[Rule],
-    Inspection { next, counted }: &mut Inspection,
+    Inspection { next, counted, space }: &mut Inspection,
     request: &Request<'_>,
     rates: &Rates,
 ) -> Option<usize> {
     while let Some(rule) = rules.get(*next) {
-        if rule.statement.matches(&Subject { request, rates, matched: counted }) {
+        let permits = matches!(rule.action, Action::Allow(_));
+        let subject = Subject { request, rates, matched: counted, space, permits };
+        let has_matched = rule.statement.matches(&subject);
+        if space.effort.is_interrupted() {
+            return None;
+        }
+        if has_matched {
             let Action::Count(_) = rule.action else { return Some(*next) };
             counted.push(*next);
             *next += rule.skips;

@@ -16,7 +16,7 @@ const PARTS: &[(&str, &str)] = &[
     ("keys and limits", "turnpike_traffic::usage"),
     ("web ACLs", "turnpike_waf:: regex aho_corasick::"),
     ("identity", "turnpike_identity:: turnpike_iam:: turnpike_traffic::authorizer"),
-    ("templates and JSON", "turnpike_mapping:: serde jsonschema:: corosensei::"),
+    ("templates and JSON", "turnpike_mapping:: serde jsonschema::"),
     ("metrics and logs", "turnpike_observe:: metrics tracing"),
     ("HTTP types", "turnpike_traffic::message turnpike_http:: http::"),
     ("HTTP parser", "httparse::"),

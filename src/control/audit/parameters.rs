@@ -96,7 +96,7 @@ fn members(call: &Call, audited: &Audited) -> Option<Map<String, Value>> {
     };
     match operation.body.unwrap_or(service.body).format {
         Format::Form | Format::FormWithTemplate => Some(form(&String::from_utf8_lossy(&call.body))),
-        Format::Json | Format::CompressedJson => {
+        Format::Json | Format::JsonWithPatterns | Format::CompressedJson => {
             let input = service.protocol.parse(operation, call).ok()?;
             input.members.typed().0.as_object().cloned()
         }

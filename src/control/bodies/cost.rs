@@ -27,6 +27,8 @@ const DOCUMENT_VALUES_PER_BYTE: usize = 4;
 const DOCUMENT_VALUE: usize = 256;
 /// Approximate memory for a stack's template whose aliases and loops expand to the limit, in bytes.
 const TEMPLATE: usize = 64 << 20;
+/// Memory for as many compiled patterns as the work budget of a call allows, in bytes.
+const PATTERNS: usize = 48 << 20;
 
 /// How a body is decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +41,8 @@ pub enum Format {
     Json,
     /// As JSON in which a string is a document to import.
     JsonWithDocument,
+    /// As JSON whose patterns, and those that it refers to, are compiled.
+    JsonWithPatterns,
     /// As a document to import, whose parser limits the number of its values.
     Document,
     /// As a form.
@@ -89,6 +93,7 @@ impl Format {
                 with_copies(body.len(), limited(tree)?) + quoted.min(MAX_TREE)
             }
             Self::JsonWithDocument => Self::Json.cost(head, body)? + document,
+            Self::JsonWithPatterns => Self::Json.cost(head, body)? + PATTERNS,
             Self::Document => document,
             Self::Form => {
                 let embedded = count(body, b"%{[,") * SCALAR;

@@ -4,6 +4,7 @@
 //! Look-ups are always inlined: for a constant name that is absent they become the test of a bit.
 
 mod known;
+mod lookalikes;
 mod name;
 mod received;
 mod value;

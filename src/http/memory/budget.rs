@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use super::ledger::{Holder, Part};
@@ -50,6 +50,8 @@ struct Shared {
     released: Notify,
     shortage: Notify,
     report: fn(Event),
+    /// Has a permit for each KiB of the bodies that may be parsed at once.
+    parsing: Arc<Semaphore>,
 }
 
 struct State {
@@ -80,7 +82,8 @@ impl Budget {
             lines: HashMap::new(),
         };
         let (released, shortage) = (Notify::new(), Notify::new());
-        Self(Arc::new(Shared { state: Mutex::new(state), released, shortage, report }))
+        let parsing = Arc::new(Semaphore::new(parsed_kib(state.bodies.shares.capacity) as usize));
+        Self(Arc::new(Shared { state: Mutex::new(state), released, shortage, report, parsing }))
     }
 
     /// An empty charge for anything but a large body.
@@ -117,6 +120,12 @@ impl Budget {
     pub fn bodies(&self) -> (usize, usize) {
         let shares = &self.0.state.lock().bodies.shares;
         (shares.used, shares.capacity)
+    }
+
+    /// See [`room_to_parse`](super::room_to_parse).
+    pub(super) async fn room_to_parse(&self, length: usize) -> Option<OwnedSemaphorePermit> {
+        let kib = u32::try_from(length / 1024).unwrap_or(u32::MAX).min(parsed_kib(self.bodies().1));
+        Arc::clone(&self.0.parsing).acquire_many_owned(kib).await.ok()
     }
 
     /// Whether a holder has more than all others together.
@@ -164,6 +173,11 @@ impl Budget {
             line
         })
     }
+}
+
+/// The KiB of bodies that may be parsed at once. A parsed body can be 16 times as large as its text.
+fn parsed_kib(bodies: usize) -> u32 {
+    u32::try_from(bodies / 16 / 1024).unwrap_or(u32::MAX).clamp(1, 1 << 24)
 }
 
 /// Whether a body needs no charge of its own.

@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use foldhash::HashMap;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::sleep;
 
 use super::budget::{Budget, Charge};
 use super::ledger::Holder;
+use crate::MAX_UNCOUNTED;
 
 /// Interval at which waiting connections are checked while memory is short.
 pub(super) const INTERVAL: Duration = Duration::from_millis(500);
@@ -64,6 +66,13 @@ pub fn hold(holder: Holder, body: Bytes) -> Option<Bytes> {
         Some(budget) => budget.try_hold(holder, body),
         None => Some(body),
     }
+}
+
+/// Waits until a body of this length may be parsed, which lasts until the result is dropped. One that
+/// is longer than the limit for all is parsed alone.
+pub async fn room_to_parse(length: usize) -> Option<OwnedSemaphorePermit> {
+    let budget = with(Budget::clone).filter(|_| length > MAX_UNCOUNTED)?;
+    budget.room_to_parse(length).await
 }
 
 /// Whether the peer of a new connection has more of the thread's budget than all others together.

@@ -24,7 +24,7 @@ mod tests;
 
 pub use account::Account;
 pub use budget::{Budget, Charge, Event};
-pub use current::{has_most, hold, install, take};
+pub use current::{has_most, hold, install, room_to_parse, take};
 pub use ledger::Holder;
 pub use pace::Pace;
 pub use shares::{Place, Places};

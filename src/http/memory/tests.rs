@@ -92,6 +92,8 @@ async fn slow_peers_give_way_only_to_those_that_have_no_more() {
                 kept = fill(&budget, first);
             }
             let bodies = fill(&budget, slow).into_iter();
+            // Filling ends with a rejection, which is a shortage for a while.
+            sleep(Duration::from_secs(10)).await;
             let senders: Vec<_> = bodies.map(|it| spawn_local(send(slow, it, piece))).collect();
             let ended = || senders.iter().filter(|it| it.is_finished()).count();
             sleep(Duration::from_secs(10)).await;

@@ -11,6 +11,7 @@ mod document;
 #[cfg(test)]
 mod fuzz;
 mod grants;
+mod invoked;
 mod keys;
 mod pattern;
 mod position;

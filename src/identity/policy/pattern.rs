@@ -106,16 +106,25 @@ impl Pattern {
         let (fixed, rest) = self.bytes.split_at(self.fixed);
         let text = text.as_bytes();
         text.get(..self.fixed).is_some_and(|beginning| beginning.eq_ignore_ascii_case(fixed))
-            && glob(rest, &text[self.fixed..], |a, b| a.eq_ignore_ascii_case(&b))
+            && glob(rest, &text[self.fixed..], |a, b, _| a.eq_ignore_ascii_case(&b))
     }
 
     /// Whether a text matches; a pattern with an unset variable matches nothing.
     pub(super) fn matches(&self, text: &str, context: Context<'_>) -> bool {
-        let same = |a, b| a == b;
+        let same = |a, b, _| a == b;
         if self.variables.is_empty() {
             let (fixed, rest) = self.bytes.split_at(self.fixed);
             let text = text.as_bytes().strip_prefix(fixed);
             return text.is_some_and(|text| glob(rest, text, same));
+        }
+        self.substituted(context).is_some_and(|pattern| glob(&pattern, text.as_bytes(), same))
+    }
+
+    /// The same, but the case of letters counts only before the byte `start` of the text.
+    fn matches_any_case_from(&self, text: &str, start: usize, context: Context<'_>) -> bool {
+        let same = |a: u8, b: u8, at| a == b || (at >= start && a.eq_ignore_ascii_case(&b));
+        if self.variables.is_empty() {
+            return glob(&self.bytes, text.as_bytes(), same);
         }
         self.substituted(context).is_some_and(|pattern| glob(&pattern, text.as_bytes(), same))
     }
@@ -167,6 +176,30 @@ impl ArnPattern {
         self.parts.iter().zip(arn.parts).rev().all(|(pattern, part)| pattern.matches(part, context))
     }
 
+    /// Whether all parts but the last match.
+    pub(super) fn matches_before_place(&self, arn: &Arn<'_>, context: Context<'_>) -> bool {
+        let mut parts = self.parts.iter().zip(arn.parts).take(PARTS - 1);
+        parts.all(|(pattern, part)| pattern.matches(part, context))
+    }
+
+    /// Whether the last part of an ARN matches. The case of letters counts before the byte `start`.
+    pub(super) fn matches_place(&self, place: &str, start: usize, context: Context<'_>) -> bool {
+        self.parts.get(PARTS - 1).is_none_or(|it| it.matches_any_case_from(place, start, context))
+    }
+
+    /// Whether its last part spells out a semicolon, a repeated slash or a trailing slash.
+    pub(super) fn has_irregular_place(&self) -> bool {
+        self.parts.get(PARTS - 1).is_some_and(|Pattern { bytes, variables, .. }| {
+            let is_literal = |at| variables.iter().all(|it| it.place != at);
+            let is_followed =
+                |at: usize| bytes.get(at).is_none_or(|it| *it == b'/') && is_literal(at);
+            bytes
+                .iter()
+                .zip(1..)
+                .any(|(byte, next)| *byte == b';' || (*byte == b'/' && is_followed(next)))
+        })
+    }
+
     /// Whether the value of a condition key matches. There a pattern that lacks parts must begin
     /// with `arn:` itself, and `*` matches nothing
     /// (docs/aws-behaviour/authorization.md#iam-policies).
@@ -197,6 +230,11 @@ impl<'a> Arn<'a> {
             last += 1;
         }
         Self { parts, is_whole: last + 1 == PARTS }
+    }
+
+    /// The last part.
+    pub(super) fn place(&self) -> &'a str {
+        self.parts[PARTS - 1]
     }
 
     /// The same ARN in another region. Returns `None` if it has that region, or has none.
@@ -255,8 +293,8 @@ fn variable(text: &str) -> Option<(Token, &str)> {
 
 /// Matches a text against a pattern. After a mismatch the last `*` consumes one more character, so
 /// the time is at most proportional to the product of the lengths. Gives up when the call's work
-/// budget is exhausted.
-fn glob(pattern: &[u8], text: &[u8], same: impl Fn(u8, u8) -> bool) -> bool {
+/// budget is exhausted. `same` gets a byte of each, and its place in the text.
+fn glob(pattern: &[u8], text: &[u8], same: impl Fn(u8, u8, usize) -> bool) -> bool {
     if let [ANY] = pattern {
         return true;
     }
@@ -275,7 +313,7 @@ fn glob(pattern: &[u8], text: &[u8], same: impl Fn(u8, u8) -> bool) -> bool {
                 at += 1;
                 seen = behind(text, seen);
             }
-            Some(byte) if same(*byte, text[seen]) => {
+            Some(byte) if same(*byte, text[seen], seen) => {
                 at += 1;
                 seen += 1;
             }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde_json::{Map, Value};
 
 use super::condition::{self, Condition};
+use super::invoked::Invoked;
 use super::pattern::{Arn, ArnPattern, Pattern};
 use super::{AccessRequest, Error, texts};
 use turnpike_model::work;
@@ -41,6 +42,7 @@ pub(super) struct Asked<'a> {
     pub(super) arn: Arn<'a>,
     /// The ARN in the request's second region.
     alias: Option<Arn<'a>>,
+    invoked: Option<Invoked<'a>>,
 }
 
 /// Whether statements have a resource of their own.
@@ -54,7 +56,27 @@ pub(super) enum Resources {
 impl<'a> Asked<'a> {
     pub(super) fn new(request: &'a AccessRequest<'a>) -> Self {
         let arn = Arn::new(request.resource);
-        Self { request, arn, alias: request.also_in.and_then(|region| arn.in_region(region)) }
+        let alias = request.also_in.and_then(|region| arn.in_region(region));
+        Self { request, arn, alias, invoked: Invoked::of(request.action, &arn) }
+    }
+
+    /// Whether a list of resources names the request's. `restricts` if being named takes access away.
+    fn is_listed(&self, patterns: &[ArnPattern], restricts: bool) -> bool {
+        let context = self.request.context;
+        let arns = || [&self.arn].into_iter().chain(&self.alias);
+        let is_named = |it: &ArnPattern| arns().any(|arn| it.matches(arn, context));
+        let Some(invoked) = &self.invoked else { return patterns.iter().any(is_named) };
+        let is_about = |it: &&ArnPattern| arns().any(|arn| it.matches_before_place(arn, context));
+        if restricts {
+            return patterns
+                .iter()
+                .filter(is_about)
+                .any(|it| invoked.is_restricted_by(it, context));
+        }
+        let has = |place: &String| {
+            patterns.iter().filter(is_about).any(|it| it.matches_place(place, usize::MAX, context))
+        };
+        patterns.iter().any(|it| is_named(it) && invoked.also_needed(it).iter().all(has))
     }
 }
 
@@ -105,12 +127,12 @@ impl Statement {
     pub(super) fn applies_to(&self, asked: &Asked<'_>) -> bool {
         let AccessRequest { action, context, .. } = *asked.request;
         let is_action = |pattern: &Pattern| pattern.matches_any_case(action);
-        let is_resource = |pattern: &ArnPattern| {
-            pattern.matches(&asked.arn, context)
-                || asked.alias.as_ref().is_some_and(|alias| pattern.matches(alias, context))
+        let is_resource = || match &self.resources {
+            Listed::Only(patterns) => asked.is_listed(patterns, !self.allows),
+            Listed::Except(patterns) => !asked.is_listed(patterns, self.allows),
         };
         let applies = self.actions.matches(is_action)
-            && self.resources.matches(is_resource)
+            && is_resource()
             && !self.allows_what_is_unset(asked)
             && self.conditions.iter().all(|condition| condition.holds(context));
         // An evaluation that was cut short never allows: each denial applies, and nothing else.

@@ -92,10 +92,12 @@ pub fn is_secret(name: &str) -> bool {
     SECRETS.iter().any(|secret| name.eq_ignore_ascii_case(secret))
 }
 
-/// Masks a secret, leaving only its end readable.
+/// Masks a secret, leaving only its end readable. Basic credentials end with the password, so nothing
+/// of them is shown.
 pub fn mask(secret: &str) -> String {
     let length = secret.chars().count();
-    let hidden = length - VISIBLE_END.min(length / 2);
+    let is_basic = secret.trim_start().get(..6).is_some_and(|it| it.eq_ignore_ascii_case("basic "));
+    let hidden = if is_basic { length } else { length - VISIBLE_END.min(length / 2) };
     secret
         .chars()
         .enumerate()

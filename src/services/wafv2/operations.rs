@@ -1,17 +1,22 @@
 //! The table of WAFv2's operations.
 
 use super::Target;
+use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::operations;
 
+/// The body of a call that compiles patterns.
+const PATTERNS: Option<Expected> =
+    Some(Expected { format: Format::JsonWithPatterns, ..Expected::JSON });
+
 operations! {
-    CreateWebACL: Write, new_resource() => create().await;
-    CreateRuleGroup: Write, new_resource() => create().await;
+    CreateWebACL: Write, new_resource(), body: PATTERNS => create().await;
+    CreateRuleGroup: Write, new_resource(), body: PATTERNS => create().await;
     CreateIPSet: Write, new_resource() => create().await;
-    CreateRegexPatternSet: Write, new_resource() => create().await;
-    UpdateWebACL: Write, changed_resource() => update().await;
-    UpdateRuleGroup: Write, changed_resource() => update().await;
+    CreateRegexPatternSet: Write, new_resource(), body: PATTERNS => create().await;
+    UpdateWebACL: Write, changed_resource(), body: PATTERNS => update().await;
+    UpdateRuleGroup: Write, changed_resource(), body: PATTERNS => update().await;
     UpdateIPSet: Write, changed_resource() => update().await;
-    UpdateRegexPatternSet: Write, changed_resource() => update().await;
+    UpdateRegexPatternSet: Write, changed_resource(), body: PATTERNS => update().await;
     DeleteWebACL: Write, named_resource() => delete_resource().await;
     DeleteRuleGroup: Write, named_resource() => delete_resource().await;
     DeleteIPSet: Write, named_resource() => delete_resource().await;
@@ -24,7 +29,7 @@ operations! {
     ListRuleGroups: Read, all_of_kind() => list_resources();
     ListIPSets: Read, all_of_kind() => list_resources();
     ListRegexPatternSets: Read, all_of_kind() => list_resources();
-    CheckCapacity: Read, all_of_kind() => check_capacity();
+    CheckCapacity: Read, all_of_kind(), body: PATTERNS => check_capacity();
 
     TagResource: Write, resource("ResourceARN") => change_tags().await;
     UntagResource: Write, resource("ResourceARN") => change_tags().await;

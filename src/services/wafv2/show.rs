@@ -46,7 +46,8 @@ impl Target<'_> {
         }
         let namespace = format!("awswaf:{}:{kind}:{name}:", self.context.control.settings.account);
         // A definition that this release rejects must stay readable, so that it can be repaired.
-        let report = turnpike_waf::check(resource, &documents::referenced(self.catalog, resource)?);
+        let report =
+            turnpike_waf::describe(resource, &documents::referenced(self.catalog, resource)?);
         let (capacity, unenforced) =
             report.map(|it| (it.capacity, it.unenforced)).unwrap_or_default();
         if *kind == Kind::WebAcl {

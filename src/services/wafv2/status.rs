@@ -14,7 +14,8 @@ pub fn status(catalog: &Catalog) -> LocalBoxFuture<'_, Result<Answer, Error>> {
         let (associations, mut shown) = (catalog.read(associations::all)?, Vec::new());
         for document in documents::all(catalog, Kind::WebAcl) {
             let web_acl = document.read()?;
-            let report = turnpike_waf::check(&web_acl, &documents::referenced(catalog, &web_acl)?);
+            let report =
+                turnpike_waf::describe(&web_acl, &documents::referenced(catalog, &web_acl)?);
             let rules = report.iter().flat_map(|report| &report.unenforced);
             let rules: Vec<_> =
                 rules.map(|it| json!({"rule": it.rule, "feature": it.feature})).collect();

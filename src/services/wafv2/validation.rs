@@ -9,7 +9,7 @@ use super::{Output, Target, members, show};
 use turnpike_catalog::Document;
 use turnpike_control::wire::Error;
 use turnpike_model::waf::{Kind, Resource};
-use turnpike_waf::{Report, Unenforced, check};
+use turnpike_waf::{Report, Unenforced, check, describe};
 
 /// Maximum size of a stored resource, in bytes. An IP set of 10,000 IPv6 blocks takes half of it.
 const MAX_SIZE: usize = 1 << 20;
@@ -54,6 +54,8 @@ impl Target<'_> {
                     false => Ok(documents::by_id(self.catalog, kind, id)?.map(|found| found.value)),
                 })?;
             let context = format!("The change would break the {} {}: ", noun(user.kind), user.name);
+            // An IP set changes no pattern.
+            let check = if changed.kind == Kind::IpSet { describe } else { check };
             check(&user, &referenced).map_err(|why| rejected(&context, &why))?;
         }
         Ok(())

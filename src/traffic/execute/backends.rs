@@ -7,7 +7,6 @@ use rustls::ClientConfig;
 
 use super::failures::broken;
 use super::memory::BodyMemory;
-use super::validation::Validator;
 use crate::balancers::Balancers;
 use crate::integration::ClusterServices;
 use crate::integration::lambda::Lambda;
@@ -83,7 +82,6 @@ pub(super) struct Backends {
     pub(super) lambda: Lambda,
     pub(super) issuers: Issuers,
     pub(super) memory: BodyMemory,
-    pub(super) validator: Validator,
     pub(super) clock: Clock,
     pub(super) limits: Limits,
 }
@@ -94,7 +92,7 @@ impl Backends {
         let Reach { tls, balancers, aws, cluster, lambda, issuers, memory } = reach;
         let integrations =
             http1::Client::for_integrations(Arc::clone(&tls), balancers.pools().clone());
-        let (client, validator) = (http1::Client::new(tls), Validator::new());
+        let client = http1::Client::new(tls);
         Self {
             client,
             integrations,
@@ -104,7 +102,6 @@ impl Backends {
             lambda,
             issuers,
             memory,
-            validator,
             clock,
             limits,
         }

@@ -10,6 +10,7 @@ use super::monitoring::explain::SHOWN;
 use super::monitoring::log_lines;
 use super::state::{Accepted, Admitted, Context, Outcome};
 use super::transform::sources::Sources;
+use super::validation::validate;
 use crate::message::{Details, Refusal};
 use turnpike_http::{Body, Known};
 use turnpike_model::rest::GatewayResponseType;
@@ -32,9 +33,9 @@ pub(super) async fn accept(
     if let Some(model) = routed.method.model(content_type) {
         let body = backends.request_body(routed.request.take_body(), &routed.request).await?;
         let model = model.as_ref().map_err(Refusal::configuration)?;
-        let validated = backends.validator.validate(model, &body).await?;
-        accept_body(&validated.problems, outcome.context())?;
-        document = validated.document.ok().map(Rc::new);
+        let (problems, parsed) = validate(model, &body, outcome.context()).await?;
+        accept_body(&problems, outcome.context())?;
+        document = parsed.map(Rc::new);
         routed.request.body = if body.is_empty() { Body::Empty } else { Body::Whole(body) };
     }
     outcome.decided("method request", |context| {

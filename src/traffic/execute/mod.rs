@@ -31,12 +31,14 @@ mod method_response;
 
 mod gateway_response;
 
+mod ambiguity;
 mod backends;
 mod failures;
 mod headers;
 mod memory;
 mod mirror;
 mod monitoring;
+mod offload;
 mod recording;
 mod rendering;
 mod state;
@@ -71,6 +73,7 @@ use turnpike_observe::per_thread::Local;
 pub use backends::{Limits, Reach};
 pub use endpoint::address;
 pub(crate) use endpoint::domain_name;
+pub(crate) use headers::MAPPED_FOR;
 pub use memory::BodyMemory;
 pub use mirror::compare;
 pub use monitoring::explain;
@@ -124,6 +127,11 @@ impl Execute {
     /// Whether a request comes from an integration of this cluster that may not call private APIs.
     pub(crate) fn excludes(&self, request: &Request) -> bool {
         self.owner.excludes(request)
+    }
+
+    /// Whether this cluster has a stage.
+    pub(crate) fn has_stage(&self, api: &str, stage: &str) -> bool {
+        self.directory.find(api, stage).is_some()
     }
 
     /// The current time since 1970.
@@ -192,7 +200,7 @@ impl Execute {
         if located.stage.web_acl.is_some()
             && let Some(rest) = web_acl::inspect_head(&mut located, outcome)?
         {
-            Box::pin(web_acl::inspect_body(&mut located, rest, &self.backends, outcome)).await?;
+            Box::pin(web_acl::inspect_rest(&mut located, rest, &self.backends, outcome)).await?;
         }
         if located.request.headers.has(Known::ContentEncoding) {
             compression::inflate(&mut located, memory, limits.body).await?;

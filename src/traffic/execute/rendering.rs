@@ -1,65 +1,202 @@
-//! Renders templates without keeping other requests waiting.
+//! Renders templates without keeping other requests waiting: what may take long runs on another
+//! thread.
 
 use std::borrow::Cow;
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use corosensei::stack::DefaultStack;
-use corosensei::{Coroutine, CoroutineResult};
-use tokio::sync::Semaphore;
+use bytes::Bytes;
+use tokio::sync::{mpsc, oneshot};
 
-use super::state::{Context, Overrides};
+use super::offload;
+use super::state::{Context, Overrides, Saved, secrets};
 use super::transform::content::Content;
-use super::transform::templates;
+use super::transform::templates::{Scope, evaluate};
+use crate::message::Refusal;
 use turnpike_mapping::document::Document;
+use turnpike_mapping::input::{Parameters, Request};
+use turnpike_mapping::query;
 use turnpike_mapping::template::Template;
+use turnpike_mapping::vtl::{Detached, Limits, MAX_DETACHED, Value};
 
-/// Length of a body from which on its template may take long, in bytes.
-const LONG: usize = 64 * 1024;
-/// Size of the stack for such a template, in bytes. Only what is used takes memory.
-const STACK: usize = 2 * 1024 * 1024;
-/// Maximum number of such templates that a thread renders at once. Each takes a stack, a parsed body
-/// and its output, which no budget counts. Those that wait hold only their charged bodies.
-const MAX_AT_ONCE: usize = 4;
+/// The limits of a rendering on a listener's thread: about a millisecond. One that fails there
+/// starts again on another thread, with the real limits.
+const SHORT: Limits = Limits { steps: 10_000, ..Template::LIMITS };
 
-thread_local! {
-    static FREE: Rc<Semaphore> = Rc::new(Semaphore::new(MAX_AT_ONCE));
+/// Why a template has no output.
+pub(super) enum Failure {
+    /// The cause, for the log.
+    Template(String),
+    /// It did not get its turn.
+    Refused(Refusal),
 }
 
-/// Renders a template for a body, see [`templates::render`]. A template over a long body pauses now
-/// and then, and the thread serves other requests. It has a stack of its own for that, because what
-/// templates work with can't go to another thread.
+impl Failure {
+    /// The refusal of a request whose `request` or `response` was to be transformed.
+    pub(super) fn refusal(self, what: &str) -> Refusal {
+        match self {
+            Self::Template(cause) => {
+                Refusal::configuration(format_args!("Unable to transform {what}: {cause}"))
+            }
+            Self::Refused(refusal) => refusal,
+        }
+    }
+}
+
+/// Renders a template for the body of a request or of the integration's response, which must be
+/// text. `document` is the body as JSON, if it was parsed already.
 pub(super) async fn render<'t>(
     template: &'t Arc<Template>,
     content: &Content,
     document: Option<Rc<Document>>,
     context: &Rc<Context>,
     overrides: &mut Option<Overrides>,
-) -> Result<Cow<'t, str>, String> {
-    let is_long = content.bytes.len() >= LONG && matches!(**template, Template::Velocity(_));
-    if !is_long {
-        return templates::render(template, content, document, context, overrides, None);
+) -> Result<Cow<'t, str>, Failure> {
+    if !content.is_text {
+        let cause = "the body is binary, but the template requires text";
+        return Err(Failure::Template(cause.to_owned()));
     }
-    let free = FREE.with(Rc::clone);
-    let _place = Box::pin(free.acquire()).await;
-    let Ok(stack) = DefaultStack::new(STACK) else {
-        return templates::render(template, content, document, context, overrides, None);
-    };
-    let (template, content, context) = (Arc::clone(template), content.clone(), Rc::clone(context));
-    let mut written = overrides.take();
-    let mut rendering = Coroutine::with_stack(stack, move |yielder, ()| {
-        let pause = || yielder.suspend(());
-        let rendered =
-            templates::render(&template, &content, document, &context, &mut written, Some(&pause));
-        (rendered.map(Cow::into_owned), written)
-    });
-    loop {
-        match rendering.resume(()) {
-            CoroutineResult::Yield(()) => tokio::task::yield_now().await,
-            CoroutineResult::Return((rendered, written)) => {
-                *overrides = written;
-                return rendered.map(Cow::Owned);
+    match &**template {
+        Template::Literal(text) => return Ok(Cow::Borrowed(text)),
+        Template::Broken(error) => return Err(Failure::Template(error.to_string())),
+        Template::Velocity(_) => {}
+    }
+    let job = Job { template, body: &content.bytes, document: document.as_ref() };
+    if context.secrets.is_some() {
+        return Box::pin(job.run_masking(context, overrides)).await.map(Cow::Owned);
+    }
+    job.run(context, overrides).await.map(Cow::Owned)
+}
+
+/// A Velocity template with its body.
+struct Job<'a> {
+    template: &'a Arc<Template>,
+    body: &'a Bytes,
+    document: Option<&'a Rc<Document>>,
+}
+
+impl Job<'_> {
+    async fn run(
+        &self,
+        context: &Rc<Context>,
+        overrides: &mut Option<Overrides>,
+    ) -> Result<String, Failure> {
+        let before = overrides.as_ref().map_or(Some(Saved::default()), Overrides::save);
+        if let Template::Velocity(template) = &**self.template
+            && !offload::is_long(self.body)
+            && let input = (self.body, self.document)
+            && let Ok(output) = evaluate(template, input, context, overrides, &SHORT)
+        {
+            return Ok(output);
+        }
+        let (output, after) = Box::pin(self.run_elsewhere(context, before)).await?;
+        overrides.get_or_insert_default().restore(after);
+        output
+    }
+
+    /// Also notes what the template makes of secrets. It can encode or split them, and its output
+    /// for masked secrets shows where.
+    async fn run_masking(
+        &self,
+        context: &Rc<Context>,
+        overrides: &mut Option<Overrides>,
+    ) -> Result<String, Failure> {
+        let earlier = overrides.as_ref().map(Overrides::values);
+        let rendered = self.run(context, overrides).await?;
+        let Some(known) = &context.secrets else { return Ok(rendered) };
+        let mut others = None;
+        let control = self.run(&Rc::new(secrets::masked(context)), &mut others).await;
+        known.add_derived(&rendered, &control.unwrap_or_default());
+        let others = others.unwrap_or_default().values();
+        let is_new = |it: &(String, String)| !earlier.iter().flatten().any(|old| old == it);
+        for (name, value) in overrides.iter().flat_map(Overrides::values).filter(is_new) {
+            let control = others.iter().find(|(other, _)| *other == name);
+            let control = control.map_or("", |(_, value)| value);
+            known.add_derived(&value, control);
+            known.add_derived(&query::encoded(&value), &query::encoded(control));
+        }
+        Ok(rendered)
+    }
+
+    /// Renders on another thread, and answers its questions about `$context` meanwhile. Returns the
+    /// output and the new overrides.
+    async fn run_elsewhere(
+        &self,
+        context: &Rc<Context>,
+        before: Option<Saved>,
+    ) -> Result<(Result<String, Failure>, Saved), Failure> {
+        let too_large =
+            || Failure::Template(format!("the overrides have more than {MAX_DETACHED} values"));
+        let before = before.ok_or_else(too_large)?;
+        let (questions, mut asked) = mpsc::channel::<Question>(1);
+        let remote = Remote {
+            parameters: Parameters::clone(&Rc::clone(context).parameters()),
+            variables: Detached::new(&context.stage_variables()),
+            names: context.names(),
+            questions,
+            answers: RefCell::default(),
+        };
+        let (template, body) = (Arc::clone(self.template), self.body.clone());
+        let work = move || {
+            let Template::Velocity(template) = &*template else { return None };
+            let (written, scope) = (Overrides::default(), Rc::new(remote));
+            written.restore(before);
+            let overrides = &mut Some(written.clone());
+            let output = evaluate(template, (&body, None), &scope, overrides, &Template::LIMITS);
+            Some((output.map_err(|error| error.to_string()), written.save()?))
+        };
+        let mut running = pin!(offload::parse(context, self.body.len(), work));
+        loop {
+            tokio::select! {
+                ended = &mut running => {
+                    let (output, after) = ended.map_err(Failure::Refused)?.ok_or_else(too_large)?;
+                    return Ok((output.map_err(Failure::Template), after));
+                }
+                Some((name, answer)) = asked.recv() => {
+                    let _ = answer.send(Detached::new(&context.member(&name)));
+                }
             }
         }
+    }
+}
+
+/// The name of a member of `$context`, and where its value is expected.
+type Question = (String, oneshot::Sender<Option<Detached>>);
+
+/// A request as another thread sees it. A [`Context`] can't leave its thread.
+struct Remote {
+    parameters: Parameters,
+    variables: Option<Detached>,
+    names: Vec<&'static str>,
+    questions: mpsc::Sender<Question>,
+    /// There is at most one for each step of the template.
+    answers: RefCell<HashMap<String, Option<Detached>>>,
+}
+
+impl Scope for Rc<Remote> {
+    fn request(&self) -> Rc<dyn Request> {
+        Rc::new(self.parameters.clone())
+    }
+
+    fn stage_variables(&self) -> Value {
+        self.variables.as_ref().map_or(Value::Null, Detached::value)
+    }
+
+    fn names(&self) -> Vec<&'static str> {
+        self.names.clone()
+    }
+
+    fn member(&self, name: &str) -> Value {
+        let ask = || {
+            let (answer, answered) = oneshot::channel();
+            self.questions.blocking_send((name.to_owned(), answer)).ok()?;
+            answered.blocking_recv().ok()?
+        };
+        let mut answers = self.answers.borrow_mut();
+        let answer = answers.entry(name.to_owned()).or_insert_with(ask);
+        answer.as_ref().map_or(Value::Null, Detached::value)
     }
 }

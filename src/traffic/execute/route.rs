@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use http::{HeaderName, Method, StatusCode};
 
+use super::ambiguity;
 use super::state::{Located, Outcome, Routed};
 use crate::message::{Details, Refusal, Request};
 use crate::stage::CompiledMethod;
@@ -17,7 +18,8 @@ pub(super) const METHOD_OVERRIDE: HeaderName = HeaderName::from_static("x-http-m
 /// Finds the method by path and verb together.
 pub(super) fn find(mut located: Located, outcome: &mut Outcome) -> Result<Box<Routed>, Refusal> {
     let method = look_up(&mut located, outcome)?;
-    let Located { request, stage, path, .. } = located;
+    let Located { request, stage, side, path, .. } = located;
+    ambiguity::check_method(stage.deployed(side), &method, &request.method, &path)?;
     Ok(Box::new(Routed { request, stage, method, path }))
 }
 

@@ -1,44 +1,131 @@
 //! Inspects a request with its stage's web ACL, before routing and access control.
 
 use std::borrow::Cow;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::{StreamExt, stream};
+use percent_encoding::percent_decode_str;
 use tokio::time::Instant;
 
 use super::backends::Backends;
 use super::monitoring::{sampled_request, trial};
+use super::offload;
 use super::state::{Form, Located, Outcome};
 use super::transform::compression;
 use crate::message::{Peer, Refusal};
-use crate::stage::StageAcl;
-use turnpike_http::{Body, BodyError};
+use crate::stage::{SharedAcl, StageAcl};
+use turnpike_http::{Body, BodyError, Headers, Known};
 use turnpike_mapping::path::normalized;
-use turnpike_waf::{Action, Inspection, Request, Rule, WebAcl, has_inserted_prefix};
+use turnpike_waf::{Action, Inspection, Request, Rule, Spellings, WebAcl, has_inserted_prefix};
 
-/// Runs the rules that do not need the body. Returns the inspection if it must go on with
-/// [`inspect_body`].
+/// Time after which an inspection on another thread starts no further test, and rejects the request.
+const MAX_INSPECTION: Duration = Duration::from_secs(5);
+
+/// Runs the rules that do not need the body, as far as they are quick. Returns the inspection if it
+/// must go on with [`inspect_rest`].
 #[inline(never)]
 pub(super) fn inspect_head(
     located: &mut Located,
     outcome: &mut Outcome,
-) -> Result<Option<Inspection>, Refusal> {
-    inspect(located, outcome, Inspection::default(), None)
+) -> Result<Option<Box<Inspection>>, Refusal> {
+    let mut inspection = Inspection::brief();
+    Ok((!inspect(located, outcome, &mut inspection, None, None)?).then(|| Box::new(inspection)))
 }
 
-/// Reads the start of the body, decompressed as the integration gets it, and runs the other rules.
-pub(super) async fn inspect_body(
+/// Runs the other rules. Reads the start of the body, decompressed as the integration gets it, if
+/// they need it.
+pub(super) async fn inspect_rest(
     located: &mut Located,
-    inspection: Inspection,
+    mut inspection: Box<Inspection>,
     backends: &Backends,
     outcome: &mut Outcome,
 ) -> Result<(), Refusal> {
+    if inspection.is_interrupted() && go_on(located, outcome, &mut inspection, None).await? {
+        return Ok(());
+    }
     compression::inflate(located, &backends.memory, backends.limits.body).await?;
     let acl = located.stage.web_acl.as_ref().and_then(|it| it.shared.compiled.as_ref().ok());
     let limit = acl.map_or(0, |acl| acl.body_limit);
     let start = peek(&mut located.request.body, limit + 1).await.map_err(Refusal::body)?;
-    inspect(located, outcome, inspection, Some(&start)).map(drop)
+    if !inspect(located, outcome, &mut inspection, Some(&start), None)? {
+        go_on(located, outcome, &mut inspection, Some(start)).await?;
+    }
+    Ok(())
+}
+
+/// Continues an interrupted inspection on another thread. Returns whether a rule has decided.
+async fn go_on(
+    located: &mut Located,
+    outcome: &mut Outcome,
+    inspection: &mut Inspection,
+    body: Option<Bytes>,
+) -> Result<bool, Refusal> {
+    let Some(of_stage) = &located.stage.web_acl else { return Ok(true) };
+    let (shared, started) = (Arc::clone(&of_stage.shared), Instant::now());
+    let (path, prefix) = path(located);
+    let limit = compiled(&shared)?.body_limit;
+    let request = view(located, &path, None, body.as_deref().unwrap_or_default(), limit);
+    let (copy, has_body) = (OwnedRequest::of(&request, prefix), body.is_some());
+    let mut moved = std::mem::take(inspection);
+    let running =
+        offload::run((located.stage.api.as_str(), located.request.holder()), 0, move || {
+            moved.extend(Some(std::time::Instant::now() + MAX_INSPECTION));
+            let decided = copy.inspect(|it| run(&shared, &mut moved, it, has_body));
+            (moved, decided)
+        });
+    let decided;
+    (*inspection, decided) = running.await?;
+    outcome.note(|details| details.web_acl_latency += started.elapsed());
+    if inspection.is_interrupted() {
+        return Err(Refusal::busy(
+            "the web ACL took too long for the request; simplify its patterns",
+        ));
+    }
+    inspection.extend(None);
+    let Some(decided) = decided else { return Ok(false) };
+    inspect(located, outcome, inspection, body.as_deref(), Some(decided))
+}
+
+/// A request that can go to another thread.
+struct OwnedRequest {
+    texts: [String; 2],
+    prefix: usize,
+    bytes: [Vec<u8>; 2],
+    headers: Headers,
+    rest: (IpAddr, Duration, bool),
+}
+
+impl OwnedRequest {
+    fn of(request: &Request<'_>, prefix: usize) -> Self {
+        Self {
+            texts: [request.path, request.query].map(str::to_owned),
+            prefix,
+            bytes: [request.method, request.body].map(<[u8]>::to_vec),
+            headers: request.headers.clone(),
+            rest: (request.address, request.now, request.is_body_oversize),
+        }
+    }
+
+    fn inspect<T>(&self, run: impl FnOnce(&Request<'_>) -> T) -> T {
+        let Self { texts: [path, query], prefix, bytes: [method, body], headers, rest } = self;
+        let (spellings, (address, now, is_body_oversize)) =
+            (Spellings::of(path, *prefix, headers), *rest);
+        let spellings = spellings.as_deref();
+        run(&Request {
+            method,
+            path,
+            query,
+            headers,
+            address,
+            now,
+            body,
+            is_body_oversize,
+            spellings,
+        })
+    }
 }
 
 /// Returns at least the first `wanted` bytes of a body, or all of a shorter one. The body is kept.
@@ -62,29 +149,48 @@ async fn peek(body: &mut Body, wanted: usize) -> Result<Bytes, BodyError> {
     Ok(start)
 }
 
+fn compiled(shared: &SharedAcl) -> Result<&WebAcl, Refusal> {
+    shared.compiled.as_ref().map_err(|error| {
+        Refusal::configuration(format_args!("the web ACL {} is unusable: {error}", shared.name))
+    })
+}
+
+#[inline]
+fn run(
+    shared: &SharedAcl,
+    inspection: &mut Inspection,
+    request: &Request<'_>,
+    has_body: bool,
+) -> Option<usize> {
+    let (acl, rates) = (shared.compiled.as_ref().ok()?, &shared.activity.rates);
+    match has_body {
+        false => acl.inspect_head(inspection, request, rates),
+        true => acl.inspect_rest(inspection, request, rates),
+    }
+}
+
+/// Runs rules, unless one has `decided` already, and applies the decision. Returns whether there is one.
 fn inspect(
     located: &mut Located,
     outcome: &mut Outcome,
-    mut inspection: Inspection,
+    inspection: &mut Inspection,
     body: Option<&[u8]>,
-) -> Result<Option<Inspection>, Refusal> {
+    decided: Option<usize>,
+) -> Result<bool, Refusal> {
     let stage = &located.stage;
-    let Some(of_stage) = &stage.web_acl else { return Ok(None) };
+    let Some(of_stage) = &stage.web_acl else { return Ok(true) };
     let shared = &of_stage.shared;
-    let acl = shared.compiled.as_ref().map_err(|error| {
-        Refusal::configuration(format_args!("the web ACL {} is unusable: {error}", shared.name))
-    })?;
+    let acl = compiled(shared)?;
     let started = outcome.details().map(|_| Instant::now());
-    let path = path(located);
-    let request = view(located, &path, body.unwrap_or_default(), acl.body_limit);
-    let decided = match body {
-        None => acl.inspect_head(&mut inspection, &request, &shared.activity.rates),
-        Some(_) => Some(acl.inspect_rest(&mut inspection, &request, &shared.activity.rates)),
-    };
+    let (path, prefix) = path(located);
+    let spellings = Spellings::of(&path, prefix, &located.request.headers);
+    let request =
+        view(located, &path, spellings.as_deref(), body.unwrap_or_default(), acl.body_limit);
+    let decided = decided.or_else(|| run(shared, inspection, &request, body.is_some()));
     if let Some(started) = started {
         outcome.note(|details| details.web_acl_latency += started.elapsed());
     }
-    let Some(decided) = decided else { return Ok(Some(inspection)) };
+    let Some(decided) = decided else { return Ok(false) };
     let matched = || inspection.counted.iter().copied().chain([decided]);
     for index in matched() {
         let names = [stage.api.as_str(), stage.name.as_str()];
@@ -115,11 +221,17 @@ fn inspect(
         }
         outcome.context_mut().changed_head(&located.request);
     }
-    Ok(None)
+    Ok(true)
 }
 
 /// The request as rules see it. `start` is the part of the body that has been read.
-fn view<'r>(located: &'r Located, path: &'r str, start: &'r [u8], limit: usize) -> Request<'r> {
+fn view<'r>(
+    located: &'r Located,
+    path: &'r str,
+    spellings: Option<&'r Spellings>,
+    start: &'r [u8],
+    limit: usize,
+) -> Request<'r> {
     let Located { request, stage, .. } = located;
     Request {
         // A rule for a method must also hold for `X-HTTP-Method-Override`.
@@ -136,13 +248,23 @@ fn view<'r>(located: &'r Located, path: &'r str, start: &'r [u8], limit: usize) 
         },
         now: request.arrived,
         body: &start[..start.len().min(limit)],
-        is_body_oversize: start.len() > limit,
+        is_body_oversize: start.len() > limit || (!start.is_empty() && is_compressed(request)),
+        spellings,
     }
 }
 
+/// Whether a backend may decompress a body further than the gateway has.
+fn is_compressed(request: &crate::message::Request) -> bool {
+    let lines = request.headers.all(Known::ContentEncoding);
+    let codings = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
+    let is_applied = |name: &&[u8]| !name.is_empty() && !name.eq_ignore_ascii_case(b"identity");
+    codings.map(<[u8]>::trim_ascii).filter(is_applied).count() > usize::from(request.is_inflated)
+}
+
 /// The path that rules see: the stage or the base path, one slash, and the path that is routed.
-/// Routing ignores further slashes there, and a base path may end within a segment.
-fn path(located: &Located) -> Cow<'_, str> {
+/// Routing ignores further slashes there, and a base path may end within a segment. Also returns the
+/// length of what precedes the routed path.
+fn path(located: &Located) -> (Cow<'_, str>, usize) {
     let Located { request, stage, path, form, .. } = located;
     let (sent, is_http) = (request.uri.path(), stage.base.http.is_some());
     let rest = path.trim_start_matches('/');
@@ -151,13 +273,14 @@ fn path(located: &Located) -> Cow<'_, str> {
         true => Cow::Borrowed(&**path),
         false => Cow::Owned([slash, rest].concat()),
     };
-    match form {
+    let whole = match form {
         Form::DomainName => {
             let decoded = is_http.then(|| normalized(sent)).flatten();
             let sent = decoded.as_deref().unwrap_or(sent);
             Cow::Owned(match sent.strip_suffix(rest).unwrap_or_default().trim_matches('/') {
                 "" => ["/", rest].concat(),
-                base => ["/", base, &within].concat(),
+                // Routing decodes a base path.
+                base => ["/", &percent_decode_str(base).decode_utf8_lossy(), &within].concat(),
             })
         }
         Form::ExecuteApi
@@ -166,7 +289,9 @@ fn path(located: &Located) -> Cow<'_, str> {
             Cow::Borrowed(sent)
         }
         Form::ExecuteApi | Form::Other => Cow::Owned(stage.path_of(&within)),
-    }
+    };
+    let prefix = whole.len().saturating_sub(within.len());
+    (whole, prefix)
 }
 
 /// The decision, for a request trace.

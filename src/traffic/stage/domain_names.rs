@@ -15,6 +15,7 @@ use super::private_access::PrivateAccess;
 use super::routing_rules::RoutingRules;
 use crate::message::Head;
 use turnpike_model::id::{ApiId, StageName};
+use turnpike_model::readings;
 use turnpike_model::rest::{
     BasePathMapping, DomainName, EndpointAccessMode, RoutingMode, RoutingRule, name_in_label,
 };
@@ -53,6 +54,8 @@ pub struct BasePaths {
     targets: Table<String, Target>,
     /// The lengths of all base paths in bytes, longest first, if one has several segments.
     lengths: Box<[usize]>,
+    /// Whether a base path has capital letters.
+    has_capitals: bool,
 }
 
 #[derive(Debug)]
@@ -235,14 +238,18 @@ impl BasePaths {
         }
         let target = |it: BasePathMapping| (it.base_path, Target { api: it.api, stage: it.stage });
         let targets = mappings.into_iter().map(target).collect();
-        Self {
+        let mut paths = Self {
             private,
             needs_certificate: domain.mutual_tls.is_some(),
             is_strict: domain.endpoint_access_mode == Some(EndpointAccessMode::Strict),
             rules: RoutingRules::new(rules),
             lengths: lengths(&targets),
             targets,
-        }
+            has_capitals: false,
+        };
+        let has_capitals = paths.all().any(|it| it.bytes().any(|byte| byte.is_ascii_uppercase()));
+        paths.has_capitals = has_capitals;
+        paths
     }
 
     /// A domain name without mappings.
@@ -273,18 +280,54 @@ impl BasePaths {
 
     /// Where a request leads: by the first rule that matches it, or else by a mapping.
     pub fn route<'a>(&'a self, head: &'a Head) -> Option<Destination<'a>> {
-        match self.rules.find(head) {
+        self.route_path(head, head.uri.path())
+    }
+
+    /// Where a request leads by the other readings of its path, and by their other cases. `None` if
+    /// the readings are too many.
+    pub(crate) fn other_stages(&self, head: &Head) -> Option<Vec<(String, String)>> {
+        let (sent, mut found) = (head.uri.path(), Vec::new());
+        let has_capitals = self.has_capitals || sent.bytes().any(|it| it.is_ascii_uppercase());
+        if (!has_capitals && readings::is_regular(sent)) || self.all().next().is_none() {
+            return Some(found);
+        }
+        for reading in readings::all(sent)?.iter().map(String::as_str).chain([sent]) {
+            let path = reading.trim_start_matches('/');
+            let start = |base: &str| path.get(..base.len());
+            // A name that has both spellings of a base path tells them apart.
+            let respelled = self.all().filter(|base| {
+                start(base).is_some_and(|it| {
+                    it.eq_ignore_ascii_case(base) && self.all().all(|known| known != it)
+                })
+            });
+            let respelled = respelled.map(|base| [base, &path[base.len()..]].concat());
+            for path in respelled.chain([reading.to_owned()]) {
+                let destination = self.route_path(head, &path);
+                found.extend(destination.map(|it| (it.api.to_owned(), it.stage.to_owned())));
+            }
+        }
+        Some(found)
+    }
+
+    /// All base paths but the empty one.
+    fn all(&self) -> impl Iterator<Item = &str> {
+        let mapped = self.targets.keys().map(String::as_str).filter(|it| !it.is_empty());
+        mapped.chain(self.rules.all_base_paths())
+    }
+
+    fn route_path<'a>(&'a self, head: &Head, path: &'a str) -> Option<Destination<'a>> {
+        match self.rules.find(head, path) {
             Some((rule, path)) => {
                 Some(Destination { api: rule.api.as_str(), stage: rule.stage.as_str(), path })
             }
-            None => self.find(head.uri.path()),
+            None => self.find(path),
         }
     }
 
     /// A member of `$context.customDomain` for a request as it arrived. Few requests are asked for
     /// one, so what has matched is looked up again and not carried along.
     pub fn matched<'a>(&'a self, head: &'a Head, member: &str) -> Option<&'a str> {
-        match (member, self.rules.find(head)) {
+        match (member, self.rules.find(head, head.uri.path())) {
             ("routingRuleIdMatched", Some((rule, _))) => Some(&rule.id),
             ("basePathMatched", None) => Some(
                 self.longest(head.uri.path()).map_or("(none)", |((base_path, _), _)| base_path),

@@ -48,7 +48,7 @@ pub use measurement::{CompiledTrial, Measured, MirroredResponse, RouteRecorder};
 pub use path_start::first_segment;
 pub use private_access::PrivateAccess;
 pub use router::{Found, PathParameters, Router};
-pub(crate) use stage_acl::StageAcl;
+pub(crate) use stage_acl::{SharedAcl, StageAcl};
 pub use supervisor::StageSupervisor;
 pub use throttles::Throttles;
 pub use web_acls::WebAcls;

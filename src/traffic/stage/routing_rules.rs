@@ -29,15 +29,23 @@ impl RoutingRules {
         })
     }
 
-    /// The first rule that matches a request, and the path that its stage gets.
-    pub(super) fn find<'a>(&'a self, head: &'a Head) -> Option<(&'a RoutingRule, &'a str)> {
-        self.0.iter().find_map(|rule| Some((rule, path_by(rule, head)?)))
+    /// The base paths in all conditions.
+    pub(super) fn all_base_paths(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().flat_map(|rule| &rule.conditions).filter_map(|it| it.base_path.as_deref())
+    }
+
+    /// The first rule that matches a request with this path, and the path that its stage gets.
+    pub(super) fn find<'a>(
+        &'a self,
+        head: &Head,
+        path: &'a str,
+    ) -> Option<(&'a RoutingRule, &'a str)> {
+        self.0.iter().find_map(|rule| Some((rule, path_by(rule, head, path)?)))
     }
 }
 
 /// The path that a rule's stage gets, if all its conditions hold.
-fn path_by<'a>(rule: &RoutingRule, head: &'a Head) -> Option<&'a str> {
-    let whole = head.uri.path();
+fn path_by<'a>(rule: &RoutingRule, head: &Head, whole: &'a str) -> Option<&'a str> {
     let mut rest = whole;
     for condition in &rule.conditions {
         if condition.header.as_ref().is_some_and(|header| !has(head, header)) {

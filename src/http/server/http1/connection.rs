@@ -11,6 +11,7 @@ use std::task::{Context, Poll, Waker, ready};
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio::task::coop;
 use tokio::time::Instant;
 
 use super::framing::Framing;
@@ -284,6 +285,14 @@ impl<S: Socket> Connection<S> {
         link: Option<&Link>,
         task: &mut Context<'_>,
     ) -> Poll<Option<Result<Bytes, BodyError>>> {
+        if self.framing.left().is_none() {
+            // One read may have thousands of chunks.
+            let Poll::Ready(turn) = coop::poll_proceed(task) else {
+                self.buffer.release();
+                return Poll::Pending;
+            };
+            turn.made_progress();
+        }
         let error = loop {
             match self.framing.take(&mut self.buffer) {
                 Some(piece) => {

@@ -1,6 +1,7 @@
 //! Values in a rendering, which behave like Java's as far as templates can tell.
 
 pub(super) mod containers;
+pub(super) mod detached;
 pub(super) mod writing;
 
 use std::borrow::Cow;

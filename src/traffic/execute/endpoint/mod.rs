@@ -10,6 +10,7 @@ use std::rc::Rc;
 
 use http::StatusCode;
 
+use super::ambiguity;
 use super::backends::Limits;
 use super::monitoring::trial;
 use super::state::{ApiKind, Context, Form, Located, Outcome};
@@ -23,6 +24,19 @@ use turnpike_model::http::DEFAULT;
 use turnpike_observe::per_thread::Local;
 
 pub(super) use target::is_path;
+
+/// The headers that backends rely on because the gateway sets or checks them. All begin with `x`.
+const TRUSTED: [Known; 9] = [
+    Known::ApiId,
+    Known::ApiKey,
+    Known::ForwardedFor,
+    Known::ForwardedPort,
+    Known::ForwardedProto,
+    Known::IntegrationTag,
+    Known::MethodOverride,
+    Known::Mirror,
+    Known::TraceId,
+];
 
 /// Finds the API and the stage of a request. What is too long, or could be read in two ways, is
 /// refused first, so that nothing else reads it. `connection` is the ID of the WebSocket connection
@@ -43,6 +57,9 @@ pub(super) fn locate(
         if base_paths.private().is_some() {
             domain_name::check_private(&stage)?;
         }
+        ambiguity::check_base_path(directory, &base_paths, &stage, &request).map_err(|it| {
+            it.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior)
+        })?;
         // As AWS does it (docs/aws-behaviour/requests.md#headers).
         if base_paths.has_levels() {
             request.head_mut().headers.spell_small();
@@ -57,9 +74,8 @@ pub(super) fn locate(
         Some(id) => stage.side_of_connection(id),
         None => stage.side_of(&request),
     };
-    // Backends must be able to trust the header that marks a mirrored request.
-    if request.headers.has(Known::Mirror) {
-        request.head_mut().headers.remove(Known::Mirror);
+    if request.headers.has(Known::Mirror) || request.headers.has_odd_name(b"x") {
+        remove_forged(&mut request);
     }
     if stage.canary.is_some() {
         trial::attribute_request(&stage, &request, &path, outcome);
@@ -73,6 +89,17 @@ pub(super) fn locate(
     outcome.context_mut().located(&stage, side, shown);
     request.body.bound(limits.body).map_err(Refusal::body)?;
     Ok(Located { request, stage, side, path, form })
+}
+
+/// Backends must be able to trust the header that marks a mirrored request. Nor may a header that the
+/// gateway sets or checks reach them in a spelling that only they take for it.
+#[cold]
+fn remove_forged(request: &mut Request) {
+    let headers = &mut request.head_mut().headers;
+    headers.remove(Known::Mirror);
+    for known in TRUSTED {
+        headers.remove_lookalikes(known.spelled());
+    }
 }
 
 /// The stage of an address, and the path within it.

@@ -1,8 +1,8 @@
 //! Refuses paths and queries that two readers could understand differently.
 //!
 //! Paths are matched and passed on as they were sent, not decoded, as AWS does it. A backend
-//! decodes them. So a path is refused here if decoding would lead to another resource than the one
-//! whose method, authorization and mapping were looked up.
+//! decodes them. So a path is refused here, for every API, if decoding would lead out of a folder.
+//! `execute::ambiguity` rejects the spellings that matter only for some APIs.
 
 use std::borrow::Cow;
 

@@ -42,9 +42,7 @@ pub(super) async fn transform<'t>(
     match chosen {
         Chosen::Template(template) => {
             let rendered = render(template, content, document, context, overrides).await;
-            rendered.map(Some).map_err(|error| {
-                Refusal::configuration(format_args!("Unable to transform request: {error}"))
-            })
+            rendered.map(Some).map_err(|failure| failure.refusal("request"))
         }
         Chosen::Passes => Ok(None),
         Chosen::Refused => Err(Refusal::from(Details {

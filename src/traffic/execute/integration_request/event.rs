@@ -38,14 +38,8 @@ pub(crate) fn proxied(
     body: &[u8],
     reader: Reader,
 ) -> String {
-    let content_type = context.head().headers.last_text(Known::ContentType);
-    let is_binary = !body.is_empty()
-        && context.deployed().is_some_and(|deployed| deployed.binary.has(content_type));
-    let body = match (body, is_binary) {
-        ([], _) => None,
-        (body, true) => Some(Cow::Owned(BASE64.encode(body))),
-        (body, false) => Some(String::from_utf8_lossy(body)),
-    };
+    let is_binary = !body.is_empty() && is_binary(context);
+    let body = (!body.is_empty()).then(|| as_text(body, is_binary));
     let parts = Parts::of(context, trace, reader);
     let event = Proxied {
         resource: &context.variable("resourcePath").unwrap_or_default(),
@@ -62,6 +56,30 @@ pub(crate) fn proxied(
         is_base64_encoded: is_binary,
     };
     written(&event)
+}
+
+/// Begins the same event. The result adds a body, which it can do on another thread.
+pub(crate) fn proxied_later(
+    context: &Context,
+    path: &str,
+    trace: &str,
+    reader: Reader,
+) -> impl FnOnce(&[u8]) -> String + use<> {
+    let (event, is_binary) = (proxied(context, path, trace, &[], reader), is_binary(context));
+    move |body| {
+        let (head, _) = event.rsplit_once(r#""body":"#).unwrap_or_default();
+        let body = written(&as_text(body, is_binary));
+        format!(r#"{head}"body":{body},"isBase64Encoded":{is_binary}}}"#)
+    }
+}
+
+fn is_binary(context: &Context) -> bool {
+    let content_type = context.head().headers.last_text(Known::ContentType);
+    context.deployed().is_some_and(|deployed| deployed.binary.has(content_type))
+}
+
+fn as_text(body: &[u8], is_binary: bool) -> Cow<'_, str> {
+    if is_binary { Cow::Owned(BASE64.encode(body)) } else { String::from_utf8_lossy(body) }
 }
 
 /// The event of a `REQUEST` authorizer.

@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use super::Backends;
 use super::monitoring::{log_lines, tracer};
+use super::offload;
 use super::state::{Accepted, Call, Context, Outcome, Overrides, Prepared, Routed};
 use crate::integration::status_code;
 use crate::message::Refusal;
@@ -149,7 +150,10 @@ async fn mocked(
         // Without templates and a body there is no status, and the default response applies
         // (docs/aws-behaviour/integrations.md#mock-integrations).
         None if content.bytes.is_empty() && may_lack_status => return Ok(None),
-        None => status_code(&String::from_utf8_lossy(&content.bytes)),
+        None => {
+            let read = |body: &[u8]| status_code(&String::from_utf8_lossy(body));
+            offload::scan(context, &content.bytes, read).await?
+        }
     };
     said.map(Some).ok_or_else(|| {
         Refusal::configuration(

@@ -9,16 +9,16 @@ use percent_encoding::percent_decode_str;
 
 use super::body::{convert, transform};
 use crate::execute::Backends;
-use crate::execute::headers::{forwarded, is_passed};
+use crate::execute::headers::{forwarded, is_passed, mark_mapped_addresses};
 use crate::execute::state::{Context, Overrides, Routed};
 use crate::execute::transform::sources::Sources;
-use crate::execute::transform::templates;
+use crate::execute::transform::{body_search, templates};
 use crate::message::{Peer, Refusal};
 use crate::stage::{CompiledCall, Host, Mapped, PathParameters};
 use turnpike_http::client::Origin;
 use turnpike_http::{Body, FieldValue, Headers, Known, Name};
 use turnpike_mapping::document::Document;
-use turnpike_mapping::parameters::{BodyError, Target};
+use turnpike_mapping::parameters::{BodyError, Source, Target};
 use turnpike_mapping::query::{self, Query};
 use turnpike_mapping::uri::{Uri, is_out_of_place};
 
@@ -161,6 +161,10 @@ impl Values {
         trace: &str,
     ) -> Headers {
         let request = context.head();
+        let is_overridden =
+            |(name, _): &(String, _)| Known::of(name.as_bytes()) == Some(Known::ForwardedFor);
+        let maps_address =
+            self.headers.has(Known::ForwardedFor) || self.overridden.iter().any(is_overridden);
         let mut headers = Headers::default();
         if proxy {
             headers.append_from(&request.headers, is_passed);
@@ -184,10 +188,17 @@ impl Values {
         // The gateway's own, or made of the caller's header.
         headers.append(Known::TraceId, FieldValue::trusted(trace));
         for (name, value) in self.headers.iter() {
+            // A backend that trusts a mapped header must not get the caller's in another spelling.
+            if proxy && let Ok(text) = str::from_utf8(name.as_bytes()) {
+                headers.remove_lookalikes(text);
+            }
             headers.set(name, value);
         }
         if !self.overridden.is_empty() {
             templates::override_headers(&mut headers, self.overridden);
+        }
+        if maps_address && let Some(stage) = context.stage() {
+            mark_mapped_addresses(request, [stage.api.as_str(), stage.name.as_str()], &mut headers);
         }
         // An override may replace this header but not remove it: nodes recognize integrations by it.
         if !headers.has(Known::ApiId) {
@@ -224,6 +235,14 @@ pub(super) async fn fill(
     }
     let mut values = match call.mapped.is_empty() {
         true => Values::default(),
+        false if body_search::is_long(&body) => {
+            let paths = call.mapped.iter().filter_map(|mapped| match &mapped.source {
+                Source::Body(path) => path.as_ref(),
+                _ => None,
+            });
+            let evaluate = || Values::of(&call.mapped, context, &body);
+            Box::pin(body_search::with_paths(&body, paths, context, evaluate)).await?
+        }
         false => Values::of(&call.mapped, context, &body)?,
     };
     if let (Body::Whole(bytes), true) = (&body, !proxy || call.content_handling.is_some()) {

@@ -45,9 +45,7 @@ pub(super) async fn map(
     let is_decoded_last = is_bytes(response, context);
     let content = convert(body, &headers, handling.filter(|_| !is_decoded_last), context)?;
     let rendered = render(template, &content, None, context, overrides).await;
-    let rendered = rendered.map_err(|error| {
-        Refusal::configuration(format_args!("Unable to transform response: {error}"))
-    })?;
+    let rendered = rendered.map_err(|failure| failure.refusal("response"))?;
     drop(content);
     let rendered = memory.hold(context.head(), rendered.into_owned()).await?;
     match is_decoded_last {

@@ -7,14 +7,16 @@ use http::HeaderValue;
 use serde_json::Value;
 
 use super::Received;
+use crate::execute::offload;
 use crate::execute::state::Context;
+use crate::execute::transform::body_search::{in_body, with_paths};
 use crate::execute::transform::sources::Sources;
 use crate::message::Refusal;
 use crate::stage::CompiledResponse;
-use turnpike_http::{FieldValue, Headers};
+use turnpike_http::{Body, FieldValue, Headers};
 use turnpike_mapping::document::{Document, Unread};
 use turnpike_mapping::jsonpath::Limit;
-use turnpike_mapping::parameters::{BodyError, ResponseSource, in_body};
+use turnpike_mapping::parameters::{BodyError, ResponseSource};
 
 /// Number of header fields that later phases add to the response to a request. Responses to
 /// messages get none.
@@ -22,7 +24,7 @@ const ADDED_LATER: usize = 4;
 
 /// Evaluates a response's header mappings. `error` is the message of the function's error, if the
 /// integration is a function.
-pub(super) fn map(
+pub(super) async fn map(
     response: &CompiledResponse,
     received: &Received,
     error: Option<&str>,
@@ -39,12 +41,25 @@ pub(super) fn map(
         Some(message) => opened(body, message).map_err(|error| refused(error.into()))?,
         None => None,
     };
-    for (name, source) in &response.headers {
-        let body = opened.as_ref().unwrap_or(body);
-        let value = value(source, headers, body, context).map_err(refused)?;
-        if let Some(value) = value.and_then(|value| HeaderValue::from_str(&value).ok()) {
-            mapped.set(name.clone(), value);
+    let body = opened.as_ref().unwrap_or(body);
+    let mut evaluate = || {
+        for (name, source) in &response.headers {
+            let value = value(source, headers, body, context).map_err(refused)?;
+            if let Some(value) = value.and_then(|value| HeaderValue::from_str(&value).ok()) {
+                mapped.set(name.clone(), value);
+            }
         }
+        Ok(())
+    };
+    match reads_body && offload::is_long(body) {
+        true => {
+            let paths = response.headers.iter().filter_map(|(_, source)| match source {
+                ResponseSource::Body(path) => path.as_ref(),
+                _ => None,
+            });
+            Box::pin(with_paths(&Body::Whole(body.clone()), paths, context, evaluate)).await?;
+        }
+        false => evaluate()?,
     }
     Ok(mapped)
 }

@@ -9,8 +9,10 @@ use serde_json::Value;
 use super::proxy_answer::{Malformed, ProxyAnswer};
 use crate::execute::Backends;
 use crate::execute::monitoring::access_log;
+use crate::execute::offload;
 use crate::execute::state::{Answer, Author, Context, Mapped, Outcome};
-use crate::execute::transform::http_mapping::{Changed, Message};
+use crate::execute::transform::body_search;
+use crate::execute::transform::http_mapping::{Changed, Message, paths};
 use crate::message::{Refusal, members};
 use crate::stage::{HttpTarget, Mappings, Payload, TargetKind};
 use turnpike_http::{Body, FieldValue, Headers, Known};
@@ -25,7 +27,10 @@ pub(super) async fn map(
     let (status, headers, body, author) = match (answer, &target.kind) {
         (Answer::Http(answer), _) => (answer.status, answer.headers, answer.body, Author::Backend),
         (Answer::Lambda(payload), TargetKind::Function(format)) => {
-            let (status, headers, body) = of_function(&payload, *format)?;
+            let format = *format;
+            let read = move |payload: &[u8]| of_function(payload, format);
+            let (status, headers, body) =
+                offload::scan(outcome.context(), &payload, read).await??;
             drop(payload);
             outcome.function_status = Some(status);
             let body = backends.memory.hold(outcome.context().head(), body).await?;
@@ -69,8 +74,12 @@ async fn apply(
             Body::Whole(backends.response_body(mapped.body.take(), context.head()).await?);
     }
     let mut changed = Changed { headers: mapped.headers.clone(), ..Changed::default() };
-    Message { context, path: "", headers: &mapped.headers, body: &mapped.body }
-        .apply(mappings, &mut changed)?;
+    let message = Message { context, path: "", headers: &mapped.headers, body: &mapped.body };
+    let mut apply = || message.apply(mappings, &mut changed);
+    match body_search::is_long(&mapped.body) {
+        true => body_search::with_paths(&mapped.body, paths(&mappings.0), context, apply).await?,
+        false => apply()?,
+    }
     mapped.headers = changed.headers;
     if let Some(status) = changed.status.filter(|status| !status.is_empty()) {
         mapped.status = final_status(&status)?;

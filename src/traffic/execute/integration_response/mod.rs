@@ -12,6 +12,7 @@ use http::StatusCode;
 
 use super::Backends;
 use super::monitoring::access_log;
+use super::offload;
 use super::state::{Answer, Answered, Author, Mapped, Outcome};
 use super::transform::templates;
 use crate::integration::lambda::FUNCTION_ERROR;
@@ -79,7 +80,7 @@ pub(super) async fn map(
     let context = outcome.context();
     let body = backends.response_body(body, context.head()).await?;
     let received = Received { status: own, headers, body };
-    let mut headers = header_mapping::map(response, &received, error.as_deref(), context)?;
+    let mut headers = header_mapping::map(response, &received, error.as_deref(), context).await?;
     let memory = &backends.memory;
     let body = body::map(response, received, &mut headers, memory, context, &mut overrides).await?;
     let is_bytes = body::is_bytes(response, context);
@@ -117,7 +118,7 @@ async fn sort<'r>(
             return Ok(Sorted::Passes(Mapped { status, headers, body, author, is_bytes }));
         }
         (CompiledIntegration::Lambda(_), Answer::Lambda(payload)) => {
-            let mut mapped = proxy_answer::map(&payload, outcome.context())?;
+            let mut mapped = proxy_answer::map(&payload, outcome.context()).await?;
             drop(payload);
             if let Body::Whole(body) = mapped.body {
                 mapped.body =
@@ -149,7 +150,7 @@ async fn sort<'r>(
         && service.is_lambda()
     {
         let bytes = backends.response_body(body, outcome.context().head()).await?;
-        error = Some(error_message(&bytes));
+        error = Some(offload::scan(outcome.context(), &bytes, error_message).await?);
         has_failed = headers.last_text(FUNCTION_ERROR).is_some();
         body = Body::Whole(bytes);
     }

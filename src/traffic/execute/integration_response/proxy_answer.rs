@@ -10,6 +10,7 @@ use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
 use serde_json::{Map, Value};
 
+use crate::execute::offload;
 use crate::execute::state::{Author, Context, Mapped};
 use crate::message::{Details, Refusal};
 use turnpike_http::{Body, FieldValue, Headers, Known, Name};
@@ -47,13 +48,14 @@ impl From<Malformed> for Refusal {
 }
 
 /// Makes the caller's response from the function's payload.
-pub(crate) fn map(payload: &[u8], context: &Context) -> Result<Mapped, Refusal> {
-    let answer = match memchr::memmem::find(payload, &DELIMITER) {
-        None => ProxyAnswer::read(payload)?,
+pub(crate) async fn map(payload: &Bytes, context: &Context) -> Result<Mapped, Refusal> {
+    let read = |payload: &[u8]| match memchr::memmem::find(payload, &DELIMITER) {
+        None => ProxyAnswer::read(payload),
         // The function streams its response although the integration does not: AWS returns the head
         // without a body.
-        Some(end) => ProxyAnswer::read_head(&payload[..end])?,
+        Some(end) => ProxyAnswer::read_head(&payload[..end]),
     };
+    let answer = offload::scan(context, payload, read).await??;
     // The function of a WebSocket route must give a status.
     if context.kind.is_websocket() && answer.status.is_none() {
         return Err(Malformed.into());

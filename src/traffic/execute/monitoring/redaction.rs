@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use crate::execute::state::{Context, secrets};
 use crate::message::Refusal;
-use crate::stage::KEY_HEADER;
+use crate::stage::{CompiledIntegration, Host, KEY_HEADER};
 use turnpike_model::rest::GatewayResponseType as Type;
 
 /// Maximum length of a path or a name, in bytes.
@@ -66,11 +66,21 @@ pub(super) fn reason(refusal: &Refusal, context: &Context) -> Cow<'static, str> 
             return "the request's signature is incomplete or malformed".into();
         }
         (text, _, None) => without_output(text),
+        (text, _, Some(backend)) if has_mapped_host(context) => {
+            let host = backend.rsplit_once(':').map_or(backend, |(host, _)| host);
+            format!("{} (backend {backend})", without_output(text)).replace(host, HIDDEN)
+        }
         (text, _, Some(backend)) => format!("{} (backend {backend})", without_output(text)),
     };
     let text = without_quotes(&without_values(text, context));
     let words: Vec<_> = text.split(' ').map(without_credentials).collect();
     truncated(&words.join(" "), MAX_REASON).into()
+}
+
+/// Whether values of the request are a part of the backend's host name.
+fn has_mapped_host(context: &Context) -> bool {
+    let integration = context.method().map(|method| &method.integration);
+    matches!(integration, Some(CompiledIntegration::Http(http)) if http.host == Host::Dynamic)
 }
 
 fn invalid_body(problems: Option<&str>) -> Cow<'static, str> {
@@ -113,6 +123,10 @@ fn without_values(mut text: String, context: &Context) -> String {
         }
     };
     secrets::all(context).iter().for_each(|secret| add(secret, None));
+    if has_mapped_host(context) {
+        let values = context.head().headers.iter().filter_map(|(_, value)| value.text());
+        values.for_each(|value| add(value, None));
+    }
     // A plain word, as in `?status=failed`, matches the reason's own text.
     let is_word = |value: &str| value.bytes().all(|byte| byte.is_ascii_alphabetic());
     context.query().iter().filter(|it| !is_word(it.1)).for_each(|(_, value)| add(value, None));

@@ -39,7 +39,10 @@ pub(in crate::execute) fn new<'r>(
         let (name, value) = shown(name, value);
         query::append(&mut arguments, &name, &value);
     }
-    let uri = [request.path, if arguments.is_empty() { "" } else { "?" }, &arguments].concat();
+    // Path parameters may hold a session ID.
+    let segments = request.path.split('/').map(|it| it.split(';').next().unwrap_or_default());
+    let path = segments.collect::<Vec<_>>().join("/");
+    let uri = [path.as_str(), if arguments.is_empty() { "" } else { "?" }, &arguments].concat();
     let headers = request.headers.by_text();
     let headers = headers.map(|(name, it)| shown(name, &String::from_utf8_lossy(it.as_bytes())));
     let inserted = matched.clone().flat_map(|rule| rule.action.inserted());

@@ -112,7 +112,7 @@ impl Execute {
     async fn inspect(&self, located: &mut Located, outcome: &mut Outcome) -> Result<(), Refusal> {
         check_address(located)?;
         if let Some(rest) = web_acl::inspect_head(located, outcome)? {
-            Box::pin(web_acl::inspect_body(located, rest, &self.backends, outcome)).await?;
+            Box::pin(web_acl::inspect_rest(located, rest, &self.backends, outcome)).await?;
         }
         Ok(())
     }

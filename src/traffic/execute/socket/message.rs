@@ -19,7 +19,7 @@ use crate::execute::failures::broken;
 use crate::execute::monitoring::trial;
 use crate::execute::state::{Author, Connection, EventKind, Outcome, SocketEvent};
 use crate::execute::transform::selecting::of_event;
-use crate::execute::validation::Validator;
+use crate::execute::{offload, validation};
 use crate::ids;
 use crate::message::{Details, Refusal, Request};
 use crate::stage::{CompiledRoute, Routes};
@@ -106,7 +106,7 @@ impl Execute {
             throttle::pass_key(key, &route.method, outcome).await?;
         }
         throttle::pass_stage(&route.method, outcome).await?;
-        validate(&route, &self.backends.validator, outcome).await?;
+        validate(&route, outcome).await?;
         if !route.has_target {
             return Err(Refusal::configuration("the route has no integration"));
         }
@@ -174,11 +174,7 @@ fn select(routes: Option<&Routes>, outcome: &mut Outcome) -> Result<Arc<Compiled
 }
 
 /// Validates a message against its route's model. Senders don't learn what is wrong.
-async fn validate(
-    route: &CompiledRoute,
-    validator: &Validator,
-    outcome: &mut Outcome,
-) -> Result<(), Refusal> {
+async fn validate(route: &CompiledRoute, outcome: &mut Outcome) -> Result<(), Refusal> {
     let Some(models) = &route.models else { return Ok(()) };
     let context = outcome.context();
     let key = of_event(&models.selection, context)?;
@@ -188,7 +184,11 @@ async fn validate(
             let event = context.kind.event();
             let body = event.and_then(|event| event.message()).cloned().unwrap_or_default();
             let document = event.map_or(Err(Unread::NotJson), |event| event.document());
-            validator.problems(model, &body, document.map(|document| &**document)).await?
+            match offload::is_long(&body) && document.is_ok() {
+                // Documents can't go to other threads, and parsing again is little of the work.
+                true => validation::validate(model, &body, context).await?.0,
+                false => model.problems_of(document.map(|document| &**document)),
+            }
         }
         None => vec![format!("the route has no model for {key:?} and no $default model")],
     };

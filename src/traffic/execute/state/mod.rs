@@ -21,7 +21,7 @@ pub(super) use compared::{Compared, Responded, Waiting};
 pub use connection::{Connection, ConnectionRecord};
 pub(super) use context::{Context, NAMES, PROTOCOL};
 pub(super) use outcome::{AuthorizerAnswer, Outcome};
-pub(super) use overrides::Overrides;
+pub(super) use overrides::{Overrides, Saved};
 pub use owner::{Owner, PrivateNetwork};
 pub(super) use socket_event::{EventKind, SocketEvent};
 pub(super) use steps::{

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::rc::Rc;
 
-use turnpike_mapping::vtl::{Entries, Found, Map, Origin, Style, Value};
+use turnpike_mapping::vtl::{Detached, Entries, Found, Map, Origin, Style, Value};
 
 /// `$context.requestOverride` and `$context.responseOverride`, shared by all templates of a
 /// request, and created when one first reads them. Cheap to clone.
@@ -15,6 +15,10 @@ struct Written {
     request: OnceCell<Map>,
     response: OnceCell<Map>,
 }
+
+/// A copy of the overrides that templates may have written to, which can go to another thread.
+#[derive(Clone, Default)]
+pub(crate) struct Saved([Option<Detached>; 2]);
 
 /// The initial content of an override: an empty map for each of these names. The maps are created
 /// only when a template reads them, because most templates write none.
@@ -71,6 +75,26 @@ impl Overrides {
             .filter_map(|map| map.get().cloned())
             .map(Value::Map)
             .collect()
+    }
+
+    /// Copies the overrides. `None` if they are too large.
+    pub(crate) fn save(&self) -> Option<Saved> {
+        let copy = |map: &OnceCell<Map>| match touched(map.get()) {
+            Some(map) => Detached::new(&Value::Map(map.clone())).map(Some),
+            None => Some(None),
+        };
+        Some(Saved([copy(&self.0.request)?, copy(&self.0.response)?]))
+    }
+
+    /// Gives the overrides, and all their clones, the saved contents.
+    pub(crate) fn restore(&self, Saved(saved): Saved) {
+        for (saved, part) in saved.into_iter().zip([Self::request, Self::response]) {
+            let initial = || Detached::new(&Value::Map(part(&Self::default()).clone()));
+            if let Some(copy) = saved.or_else(|| touched(Some(part(self))).and_then(|_| initial()))
+            {
+                copy.replace(part(self));
+            }
+        }
     }
 
     /// The overrides of the call's headers, query or path.

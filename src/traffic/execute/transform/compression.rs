@@ -24,7 +24,9 @@ use turnpike_model::rest::GatewayResponseType;
 
 /// Length of the pieces in which a body is compressed, in bytes. Other requests run between two
 /// pieces.
-const PIECE: usize = 64 * 1024;
+const PIECE: usize = 8 * 1024;
+/// Maximum length of a body that is compressed in one step, and so keeps its `Content-Length`.
+const AT_ONCE: usize = 64 * 1024;
 /// Length of the pieces in which a body is decompressed, in bytes. Each can grow a thousandfold.
 const PACKED_PIECE: usize = 256;
 /// Number of decompressed or consumed bytes after which other requests run.
@@ -229,7 +231,7 @@ pub(crate) async fn deflate(reply: &mut Reply, context: &Context) -> Result<(), 
         Body::Whole(bytes) => !bytes.is_empty() && bytes.len() as u64 >= u64::from(minimum),
         Body::Stream { .. } => true,
     };
-    let is_at_once = matches!(&reply.body, Body::Whole(bytes) if bytes.len() <= PIECE);
+    let is_at_once = matches!(&reply.body, Body::Whole(bytes) if bytes.len() <= AT_ONCE);
     let state = if is_at_once { 0 } else { ENCODER };
     // Without room for the encoder, the response is sent as it is.
     if is_long && let Some(charge) = memory::take(context.head().holder(), state) {
@@ -293,17 +295,14 @@ impl Encoder {
 fn deflated(body: Body, coding: Coding, charge: Charge) -> Body {
     let bytes: ByteStream = match body {
         Body::Empty => return Body::Empty,
-        Body::Whole(bytes) if bytes.len() <= PIECE => {
+        Body::Whole(bytes) if bytes.len() <= AT_ONCE => {
             return Body::Whole(deflated_at_once(&bytes, coding));
         }
         Body::Whole(bytes) => Box::pin(stream::unfold(bytes, |mut left| async {
             if left.is_empty() {
                 return None;
             }
-            let piece = left.split_to(left.len().min(PIECE));
-            // A large body must not block the worker.
-            tokio::task::yield_now().await;
-            Some((Ok(piece), left))
+            Some((Ok(left.split_to(left.len().min(AT_ONCE))), left))
         })),
         Body::Stream { bytes, .. } => bytes,
     };
@@ -315,7 +314,15 @@ fn deflated(body: Body, coding: Coding, charge: Charge) -> Body {
             loop {
                 match bytes.next().await {
                     Some(piece) => {
-                        let out = encoder.write(&piece?).map_err(failed)?;
+                        let mut out = Vec::new();
+                        for part in piece?.chunks(PIECE) {
+                            out.extend_from_slice(&encoder.write(part).map_err(failed)?);
+                            // A large body must not block the worker.
+                            if part.len() == PIECE {
+                                tokio::task::yield_now().await;
+                            }
+                        }
+                        let out = Bytes::from(out);
                         if !out.is_empty() {
                             return Ok(Some((out, Some((bytes, encoder, charge)))));
                         }

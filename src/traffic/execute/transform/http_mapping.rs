@@ -2,12 +2,14 @@
 
 use std::borrow::Cow;
 
+use super::body_search::in_body;
 use crate::execute::state::Context;
 use crate::message::Refusal;
 use crate::stage::Mappings;
 use turnpike_http::{Body, Headers, Known, Name};
 use turnpike_mapping::http_parameters::{Action, Change, Piece};
-use turnpike_mapping::parameters::{BodyError, in_body};
+use turnpike_mapping::jsonpath::Path;
+use turnpike_mapping::parameters::BodyError;
 use turnpike_mapping::{path, query};
 
 /// The message that mappings read: a request, or an integration's response.
@@ -18,6 +20,14 @@ pub(crate) struct Message<'a> {
     pub(crate) headers: &'a Headers,
     /// It has been read whole, if a mapping needs it.
     pub(crate) body: &'a Body,
+}
+
+/// The JSONPath expressions of mapped values.
+pub(crate) fn paths<T>(values: &[(T, Vec<Piece>)]) -> impl Iterator<Item = &Path> {
+    values.iter().flat_map(|(_, pieces)| pieces).filter_map(|piece| match piece {
+        Piece::Body(path) => path.as_ref(),
+        _ => None,
+    })
 }
 
 /// What mappings change.
@@ -47,6 +57,9 @@ impl Message<'_> {
                 Change::Path => changed.path = Some(value),
                 Change::Status => changed.status = Some(value),
                 Change::Header(action, name) => {
+                    if *action != Action::Append {
+                        changed.headers.remove_lookalikes(name);
+                    }
                     let name = Name::given(name.as_bytes()).map_err(Refusal::configuration)?;
                     if *action != Action::Append || name.is(Known::Host) {
                         changed.headers.remove(&name);

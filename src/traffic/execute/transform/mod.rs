@@ -1,5 +1,6 @@
 //! Transformations of parameters, headers and bodies, on the way to an integration and back.
 
+pub(super) mod body_search;
 pub(super) mod compression;
 pub(super) mod content;
 #[cfg(test)]

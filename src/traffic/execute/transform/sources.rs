@@ -6,11 +6,12 @@ use std::cell::OnceCell;
 
 use bytes::Bytes;
 
+use super::body_search::in_body;
 use crate::execute::headers::is_taken_off;
 use crate::execute::state::Context;
 use turnpike_http::{FieldValue, Name};
 use turnpike_mapping::jsonpath::Limit;
-use turnpike_mapping::parameters::{BodyError, Source, in_body};
+use turnpike_mapping::parameters::{BodyError, Source};
 use turnpike_mapping::query::Query;
 
 /// Reads values of one request.

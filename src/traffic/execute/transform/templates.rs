@@ -3,18 +3,17 @@
 use std::borrow::Cow;
 use std::rc::Rc;
 
+use bytes::Bytes;
 use http::HeaderValue;
 
-use super::content::Content;
-use crate::execute::state::{Context, NAMES, Overrides, secrets};
+use crate::execute::state::{Context, NAMES, Overrides};
 use crate::message::DescribedCertificate;
 use turnpike_http::{Headers, Name};
 use turnpike_mapping::document::Document;
 use turnpike_mapping::input::{Input, Parameters, Request};
 use turnpike_mapping::query;
-use turnpike_mapping::template::Template;
 use turnpike_mapping::util::Util;
-use turnpike_mapping::vtl::{Map, Object, Style, Value};
+use turnpike_mapping::vtl::{self, Map, Object, Style, Value};
 
 /// Replaces headers by their overrides. Invalid names and values are skipped.
 pub(crate) fn override_headers(headers: &mut Headers, overrides: Vec<(String, Vec<String>)>) {
@@ -27,62 +26,47 @@ pub(crate) fn override_headers(headers: &mut Headers, overrides: Vec<(String, Ve
     }
 }
 
-/// Renders a template for the body of a request or of the integration's response, which must be
-/// text. `document` is the body as JSON, if it was parsed already. `pause`, if set, is called now
-/// and then during a long rendering. The error is a message for the log.
-pub(crate) fn render<'t>(
-    template: &'t Template,
-    content: &Content,
-    document: Option<Rc<Document>>,
-    context: &Rc<Context>,
+/// Where a rendering finds what it knows about its request.
+pub(crate) trait Scope: Clone + 'static {
+    /// The request behind `$input`.
+    fn request(&self) -> Rc<dyn Request>;
+
+    /// `$stageVariables`.
+    fn stage_variables(&self) -> Value;
+
+    /// The names of the members of `$context`, in AWS's order.
+    fn names(&self) -> Vec<&'static str>;
+
+    /// A member of `$context` other than the overrides.
+    fn member(&self, name: &str) -> Value;
+
+    /// See [`Object::write_property`].
+    fn write_member(&self, _name: &str, _out: &mut String) -> bool {
+        false
+    }
+}
+
+/// Renders a template on this thread. `document` is the body as JSON, if it was parsed already.
+pub(crate) fn evaluate(
+    template: &vtl::Template,
+    (body, document): (&Bytes, Option<&Rc<Document>>),
+    scope: &impl Scope,
     overrides: &mut Option<Overrides>,
-    pause: Option<&dyn Fn()>,
-) -> Result<Cow<'t, str>, String> {
-    if !content.is_text {
-        return Err("the body is binary, but the template requires text".to_owned());
-    }
-    let language = match template {
-        Template::Literal(text) => return Ok(Cow::Borrowed(text)),
-        Template::Broken(error) => return Err(error.to_string()),
-        Template::Velocity(language) => language,
+    limits: &vtl::Limits,
+) -> Result<String, vtl::Error> {
+    let variable = |name: &str| {
+        Some(match name {
+            "input" => Input::value(body.clone(), document.cloned(), scope.request()),
+            "util" => Util::value(),
+            "context" => {
+                let overrides = overrides.get_or_insert_default().clone();
+                Value::Object(Rc::new(ContextObject { scope: scope.clone(), overrides }))
+            }
+            "stageVariables" => scope.stage_variables(),
+            _ => return None,
+        })
     };
-    let evaluate = |context: &Rc<Context>, overrides: &mut Option<Overrides>| {
-        let variable = |name: &str| {
-            Some(match name {
-                "input" => {
-                    let request = Rc::new(InputRequest(Rc::clone(context)));
-                    Input::value(content.bytes.clone(), document.clone(), request)
-                }
-                "util" => Util::value(),
-                "context" => {
-                    let overrides = overrides.get_or_insert_default().clone();
-                    Value::Object(Rc::new(ContextObject { context: Rc::clone(context), overrides }))
-                }
-                "stageVariables" => stage_variables(context),
-                _ => return None,
-            })
-        };
-        language
-            .render_pausing(variable, &Template::LIMITS, pause)
-            .map_err(|error| error.to_string())
-    };
-    let earlier = context.secrets.as_ref().and(overrides.as_ref()).map(Overrides::values);
-    let rendered = evaluate(context, overrides)?;
-    if let Some(known) = &context.secrets {
-        // A template can encode or split a secret. Its output for masked secrets shows where.
-        let mut others = None;
-        let control = evaluate(&Rc::new(secrets::masked(context)), &mut others);
-        known.add_derived(&rendered, &control.unwrap_or_default());
-        let others = others.unwrap_or_default().values();
-        let is_new = |it: &(String, String)| !earlier.iter().flatten().any(|old| old == it);
-        for (name, value) in overrides.iter().flat_map(Overrides::values).filter(is_new) {
-            let control = others.iter().find(|(other, _)| *other == name);
-            let control = control.map_or("", |(_, value)| value);
-            known.add_derived(&value, control);
-            known.add_derived(&query::encoded(&value), &query::encoded(control));
-        }
-    }
-    Ok(Cow::Owned(rendered))
+    template.render_with(variable, limits)
 }
 
 /// The request behind `$input`.
@@ -104,54 +88,75 @@ impl Request for InputRequest {
     }
 }
 
-fn stage_variables(context: &Context) -> Value {
-    let variables = context.deployed().into_iter().flat_map(|deployed| &deployed.variables);
-    let entries = variables.map(|(name, value)| (name.as_str().into(), value.as_str().into()));
-    Value::Map(Map::new(entries, Style::Java))
-}
+impl Scope for Rc<Context> {
+    fn request(&self) -> Rc<dyn Request> {
+        Rc::new(InputRequest(Rc::clone(self)))
+    }
 
-/// The template variable `$context`.
-struct ContextObject {
-    context: Rc<Context>,
-    overrides: Overrides,
-}
+    fn stage_variables(&self) -> Value {
+        let variables = self.deployed().into_iter().flat_map(|deployed| &deployed.variables);
+        let entries = variables.map(|(name, value)| (name.as_str().into(), value.as_str().into()));
+        Value::Map(Map::new(entries, Style::Java))
+    }
 
-impl ContextObject {
-    /// The names of its members, in AWS's order.
     fn names(&self) -> Vec<&'static str> {
-        let canary = self.context.variable("isCanaryRequest").map(|_| "isCanaryRequest");
-        let operation = self.context.variable("operationName").map(|_| "operationName");
-        let authorizer = self.context.authorized().map(|_| "authorizer");
-        match self.context.kind.event() {
+        let canary = self.variable("isCanaryRequest").map(|_| "isCanaryRequest");
+        let operation = self.variable("operationName").map(|_| "operationName");
+        let authorizer = self.authorized().map(|_| "authorizer");
+        match self.kind.event() {
             Some(event) => event.names().chain(authorizer).collect(),
             None => NAMES.into_iter().chain(operation).chain(canary).chain(authorizer).collect(),
         }
     }
 
-    /// `$context.authorizer`; empty without an authorizer.
-    fn authorizer(&self) -> Value {
-        let claims = self.context.authorized().map(|authorized| &authorized.permission.claims);
-        if let Some(claims) = claims.filter(|claims| !claims.is_empty()) {
-            let claims = claims.iter().map(|(name, value)| (name.into(), value.into()));
-            let claims = Value::Map(Map::new(claims, Style::Silent));
-            return Value::Map(Map::new([("claims".into(), claims)], Style::Silent));
+    fn member(&self, name: &str) -> Value {
+        match name {
+            "identity" => identity(self),
+            "authorizer" => authorizer(self),
+            "requestTimeEpoch" => {
+                Value::Int(i64::try_from(self.head().arrived.as_millis()).unwrap_or(i64::MAX))
+            }
+            "connectedAt" => match self.kind.event() {
+                Some(event) => Value::Int(
+                    i64::try_from(event.connection().connected_at.as_millis()).unwrap_or(i64::MAX),
+                ),
+                None => Value::Null,
+            },
+            name if name.contains('.') => Value::Null,
+            name => self.variable(name).map_or(Value::Null, |value| Value::from(&*value)),
         }
-        let value = |name: &str| {
-            let value = self.context.variable(&format!("authorizer.{name}"));
-            (name.into(), value.map_or(Value::Null, |value| Value::from(&*value)))
-        };
-        let names = self.context.authorized().into_iter().flat_map(|authorized| authorized.names());
-        Value::Map(Map::new(names.map(value), Style::Silent))
     }
 
-    fn identity(&self) -> Value {
-        let members = self.context.identity().map(|(name, value)| {
-            (name.into(), value.map_or(Value::Null, |value| Value::from(&*value)))
-        });
-        let certificate = self.context.certificate().map(client_certificate);
-        let certificate = certificate.map(|certificate| ("clientCert".into(), certificate));
-        Value::Map(Map::new(members.chain(certificate), Style::Silent))
+    fn write_member(&self, name: &str, out: &mut String) -> bool {
+        // Names with dots are members of the maps. What is not a string is written as nothing.
+        let value = if name.contains('.') { None } else { self.variable(name) };
+        value.inspect(|value| out.push_str(value)).is_some()
     }
+}
+
+/// `$context.authorizer`; empty without an authorizer.
+fn authorizer(context: &Context) -> Value {
+    let claims = context.authorized().map(|authorized| &authorized.permission.claims);
+    if let Some(claims) = claims.filter(|claims| !claims.is_empty()) {
+        let claims = claims.iter().map(|(name, value)| (name.into(), value.into()));
+        let claims = Value::Map(Map::new(claims, Style::Silent));
+        return Value::Map(Map::new([("claims".into(), claims)], Style::Silent));
+    }
+    let value = |name: &str| {
+        let value = context.variable(&format!("authorizer.{name}"));
+        (name.into(), value.map_or(Value::Null, |value| Value::from(&*value)))
+    };
+    let names = context.authorized().into_iter().flat_map(|authorized| authorized.names());
+    Value::Map(Map::new(names.map(value), Style::Silent))
+}
+
+fn identity(context: &Context) -> Value {
+    let members = context.identity().map(|(name, value)| {
+        (name.into(), value.map_or(Value::Null, |value| Value::from(&*value)))
+    });
+    let certificate = context.certificate().map(client_certificate);
+    let certificate = certificate.map(|certificate| ("clientCert".into(), certificate));
+    Value::Map(Map::new(members.chain(certificate), Style::Silent))
 }
 
 /// `$context.identity.clientCert`.
@@ -167,41 +172,33 @@ fn client_certificate(certificate: DescribedCertificate<'_>) -> Value {
     Value::Map(Map::new(members, Style::Silent))
 }
 
-impl Object for ContextObject {
+/// The template variable `$context`.
+struct ContextObject<S> {
+    scope: S,
+    overrides: Overrides,
+}
+
+impl<S: Scope> Object for ContextObject<S> {
     fn property(&self, name: &str) -> Value {
         match name {
             "requestOverride" => Value::Map(self.overrides.request().clone()),
             "responseOverride" => Value::Map(self.overrides.response().clone()),
-            "identity" => self.identity(),
-            "authorizer" => self.authorizer(),
-            "requestTimeEpoch" => Value::Int(
-                i64::try_from(self.context.head().arrived.as_millis()).unwrap_or(i64::MAX),
-            ),
-            "connectedAt" => match self.context.kind.event() {
-                Some(event) => Value::Int(
-                    i64::try_from(event.connection().connected_at.as_millis()).unwrap_or(i64::MAX),
-                ),
-                None => Value::Null,
-            },
-            name if name.contains('.') => Value::Null,
-            name => self.context.variable(name).map_or(Value::Null, |value| Value::from(&*value)),
+            name => self.scope.member(name),
         }
     }
 
     fn write_property(&self, name: &str, out: &mut String) -> bool {
-        // Names with dots are members of the maps. What is not a string is written as nothing.
-        let value = if name.contains('.') { None } else { self.context.variable(name) };
-        value.inspect(|value| out.push_str(value)).is_some()
+        self.scope.write_member(name, out)
     }
 
     fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, String> {
         Ok(match (name, arguments) {
             ("get", [key]) => self.property(&key.text()),
-            ("containsKey", [key]) => Value::Bool(self.names().contains(&&*key.text())),
+            ("containsKey", [key]) => Value::Bool(self.scope.names().contains(&&*key.text())),
             ("keySet", []) => {
-                Value::list(self.names().into_iter().map(Value::from).collect(), Style::Java)
+                Value::list(self.scope.names().into_iter().map(Value::from).collect(), Style::Java)
             }
-            ("size", []) => Value::Int(i64::try_from(self.names().len()).unwrap_or(i64::MAX)),
+            ("size", []) => Value::Int(i64::try_from(self.scope.names().len()).unwrap_or(i64::MAX)),
             ("isEmpty", []) => Value::Bool(false),
             _ => Value::Null,
         })

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::authorizer::CompiledAuthorizer;
 use super::binary::BinaryTypes;
 use super::gateway_responses::GatewayResponses;
+use super::guards::Guards;
 use super::http_api::HttpApi;
 use super::method::{CompiledMethod, Models, Shared, StageSettings};
 use super::resource_policy::CompiledPolicy;
@@ -64,6 +65,8 @@ pub struct Deployed {
     pub routes: Option<Routes>,
     /// The routes of an HTTP API, which has no methods either.
     pub http: Option<Box<HttpApi>>,
+    /// How its methods or routes are protected.
+    pub(crate) guards: Guards,
 }
 
 impl Deployed {
@@ -77,7 +80,7 @@ impl Deployed {
         authorizers: HashMap<AuthorizerId, Arc<CompiledAuthorizer>>,
         mut staged: impl FnMut(&SnapshotResource, &Method) -> StageSettings,
     ) -> Self {
-        let mut router = Router::default();
+        let (mut router, mut all) = (Router::default(), Vec::new());
         let tls = Kinds::new(upstream, identity)
             .checking_names(behavior.has(Difference::CertificateNames));
         let mut shared = Shared { models: Models::default(), tls, authorizers, size: 0 };
@@ -86,7 +89,9 @@ impl Deployed {
                 let staged = staged(resource, method);
                 let compiled =
                     CompiledMethod::new(snapshot, resource, method, variables, &mut shared, staged);
-                router.insert(&resource.path, method.verb, Arc::new(compiled));
+                let compiled = Arc::new(compiled);
+                router.insert(&resource.path, method.verb, Arc::clone(&compiled));
+                all.push(compiled);
             }
         }
         Self {
@@ -111,6 +116,7 @@ impl Deployed {
             gateway_responses: GatewayResponses::new(&snapshot.gateway_responses, variables),
             size: shared.size,
             router,
+            guards: Guards::new(&all),
             routes: None,
             http: None,
         }
@@ -168,6 +174,7 @@ impl Deployed {
             gateway_responses: GatewayResponses::default(),
             size: snapshot.routes.len(),
             router: Router::default(),
+            guards: Guards::default(),
             routes: None,
             http: None,
         }

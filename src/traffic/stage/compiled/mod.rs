@@ -8,6 +8,7 @@ mod canary;
 mod carried_over;
 mod deployed;
 mod gateway_responses;
+mod guards;
 mod http_api;
 mod http_route;
 mod integration;
@@ -427,6 +428,7 @@ fn compile_routes(
         cache: carried_over.route_cache((api, stage), inputs, &route.key, authorizer),
         ..carried_over.route_settings(stage, &route.key).0
     };
-    deployed.http = Some(Box::new(HttpApi::new(snapshot, variables, &mut shared, staged)));
+    let (api, guards) = HttpApi::new(snapshot, variables, &mut shared, staged);
+    (deployed.http, deployed.guards) = (Some(Box::new(api)), guards);
     deployed
 }

@@ -12,8 +12,10 @@ use super::header_names::capitalize;
 use crate::authorizer;
 use crate::execute::headers::{forwarded, is_of_hop, is_replaced};
 use crate::execute::integration_request::event::{ClientCert, Identity, Reader};
+use crate::execute::offload;
 use crate::execute::state::Context;
-use crate::execute::transform::http_mapping::{Changed, Message};
+use crate::execute::transform::body_search;
+use crate::execute::transform::http_mapping::{Changed, Message, paths};
 use crate::message::Refusal;
 use crate::stage::{Mappings, Payload, media_type};
 use turnpike_http::{Body, FieldValue, Headers, Known};
@@ -38,26 +40,33 @@ pub(crate) struct Event<'a> {
 
 impl Event<'_> {
     /// The event of an integration.
-    pub(crate) fn of_integration(
+    pub(crate) async fn of_integration(
         &self,
         mappings: &Mappings,
-        body: &Bytes,
+        bytes: &Bytes,
     ) -> Result<String, Refusal> {
-        let Self { context, path, .. } = *self;
-        let headers = &context.head().headers;
-        let mut request = self.request(body.len() as u64);
-        Message { context, path, headers, body: &Body::Whole(body.clone()) }
-            .apply(mappings, &mut request)?;
-        let is_text = body.is_empty() || headers.last_text(Known::ContentType).is_some_and(is_text);
-        let text = str::from_utf8(body).ok().filter(|_| is_text);
+        let Self { context, path, payload, .. } = *self;
+        let (headers, body) = (&context.head().headers, &Body::Whole(bytes.clone()));
+        let mut request = self.request(bytes.len() as u64);
+        let mut apply = || Message { context, path, headers, body }.apply(mappings, &mut request);
+        match body_search::is_long(body) {
+            true => body_search::with_paths(body, paths(&mappings.0), context, apply).await?,
+            false => apply()?,
+        }
+        let is_text =
+            bytes.is_empty() || headers.last_text(Known::ContentType).is_some_and(is_text);
         let mut event = self.described(&request);
-        event["body"] = match text {
-            Some("") => Value::Null,
-            Some(text) => text.into(),
-            None => BASE64.encode(body).into(),
+        let finish = move |body: &[u8]| {
+            let text = str::from_utf8(body).ok().filter(|_| is_text);
+            event["body"] = match text {
+                Some("") => Value::Null,
+                Some(text) => text.into(),
+                None => BASE64.encode(body).into(),
+            };
+            event["isBase64Encoded"] = text.is_none().into();
+            written(event, payload)
         };
-        event["isBase64Encoded"] = text.is_none().into();
-        Ok(self.written(event))
+        offload::scan(context, bytes, finish).await
     }
 
     /// The event of an authorizer, about the request with this ARN.
@@ -82,12 +91,7 @@ impl Event<'_> {
                 }
             }
         }
-        self.written(event)
-    }
-
-    /// Where format 1.0 has `null`, 2.0 has no member.
-    fn written(&self, event: Value) -> String {
-        if self.payload == Payload::V2 { without_nulls(event) } else { event }.to_string()
+        written(event, self.payload)
     }
 
     /// Headers and query before they are mapped.
@@ -262,6 +266,11 @@ fn without_nulls(mut object: Value) -> Value {
         members.retain(|_, value| !value.is_null());
     }
     object
+}
+
+/// Where format 1.0 has `null`, 2.0 has no member.
+fn written(event: Value, payload: Payload) -> String {
+    if payload == Payload::V2 { without_nulls(event) } else { event }.to_string()
 }
 
 /// Whether bodies of a content type are passed as text, and not in base64.

@@ -12,7 +12,8 @@ use crate::execute::endpoint::is_path;
 use crate::execute::headers::{earlier_hops, is_of_hop, is_replaced, write_address};
 use crate::execute::integration_request::values::split_uri;
 use crate::execute::state::{Context, Routed};
-use crate::execute::transform::http_mapping::{Changed, Message};
+use crate::execute::transform::body_search;
+use crate::execute::transform::http_mapping::{self, Changed, Message};
 use crate::message::{Head, Peer, Refusal};
 use crate::stage::{CompiledHttp, HttpTarget, TargetKind};
 use turnpike_http::client::{Origin, http1};
@@ -51,8 +52,15 @@ pub(in crate::execute) async fn called(
         _ => address(routed, http, context)?,
     };
     let mut changed = Changed { headers, query, path: None, status: None };
-    Message { context, path: &routed.path, headers: &request.headers, body: &body }
-        .apply(&integration.request, &mut changed)?;
+    let message = Message { context, path: &routed.path, headers: &request.headers, body: &body };
+    let mut apply = || message.apply(&integration.request, &mut changed);
+    match body_search::is_long(&body) {
+        true => {
+            let paths = http_mapping::paths(&integration.request.0);
+            Box::pin(body_search::with_paths(&body, paths, context, apply)).await?;
+        }
+        false => apply()?,
+    }
     if let Some(path) = &changed.path {
         target = format!("/{}", path::encoded(path.trim_start_matches('/')));
         if !is_path(&target) {

@@ -6,7 +6,8 @@ use http::StatusCode;
 
 use crate::execute::Backends;
 use crate::execute::state::{Context, Routed, ServiceCall};
-use crate::execute::transform::http_mapping::Message;
+use crate::execute::transform::body_search;
+use crate::execute::transform::http_mapping::{self, Message};
 use crate::integration::subtype_input;
 use crate::message::{Details, Refusal};
 use turnpike_aws::client::{Place, is_name_byte};
@@ -30,8 +31,17 @@ pub(in crate::execute) async fn called(
     let message =
         Message { context, path: &routed.path, headers: &context.head().headers, body: &body };
     let (mut values, mut region) = (Vec::new(), context.region().to_owned());
-    for (name, pieces) in parameters.iter().filter(|(name, _)| subtype.has(name)) {
-        let value = message.value(pieces)?;
+    let used = || parameters.iter().filter(|(name, _)| subtype.has(name));
+    let evaluate =
+        || used().map(|(_, pieces)| message.value(pieces)).collect::<Result<Vec<_>, _>>();
+    let evaluated = match body_search::is_long(&body) {
+        true => {
+            body_search::with_paths(&body, http_mapping::paths(parameters), context, evaluate)
+                .await?
+        }
+        false => evaluate()?,
+    };
+    for ((name, pieces), value) in used().zip(evaluated) {
         let is_constant = || pieces.iter().all(|piece| matches!(piece, Piece::Text(_)));
         match name.as_str() {
             _ if value.is_empty() => {}

@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::authorizer::CompiledAuthorizer;
+use super::guards::Guards;
 use super::http_route::{HttpRoute, HttpTarget};
 use super::integration::CompiledIntegration;
 use super::method::{CompiledMethod, Shared, StageSettings};
@@ -36,9 +37,9 @@ impl HttpApi {
         variables: &Strings,
         shared: &mut Shared<'_>,
         mut staged: impl FnMut(&Route, Option<&CompiledAuthorizer>) -> StageSettings,
-    ) -> Self {
+    ) -> (Self, Guards) {
         let cors = snapshot.api.cors.as_ref().and_then(CompiledCors::new);
-        let mut api = Self { cors, ..Self::default() };
+        let (mut api, mut all) = (Self { cors, ..Self::default() }, Vec::new());
         let integrations = snapshot.integrations.iter().map(|known| &known.integration);
         let targets: HashMap<_, _> = integrations
             .map(|known| (&known.id, Arc::new(HttpTarget::new(known, variables))))
@@ -48,6 +49,7 @@ impl HttpApi {
             let target = route.target.as_ref().and_then(|id| targets.get(id)).cloned();
             let method =
                 Arc::new(method((route, key), target, snapshot, variables, shared, &mut staged));
+            all.extend(method.target().map(|_| Arc::clone(&method)));
             match key {
                 RouteKey::Default => api.default = Some(method),
                 RouteKey::Path(verb, path) if path.ends_with("+}") => {
@@ -56,7 +58,7 @@ impl HttpApi {
                 RouteKey::Path(verb, path) => api.full.insert(&pattern(path), verb, method),
             }
         }
-        api
+        (api, Guards::new(&all))
     }
 
     /// Finds the route for a verb and a [normalized](path::normalized) path.

@@ -1,0 +1,116 @@
+//! The resource of a call to an API, whose path backends may read in several ways.
+//!
+//! A statement that restricts access applies if it names any reading, in any case of letters. One
+//! that grants access applies only if it also names each reading that omits a part of the path.
+
+use std::cell::OnceCell;
+
+use super::pattern::{Arn, ArnPattern, Context};
+use turnpike_model::readings;
+
+/// The action whose resources are `API/STAGE/VERB/PATH`.
+const INVOKE: &str = "execute-api:Invoke";
+
+/// The last part of such a resource's ARN.
+pub(super) struct Invoked<'a> {
+    place: &'a str,
+    /// Where the path begins.
+    start: usize,
+    /// The other readings, which few evaluations need.
+    all: OnceCell<Option<Vec<String>>>,
+    shortened: OnceCell<Vec<String>>,
+}
+
+impl<'a> Invoked<'a> {
+    /// `None` for other actions, and for resources without a path.
+    pub(super) fn of(action: &str, arn: &Arn<'a>) -> Option<Self> {
+        let place = Some(arn.place()).filter(|_| action == INVOKE)?;
+        let start = place.bytes().enumerate().filter(|(_, byte)| *byte == b'/').nth(2)?.0 + 1;
+        Some(Self { place, start, all: OnceCell::new(), shortened: OnceCell::new() })
+    }
+
+    /// Whether a pattern that restricts access names a reading. It must match the other parts.
+    pub(super) fn is_restricted_by(&self, pattern: &ArnPattern, context: Context<'_>) -> bool {
+        let matches = |place: &str| pattern.matches_place(place, self.start, context);
+        let all = || self.all.get_or_init(|| readings::all(self.path()).map(|it| self.places(it)));
+        matches(self.place) || all().as_ref().is_none_or(|all| all.iter().any(|it| matches(it)))
+    }
+
+    /// The places that a statement has to name too, if this pattern of it grants access.
+    pub(super) fn also_needed(&self, pattern: &ArnPattern) -> &[String] {
+        let all = self.shortened.get_or_init(|| self.places(readings::shortened(self.path())));
+        if all.is_empty() || pattern.has_irregular_place() { &[] } else { all }
+    }
+
+    fn path(&self) -> &str {
+        &self.place[self.start..]
+    }
+
+    fn places(&self, paths: Vec<String>) -> Vec<String> {
+        let place =
+            |path: &String| [&self.place[..self.start], path.trim_start_matches('/')].concat();
+        paths.iter().map(place).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use crate::policy::{AccessRequest, Decision, Policy};
+
+    /// A statement's effect and element, its path, and the paths that it lets pass and that it stops.
+    type Case<'a> = (&'a str, &'a str, &'a str, &'a [&'a str], &'a [&'a str]);
+
+    const CASES: &[Case<'_>] = &[
+        (
+            "Deny",
+            "Resource",
+            "admin/*",
+            &["admin", "x/admin/a", "a%2Fb/"],
+            &["%61dmin/a", "Admin/a"],
+        ),
+        (
+            "Deny",
+            "Resource",
+            "getSecret",
+            &["getSecrets"],
+            &["getsecret", "getSecret/", "getSecret;a"],
+        ),
+        ("Deny", "Resource", "a%20b", &["a%20c"], &["%61%20b"]),
+        ("Allow", "NotResource", "admin/*", &["pets/", "p%65ts"], &["admin%2Fa", "admin;/a"]),
+        (
+            "Allow",
+            "Resource",
+            "pets/*",
+            &["pets/a%2Fb", "pets/a/", "pets/a;b"],
+            &["pets/", "Pets/a"],
+        ),
+        ("Allow", "Resource", "*.css", &["a/b.css", "a;b/c.css"], &["admin;.css"]),
+        ("Deny", "NotResource", "open/*", &["open/A%20b"], &["open/%252e%252e/a", "open/;"]),
+        // An authorizer may return the ARN that it was given.
+        ("Allow", "Resource", "A%7Cb;c//d/", &["A%7Cb;c//d/"], &["A%7Cb/d"]),
+        ("Allow", "Resource", "pets/*/", &["pets/1/"], &["pets/1"]),
+    ];
+
+    #[test]
+    fn no_reading_of_a_path_gets_another_result() {
+        let arn = |path| format!("arn:aws:execute-api:r:1:api/Prod/GET/{path}");
+        for (effect, element, path, passing, stopped) in CASES {
+            let mut all = vec![json!({"Effect": effect, "Action": "*", *element: arn(*path)})];
+            if *effect == "Deny" {
+                all.push(json!({"Effect": "Allow", "Action": "*", "Resource": "*"}));
+                let other_stage = "*:*:*:*:*:api/prod/*";
+                all.push(json!({"Effect": "Deny", "Action": "*", "Resource": other_stage}));
+            }
+            let policy = Policy::parse(&json!({"Statement": all})).expect("a policy");
+            for called in passing.iter().chain(*stopped) {
+                let (action, resource) = ("execute-api:Invoke", &arn(*called));
+                let request =
+                    AccessRequest { action, resource, also_in: None, context: &|_| vec![] };
+                let is_allowed = policy.decide(&request) == Decision::Allowed;
+                assert_eq!(is_allowed, passing.contains(called), "{effect} {path}: {called}");
+            }
+        }
+    }
+}

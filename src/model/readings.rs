@@ -1,0 +1,168 @@
+//! The paths for which backends may take a request's path (docs/security.md#ambiguous-requests).
+//!
+//! Servers differ in what they decode and ignore. A guard that looks at one spelling can be bypassed
+//! with another, so routes, policies and web ACLs all consult these readings. Many servers also
+//! ignore case, which is left to the comparison.
+
+use percent_encoding::percent_decode_str;
+
+/// Maximum size of all readings of a path, in bytes.
+const MAX_SIZE: usize = 32 << 10;
+
+type Step = fn(&str) -> String;
+
+/// A server applies at most one step of each line, in this order.
+const STEPS: [&[Step]; 5] = [
+    &[without_parameters],
+    // Adapters for functions and some mappings decode a path before the framework does.
+    &[decoded_within_segments, decoded, |path| decoded(&decoded(path))],
+    &[without_parameters, trimmed],
+    &[resolved, |path| resolved(&path.replace('\\', "/"))],
+    &[without_trailing_slash],
+];
+
+/// Whether all servers agree on a path, apart from its case. It must have no dot segments.
+#[inline]
+pub fn is_regular(path: &str) -> bool {
+    let mut last = 0;
+    let is_usual = |byte: u8| {
+        let previous = std::mem::replace(&mut last, byte);
+        !matches!((previous, byte), (_, b'%' | b';' | b'\\') | (b'/', b'/'))
+    };
+    path.bytes().all(is_usual) && (last != b'/' || path.len() == 1)
+}
+
+/// The other readings of a path. `None` if they are too many, so that any path may be among them.
+pub fn all(path: &str) -> Option<Vec<String>> {
+    if is_regular(path) { Some(Vec::new()) } else { apply(path, &STEPS, MAX_SIZE) }
+}
+
+/// The other readings in which a part of the path is missing. A rule that allows a path has to allow
+/// these too. The remaining readings only respell it, and a rule may well name the caller's spelling.
+pub fn shortened(path: &str) -> Vec<String> {
+    if is_regular(path) {
+        return Vec::new();
+    }
+    let steps: [&[Step]; 3] = [&[without_parameters], &[resolved], &[without_trailing_slash]];
+    let mut found = apply(path, &steps, usize::MAX).unwrap_or_default();
+    let twice = without_parameters(&decoded(&decoded(path)).replace('\\', "/"));
+    if twice.split('/').any(|segment| segment == "..") {
+        found.push(resolved(&twice));
+    }
+    found
+}
+
+fn apply(path: &str, steps: &[&[Step]], limit: usize) -> Option<Vec<String>> {
+    let (mut found, mut size) = (vec![path.to_owned()], 0);
+    for choices in steps {
+        for (index, step) in (0..found.len()).flat_map(|at| choices.iter().map(move |it| (at, it)))
+        {
+            let reading = step(&found[index]);
+            if !found.contains(&reading) {
+                size += reading.len();
+                if size > limit {
+                    return None;
+                }
+                found.push(reading);
+            }
+        }
+    }
+    found.remove(0);
+    Some(found)
+}
+
+fn by_segment(path: &str, change: impl Fn(&str) -> &str) -> String {
+    path.split('/').map(change).collect::<Vec<_>>().join("/")
+}
+
+/// Servlet containers ignore what follows a semicolon in a segment.
+fn without_parameters(path: &str) -> String {
+    by_segment(path, |segment| segment.split(';').next().unwrap_or_default())
+}
+
+/// Some routers trim segments, and the `$` of Python's patterns matches before a final line feed.
+fn trimmed(path: &str) -> String {
+    by_segment(path, |segment| {
+        segment.trim_matches(|it: char| it.is_whitespace() || it.is_control())
+    })
+}
+
+fn decoded(path: &str) -> String {
+    percent_decode_str(path).decode_utf8_lossy().into_owned()
+}
+
+/// Decodes only the characters that need no escape in a segment.
+fn decoded_within_segments(path: &str) -> String {
+    let mut pieces = path.split('%');
+    let mut out = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let byte = piece.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok());
+        match byte.filter(|it| it.is_ascii_alphanumeric() || b"-._~!$&'()*+,;=:@".contains(it)) {
+            Some(byte) => out.extend([char::from(byte)].into_iter().chain(piece[2..].chars())),
+            None => out.extend(["%", piece]),
+        }
+    }
+    out
+}
+
+/// Merges repeated slashes, and removes dot segments.
+fn resolved(path: &str) -> String {
+    let mut segments = Vec::new();
+    for segment in path.split('/') {
+        match segment {
+            "" | "." => {}
+            ".." => drop(segments.pop()),
+            name => segments.push(name),
+        }
+    }
+    let slash = |has_one: bool| if has_one { "/" } else { "" };
+    let end = slash(path.ends_with('/') && !segments.is_empty());
+    [slash(path.starts_with('/')), &segments.join("/"), end].concat()
+}
+
+fn without_trailing_slash(path: &str) -> String {
+    match path.trim_end_matches('/') {
+        "" => path[..path.len().min(1)].to_owned(),
+        rest => rest.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_usual_reading_is_found() {
+        for spelling in [
+            "/%61dmin/users",
+            "/admin%2Fusers",
+            "/admin%5cusers",
+            "/admin;a=b/users;c",
+            "/admin%3Ba/users",
+            "//admin///users//",
+            "/admin/users/",
+            "/admin/users%0A",
+            "/%2561dmin/;/users",
+            "/x/%252e%252e/admin/users",
+        ] {
+            let found = all(spelling).expect("a few readings");
+            assert!(found.iter().any(|it| it == "/admin/users"), "{spelling}: {found:?}");
+        }
+        assert!(all("/%61/b%2Fc").expect("a few readings").contains(&"/a/b%2Fc".to_owned()));
+        assert_eq!(all(&"/%2561;a//%2F%5C%20/".repeat(300)), None);
+    }
+
+    #[test]
+    fn only_readings_that_lose_text_are_shortened() {
+        for (path, expected) in [
+            ("/", &[][..]),
+            ("/a.b/C", &[]),
+            ("/a%2Fb/%61", &[]),
+            ("/a;.css", &["/a"]),
+            ("a//b/", &["a/b/", "a//b", "a/b"]),
+            ("/a/%252e%252e/b", &["/b"]),
+        ] {
+            assert_eq!(shortened(path), expected, "{path}");
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Rejects a request if a backend could take its path for that of a better protected method
+//! (docs/security.md#ambiguous-requests). Policies and web ACLs consult the same readings themselves.
+
+use std::borrow::Cow;
+
+use http::{Method, StatusCode};
+
+use crate::message::{Details, Head, Refusal};
+use crate::stage::{BasePaths, CompiledMethod, CompiledStage, Deployed, Directory, Side};
+use turnpike_mapping::path;
+use turnpike_model::readings;
+use turnpike_model::rest::Verb;
+
+/// Checks the other readings of the path for which a method was chosen.
+#[inline]
+pub(super) fn check_method(
+    deployed: &Deployed,
+    chosen: &CompiledMethod,
+    verb: &Method,
+    path: &str,
+) -> Result<(), Refusal> {
+    if deployed.guards.folded.is_none() {
+        Ok(())
+    } else {
+        check_readings(deployed, chosen, verb, path)
+    }
+}
+
+#[inline(never)]
+fn check_readings(
+    deployed: &Deployed,
+    chosen: &CompiledMethod,
+    verb: &Method,
+    path: &str,
+) -> Result<(), Refusal> {
+    let Some(folded) = &deployed.guards.folded else { return Ok(()) };
+    // Frameworks serve HEAD with the handler for GET.
+    let implied = (verb == Method::HEAD && chosen.verb != Verb::Head).then_some("GET");
+    let has_capitals = folded.has_capitals || path.bytes().any(|byte| byte.is_ascii_uppercase());
+    if !has_capitals && implied.is_none() && readings::is_regular(path) {
+        return Ok(());
+    }
+    let others = readings::all(path).ok_or_else(too_many)?;
+    for reading in others.iter().map(String::as_str).chain([path]) {
+        let routed = match deployed.http {
+            Some(_) if reading != path => path::encoded(reading),
+            _ => Cow::Borrowed(reading),
+        };
+        for verb in implied.into_iter().chain([verb.as_str()]) {
+            let found = [deployed.matching(&routed, verb), folded.find(reading, verb, chosen)];
+            if let Some(other) = found.into_iter().flatten().find(|it| chosen.bypasses(it)) {
+                let name = match &other.route {
+                    Some(route) => route.key.clone(),
+                    None => format!("{} {}", other.verb, other.resource_path),
+                };
+                return Err(ambiguous(format!("{name}, which has other protection")));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Checks the other readings of the path for which a domain name has chosen a stage.
+#[inline(never)]
+pub(super) fn check_base_path(
+    directory: &Directory,
+    base_paths: &BasePaths,
+    chosen: &CompiledStage,
+    request: &Head,
+) -> Result<(), Refusal> {
+    let acl = |stage: &CompiledStage| stage.web_acl.as_ref().map(|it| it.shared.arn.clone());
+    for (api, name) in base_paths.other_stages(request).ok_or_else(too_many)? {
+        if (chosen.api.as_str(), chosen.name.as_str()) == (&api, &name) {
+            continue;
+        }
+        let Some(other) = directory.find(&api, &name) else { continue };
+        let is_protected = [Side::Base, Side::Canary].into_iter().any(|side| {
+            let deployed = other.deployed(side);
+            deployed.guards.exist || deployed.resource_policy.is_some() || deployed.is_private
+        });
+        if is_protected || (other.web_acl.is_some() && acl(&other) != acl(chosen)) {
+            return Err(ambiguous(format!(
+                "the stage {name} of the API {api}, which is protected"
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn too_many() -> Refusal {
+    ambiguous("many other paths".to_owned())
+}
+
+fn ambiguous(other: String) -> Refusal {
+    let reason = format!("the request is ambiguous: a backend could take it for {other}");
+    let refusal = Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request");
+    Refusal::from(Details { reason: Cow::Owned(reason), ..refusal.into_details() })
+}
