@@ -8,7 +8,7 @@ import signal
 import subprocess
 import sys
 
-from conftest import eventually
+from conftest import TOOLS, eventually
 from pools import HOSTS
 
 HERE = pathlib.Path(__file__).parent
@@ -18,6 +18,11 @@ COMMANDS = {
     "gunicorn": "python -m gunicorn --threads 4 --no-control-socket -b {host}:{port} host_app:wsgi",
     "uvicorn": "python -m uvicorn --lifespan off --host {host} --port {port} host_app:asgi",
     "fastapi": "python -m uvicorn --host {host} --port {port} orders_app:app",
+    "guarded-flask": "python -m gunicorn --no-control-socket -b {host}:{port} guarded_app:wsgi",
+    "guarded-fastapi": "python -m uvicorn --host {host} --port {port} guarded_app:asgi",
+    "guarded-express": "node guarded_app.js {host} {port} {tools}",
+    "guarded-tomcat": "java -XX:TieredStopAtLevel=1 -cp {tools}/libtomcat10-embed-java/usr/share/java/*"
+    " GuardedApp.java {host} {port} {tools}/libtomcat10-embed-java/work",
     "target": "python -S ../targets.py {host} {port}",
 }
 #: The idle times after which they close a connection, in seconds. Newer releases of Node announce 5
@@ -35,7 +40,8 @@ class Server:
         self.process = None
 
     def start(self):
-        words = COMMANDS[self.kind].format(host=self.host, port=self.port).split()
+        words = COMMANDS[self.kind].split()
+        words = [word.format(host=self.host, port=self.port, tools=TOOLS) for word in words]
         self.process = subprocess.Popen(
             [sys.executable if word == "python" else word for word in words],
             cwd=HERE / "apps",

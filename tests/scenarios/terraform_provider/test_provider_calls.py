@@ -109,6 +109,13 @@ def test_the_rule_of_a_stack_cannot_send_to_another_bridge(node):
     assert "queue of a bridge" in stack.failures()["Rule"]
 
 
+def test_the_bucket_of_a_stack_cannot_send_to_a_bridge(node):
+    queues = {"QueueConfigurations": [{"Event": "s3:ObjectCreated:*", "Queue": BRIDGE}]}
+    bucket = resource("S3::Bucket", NotificationConfiguration=queues)
+    stack = Stack(node).create({"Resources": {"Bucket": bucket}}, "ROLLBACK_COMPLETE")
+    assert "queue of a bridge" in stack.failures()["Bucket"]
+
+
 def test_a_schedule_fires_while_its_rule_is_enabled(moto, clocks, moment, tmp_path):
     place = lambda number: {"environment": settings(moto) | clocks.place(number)["environment"]}
     with nodes(tmp_path, 1, place) as (node,):

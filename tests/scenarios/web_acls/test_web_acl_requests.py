@@ -3,7 +3,6 @@
 import contextlib
 import datetime
 import gzip
-import itertools
 import time
 
 import pytest
@@ -12,12 +11,11 @@ from websockets.exceptions import InvalidStatus
 import http_apis
 import sockets
 from access_logs import DESTINATION, accesses
+from acl_rules import ALLOW, BLOCK, COUNT, has, protect, stage_arn
 from conftest import eventually, fetch, nodes, serve
 from stories import story
 from telemetry import access_log, set_stage
 
-numbers = itertools.count()
-ALLOW, BLOCK, COUNT = {"Allow": {}}, {"Block": {}}, {"Count": {}}
 INSERT = {"Count": {"CustomRequestHandling": {"InsertHeaders": [{"Name": "tag", "Value": "seen"}]}}}
 TEAPOT = {
     "Block": {
@@ -28,54 +26,11 @@ TEAPOT = {
         }
     }
 }
-BODIES = {"tea": {"ContentType": "TEXT_PLAIN", "Content": "No coffee"}}
 FORBIDDEN = (403, '{"message":"Forbidden"}')
 VARIABLES = (
     "requestId wafResponseCode waf.status waf.latency waf.error webaclArn error.responseType"
 )
 FORMAT = " ".join(f"$context.{name}" for name in VARIABLES.split())
-
-
-def visible(name):
-    return {"MetricName": name, "SampledRequestsEnabled": True, "CloudWatchMetricsEnabled": True}
-
-
-def has(field, text, position="CONTAINS", **settings):
-    statement = {
-        "FieldToMatch": {field: settings},
-        "SearchString": text.encode(),
-        "PositionalConstraint": position,
-        "TextTransformations": [{"Priority": 0, "Type": "NONE"}],
-    }
-    return {"ByteMatchStatement": statement}
-
-
-def protect(node, stage, rules, default=ALLOW):
-    """Associates a new web ACL of `{name: (statement, action)}` with a stage's path in ARNs."""
-    client, name = node.client("wafv2"), f"requests-{next(numbers)}"
-    acl = client.create_web_acl(
-        Name=name,
-        Scope="REGIONAL",
-        DefaultAction=default,
-        VisibilityConfig=visible(name),
-        CustomResponseBodies=BODIES,
-        Rules=[
-            {
-                "Name": rule,
-                "Priority": priority,
-                "Statement": statement,
-                "Action": action,
-                "VisibilityConfig": visible(rule),
-            }
-            for priority, (rule, (statement, action)) in enumerate(rules.items())
-        ],
-    )["Summary"]
-    client.associate_web_acl(WebACLArn=acl["ARN"], ResourceArn=stage_arn(stage))
-    return acl
-
-
-def stage_arn(path):
-    return f"arn:aws:apigateway:us-east-1::{path}"
 
 
 def rest_api(node, backend, method=None, **more):
