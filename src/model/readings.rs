@@ -43,9 +43,10 @@ pub fn shortened(path: &str) -> Vec<String> {
     if is_regular(path) {
         return Vec::new();
     }
-    let steps: [&[Step]; 3] = [&[without_parameters], &[resolved], &[without_trailing_slash]];
+    let steps: [&[Step]; 3] =
+        [&[without_parameters, without_escaped_parameters], &[resolved], &[without_trailing_slash]];
     let mut found = apply(path, &steps, usize::MAX).unwrap_or_default();
-    let twice = without_parameters(&decoded(&decoded(path)).replace('\\', "/"));
+    let twice = trimmed(&without_parameters(&decoded(&decoded(path)).replace('\\', "/")));
     if twice.split('/').any(|segment| segment == "..") {
         found.push(resolved(&twice));
     }
@@ -78,6 +79,10 @@ fn by_segment(path: &str, change: impl Fn(&str) -> &str) -> String {
 /// Servlet containers ignore what follows a semicolon in a segment.
 fn without_parameters(path: &str) -> String {
     by_segment(path, |segment| segment.split(';').next().unwrap_or_default())
+}
+
+fn without_escaped_parameters(path: &str) -> String {
+    without_parameters(&path.replace("%3B", ";").replace("%3b", ";"))
 }
 
 /// Some routers trim segments, and the `$` of Python's patterns matches before a final line feed.

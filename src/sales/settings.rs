@@ -63,6 +63,13 @@ impl Sales {
         Ok(self.shop(portal)?.settings)
     }
 
+    /// Whether the users of a portal's provider or user pool can sign up without an invitation.
+    pub fn is_open(&self, portal: &str, settings: &Settings) -> Result<bool> {
+        let found = self.catalog.read(|documents| documents.get(&keys::portal(portal)))?;
+        let has_pool = found.is_some_and(|it| it.value.user_pool.is_some());
+        Ok(settings.open_sign_up || (settings.admits_user_pool && has_pool))
+    }
+
     /// Returns the client secret for the portal's provider, if there is one.
     pub fn client_secret(&self, portal: &str) -> Result<Option<String>> {
         self.secret(portal, CLIENT_SECRET)

@@ -176,10 +176,10 @@ fn use_caller(proxied: &Proxied, request: &mut Request, execute: &Execute) -> Re
 #[cold]
 fn is_mapped(address: IpAddr, proxied: &Proxied, request: &Request, execute: &Execute) -> bool {
     request.headers.all(MAPPED_FOR).filter_map(FieldValue::text).any(|mark| {
-        let (place, entries) = mark.split_once(' ').unwrap_or_default();
+        let (cluster, entries) = mark.split_once(' ').unwrap_or_default();
         let mut mapped = Headers::default();
         mapped.append_text(Known::ForwardedFor, entries);
-        place.split_once('/').is_some_and(|(api, stage)| execute.has_stage(api, stage))
+        u32::from_str_radix(cluster, 16) == Ok(execute.mark())
             && proxied
                 .caller(&mapped)
                 .is_ok_and(|it| it.via != Via::Direct && it.address == address)

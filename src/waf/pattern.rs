@@ -89,7 +89,8 @@ impl Pattern {
         })?;
         work::charge(STEPS_PER_BYTE * regex.memory_usage());
         let plain = pattern.replace(r"\/", "/");
-        let names_irregular_path = [";", "//", "/$"].iter().any(|part| plain.contains(part));
+        let names_irregular_path =
+            [";", "//", "/$", "/)", "/|"].iter().any(|part| plain.contains(part));
         Ok(Self {
             regex,
             weight: EFFORT_PER_POSITION * positions(&hir).max(1),

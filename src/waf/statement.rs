@@ -63,11 +63,33 @@ pub(crate) struct Rate {
 pub(crate) struct Subject<'s> {
     pub(crate) request: &'s Request<'s>,
     pub(crate) rates: &'s Rates,
-    /// The earlier rules that have matched.
+    /// The earlier rules that have matched the request as it was sent.
     pub(crate) matched: &'s [usize],
+    /// The earlier rules whose result depends on the reading.
+    pub(crate) doubtful: &'s [usize],
     pub(crate) space: &'s Workspace,
-    /// Whether a match helps the request to pass.
-    pub(crate) permits: bool,
+    pub(crate) readings: Readings,
+}
+
+/// The readings of a request that a statement has to match.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Readings {
+    /// One is enough, because a match stops the request.
+    Any,
+    /// Only the request as it was sent counts.
+    Sent,
+    /// Also those that omit a part of the path, because a match helps the request to pass.
+    All,
+}
+
+impl Readings {
+    fn negated(self) -> Self {
+        match self {
+            Self::Any => Self::All,
+            Self::Sent => Self::Sent,
+            Self::All => Self::Any,
+        }
+    }
 }
 
 impl Text {
@@ -84,24 +106,23 @@ impl Text {
         })
     }
 
-    /// A statement that stops requests matches if any reading does. One that lets them pass must
-    /// also match the readings that omit a part of the path, unless it asks for that part.
+    /// A statement that asks for a part of the path need not match the readings that omit it.
     #[inline(never)]
     fn matches_spellings(&self, subject: &Subject<'_>, spellings: &Spellings) -> bool {
-        let Subject { request, space, permits, .. } = *subject;
+        let Subject { request, space, readings, .. } = *subject;
         let as_sent = self.matches(request, space);
         let matches_path = |path: &String| self.matches(&Request { path, ..*request }, space);
         match (&self.field, &spellings.headers) {
-            _ if matches!(self.test, TextTest::Size(..)) => as_sent,
-            (Field::Path, _) if permits => {
+            _ if readings == Readings::Sent || matches!(self.test, TextTest::Size(..)) => as_sent,
+            (Field::Path, _) if readings == Readings::All => {
                 as_sent
-                    && (self.test.names_irregular_path()
+                    && (self.test.names_irregular(request.path)
                         || spellings.shortened.iter().all(matches_path))
             }
             (Field::Path, _) => {
                 as_sent || spellings.paths.as_ref().is_none_or(|all| all.iter().any(matches_path))
             }
-            (Field::Header(_) | Field::Headers(_), Some(headers)) if !permits => {
+            (Field::Header(_) | Field::Headers(_), Some(headers)) if readings == Readings::Any => {
                 as_sent || self.matches(&Request { headers, ..*request }, space)
             }
             _ => as_sent,
@@ -123,17 +144,23 @@ impl Statement {
         }
     }
 
-    fn other_matches(&self, subject: &Subject<'_>) -> bool {
-        let Subject { request, rates, matched, space, permits } = *subject;
+    pub(crate) fn other_matches(&self, subject: &Subject<'_>) -> bool {
+        let Subject { request, rates, matched, doubtful, space, readings } = *subject;
         match self {
             Self::Always | Self::Text(..) => self.matches(subject),
             Self::MixedCase(both) => {
-                both[0].matches(subject) || (!permits && both[1].matches(subject))
+                both[0].matches(subject) || (readings == Readings::Any && both[1].matches(subject))
             }
             Self::Addresses(set, None) => set.contains(request.address),
             Self::Addresses(set, Some(header)) => header
                 .any(request, |address| address.map_or(header.fallback, |it| set.contains(it))),
-            Self::Label(rules) => matched.iter().any(|rule| rules.contains(rule)),
+            Self::Label(rules) => match readings {
+                Readings::Any => matched.iter().chain(doubtful).any(|it| rules.contains(it)),
+                Readings::Sent => matched.iter().any(|it| rules.contains(it)),
+                Readings::All => {
+                    matched.iter().any(|it| rules.contains(it) && !doubtful.contains(it))
+                }
+            },
             Self::Rate(rate) => {
                 // A rule that is interrupted runs again, and must not count twice.
                 rate.scope.matches(subject)
@@ -143,7 +170,9 @@ impl Statement {
             }
             Self::And(all) => all.iter().all(|statement| statement.matches(subject)),
             Self::Or(all) => all.iter().any(|statement| statement.matches(subject)),
-            Self::Not(statement) => !statement.matches(&Subject { permits: !permits, ..*subject }),
+            Self::Not(statement) => {
+                !statement.matches(&Subject { readings: readings.negated(), ..*subject })
+            }
         }
     }
 

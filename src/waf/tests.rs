@@ -13,7 +13,7 @@ use turnpike_http::{Headers, Name};
 use turnpike_model::waf::{Kind, Referenced, Resource};
 
 use crate::addresses::IpSet;
-use crate::{Inspection, Rates, Request, WebAcl, check};
+use crate::{Inspection, Rates, Request, Spellings, WebAcl, check};
 
 fn resource(kind: Kind, name: &str, definition: Value) -> Resource {
     let Value::Object(definition) = definition else { panic!("not an object") };
@@ -104,6 +104,10 @@ fn group() -> Value {
 
 /// The names of the rules that match `TARGET|name:value|…|@address|=body`.
 fn matches(acl: &WebAcl, rates: &Rates, request: &str) -> String {
+    matches_readings(acl, rates, request, false)
+}
+
+fn matches_readings(acl: &WebAcl, rates: &Rates, request: &str, has_readings: bool) -> String {
     let mut parts = request.split('|');
     let target = parts.next().expect("a target");
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
@@ -116,6 +120,7 @@ fn matches(acl: &WebAcl, rates: &Rates, request: &str) -> String {
             _ => panic!("malformed case {request}"),
         }
     }
+    let spellings = Spellings::of(path, 0, &headers).filter(|_| has_readings);
     let mut request = Request {
         method: b"GET",
         path,
@@ -125,7 +130,7 @@ fn matches(acl: &WebAcl, rates: &Rates, request: &str) -> String {
         now: Duration::from_secs(1_000_000),
         body: &[],
         is_body_oversize: false,
-        spellings: None,
+        spellings: spellings.as_deref(),
     };
     let mut inspection = Inspection::default();
     let decided = acl.inspect_head(&mut inspection, &request, rates).unwrap_or_else(|| {
@@ -151,6 +156,35 @@ fn assert_matches(cases: &[(Value, &[&str], &[&str])]) {
                 assert_eq!(found, expected, "{statement} {request:.80}");
             }
         }
+    }
+}
+
+#[test]
+fn a_label_of_another_reading_stops_a_request_but_does_not_allow_it() {
+    let labelled = |name| json!({"Action": {"Count": {}}, "RuleLabels": [{"Name": name}]});
+    let acl = compiled(&[
+        (path("/admin"), labelled("admin")),
+        (path("/open/"), labelled("open")),
+        (label("LABEL", "admin"), json!({})),
+        (label("LABEL", "open"), json!({"Action": {"Allow": {}}})),
+        (not(label("LABEL", "open")), json!({})),
+    ]);
+    let endless = format!("/a;{}%2F%2F%5C%20%2F", "%2561".repeat(1400));
+    for (request, expected) in [
+        ("/open/a%20b", "r1 r3"),
+        ("/open/", "r1 r3"),
+        ("/admin", "r0 r2"),
+        ("/%61dmin", "r2"),
+        ("/OPEN/a", "r4"),
+        ("/a/%252e%252e/open/a", "r4"),
+        ("/open/%252e%252e/a", "r1 r4"),
+        (&endless, "r2"),
+    ] {
+        assert_eq!(
+            matches_readings(&acl, &Rates::default(), request, true),
+            expected,
+            "{request:.80}"
+        );
     }
 }
 

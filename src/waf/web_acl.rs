@@ -11,7 +11,7 @@ use crate::field::Workspace;
 use crate::rates::Rates;
 use crate::request::Request;
 use crate::rules::{Rule, Rules, Unenforced, member};
-use crate::statement::Subject;
+use crate::statement::{Readings, Statement, Subject};
 
 /// The number of bytes of a body that rules inspect, unless `AssociationConfig` sets it.
 const DEFAULT_BODY_LIMIT: usize = 16 * 1024;
@@ -33,8 +33,10 @@ pub struct WebAcl {
 #[derive(Default)]
 pub struct Inspection {
     next: usize,
-    /// The indices of the `Count` rules that have matched.
+    /// The indices of the `Count` rules that have matched the request as it was sent.
     pub counted: Vec<usize>,
+    /// Those whose result depends on the reading. Their labels can stop a request, but not allow it.
+    doubtful: Vec<usize>,
     space: Workspace,
 }
 
@@ -107,16 +109,29 @@ impl WebAcl {
 
 fn run(
     rules: &[Rule],
-    Inspection { next, counted, space }: &mut Inspection,
+    Inspection { next, counted, doubtful, space }: &mut Inspection,
     request: &Request<'_>,
     rates: &Rates,
 ) -> Option<usize> {
     while let Some(rule) = rules.get(*next) {
-        let permits = matches!(rule.action, Action::Allow(_));
-        let subject = Subject { request, rates, matched: counted, space, permits };
-        let has_matched = rule.statement.matches(&subject);
+        let allows = matches!(rule.action, Action::Allow(_));
+        let readings = if allows { Readings::All } else { Readings::Any };
+        let subject = Subject { request, rates, matched: counted, doubtful, space, readings };
+        let (mut has_matched, mut is_doubtful) = (rule.statement.matches(&subject), false);
+        // A rate-based rule counts the request each time that it runs.
+        if has_matched
+            && matches!(rule.action, Action::Count(_))
+            && !matches!(rule.statement, Statement::Rate(_))
+        {
+            let matches = |readings| rule.statement.other_matches(&Subject { readings, ..subject });
+            is_doubtful = !matches(Readings::All);
+            has_matched = !is_doubtful || matches(Readings::Sent);
+        }
         if space.effort.is_interrupted() {
             return None;
+        }
+        if is_doubtful {
+            doubtful.push(*next);
         }
         if has_matched {
             let Action::Count(_) = rule.action else { return Some(*next) };

@@ -14,6 +14,11 @@ fn folded(name: &[u8]) -> impl Iterator<Item = u8> {
 }
 
 impl Name<'_> {
+    /// Whether some server would read it as this name.
+    pub fn resembles(&self, name: &str) -> bool {
+        self.as_bytes().len() == name.len() && self.resembles_start(name)
+    }
+
     /// Whether some server would read it as a name that begins with `prefix`.
     pub fn resembles_start(&self, prefix: &str) -> bool {
         self.as_bytes()
@@ -37,9 +42,7 @@ impl Headers {
 
     /// Removes the fields that some server would take for `name`, but not those of that very name.
     pub fn remove_lookalikes(&mut self, name: &str) {
-        let is_lookalike = |other: &Name<'_>| {
-            other.as_bytes().len() == name.len() && other.resembles_start(name) && !other.is(name)
-        };
+        let is_lookalike = |other: &Name<'_>| other.resembles(name) && !other.is(name);
         if self.iter().any(|(other, _)| is_lookalike(&other)) {
             self.retain(|other| !is_lookalike(other));
         }

@@ -86,10 +86,17 @@ mod tests {
             &["pets/a%2Fb", "pets/a/", "pets/a;b"],
             &["pets/", "Pets/a"],
         ),
-        ("Allow", "Resource", "*.css", &["a/b.css", "a;b/c.css"], &["admin;.css"]),
-        ("Deny", "NotResource", "open/*", &["open/A%20b"], &["open/%252e%252e/a", "open/;"]),
+        ("Allow", "Resource", "*.css", &["a/b.css", "a;b/c.css"], &["admin;.css", "admin%3B.css"]),
+        (
+            "Deny",
+            "NotResource",
+            "open/*",
+            &["open/A%20b"],
+            &["open/%252e%252e/a", "open/;", "open/..%20/a"],
+        ),
         // An authorizer may return the ARN that it was given.
         ("Allow", "Resource", "A%7Cb;c//d/", &["A%7Cb;c//d/"], &["A%7Cb/d"]),
+        ("Allow", "Resource", "a%3Bb", &["a%3Bb"], &["a"]),
         ("Allow", "Resource", "pets/*/", &["pets/1/"], &["pets/1"]),
     ];
 

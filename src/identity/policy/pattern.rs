@@ -193,10 +193,11 @@ impl ArnPattern {
             let is_literal = |at| variables.iter().all(|it| it.place != at);
             let is_followed =
                 |at: usize| bytes.get(at).is_none_or(|it| *it == b'/') && is_literal(at);
-            bytes
-                .iter()
-                .zip(1..)
-                .any(|(byte, next)| *byte == b';' || (*byte == b'/' && is_followed(next)))
+            let is_irregular = |(byte, next): (&u8, _)| match byte {
+                b'%' => bytes.get(next..next + 2).is_some_and(|it| it.eq_ignore_ascii_case(b"3b")),
+                _ => *byte == b';' || (*byte == b'/' && is_followed(next)),
+            };
+            bytes.iter().zip(1..).any(is_irregular)
         })
     }
 

@@ -6,7 +6,9 @@ use super::Outcome;
 use turnpike_sales::{Customer, Offer, Sales, Settings, Subscription};
 
 pub(super) fn settings(sales: &Sales, portal: &str) -> Outcome {
-    let Settings { provider, open_sign_up, grace_period, webhook, .. } = sales.settings(portal)?;
+    let settings = sales.settings(portal)?;
+    let open_sign_up = sales.is_open(portal, &settings)?;
+    let Settings { provider, grace_period, webhook, .. } = settings;
     let status = sales.webhook_status(portal)?;
     Ok(json!({
         "provider": provider.map(|it| {

@@ -5,11 +5,11 @@ use std::borrow::Cow;
 
 use http::{Method, StatusCode};
 
-use crate::message::{Details, Head, Refusal};
+use crate::message::{Details, Head, Refusal, Request};
 use crate::stage::{BasePaths, CompiledMethod, CompiledStage, Deployed, Directory, Side};
+use turnpike_mapping::parameters::Source;
 use turnpike_mapping::path;
 use turnpike_model::readings;
-use turnpike_model::rest::Verb;
 
 /// Checks the other readings of the path for which a method was chosen.
 #[inline]
@@ -35,7 +35,7 @@ fn check_readings(
 ) -> Result<(), Refusal> {
     let Some(folded) = &deployed.guards.folded else { return Ok(()) };
     // Frameworks serve HEAD with the handler for GET.
-    let implied = (verb == Method::HEAD && chosen.verb != Verb::Head).then_some("GET");
+    let implied = (verb == Method::HEAD).then_some("GET");
     let has_capitals = folded.has_capitals || path.bytes().any(|byte| byte.is_ascii_uppercase());
     if !has_capitals && implied.is_none() && readings::is_regular(path) {
         return Ok(());
@@ -48,7 +48,9 @@ fn check_readings(
         };
         for verb in implied.into_iter().chain([verb.as_str()]) {
             let found = [deployed.matching(&routed, verb), folded.find(reading, verb, chosen)];
-            if let Some(other) = found.into_iter().flatten().find(|it| chosen.bypasses(it)) {
+            let mut found = found.into_iter().flatten().filter(|it| chosen.bypasses(it));
+            if let Some(other) = found.find(|it| Some(verb) != implied || chosen.leaves_head_to(it))
+            {
                 let name = match &other.route {
                     Some(route) => route.key.clone(),
                     None => format!("{} {}", other.verb, other.resource_path),
@@ -58,6 +60,20 @@ fn check_readings(
         }
     }
     Ok(())
+}
+
+/// Removes the headers that a backend could take for one that the method's guards have checked.
+#[cold]
+pub(super) fn remove_lookalikes(method: &CompiledMethod, request: &mut Request) {
+    let sources = method.authorizer.iter().flat_map(|it| it.sources.iter());
+    let headers = sources.filter_map(|source| match source {
+        Source::Header(name) | Source::HeaderAll(name) => Some(name.as_str()),
+        _ => None,
+    });
+    let checked = Vec::from_iter(headers.chain(method.api_key_required.then_some("x-api-key")));
+    request.head_mut().headers.retain(|name| {
+        checked.iter().any(|it| name.is(*it)) || !checked.iter().any(|it| name.resembles(it))
+    });
 }
 
 /// Checks the other readings of the path for which a domain name has chosen a stage.

@@ -129,9 +129,9 @@ impl Execute {
         self.owner.excludes(request)
     }
 
-    /// Whether this cluster has a stage.
-    pub(crate) fn has_stage(&self, api: &str, stage: &str) -> bool {
-        self.directory.find(api, stage).is_some()
+    /// The cluster's name in [`MAPPED_FOR`].
+    pub(crate) fn mark(&self) -> u32 {
+        self.backends.cluster.mark()
     }
 
     /// The current time since 1970.

@@ -45,6 +45,11 @@ impl ClusterServices {
         Self { iam, catalog, admin }
     }
 
+    /// Tells this cluster from another one, which may well be its trusted proxy.
+    pub(crate) fn mark(&self) -> u32 {
+        self.catalog.cluster().cluster() as u32
+    }
+
     /// Signs a call for the cluster if the cluster serves it, and otherwise for its endpoint.
     pub(crate) async fn sign(
         &self,

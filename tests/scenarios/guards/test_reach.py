@@ -52,6 +52,10 @@ def test_an_editor_cannot_forge_a_source_address(node):
         callers = ("203.0.113.5", "198.51.100.1")
         statuses = [fetch(outer, headers={"X-Forwarded-For": it}).status for it in callers]
         assert statuses == [from_office, from_elsewhere], value
+    client, api = node.client(), outer.split("/")[-3]
+    (resource,) = (it for it in client.get_resources(restApiId=api)["items"] if it["path"] == "/a")
+    tried = client.test_invoke_method(restApiId=api, resourceId=resource["id"], httpMethod="GET")
+    assert tried["status"] == 403
 
 
 def test_a_portal_needs_the_permission_for_domain_names_to_take_one(node):

@@ -8,14 +8,16 @@ import functools
 import gzip
 import http.client
 import itertools
+import json
 import os
 import random
 
 import pytest
 
 import http_apis
+import lambda_api
 from acl_rules import ALLOW, BLOCK, has, protect
-from conftest import TOOLS, fetch, free_port, serve
+from conftest import TOOLS, fetch, free_port, lambda_environment, nodes, serve
 from identities import policy, statement
 from integrations import parameter
 from plans import COMPONENTS, KEYED
@@ -147,6 +149,12 @@ def by_default_route(node, backend):
     return by_routes(node, backend, "$default")
 
 
+def beside_head(node, backend):
+    paths = {path: proxied(backend, path, "GET", **KEYED) for path in GUARDED}
+    both = proxied(backend, "/{proxy+}", "GET") | proxied(backend, "/{proxy+}", "HEAD")
+    return at_stage(rest_api(node, backend, paths | {"/{proxy+}": both}))
+
+
 def by_web_acl(node, backend):
     api = rest_api(node, backend)
     rules = {
@@ -176,6 +184,7 @@ def by_base_paths(node, backend):
 
 GUARDS = (
     by_methods,
+    beside_head,
     by_denial,
     by_permission,
     by_routes,
@@ -210,6 +219,43 @@ def test_other_paths_of_a_protected_api_arrive_unchanged(one, backend, guard):
     for path in ("/files/a%2Fb", "/Files/a;v=1/b", "/files//a%20b", "/admins/%75sers", "/%2561"):
         seen = fetch(f"http://{one.address('gateway')}{stage}{path}", headers={"Host": host})
         assert seen.json()["path"] == path
+
+
+def test_open_methods_beside_a_protected_proxy_stay_open(one, backend):
+    paths = {path: proxied(backend, path) for path in ("/login", "/pets/{id}")}
+    paths["/health"] = proxied(backend, "/health", "HEAD")
+    paths["/{proxy+}"] = proxied(backend, "/{proxy+}", **KEYED)
+    host, stage = at_stage(rest_api(one, backend, paths))
+    for request in ("GET /login/", "OPTIONS /login/", "GET /pets/A%20b/", "HEAD /health"):
+        verb, path = request.split()
+        assert ask(one.address("gateway"), verb, stage + path, host)[0] == 200, request
+
+
+def test_only_the_checked_spelling_of_a_credential_reaches_the_backend(
+    backend, functions, tmp_path
+):
+    allowed = json.loads(policy(statement("execute-api:Invoke", "*")))
+    name = http_apis.played(
+        functions, lambda event: {"principalId": "a", "policyDocument": allowed}
+    )
+    authorizer = {
+        "type": "request",
+        "authorizerUri": lambda_api.uri(name),
+        "identitySource": "method.request.header.X-Tenant,method.request.header.x_api_key",
+    }
+    scheme = {
+        "type": "apiKey",
+        "name": "Unused",
+        "in": "header",
+        "x-amazon-apigateway-authtype": "custom",
+        "x-amazon-apigateway-authorizer": authorizer,
+    }
+    paths = {"/echo": proxied(backend, "/echo", "GET", security=[{"own": []}])}
+    with nodes(tmp_path, 1, lambda _: {"environment": lambda_environment(functions)}) as (node,):
+        url = serve(node, paths, components={"securitySchemes": {"own": scheme}})("/echo")
+        sent = {"X-Tenant": "mine", "X_Tenant": "other", "x_api_key": "mine", "X-Api-Key": "other"}
+        seen = fetch(url, headers=sent).json()["headers"].values()
+        assert [it for it in seen if it in (["mine"], ["other"])] == [["mine"], ["mine"]]
 
 
 def test_a_web_acl_reads_a_request_as_its_backend_does(one, backend):
@@ -255,7 +301,7 @@ def test_trusted_headers_cannot_be_forged_in_another_spelling(one, backend):
     api = http_apis.HttpApi([one])
     mapped = {"overwrite:header.X-User": "guest"}
     api.route("$default", http_apis.url(f"http://{backend}", RequestParameters=mapped))
-    forged = ("X_Turnpike_Mirror", "x.turnpike-mirror", "X_Forwarded_For", "X_User", "X_Api_Key")
+    forged = ("X_Turnpike_Mirror", "x.turnpike-mirror", "X_Forwarded_For", "X_User")
     headers = dict.fromkeys((*forged, "X_Other"), "forged")
     for seen in (fetch(rest, headers=headers), api.ask("GET /", headers)):
         arrived = [name for name, values in seen.json()["headers"].items() if "forged" in values]

@@ -26,9 +26,8 @@ use turnpike_observe::per_thread::Local;
 pub(super) use target::is_path;
 
 /// The headers that backends rely on because the gateway sets or checks them. All begin with `x`.
-const TRUSTED: [Known; 9] = [
+const TRUSTED: [Known; 8] = [
     Known::ApiId,
-    Known::ApiKey,
     Known::ForwardedFor,
     Known::ForwardedPort,
     Known::ForwardedProto,

@@ -181,7 +181,7 @@ async fn called(
                 fill(routed, (&http.call, http.proxy), document, backends, context, overrides)
                     .await?;
             let (origin, target) = address(&values, http, context)?;
-            let headers = values.headers(http.proxy, context, &body, trace);
+            let headers = values.headers(http.proxy, context, backends, &body, trace);
             let (tls, timeout) = (http.tls.clone(), http.call.timeout);
             Box::new(http1::Call { origin, tls, method, target, headers, body, timeout })
         }

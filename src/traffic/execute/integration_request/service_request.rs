@@ -62,7 +62,7 @@ pub(crate) async fn called(
         .into_iter()
         .filter(|(name, _)| !values.has_header(name))
         .collect::<Vec<_>>();
-    let mut headers = values.headers(false, context, &body, trace);
+    let mut headers = values.headers(false, context, backends, &body, trace);
     let tag = || (INTEGRATION_TAG, context.head().id.to_string());
     // The permissions of a role or a caller count, and not those of the method.
     let source_arn = || (SOURCE_ARN, lambda_request::source_arn(context));

@@ -157,6 +157,7 @@ impl Values {
         self,
         proxy: bool,
         context: &Context,
+        backends: &Backends,
         body: &Body,
         trace: &str,
     ) -> Headers {
@@ -197,8 +198,8 @@ impl Values {
         if !self.overridden.is_empty() {
             templates::override_headers(&mut headers, self.overridden);
         }
-        if maps_address && let Some(stage) = context.stage() {
-            mark_mapped_addresses(request, [stage.api.as_str(), stage.name.as_str()], &mut headers);
+        if maps_address {
+            mark_mapped_addresses(request, backends.cluster.mark(), &mut headers);
         }
         // An override may replace this header but not remove it: nodes recognize integrations by it.
         if !headers.has(Known::ApiId) {

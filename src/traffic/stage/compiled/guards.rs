@@ -6,7 +6,7 @@ use super::integration::CompiledIntegration;
 use super::method::CompiledMethod;
 use crate::stage::router::Router;
 use turnpike_mapping::path;
-use turnpike_model::rest::{AuthorizationType, PathPart};
+use turnpike_model::rest::{AuthorizationType, PathPart, Verb};
 
 /// How the methods of a deployment are protected.
 #[derive(Default)]
@@ -41,7 +41,10 @@ impl Guards {
 impl Folded {
     fn new(methods: &[Arc<CompiledMethod>]) -> Self {
         let mut folded = Self::default();
-        for method in methods.iter().filter(|method| !method.is_default_route()) {
+        // Of two paths that differ only in case, the first is found.
+        let mut methods = Vec::from_iter(methods.iter().filter(|it| !it.is_default_route()));
+        methods.sort_by_key(|method| !method.is_protected());
+        for method in methods {
             let path = &method.resource_path;
             let is_literal = |part: &&str| !PathPart::parse(part).is_variable();
             folded.has_capitals |=
@@ -65,7 +68,9 @@ impl Folded {
         chosen: &CompiledMethod,
     ) -> Option<&CompiledMethod> {
         let path = path.to_lowercase();
-        let found = self.routers.iter().find_map(|it| it.find_exactly(&path, verb))?.method;
+        // Only HTTP APIs tell a path with a trailing slash from one without.
+        let path = path.strip_suffix('/').filter(|_| chosen.route.is_none()).unwrap_or(&path);
+        let found = self.routers.iter().find_map(|it| it.find_exactly(path, verb))?.method;
         let (own, other) = (&chosen.resource_path, &found.resource_path);
         (own == other || !own.eq_ignore_ascii_case(other)).then_some(&**found)
     }
@@ -98,6 +103,15 @@ impl CompiledMethod {
         has_caller
             && (self.api_key_required || !other.api_key_required)
             && other.models.iter().all(|(kind, _)| schema(self, kind) == schema(other, kind))
+    }
+
+    /// Whether a backend could prefer the `GET` handler of `other` to this method's for `HEAD`.
+    pub(crate) fn leaves_head_to(&self, other: &Self) -> bool {
+        let literals = |method: &Self| {
+            let parts = method.resource_path.split('/').filter(|_| !method.is_default_route());
+            parts.filter(|part| !part.is_empty() && !PathPart::parse(part).is_variable()).count()
+        };
+        self.verb != Verb::Head || literals(other) > literals(self)
     }
 
     /// Whether its requests could reach the handler of `other` without that method's checks.
