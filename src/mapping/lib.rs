@@ -3,6 +3,7 @@
 //!
 //! Everything is compiled when a stage is deployed; requests only evaluate.
 
+pub mod brief;
 mod depth;
 pub mod document;
 pub mod http_parameters;

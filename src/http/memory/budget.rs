@@ -50,8 +50,9 @@ struct Shared {
     released: Notify,
     shortage: Notify,
     report: fn(Event),
-    /// Has a permit for each KiB of the bodies that may be parsed at once.
-    parsing: Arc<Semaphore>,
+    /// A permit for each KiB of the bodies that may be parsed at once: those up to [`MEDIUM`], which
+    /// must not wait for longer ones, and the others.
+    parsing: [Arc<Semaphore>; 2],
 }
 
 struct State {
@@ -82,7 +83,8 @@ impl Budget {
             lines: HashMap::new(),
         };
         let (released, shortage) = (Notify::new(), Notify::new());
-        let parsing = Arc::new(Semaphore::new(parsed_kib(state.bodies.shares.capacity) as usize));
+        let permits = parsed_kib(state.bodies.shares.capacity);
+        let parsing = permits.map(|kib| Arc::new(Semaphore::new(kib as usize)));
         Self(Arc::new(Shared { state: Mutex::new(state), released, shortage, report, parsing }))
     }
 
@@ -124,8 +126,9 @@ impl Budget {
 
     /// See [`room_to_parse`](super::room_to_parse).
     pub(super) async fn room_to_parse(&self, length: usize) -> Option<OwnedSemaphorePermit> {
-        let kib = u32::try_from(length / 1024).unwrap_or(u32::MAX).min(parsed_kib(self.bodies().1));
-        Arc::clone(&self.0.parsing).acquire_many_owned(kib).await.ok()
+        let (class, kib) = (usize::from(length > MEDIUM), u32::try_from(length / 1024));
+        let kib = kib.unwrap_or(u32::MAX).min(parsed_kib(self.bodies().1)[class]);
+        Arc::clone(&self.0.parsing[class]).acquire_many_owned(kib).await.ok()
     }
 
     /// Whether a holder has more than all others together.
@@ -175,9 +178,13 @@ impl Budget {
     }
 }
 
+/// Maximum length of a body of medium size, in bytes.
+const MEDIUM: usize = 1 << 20;
+
 /// The KiB of bodies that may be parsed at once. A parsed body can be 16 times as large as its text.
-fn parsed_kib(bodies: usize) -> u32 {
-    u32::try_from(bodies / 16 / 1024).unwrap_or(u32::MAX).clamp(1, 1 << 24)
+fn parsed_kib(bodies: usize) -> [u32; 2] {
+    let all = u32::try_from(bodies / 16 / 1024).unwrap_or(u32::MAX).clamp(4, 1 << 24);
+    [all / 4, all / 4 * 3]
 }
 
 /// Whether a body needs no charge of its own.

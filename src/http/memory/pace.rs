@@ -14,6 +14,8 @@ const TRANSFER_SECONDS: f32 = 30.0;
 const SIZES: (usize, usize) = (16 << 10, 16 << 20);
 /// Number of intervals that a peer may fall behind.
 const MAX_LAG: f32 = 2.0;
+/// Number of intervals that it may be ahead. The kernel takes data in bursts, seconds apart.
+const MAX_LEAD: f32 = 8.0;
 
 /// The progress of a peer for which one task waits. It costs nothing while there is enough memory.
 #[derive(Default)]
@@ -31,7 +33,7 @@ impl Pace {
     /// Begins a new message.
     #[inline]
     pub fn restart(&mut self) {
-        self.tick = 0;
+        (self.tick, self.moved) = (0, 0);
     }
 
     /// Counts bytes that the peer has sent or taken.
@@ -75,7 +77,8 @@ impl Pace {
         let earned = std::mem::take(&mut self.moved) as f32 / due;
         // A task that has missed an interval was waiting for something else, such as a backend.
         let has_waited = last != 0 && tick == last.wrapping_add(1);
-        self.lag = if has_waited { (self.lag + 1.0 - earned).clamp(0.0, MAX_LAG) } else { 0.0 };
+        let lag = if has_waited { self.lag + 1.0 } else { 0.0 };
+        self.lag = (lag - earned).clamp(if size > 0 { -MAX_LEAD } else { 0.0 }, MAX_LAG);
         self.tick = tick;
         // Slightly less than the limit, so that a trickle does not earn another interval.
         self.lag > MAX_LAG - 0.5

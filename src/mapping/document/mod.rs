@@ -167,6 +167,12 @@ impl Document {
         self.whole().map(Part::to_json)
     }
 
+    /// The bytes that it takes.
+    #[inline]
+    pub fn memory(&self) -> usize {
+        self.text.capacity() + self.nodes.capacity() * size_of::<Node>()
+    }
+
     /// The whole document, unless a part of it is nested too deep.
     pub(super) fn whole(&self) -> Result<Part<'_>, TooDeep> {
         if self.too_deep.is_empty() { Ok(self.root()) } else { Err(TooDeep) }

@@ -15,6 +15,7 @@ use std::cell::Cell;
 
 use serde_json::{Number, Value};
 
+use super::brief;
 use super::depth::TooDeep;
 use filter::Filter;
 
@@ -26,6 +27,8 @@ const MAX_RESULTS: usize = 1_000_000;
 /// it a nested filter would visit all values for each value, and nested results would each be
 /// copied in full.
 const MAX_WORK: usize = 4_000_000;
+/// The steps of a brief attempt for one such value.
+const STEPS_PER_VALUE: u64 = 10;
 /// Maximum depth that `..` descends to.
 const MAX_DEPTH: usize = 128;
 
@@ -126,9 +129,12 @@ impl Path {
     /// Evaluates the path. An indefinite path always returns a list; a definite one returns the
     /// value, or nothing.
     pub fn find<'v>(&self, root: &'v Value) -> Result<Option<Cow<'v, Value>>, Limit> {
-        let work = Work::new(MAX_WORK);
-        let found = self.find_within(root, root, &work);
-        work.met.get().map_or(Ok(found), Err)
+        brief::within(&mut (MAX_WORK as u64), STEPS_PER_VALUE, |left| {
+            let work = Work::new(*left as usize);
+            let found = self.find_within(root, root, &work);
+            *left = work.left.get() as u64;
+            work.met.get().map_or(Ok(found), Err)
+        })
     }
 
     /// The same with the work that is left. What it finds counts only if no limit is met.
@@ -158,9 +164,8 @@ impl Path {
         Some(Cow::Owned(Value::Array(found.into_iter().cloned().collect())))
     }
 
-    /// Whether the path is definite and has no function, so that [`follow`](Self::follow) can
-    /// evaluate it.
-    pub(super) fn is_plain(&self) -> bool {
+    /// Whether the path is definite and has no function, so that it is followed without a search.
+    pub fn is_plain(&self) -> bool {
         self.function.is_none() && self.is_definite()
     }
 

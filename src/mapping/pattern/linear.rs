@@ -54,6 +54,11 @@ impl Linear {
         })
     }
 
+    /// How often the bytes of a text are examined in the worst case.
+    pub(super) fn examined(&self, text: &str) -> u64 {
+        (text.len() as u64).saturating_mul(self.expansion)
+    }
+
     /// Whether the expression means the same in every text.
     pub(super) fn is_exact(&self) -> bool {
         !self.ends_at_line_end && !self.may_end_elsewhere

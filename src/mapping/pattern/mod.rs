@@ -19,6 +19,7 @@ use std::fmt;
 
 use regex::{CaptureLocations, Regex};
 
+use super::brief;
 use linear::Linear;
 use matcher::Matcher;
 use node::{Node, Place};
@@ -153,7 +154,7 @@ impl Pattern {
     /// The same with at most `work` steps, which are deducted.
     pub(crate) fn is_match_within(&self, text: &str, work: &mut u64) -> Result<bool, Error> {
         match self.engine(text) {
-            Engine::Linear(regex) => Ok(regex.is_match(text)),
+            Engine::Linear(regex) => self.begin_linear(text).map(|()| regex.is_match(text)),
             Engine::Backtracking(..) => Ok(self.matches(text).find(work)?.is_some()),
         }
     }
@@ -176,7 +177,20 @@ impl Pattern {
                 State::Backtracking(Matcher::new(program, text), fallback)
             }
         };
-        Matches { state, text, next: Some(0) }
+        // After an attempt has run out of steps, nobody reads its result.
+        let is_allowed =
+            matches!(state, State::Backtracking(..)) || self.begin_linear(text).is_ok();
+        Matches { state, text, next: is_allowed.then_some(0) }
+    }
+
+    /// Counts the worst case of the linear engine, which can't be stopped, against a brief attempt.
+    fn begin_linear(&self, text: &str) -> Result<(), Error> {
+        match &self.engines {
+            Engines::Linear(it) | Engines::Either(it, _) if !brief::spend(it.examined(text)) => {
+                Err(Error::TooMuchWork)
+            }
+            _ => Ok(()),
+        }
     }
 
     fn engine(&self, text: &str) -> Engine<'_> {
@@ -236,7 +250,7 @@ impl<'t> Matches<'_, 't> {
     /// left for it.
     pub(crate) fn find(&mut self, work: &mut u64) -> Result<Option<(usize, usize)>, Error> {
         let Some(from) = self.next else { return Ok(None) };
-        let is_found = self.search(from, work)?;
+        let is_found = brief::within(work, 1, |work| self.search(from, work))?;
         let found = self.place(0).filter(|_| is_found);
         // An empty match is not found twice. One directly behind another match is found, unlike by
         // the crate `regex`.
@@ -267,8 +281,10 @@ impl<'t> Matches<'_, 't> {
         if attempt.is_ok() {
             return attempt;
         }
-        let length = self.text.len() as u64;
-        let examined = length.saturating_mul(linear.expansion);
+        let examined = linear.examined(self.text);
+        if !brief::spend(examined) {
+            return attempt;
+        }
         let Some(left) = work.checked_sub(examined / EXAMINED_PER_STEP) else {
             return matcher.find(from, work);
         };

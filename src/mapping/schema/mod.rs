@@ -36,6 +36,7 @@ use node::Node;
 pub use patterns::check_patterns;
 use report::Report;
 
+use super::brief;
 use super::document::{Document, Unread};
 
 /// Maximum number of findings for a body; validation stops there.
@@ -139,9 +140,11 @@ impl Schema {
         if self.is_quick && quick::accepts(&self.nodes, 0, whole) {
             return Vec::new();
         }
-        let budget = Budget(CHECKS + CHECKS_PER_BYTE * body.written().len() as u64);
+        let mut checks = CHECKS + CHECKS_PER_BYTE * body.written().len() as u64;
         let mut report = Report::collecting();
-        match walk::check(&self.nodes, whole, budget, &mut report) {
+        match brief::within(&mut checks, 2, |left| {
+            walk::check(&self.nodes, whole, Budget(*left), &mut report)
+        }) {
             Ok(()) => report.into_findings(),
             Err(Exhausted) => vec![TOO_MUCH.to_owned()],
         }

@@ -100,7 +100,8 @@ pub(super) async fn grow(charge: &mut Charge, length: usize) -> Result<(), Refus
     if length <= MAX_UNCOUNTED || charge.grow_to(length).await { Ok(()) } else { Err(exhausted()) }
 }
 
-fn exhausted() -> Refusal {
+/// The refusal of a request for whose body there is no room.
+pub(super) fn exhausted() -> Refusal {
     Refusal::busy(
         "the memory limit for bodies (--bodies-mib), or the caller's share of it, has been reached",
     )

@@ -16,6 +16,7 @@ use super::state::{Context, Overrides, Saved, secrets};
 use super::transform::content::Content;
 use super::transform::templates::{Scope, evaluate};
 use crate::message::Refusal;
+use turnpike_mapping::brief;
 use turnpike_mapping::document::Document;
 use turnpike_mapping::input::{Parameters, Request};
 use turnpike_mapping::query;
@@ -64,7 +65,7 @@ pub(super) async fn render<'t>(
         Template::Broken(error) => return Err(Failure::Template(error.to_string())),
         Template::Velocity(_) => {}
     }
-    let job = Job { template, body: &content.bytes, document: document.as_ref() };
+    let mut job = Job { template, body: &content.bytes, document };
     if context.secrets.is_some() {
         return Box::pin(job.run_masking(context, overrides)).await.map(Cow::Owned);
     }
@@ -75,23 +76,26 @@ pub(super) async fn render<'t>(
 struct Job<'a> {
     template: &'a Arc<Template>,
     body: &'a Bytes,
-    document: Option<&'a Rc<Document>>,
+    document: Option<Rc<Document>>,
 }
 
 impl Job<'_> {
     async fn run(
-        &self,
+        &mut self,
         context: &Rc<Context>,
         overrides: &mut Option<Overrides>,
     ) -> Result<String, Failure> {
         let before = overrides.as_ref().map_or(Some(Saved::default()), Overrides::save);
         if let Template::Velocity(template) = &**self.template
             && !offload::is_long(self.body)
-            && let input = (self.body, self.document)
-            && let Ok(output) = evaluate(template, input, context, overrides, &SHORT)
+            && let input = (self.body, self.document.as_ref())
+            && let Some(Ok(output)) =
+                brief::attempt(|| evaluate(template, input, context, overrides, &SHORT))
         {
             return Ok(output);
         }
+        // Nothing has charged it, and the wait may be long.
+        self.document = None;
         let (output, after) = Box::pin(self.run_elsewhere(context, before)).await?;
         overrides.get_or_insert_default().restore(after);
         output
@@ -100,7 +104,7 @@ impl Job<'_> {
     /// Also notes what the template makes of secrets. It can encode or split them, and its output
     /// for masked secrets shows where.
     async fn run_masking(
-        &self,
+        &mut self,
         context: &Rc<Context>,
         overrides: &mut Option<Overrides>,
     ) -> Result<String, Failure> {

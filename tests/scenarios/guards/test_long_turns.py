@@ -30,6 +30,7 @@ from portals import Portal
 LIMIT = 150
 MIB = 1 << 20
 ANY = "x-amazon-apigateway-any-method"
+LIST = {"type": "array", "uniqueItems": True, "items": {"required": ["id"]}}
 dice = random.Random(1)
 
 
@@ -138,23 +139,31 @@ def compressed_response(it):
     return lambda: it.post(path, noise("ab", 2 * MIB), {"Accept-Encoding": "gzip"}), 200
 
 
-def validated(it, length):
-    schema = {"type": "array", "uniqueItems": True, "items": {"required": ["id"]}}
+def validated(it, schema, body, status=200):
     method = {
         "requestBody": {"content": {"application/json": {"schema": schema}}},
         "x-amazon-apigateway-request-validator": "body",
     }
     validators = {"x-amazon-apigateway-request-validators": {"body": {"validateRequestBody": True}}}
-    path, body = it.api(method=method, **validators), items(length)
-    return lambda: it.post(path, body), 200
+    path = it.api(method=method, **validators)
+    return lambda: it.post(path, body), status
 
 
 def short_validated_body(it):
-    return validated(it, 64_000)
+    return validated(it, LIST, items(64_000))
 
 
 def long_validated_body(it):
-    return validated(it, 10 * MIB)
+    return validated(it, LIST, items(10 * MIB))
+
+
+def backtracking_model(it):
+    return validated(it, {"pattern": r"^(?!\s)([a-z]+\s?)*$"}, f'"{"a" * 40}!"', 400)
+
+
+def deep_search(it):
+    path = it.api(mock("#set($a = $input.path('$..id'))" + '{"statusCode": 200}'))
+    return lambda: it.post(path, '{"id":' * 120 + str([0] * 5000) + "}" * 120), 200
 
 
 def rendered(it, length):
@@ -253,6 +262,8 @@ KINDS = (
     compressed_response,
     short_validated_body,
     long_validated_body,
+    backtracking_model,
+    deep_search,
     short_rendered_body,
     long_rendered_body,
     searched_body,
@@ -306,6 +317,13 @@ def test_a_template_gives_the_same_result_on_either_thread(gateway, padding, loo
     answer = post(url("/a?q=first"), b'{"id": 7}' + b" " * padding)
     assert (answer.status, answer.headers["Id"]) == (201, "7")
     assert answer.text == "[first, again] w prod POST 127.0.0.1 true {q=first}"
+
+
+def test_an_override_keeps_a_large_parsed_body_for_the_response(gateway):
+    kept = "$context.requestOverride.path.body"
+    request = f"#set({kept} = $input.path('$'))" + '{"statusCode": 200}'
+    url = serve(gateway.node, {"/a": {"POST": (mock(request, f"{kept}.size() {kept}[1]"), {})}})
+    assert post(url("/a"), b"[0,1.0" + b",0" * 1_100_000 + b"]").text == "1100002 1.0"
 
 
 @pytest.mark.parametrize("body", ['"é\n' * 100_000, b"\xff" * 300_000], ids=["text", "binary"])

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import gzip
 import http.client
 import pathlib
 import resource
@@ -22,6 +23,7 @@ HOSTILE, OTHER = "127.0.0.2", "127.0.0.3"
 MIB = 1 << 20
 BUDGET = 24 * MIB
 LARGE = "#set($a = 'x')#foreach($i in [1..20])#set($a = \"$a$a\")#end$a"
+PACKED = gzip.compress(b" " * MIB)
 CHARGED = 'turnpike_peer_memory_bytes{peers="callers"}'
 
 
@@ -40,7 +42,16 @@ class Target:
         bodies = {"/large": LARGE, "/medium": "x" * 60_000, "/small": "small"}
         paths = {path: {"POST": (mock(response=body), {})} for path, body in bodies.items()}
         self.api = serve(node, paths)("").partition(node.address("gateway"))[2]
-        self.websocket = f"/_aws/execute-api/{sockets.make(node, {'me': sockets.ME})}/prod"
+        # It never accepts, so a call waits for its timeout.
+        self.silent = socket.create_server(("127.0.0.1", 0), backlog=1000)
+        waiting = {
+            "IntegrationType": "HTTP_PROXY",
+            "IntegrationMethod": "POST",
+            "IntegrationUri": f"http://127.0.0.1:{self.silent.getsockname()[1]}",
+            "TimeoutInMillis": 3000,
+        }
+        routes = {"me": sockets.ME, "wait": {"integration": waiting}}
+        self.websocket = f"/_aws/execute-api/{sockets.make(node, routes)}/prod"
         product = Product(node.client("apigatewayv2"))
         self.page = product.page("Long", "`" + '"' * 32_000 + "`")
         self.portal = Portal(node, [product]).publish().host
@@ -56,10 +67,10 @@ class Target:
         connection.connect(("127.0.0.1", port or self.node.ports["gateway"]))
         return connection
 
-    def send(self, stack, line, body=b"", host="localhost", length=None, waits=False):
+    def send(self, stack, line, body=b"", host="localhost", length=None, waits=False, more=""):
         connection = stack.enter_context(self.connect())
-        head = f"{line} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {length or len(body)}\r\n\r\n"
-        connection.sendall(head.encode() + body)
+        head = f"{line} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {length or len(body)}\r\n"
+        connection.sendall(f"{head}{more}\r\n".encode() + body)
         return connection.recv(12) if waits else None
 
     def ask(self, verb, path, body=None, host="localhost", source=OTHER):
@@ -122,13 +133,30 @@ def unfinished_messages(target, stack):
         client.send("a" * 32_000, opcode, last=False)
 
 
-def withheld_streams(target, stack):
+def parsed_messages(target, stack):
+    client = raw_sockets.Client(
+        target.node.address("gateway"), target.websocket, source=(HOSTILE, 0)
+    )
+    stack.enter_context(client)
+    for _ in range(8):
+        client.send('{"action": "wait", "a": [' + "0," * 15_000 + "0]}")
+
+
+def packed_bodies(target, stack):
+    target.send(stack, f"POST {target.api}/small", PACKED, more="Content-Encoding: gzip\r\n")
+
+
+def over_http2(target, stack):
     context = target.secured.trusting()
     context.set_alpn_protocols(["h2"])
     connection = context.wrap_socket(
         target.connect(target.secured.port), server_hostname="localhost"
     )
-    client = Client(stack.enter_context(connection), window=1)
+    return Client(stack.enter_context(connection), window=1)
+
+
+def withheld_streams(target, stack):
+    client = over_http2(target, stack)
     for _ in range(4):
         client.begin(f"{target.api}/medium", method="POST")
 
@@ -141,6 +169,8 @@ ATTACKS = {
     announced_bodies: 80,
     unfinished_heads: 650,
     unfinished_messages: 650,
+    parsed_messages: 25,
+    packed_bodies: 300,
     withheld_streams: 300,
 }
 
@@ -185,6 +215,20 @@ def test_slow_connections_give_way_to_others_of_their_address(target, hold):
         attack(target, stack, hold, 20)
         served = lambda: target.ask("POST", f"{target.api}/large", source=HOSTILE) == (200, MIB)
         eventually(lambda: target.denied("slow") > denied and served(), within=10)
+
+
+def test_a_trusted_proxy_passes_on_its_callers_shares(tmp_path):
+    target = Target(tmp_path, "--callers-mib", str(BUDGET // MIB), "--trusted-proxies", HOSTILE)
+    with contextlib.ExitStack() as stack:
+        stack.callback(target.node.kill)
+        for _ in range(3):
+            client = over_http2(target, stack)
+            for _ in range(40):
+                named = ("x-forwarded-for", "203.0.113.5")
+                client.begin(f"{target.api}/small", named, method="POST", ends=False)
+        eventually(lambda: target.denied("full") > 0, what="a limit")
+        assert target.figure(CHARGED) <= BUDGET * 3 / 4 + MIB
+        target.serves_others()
 
 
 def test_a_portals_visitor_does_not_end_a_node_with_one_gibibyte(tmp_path):

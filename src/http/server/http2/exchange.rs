@@ -51,7 +51,8 @@ impl<A: Service + 'static> Exchange<A> {
     ) -> Result<http2::Response<Sent>, Infallible> {
         let wait = ClientWait::current();
         // Before the wait for a place, in which the request is in memory too.
-        let charge = self.meter.take(memory_of(&request));
+        let size = memory_of(&request);
+        let mut charge = self.meter.take(size);
         let request = charge.is_some().then_some(request);
         let place = self.running.begin().await;
         let has_left = Rc::new(Cell::new(false));
@@ -60,7 +61,14 @@ impl<A: Service + 'static> Exchange<A> {
         let answering = Box::write(Box::new_uninit(), async move {
             let is_head = request.as_ref().is_some_and(|it| it.method() == http2::Method::HEAD);
             let mut holder = self.meter.holder;
-            let mut reply = match request.map(|it| read(it, &self, &mut holder)) {
+            let request = request.map(|it| read(it, &self, &mut holder));
+            // The requests of a trusted proxy count for the callers that it names.
+            let mut meter = Rc::clone(&self.meter);
+            if holder != meter.holder {
+                meter = Meter::new(holder);
+                charge = meter.take(size);
+            }
+            let mut reply = match request.filter(|_| charge.is_some()) {
                 Some(Some(mut request)) => {
                     request.caller = Some(Rc::<Cell<bool>>::downgrade(&caller));
                     match self.service.answer(request, &self.client).await {
@@ -73,7 +81,6 @@ impl<A: Service + 'static> Exchange<A> {
             };
             charges::response(&mut reply, || holder);
             let (head, body) = written(reply, is_head);
-            let meter = Rc::clone(&self.meter);
             head.map(|()| Sent::new(body, (place, charge), (meter, holder), wait))
         });
         Ok(Finishing(Some(Box::into_pin(answering)), has_left).await)

@@ -1,9 +1,12 @@
 //! Copies of values that can go to another thread.
 
+use std::rc::Rc;
 use std::sync::Arc;
 
-use super::containers::Map;
+use super::containers::{List, Map};
 use super::{Style, Value};
+use crate::document::Document;
+use crate::vtl::MAX_TEXT;
 
 /// Maximum number of values in a copy. A list that contains another one twice doubles with each level.
 pub const MAX_DETACHED: usize = 1_000_000;
@@ -21,6 +24,8 @@ enum Copied {
     Int(i64),
     Double(f64),
     Text(Arc<str>),
+    /// A part of a body, which would be far larger as values.
+    Json(Arc<str>),
     List(Vec<Copied>, Style),
     Map(Vec<(Arc<str>, Copied)>, Style),
 }
@@ -53,6 +58,15 @@ impl Copied {
             Value::Int(number) => Self::Int(*number),
             Value::Double(number) => Self::Double(*number),
             Value::Text(text) => Self::Text(Arc::clone(text)),
+            Value::List(List { style: Style::Json, .. })
+            | Value::Map(Map { style: Style::Json, .. })
+                if !value.is_changed() =>
+            {
+                let mut json = String::new();
+                value.write_json(&mut json);
+                *left = left.checked_sub(json.len() / 64).filter(|_| json.len() < MAX_TEXT)?;
+                Self::Json(json.into())
+            }
             Value::List(list) if depth < MAX_DEPTH => {
                 let copy = |item| Self::new(item, depth + 1, left);
                 let items = list.items().iter().map(copy).collect::<Option<_>>()?;
@@ -78,6 +92,9 @@ impl Copied {
             Self::Int(number) => Value::Int(*number),
             Self::Double(number) => Value::Double(*number),
             Self::Text(text) => Value::Text(Arc::clone(text)),
+            Self::Json(json) => {
+                Document::read(json.as_bytes()).map_or(Value::Null, |it| Rc::new(it).value(0))
+            }
             Self::List(items, style) => {
                 Value::list(items.iter().map(Self::value).collect(), *style)
             }

@@ -7,7 +7,6 @@ use http::HeaderValue;
 use serde_json::Value;
 
 use super::Received;
-use crate::execute::offload;
 use crate::execute::state::Context;
 use crate::execute::transform::body_search::{in_body, with_paths};
 use crate::execute::transform::sources::Sources;
@@ -51,7 +50,7 @@ pub(super) async fn map(
         }
         Ok(())
     };
-    match reads_body && offload::is_long(body) {
+    match reads_body {
         true => {
             let paths = response.headers.iter().filter_map(|(_, source)| match source {
                 ResponseSource::Body(path) => path.as_ref(),

@@ -23,6 +23,8 @@ use crate::execute::{offload, validation};
 use crate::ids;
 use crate::message::{Details, Refusal, Request};
 use crate::stage::{CompiledRoute, Routes};
+use turnpike_http::memory;
+use turnpike_mapping::brief;
 use turnpike_mapping::document::{Document, Unread};
 use turnpike_model::rest::GatewayResponseType;
 
@@ -55,6 +57,9 @@ pub struct Answered {
     pub leave: Vec<Box<str>>,
 }
 
+/// The bytes of a parsed message that the charge for its processing includes.
+const MAX_FREE: usize = 4 << 10;
+
 impl Execute {
     /// Handles a message that arrived at this time. Failures become error messages.
     pub async fn message(
@@ -71,10 +76,15 @@ impl Execute {
             true => Err(Unread::NotJson),
             false => Document::read(&body).map(Rc::new),
         };
+        let parsed = document.as_ref().map_or(0, |it| it.memory());
         let kind = EventKind::Message { id: ids::short(), body, is_base64, document };
         let (request, mut outcome) =
             self.begin(SocketEvent { connection: Rc::clone(connection), kind }, came);
-        let result = self.answer_message(request, &mut outcome).await;
+        let charge = memory::take(request.holder(), if parsed > MAX_FREE { parsed } else { 0 });
+        let result = match charge {
+            Some(_) => self.answer_message(request, &mut outcome).await,
+            None => Err(Refusal::busy("the memory limit for callers has been reached")),
+        };
         let (answered, refusal) = match result {
             Ok(answered) => (answered, None),
             Err(refusal) => {
@@ -184,10 +194,12 @@ async fn validate(route: &CompiledRoute, outcome: &mut Outcome) -> Result<(), Re
             let event = context.kind.event();
             let body = event.and_then(|event| event.message()).cloned().unwrap_or_default();
             let document = event.map_or(Err(Unread::NotJson), |event| event.document());
-            match offload::is_long(&body) && document.is_ok() {
+            let check = || model.problems_of(document.map(|document| &**document));
+            let is_short = !offload::is_long(&body) || document.is_err();
+            match is_short.then(|| brief::attempt(check)).flatten() {
+                Some(problems) => problems,
                 // Documents can't go to other threads, and parsing again is little of the work.
-                true => validation::validate(model, &body, context).await?.0,
-                false => model.problems_of(document.map(|document| &**document)),
+                None => validation::validate(model, &body, context).await?.0,
             }
         }
         None => vec![format!("the route has no model for {key:?} and no $default model")],

@@ -9,6 +9,9 @@ use turnpike_http::Body;
 use turnpike_mapping::jsonpath::Path;
 use turnpike_mapping::parameters::{self, BodyError};
 
+/// Maximum length of a body in which even `..` and filters are quick, in bytes.
+const MAX_SEARCHED: usize = 1024;
+
 type Results = Vec<(Path, Result<Option<String>, BodyError>)>;
 
 thread_local! {
@@ -25,7 +28,7 @@ pub(crate) async fn with_paths<'p, T>(
 ) -> Result<T, Refusal> {
     let Body::Whole(bytes) = body else { return evaluate() };
     let (bytes, paths) = (bytes.clone(), Vec::from_iter(paths.cloned()));
-    if paths.is_empty() {
+    if paths.is_empty() || (!offload::is_long(&bytes) && paths.iter().all(Path::is_plain)) {
         return evaluate();
     }
     let length = bytes.len();
@@ -46,10 +49,10 @@ pub(crate) async fn with_paths<'p, T>(
     evaluate()
 }
 
-/// Whether a body is too long to be searched on a listener's thread.
+/// Whether a body may be too long for some paths on a listener's thread.
 #[inline]
 pub(crate) fn is_long(body: &Body) -> bool {
-    matches!(body, Body::Whole(bytes) if offload::is_long(bytes))
+    matches!(body, Body::Whole(bytes) if bytes.len() > MAX_SEARCHED)
 }
 
 /// See [`parameters::in_body`].

@@ -15,11 +15,11 @@ use http::{HeaderValue, StatusCode};
 
 use crate::authorizer::{hash, is_signed};
 use crate::execute::failures::broken;
-use crate::execute::memory::{BodyMemory, grow, reserve};
+use crate::execute::memory::{BodyMemory, exhausted, grow, reserve};
 use crate::execute::state::{Context, Located};
 use crate::message::{Details, Refusal};
 use turnpike_http::memory::{self, Charge};
-use turnpike_http::{Body, BodyError, ByteStream, Known, MAX_UNCOUNTED, Reply};
+use turnpike_http::{Body, BodyError, ByteStream, Known, Reply};
 use turnpike_model::rest::GatewayResponseType;
 
 /// Length of the pieces in which a body is compressed, in bytes. Other requests run between two
@@ -27,12 +27,15 @@ use turnpike_model::rest::GatewayResponseType;
 const PIECE: usize = 8 * 1024;
 /// Maximum length of a body that is compressed in one step, and so keeps its `Content-Length`.
 const AT_ONCE: usize = 64 * 1024;
-/// Length of the pieces in which a body is decompressed, in bytes. Each can grow a thousandfold.
+/// Length of the pieces in which a body is decompressed, in bytes.
 const PACKED_PIECE: usize = 256;
 /// Number of decompressed or consumed bytes after which other requests run.
 const UNPACKED_PER_TURN: usize = 64 * 1024;
-/// The memory of an encoder, in bytes.
+/// The memory of an encoder and of a decoder, in bytes.
 const ENCODER: usize = 384 * 1024;
+const DECODER: usize = 96 * 1024;
+/// The most bytes that one compressed byte can stand for.
+const MAX_RATIO: usize = 1032;
 
 /// A content coding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,7 +87,7 @@ pub(crate) async fn inflate(
         located.request.packed_hash = Some(Box::pin(hash(&body)).await);
     }
     let charge = memory.charge(&located.request);
-    let body = Box::pin(Decoder::new(coding, limit).decompress(body, charge)).await?;
+    let body = Box::pin(Decoder::decompress((coding, limit), body, charge)).await?;
     located.request.is_inflated = true;
     located.request.body = if body.is_empty() { Body::Empty } else { Body::Whole(body) };
     Ok(())
@@ -139,24 +142,32 @@ impl Decoder {
         }
     }
 
-    /// Decompresses a body, and charges the result as it grows.
-    async fn decompress(mut self, body: Bytes, mut charge: Charge) -> Result<Bytes, Refusal> {
+    /// Decompresses a body, and charges the result before it grows.
+    async fn decompress(
+        (coding, limit): (Coding, u64),
+        body: Bytes,
+        mut charge: Charge,
+    ) -> Result<Bytes, Refusal> {
+        let ahead = DECODER + UNPACKED_PER_TURN + body.len().min(PACKED_PIECE) * MAX_RATIO;
+        grow(&mut charge, ahead).await?;
         // The packed body stays charged meanwhile, and both together may exceed a small budget.
-        let (packed, mut paused_at) = (body.len(), 0);
+        let (mut decoder, packed, mut paused_at) = (Self::new(coding, limit), body.len(), 0);
         for (index, piece) in body.chunks(PACKED_PIECE).enumerate() {
-            self.write(piece)?;
-            let length = self.taken().bytes.len();
+            decoder.write(piece)?;
+            let length = decoder.taken().bytes.len();
             let work = length + index * PACKED_PIECE;
             if work - paused_at >= UNPACKED_PER_TURN {
-                grow(&mut charge, length.saturating_sub(packed)).await?;
+                grow(&mut charge, length.saturating_sub(packed) + ahead).await?;
                 tokio::task::yield_now().await;
                 paused_at = work;
             }
         }
         drop(body);
-        let unpacked = self.finish()?;
-        grow(&mut charge, unpacked.len()).await?;
-        Ok(if unpacked.len() > MAX_UNCOUNTED { charge.attach(unpacked) } else { unpacked })
+        let unpacked = decoder.finish()?;
+        match charge.grow_to(unpacked.len()).await {
+            true => Ok(charge.attach(unpacked)),
+            false => Err(exhausted()),
+        }
     }
 
     /// Decompresses the next piece.
