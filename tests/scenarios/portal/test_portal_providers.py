@@ -196,7 +196,9 @@ def test_a_new_provider_ends_sessions_and_passwords(node: Node, provider: Provid
 
 def test_a_user_pool_guards_all_pages(node: Node, provider: Provider) -> None:
     pool = {"UserPoolArn": arn("Pool"), "UserPoolDomain": provider.url, "AppClientId": "client-1"}
-    client = Store(node, Authorization={"CognitoConfig": pool}).client()
+    store = Store(node, Authorization={"CognitoConfig": pool})
+    assert store.admin("GET", "settings")["openSignUp"]
+    client = store.client()
     for path in ["/", "/account/plans"]:
         page = client.get(path)
         assert page.path.startswith("/sign-in?next=") and "250,000" not in page.text
