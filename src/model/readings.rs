@@ -24,12 +24,43 @@ const STEPS: [&[Step]; 5] = [
 /// Whether all servers agree on a path, apart from its case. It must have no dot segments.
 #[inline]
 pub fn is_regular(path: &str) -> bool {
-    let mut last = 0;
-    let is_usual = |byte: u8| {
-        let previous = std::mem::replace(&mut last, byte);
-        !matches!((previous, byte), (_, b'%' | b';' | b'\\') | (b'/', b'/'))
-    };
-    path.bytes().all(is_usual) && (last != b'/' || path.len() == 1)
+    oddities(path) & !CAPITAL == 0
+}
+
+/// Whether a path is regular and has no capital letters.
+#[inline]
+pub fn is_plain(path: &str) -> bool {
+    oddities(path) == 0
+}
+
+const SLASH: u8 = 1;
+const SPECIAL: u8 = 2;
+const CAPITAL: u8 = 4;
+
+/// The kind of each byte.
+static KINDS: [u8; 256] = {
+    let (mut kinds, mut byte) = ([0; 256], 0);
+    while byte < 128 {
+        kinds[byte as usize] = match byte {
+            b'/' => SLASH,
+            b'%' | b';' | b'\\' => SPECIAL,
+            b'A'..=b'Z' => CAPITAL,
+            _ => 0,
+        };
+        byte += 1;
+    }
+    kinds
+};
+
+/// The kinds of bytes in a path. A slash counts only after another one, or at the end.
+#[inline(always)]
+fn oddities(path: &str) -> u8 {
+    let (mut found, mut last) = (0, 0);
+    for byte in path.bytes() {
+        let kind = KINDS[usize::from(byte)];
+        (found, last) = (found | kind & (last | !SLASH), kind);
+    }
+    if path.len() > 1 { found | last } else { found }
 }
 
 /// The other readings of a path. `None` if they are too many, so that any path may be among them.

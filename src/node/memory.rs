@@ -1,5 +1,9 @@
 //! The node's memory budgets for its peers (docs/limits.md#memory-for-callers).
 
+use std::sync::OnceLock;
+
+use ::metrics::Gauge;
+
 use super::config::{Config, Options};
 use turnpike_http::memory::{Budget, Event};
 use turnpike_observe::metrics::{self, Metric};
@@ -25,24 +29,32 @@ impl Budgets {
         let operators = responses + (memory / 16).max(MIN_FOR_OPERATORS);
         Self {
             callers: Budget::new(options.callers_memory.unwrap_or_else(default), bodies, |event| {
-                report(event, "callers", [metrics::BODIES, metrics::BODIES_REFUSED]);
+                static CHARGED: OnceLock<Gauge> = OnceLock::new();
+                report(event, ("callers", &CHARGED), [metrics::BODIES, metrics::BODIES_REFUSED]);
             }),
             operators: Budget::new(operators, responses, |event| {
                 let bodies = [metrics::CONTROL_BODIES, metrics::CONTROL_BODIES_REJECTED];
-                report(event, "operators", bodies);
+                static CHARGED: OnceLock<Gauge> = OnceLock::new();
+                report(event, ("operators", &CHARGED), bodies);
             }),
         }
     }
 }
 
-fn report(event: Event, peers: &'static str, [bodies, rejected_bodies]: [Metric; 2]) {
+/// `charged` keeps its gauge, because finding it would cost more than the charge.
+fn report(
+    event: Event,
+    (peers, charged): (&'static str, &OnceLock<Gauge>),
+    [bodies, rejected_bodies]: [Metric; 2],
+) {
     let denied = |reason: &'static str| {
         let name = metrics::PEER_MEMORY_DENIED.name;
         ::metrics::counter!(name, "peers" => peers, "reason" => reason).increment(1);
     };
     match event {
         Event::Charged { bytes, is_body } => {
-            ::metrics::gauge!(metrics::PEER_MEMORY.name, "peers" => peers).increment(bytes);
+            let find = || ::metrics::gauge!(metrics::PEER_MEMORY.name, "peers" => peers);
+            charged.get_or_init(find).increment(bytes);
             if is_body {
                 metrics::gauge_of(bodies).increment(bytes);
             }

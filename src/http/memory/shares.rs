@@ -1,9 +1,9 @@
 //! Divides a capacity so that nobody can hold all of it.
 
-use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::Arc;
 
+use foldhash::HashMap;
 use parking_lot::Mutex;
 
 /// A holder may have this multiple of what remains free: three quarters of the capacity if it is
@@ -19,7 +19,7 @@ pub(super) struct Shares<K> {
 
 impl<K: Hash + Eq + Clone> Shares<K> {
     pub(super) fn new(capacity: usize) -> Self {
-        Self { capacity, used: 0, held: HashMap::new() }
+        Self { capacity, used: 0, held: HashMap::default() }
     }
 
     pub(super) fn held(&self, key: &K) -> usize {

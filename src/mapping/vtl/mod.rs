@@ -53,6 +53,8 @@ pub struct Template {
     foreach: Option<Slot>,
     /// The slot of `$velocityCount`, if the template uses it.
     velocity_count: Option<Slot>,
+    /// See [`Template::may_change_values`].
+    may_change_values: bool,
     /// Size of the largest output, as the initial capacity of the next one.
     capacity: AtomicUsize,
 }
@@ -156,6 +158,11 @@ impl Template {
             ));
         }
         parser::parse(source)
+    }
+
+    /// Whether a rendering could change a list or a map, which takes a directive or a call.
+    pub fn may_change_values(&self) -> bool {
+        self.may_change_values
     }
 
     /// Renders the template with these variables.

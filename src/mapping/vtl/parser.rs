@@ -22,6 +22,7 @@ pub(super) fn parse(source: &str) -> Result<Template, Error> {
     let capacity = AtomicUsize::new(0);
     Ok(Template {
         source: source.to_owned(),
+        may_change_values: source.contains(['#', '(']),
         body,
         macros,
         names,

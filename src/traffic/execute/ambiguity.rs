@@ -5,6 +5,7 @@ use std::borrow::Cow;
 
 use http::{Method, StatusCode};
 
+use super::state::Outcome;
 use crate::message::{Details, Head, Refusal, Request};
 use crate::stage::{BasePaths, CompiledMethod, CompiledStage, Deployed, Directory, Side};
 use turnpike_mapping::parameters::Source;
@@ -19,10 +20,10 @@ pub(super) fn check_method(
     verb: &Method,
     path: &str,
 ) -> Result<(), Refusal> {
-    if deployed.guards.folded.is_none() {
-        Ok(())
-    } else {
-        check_readings(deployed, chosen, verb, path)
+    match &deployed.guards.folded {
+        None => Ok(()),
+        Some(it) if !it.has_capitals && verb != Method::HEAD && readings::is_plain(path) => Ok(()),
+        Some(_) => check_readings(deployed, chosen, verb, path),
     }
 }
 
@@ -36,10 +37,6 @@ fn check_readings(
     let Some(folded) = &deployed.guards.folded else { return Ok(()) };
     // Frameworks serve HEAD with the handler for GET.
     let implied = (verb == Method::HEAD).then_some("GET");
-    let has_capitals = folded.has_capitals || path.bytes().any(|byte| byte.is_ascii_uppercase());
-    if !has_capitals && implied.is_none() && readings::is_regular(path) {
-        return Ok(());
-    }
     let others = readings::all(path).ok_or_else(too_many)?;
     for reading in others.iter().map(String::as_str).chain([path]) {
         let routed = match deployed.http {
@@ -64,7 +61,11 @@ fn check_readings(
 
 /// Removes the headers that a backend could take for one that the method's guards have checked.
 #[cold]
-pub(super) fn remove_lookalikes(method: &CompiledMethod, request: &mut Request) {
+pub(super) fn remove_lookalikes(
+    method: &CompiledMethod,
+    request: &mut Request,
+    outcome: &mut Outcome,
+) {
     let sources = method.authorizer.iter().flat_map(|it| it.sources.iter());
     let headers = sources.filter_map(|source| match source {
         Source::Header(name) | Source::HeaderAll(name) => Some(name.as_str()),
@@ -74,6 +75,7 @@ pub(super) fn remove_lookalikes(method: &CompiledMethod, request: &mut Request) 
     request.head_mut().headers.retain(|name| {
         checked.iter().any(|it| name.is(*it)) || !checked.iter().any(|it| name.resembles(it))
     });
+    outcome.context_mut().changed_head(request);
 }
 
 /// Checks the other readings of the path for which a domain name has chosen a stage.

@@ -85,15 +85,21 @@ impl Job<'_> {
         context: &Rc<Context>,
         overrides: &mut Option<Overrides>,
     ) -> Result<String, Failure> {
-        let before = overrides.as_ref().map_or(Some(Saved::default()), Overrides::save);
+        let save =
+            |it: &Option<Overrides>| it.as_ref().map_or(Some(Saved::default()), Overrides::save);
+        let mut before = None;
         if let Template::Velocity(template) = &**self.template
             && !offload::is_long(self.body)
-            && let input = (self.body, self.document.as_ref())
-            && let Some(Ok(output)) =
-                brief::attempt(|| evaluate(template, input, context, overrides, &SHORT))
         {
-            return Ok(output);
+            // An attempt that is given up must leave no trace.
+            before = template.may_change_values().then(|| save(overrides));
+            let input = (self.body, self.document.as_ref());
+            let attempt = || evaluate(template, input, context, overrides, &SHORT);
+            if let Some(Ok(output)) = brief::attempt(attempt) {
+                return Ok(output);
+            }
         }
+        let before = before.unwrap_or_else(|| save(overrides));
         // Nothing has charged it, and the wait may be long.
         self.document = None;
         let (output, after) = Box::pin(self.run_elsewhere(context, before)).await?;

@@ -18,13 +18,13 @@ pub(super) const METHOD_OVERRIDE: HeaderName = HeaderName::from_static("x-http-m
 /// Finds the method by path and verb together.
 pub(super) fn find(mut located: Located, outcome: &mut Outcome) -> Result<Box<Routed>, Refusal> {
     let method = look_up(&mut located, outcome)?;
-    let Located { mut request, stage, side, path, .. } = located;
-    ambiguity::check_method(stage.deployed(side), &method, &request.method, &path)?;
-    if (method.api_key_required || method.authorizer.is_some()) && request.headers.has_odd_name(b"")
-    {
-        ambiguity::remove_lookalikes(&method, &mut request);
-        outcome.context_mut().changed_head(&request);
+    let Located { request, stage, side, path, .. } = &mut located;
+    ambiguity::check_method(stage.deployed(*side), &method, &request.method, path)?;
+    let reads_headers = method.api_key_required || method.authorizer.is_some();
+    if reads_headers && request.headers.has_odd_name(b"") {
+        ambiguity::remove_lookalikes(&method, request, outcome);
     }
+    let Located { request, stage, path, .. } = located;
     Ok(Box::new(Routed { request, stage, method, path }))
 }
 

@@ -217,6 +217,21 @@ def test_slow_connections_give_way_to_others_of_their_address(target, hold):
         eventually(lambda: target.denied("slow") > denied and served(), within=10)
 
 
+def test_a_request_without_a_body_takes_little_of_a_share(target):
+    url = f"http://127.0.0.1:{target.silent.getsockname()[1]}"
+    proxy = {"type": "http_proxy", "httpMethod": "GET", "uri": url}
+    path = serve(target.node, {"/a": {"GET": (proxy, {})}})("/a").split("/", 3)[3]
+    denied = target.denied("full")
+    with contextlib.ExitStack() as stack:
+        for _ in range(300):
+            stack.enter_context(target.connect()).sendall(
+                f"GET /{path} HTTP/1.1\r\nHost: a\r\n\r\n".encode()
+            )
+        eventually(lambda: target.figure(CHARGED) >= 300 * 12 << 10, what="the connections")
+        assert target.ask("POST", f"{target.api}/large", source=HOSTILE) == (200, MIB)
+        assert target.denied("full") == denied
+
+
 def test_a_trusted_proxy_passes_on_its_callers_shares(tmp_path):
     target = Target(tmp_path, "--callers-mib", str(BUDGET // MIB), "--trusted-proxies", HOSTILE)
     with contextlib.ExitStack() as stack:

@@ -215,9 +215,12 @@ impl<S: Socket> Connection<S> {
     /// Charges a new request, of which this many bytes have arrived.
     #[inline]
     fn charge_request(&mut self, arrived: usize) -> Result<(), NoRequest> {
-        let length = self.framing.left();
-        self.body_size = length.unwrap_or(0) as usize;
-        self.held = arrived + charges::in_transit(length);
+        (self.body_size, self.held) = (0, arrived);
+        if !self.framing.is_at_end() {
+            let length = self.framing.left();
+            self.body_size = length.unwrap_or(0) as usize;
+            self.held += charges::in_transit(length);
+        }
         self.pace.restart();
         if self.account.set(self.holder, self.held) {
             return Ok(());
@@ -285,7 +288,7 @@ impl<S: Socket> Connection<S> {
         link: Option<&Link>,
         task: &mut Context<'_>,
     ) -> Poll<Option<Result<Bytes, BodyError>>> {
-        if self.framing.left().is_none() {
+        if self.framing.left().is_none() && !self.framing.is_at_end() {
             // One read may have thousands of chunks.
             let Poll::Ready(turn) = coop::poll_proceed(task) else {
                 self.buffer.release();

@@ -61,6 +61,14 @@ pub(super) async fn map(
     {
         return http_api::map(answer, target, backends, outcome).await;
     }
+    if let CompiledIntegration::Http(http) = &routed.method.integration
+        && http.proxy
+        && let Answer::Http(http1::Answer { status, headers, body }) = answer
+    {
+        let is_bytes = outcome.context().kind.is_websocket()
+            && headers.last_text(Known::ContentType).is_some_and(is_octets);
+        return Ok(Mapped { status, headers, body, author: Author::Backend, is_bytes });
+    }
     let unmapped = match sort(&routed.method.integration, answer, backends, outcome).await? {
         Sorted::Passes(mapped) => return Ok(mapped),
         Sorted::Unmapped(unmapped) => unmapped,
@@ -102,7 +110,7 @@ pub(super) async fn map(
     Ok(Mapped { status, headers, body: Body::Whole(body), author: Author::Mapping, is_bytes })
 }
 
-/// Separates answers that are passed through from those that the API maps.
+/// Separates the answers of proxy functions from those that the API maps.
 async fn sort<'r>(
     integration: &'r CompiledIntegration,
     answer: Answer,
@@ -110,13 +118,6 @@ async fn sort<'r>(
     outcome: &mut Outcome,
 ) -> Result<Sorted<'r>, Refusal> {
     let (responses, status, headers, mut body) = match (integration, answer) {
-        (CompiledIntegration::Http(http), Answer::Http(answer)) if http.proxy => {
-            let http1::Answer { status, headers, body } = answer;
-            let is_bytes = outcome.context().kind.is_websocket()
-                && headers.last_text(Known::ContentType).is_some_and(is_octets);
-            let author = Author::Backend;
-            return Ok(Sorted::Passes(Mapped { status, headers, body, author, is_bytes }));
-        }
         (CompiledIntegration::Lambda(_), Answer::Lambda(payload)) => {
             let mut mapped = proxy_answer::map(&payload, outcome.context()).await?;
             drop(payload);
