@@ -18,9 +18,9 @@ impl Spellings {
     /// bytes that name the stage, whose case only the gateway reads.
     #[inline]
     pub fn of(path: &str, prefix: usize, headers: &Headers) -> Option<Box<Self>> {
-        let has_capitals = path.bytes().skip(prefix).any(|byte| byte.is_ascii_uppercase());
+        let is_plain = readings::is_plain(path.get(prefix..).unwrap_or(path));
         let has_odd_names = headers.has_odd_name(b"");
-        (has_capitals || has_odd_names || !readings::is_regular(path))
+        (has_odd_names || !is_plain)
             .then(|| Self::new(path, prefix, has_odd_names.then(|| headers.folded())))
     }
 

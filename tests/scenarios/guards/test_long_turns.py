@@ -26,7 +26,7 @@ from integrations import mock, parameter, post
 from plans import COMPONENTS, KEYED
 from portals import Portal
 
-#: The longest acceptable turn, in plain requests. In a release build, that is about 10 ms.
+#: The longest acceptable turn, in plain requests. Copying a body of 10 MiB takes about half of it.
 LIMIT = 150
 MIB = 1 << 20
 ANY = "x-amazon-apigateway-any-method"

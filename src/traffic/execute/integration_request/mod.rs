@@ -177,9 +177,11 @@ async fn called(
             http_api::proxy::called(routed, (http, target), backends, context, trace).await?
         }
         _ => {
-            let Filled { method, values, body } =
-                fill(routed, (&http.call, http.proxy), document, backends, context, overrides)
-                    .await?;
+            let call = (&http.call, http.proxy);
+            let Filled { method, values, body } = match values::unchanged(routed, call) {
+                Some(filled) => filled,
+                None => fill(routed, call, document, backends, context, overrides).await?,
+            };
             let (origin, target) = address(&values, http, context)?;
             let headers = values.headers(http.proxy, context, backends, &body, trace);
             let (tls, timeout) = (http.tls.clone(), http.call.timeout);

@@ -216,6 +216,20 @@ pub(super) struct Filled {
     pub(super) body: Body,
 }
 
+/// What [`fill`] gives for a proxy integration without mappings, at a fraction of its cost.
+#[inline(always)]
+pub(super) fn unchanged(
+    routed: &mut Routed,
+    (call, proxy): (&CompiledCall, bool),
+) -> Option<Filled> {
+    let is_mapped = !call.mapped.is_empty() || call.maps_body || call.unmappable.is_some();
+    if !proxy || is_mapped || call.content_handling.is_some() {
+        return None;
+    }
+    let method = call.verb.clone().unwrap_or_else(|| routed.request.method.clone());
+    Some(Filled { method, values: Values::default(), body: routed.request.take_body() })
+}
+
 /// Evaluates mappings and templates. The body of a proxy integration is read only if something
 /// needs it.
 pub(super) async fn fill(
