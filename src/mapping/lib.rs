@@ -5,6 +5,7 @@
 
 pub mod brief;
 mod depth;
+pub mod detached;
 pub mod document;
 pub mod http_parameters;
 pub mod input;

@@ -30,7 +30,6 @@ use std::sync::atomic::AtomicUsize;
 
 pub(super) use value::containers::LINEAR_SEARCH_MAX;
 pub use value::containers::{Entries, Found, List, Map, Origin};
-pub use value::detached::{Detached, MAX_DETACHED};
 pub(super) use value::writing::write_json_text;
 pub use value::{Object, Style, Value};
 

@@ -17,11 +17,12 @@ use super::transform::content::Content;
 use super::transform::templates::{Scope, evaluate};
 use crate::message::Refusal;
 use turnpike_mapping::brief;
+use turnpike_mapping::detached::{Detached, MAX_DETACHED};
 use turnpike_mapping::document::Document;
 use turnpike_mapping::input::{Parameters, Request};
 use turnpike_mapping::query;
 use turnpike_mapping::template::Template;
-use turnpike_mapping::vtl::{Detached, Limits, MAX_DETACHED, Value};
+use turnpike_mapping::vtl::{Limits, Value};
 
 /// The limits of a rendering on a listener's thread: about a millisecond. One that fails there
 /// starts again on another thread, with the real limits.

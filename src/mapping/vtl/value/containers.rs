@@ -18,14 +18,14 @@ pub type Entries = IndexMap<Arc<str>, Value>;
 #[derive(Clone, Default)]
 pub struct List {
     content: Rc<RefCell<Content<Vec<Value>>>>,
-    pub(in crate::vtl) style: Style,
+    pub(crate) style: Style,
 }
 
 /// A map.
 #[derive(Clone, Default)]
 pub struct Map {
     content: Rc<RefCell<Content<Entries>>>,
-    pub(in crate::vtl) style: Style,
+    pub(crate) style: Style,
 }
 
 /// The contents of a list or map.
@@ -339,7 +339,7 @@ impl Map {
         self.entries_mut().insert(key, value).unwrap_or(Value::Null)
     }
 
-    pub(in crate::vtl) fn entries_mut(&self) -> RefMut<'_, Entries> {
+    pub(crate) fn entries_mut(&self) -> RefMut<'_, Entries> {
         Content::populate(&self.content, Waiting::entries);
         RefMut::map(self.content.borrow_mut(), Content::change)
     }

@@ -1,7 +1,6 @@
 //! Values in a rendering, which behave like Java's as far as templates can tell.
 
 pub(super) mod containers;
-pub(super) mod detached;
 pub(super) mod writing;
 
 use std::borrow::Cow;
@@ -252,7 +251,7 @@ impl Value {
     }
 
     /// The beginning of the value's text, cut somewhere behind this many bytes.
-    pub(super) fn beginning(&self, bytes: usize) -> Arc<str> {
+    pub(crate) fn beginning(&self, bytes: usize) -> Arc<str> {
         match self {
             Self::Text(text) => text.clone(),
             other => {

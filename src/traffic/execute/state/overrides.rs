@@ -3,7 +3,8 @@
 use std::cell::OnceCell;
 use std::rc::Rc;
 
-use turnpike_mapping::vtl::{Detached, Entries, Found, Map, Origin, Style, Value};
+use turnpike_mapping::detached::Detached;
+use turnpike_mapping::vtl::{Entries, Found, Map, Origin, Style, Value};
 
 /// `$context.requestOverride` and `$context.responseOverride`, shared by all templates of a
 /// request, and created when one first reads them. Cheap to clone.

@@ -1,12 +1,10 @@
-//! Copies of values that can go to another thread.
+//! Copies of template values that can go to another thread.
 
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::containers::{List, Map};
-use super::{Style, Value};
 use crate::document::Document;
-use crate::vtl::MAX_TEXT;
+use crate::vtl::{List, MAX_TEXT, Map, Style, Value};
 
 /// Maximum number of values in a copy. A list that contains another one twice doubles with each level.
 pub const MAX_DETACHED: usize = 1_000_000;
