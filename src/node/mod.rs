@@ -211,8 +211,7 @@ impl Node {
             reporter,
             memory: sockets.memory.clone(),
         };
-        let (service, departure) = (shared.service.clone(), shared.departure.clone());
-        let (servers, addresses, events) = serve(sockets, shared, &config, options, plane.orphans)?;
+        let (servers, addresses, events) = open(sockets, &shared, &config, options, plane.orphans)?;
         Ok(Self {
             cluster,
             servers,
@@ -223,9 +222,9 @@ impl Node {
             connections: plane.connections,
             disconnects: plane.disconnects,
             telemetry: plane.telemetry,
-            service,
+            service: shared.service,
             signals: Signals::listen(),
-            departure,
+            departure: shared.departure,
             encryption,
             drains: (config.websocket_drain, config.drain),
             root,
@@ -327,18 +326,17 @@ async fn secrets(
 }
 
 /// Starts the tasks and the listeners; from then on the node is ready.
-fn serve(
+fn open(
     sockets: listeners::Sockets,
-    shared: Shared,
+    shared: &Shared,
     config: &Config,
     options: Options,
     orphans: OrphanedConnections,
 ) -> Result<(listeners::Servers, Addresses, events::Events), Error> {
-    start_tasks(&shared, config, orphans);
-    let (service, control) = (shared.service.clone(), shared.control.clone());
-    let (servers, addresses) = listeners::serve(sockets, shared, config, &options)?;
-    service.begin();
-    Ok((servers, addresses, events::Events::start(&control)))
+    start_tasks(shared, config, orphans);
+    let (servers, addresses) = listeners::serve(sockets, shared.clone(), config, &options)?;
+    shared.service.begin();
+    Ok((servers, addresses, events::Events::start(&shared.control)))
 }
 
 /// Starts the work that no request asks for.
