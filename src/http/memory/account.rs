@@ -7,30 +7,25 @@ use super::ledger::Holder;
 /// Charges are multiples of this, in bytes.
 const STEP: usize = 8 << 10;
 
-/// The memory of a connection beyond its allowance, which the connection's own charge includes.
-pub struct Account {
-    allowance: usize,
+/// The memory of a connection beyond `ALLOWANCE` bytes, which the connection's own charge includes.
+#[derive(Default)]
+pub struct Account<const ALLOWANCE: usize> {
     /// Boxed, so that an idle connection has no room for it.
     excess: Option<Box<Charge>>,
 }
 
-impl Account {
-    /// An account that charges nothing up to `allowance` bytes.
-    pub fn new(allowance: usize) -> Self {
-        Self { allowance, excess: None }
-    }
-
+impl<const ALLOWANCE: usize> Account<ALLOWANCE> {
     /// Notes how many bytes the connection holds now. Returns `false` if the budget has no room for
     /// them.
     #[inline]
     #[must_use]
     pub fn set(&mut self, holder: Holder, bytes: usize) -> bool {
-        (bytes <= self.allowance && self.excess.is_none()) || self.change(holder, bytes)
+        (bytes <= ALLOWANCE && self.excess.is_none()) || self.change(holder, bytes)
     }
 
     #[cold]
     fn change(&mut self, holder: Holder, bytes: usize) -> bool {
-        let needed = bytes.saturating_sub(self.allowance).next_multiple_of(STEP);
+        let needed = bytes.saturating_sub(ALLOWANCE).next_multiple_of(STEP);
         self.excess.take_if(|charge| needed == 0 || charge.holder() != holder);
         match &mut self.excess {
             Some(charge) => {

@@ -12,7 +12,7 @@ use rustix::net::sockopt::{
 use tokio::net::TcpStream;
 
 use super::connection::{AcceptedConnection, ConnectionActor, Holdings, ThreadContext};
-use super::connection_limiter::{ConnectionLimiter, LimitExceeded, Permit};
+use super::connection_limiter::{ConnectionLimiter, LimitExceeded};
 use super::handshake;
 use super::limits::Limits;
 use super::registry::Registry;
@@ -69,15 +69,15 @@ impl Upgrader {
             self.limiter.is_within_rate().await.then_some(()).ok_or_else(exceeded)
         };
         let connected = self.context.execute.connect_within(request, id, handshake, rate).await?;
-        let (accept, permit, holdings) = checked.expect("`connect` fails if the handshake did");
+        let (accept, holdings) = checked.expect("`connect` fails if the handshake did");
         let response = handshake::response(&accept, arrived, &connected.headers);
         let (context, registry) = (Rc::clone(&self.context), self.registry.clone());
-        Ok(Opening { context, registry, connected, response, permit, holdings })
+        Ok(Opening { context, registry, connected, response, holdings })
     }
 
     /// Checks the limits and the handshake. Returns the value of `Sec-WebSocket-Accept`, and the
-    /// connection's permit and charge.
-    fn check(&self, request: &Request) -> Result<(String, Permit, Holdings), Refusal> {
+    /// connection's holdings.
+    fn check(&self, request: &Request) -> Result<(String, Holdings), Refusal> {
         if self.registry.is_draining() {
             return Err(unavailable("the node is draining or stopping"));
         }
@@ -85,9 +85,9 @@ impl Upgrader {
             LimitExceeded::Connections => unavailable("the node has reached its connection limit"),
             LimitExceeded::Pending => too_many("too many connections are being opened"),
         })?;
-        let holdings = Holdings::new(request.holder(), request.client.is_some())
+        let holdings = Holdings::new(permit, request.holder(), request.client.is_some())
             .ok_or_else(|| unavailable("the memory limit for callers has been reached"))?;
-        Ok((handshake::check(request)?, permit, holdings))
+        Ok((handshake::check(request)?, holdings))
     }
 }
 
@@ -97,22 +97,21 @@ pub struct Opening {
     registry: Registry,
     connected: Connected,
     response: Vec<u8>,
-    permit: Permit,
     holdings: Holdings,
 }
 
 impl Opening {
     /// Starts the connection's actor. `unread` is what the client sent after its request.
     pub fn open(self, mut socket: ClientStream, unread: Vec<u8>) {
-        let Self { context, registry, connected, response, mut permit, holdings } = self;
-        permit.opened();
+        let Self { context, registry, connected, response, mut holdings } = self;
+        holdings.permit.opened();
         if let Err(error) = set_options(socket.socket()) {
             tracing::debug!(%error, "can't set the options of a connection's socket");
         }
         socket.limit_buffer(ENCRYPTED);
         let Connected { connection, groups, .. } = connected;
         let accepted =
-            AcceptedConnection { connection, response, socket, unread, groups, permit, holdings };
+            AcceptedConnection { connection, response, socket, unread, groups, holdings };
         ConnectionActor::start(&context, &registry, accepted);
     }
 }

@@ -78,7 +78,7 @@ pub(super) struct Connection<S> {
     /// Whom the current request is charged to, and the bytes that it takes.
     holder: Holder,
     held: usize,
-    account: Account,
+    account: Account<{ charges::ALLOWANCE }>,
     pace: Pace,
     /// The declared length of the request's body, or else the bytes of it that have arrived.
     body_size: usize,
@@ -116,7 +116,7 @@ impl<S: Socket> Connection<S> {
             reader: Weak::new(),
             holder: client.holder(),
             held: 0,
-            account: Account::new(charges::ALLOWANCE),
+            account: Account::default(),
             pace: Pace::default(),
             body_size: 0,
         }

@@ -12,7 +12,7 @@ const ALLOWANCE: usize = 32 << 10;
 pub(super) struct Meter {
     pub(super) holder: Holder,
     held: Cell<usize>,
-    account: RefCell<Account>,
+    account: RefCell<Account<ALLOWANCE>>,
 }
 
 /// Bytes that are charged until this is dropped.
@@ -20,7 +20,7 @@ pub(super) struct Metered(Rc<Meter>, usize);
 
 impl Meter {
     pub(super) fn new(holder: Holder) -> Rc<Self> {
-        Rc::new(Self { holder, held: Cell::new(0), account: RefCell::new(Account::new(ALLOWANCE)) })
+        Rc::new(Self { holder, held: Cell::new(0), account: RefCell::default() })
     }
 
     /// `None` if the budget has no room for these bytes.

@@ -4,16 +4,19 @@ use std::task::Context;
 
 use turnpike_http::memory::{self, Account, Charge, Holder, Pace};
 
+use crate::websocket::connection_limiter::Permit;
+
 /// The bytes of short messages, which a connection's own charge includes.
 const ALLOWANCE: usize = 1024;
 /// The memory of an idle connection without and with TLS, in bytes.
 const PLAIN: usize = 2560;
 const SECURE: usize = 12 << 10;
 
-/// The charges of one connection.
+/// What one connection takes of the node's limits.
 pub(in crate::websocket) struct Holdings {
+    pub(in crate::websocket) permit: Permit,
     connection: Charge,
-    messages: Account,
+    messages: Account<ALLOWANCE>,
     pace: Pace,
 }
 
@@ -29,9 +32,13 @@ pub(super) struct Buffers {
 
 impl Holdings {
     /// Charges a new connection. `None` if there is no room for it.
-    pub(in crate::websocket) fn new(holder: Holder, is_secure: bool) -> Option<Self> {
+    pub(in crate::websocket) fn new(
+        permit: Permit,
+        holder: Holder,
+        is_secure: bool,
+    ) -> Option<Self> {
         let connection = memory::take(holder, if is_secure { SECURE } else { PLAIN })?;
-        Some(Self { connection, messages: Account::new(ALLOWANCE), pace: Pace::default() })
+        Some(Self { permit, connection, messages: Account::default(), pace: Pace::default() })
     }
 
     /// Charges the buffers. Returns `false` if the connection has to be dropped with them.

@@ -27,7 +27,6 @@ use bytes::Bytes;
 use futures_util::future::join3;
 use tokio::time::Instant;
 
-use super::connection_limiter::Permit;
 use super::handle::{CloseConnection, Deliver, DeliveryError, Describe, Description, GetRecord};
 use super::registry::{NewConnection, Registry};
 use crate::execute::Connection;
@@ -53,8 +52,8 @@ struct OpenConnection {
     session: Session<ClientStream>,
     messages: InFlightMessages,
     timer: Option<TimerId>,
-    permit: Permit,
-    holdings: Holdings,
+    /// Boxed, because tokio rounds the size of a task up to a multiple of 128 bytes.
+    holdings: Box<Holdings>,
     /// Whether another node has run `$disconnect`.
     skip_disconnect: bool,
 }
@@ -68,7 +67,6 @@ pub(super) struct AcceptedConnection {
     /// What the client sent after its handshake.
     pub(super) unread: Vec<u8>,
     pub(super) groups: Vec<Box<str>>,
-    pub(super) permit: Permit,
     pub(super) holdings: Holdings,
 }
 
@@ -79,7 +77,7 @@ impl ConnectionActor {
         registry: &Registry,
         accepted: AcceptedConnection,
     ) {
-        let AcceptedConnection { connection, response, socket, unread, groups, permit, holdings } =
+        let AcceptedConnection { connection, response, socket, unread, groups, holdings } =
             accepted;
         Self::create(|actor| {
             let new = NewConnection {
@@ -97,8 +95,7 @@ impl ConnectionActor {
                 session,
                 messages,
                 timer: None,
-                permit,
-                holdings,
+                holdings: Box::new(holdings),
                 skip_disconnect: false,
             };
             Self { context: Rc::clone(context), connection, open: Some(open) }
@@ -111,9 +108,10 @@ impl ConnectionActor {
         let OpenConnection { session, messages, timer, holdings, .. } = open;
         let (context, now) = (&self.context, Instant::now());
         messages.poll(task, |frames| session.reply(frames, now));
-        let mut cx = PollContext { task, limits: &context.limits, now, handler: messages };
+        let mut cx =
+            PollContext { task, limits: &context.limits, now, handler: messages, moved: 0 };
         let polled = context.with_buffer(|buffer| session.poll(&mut cx, buffer));
-        let (waiting, moved) = session.buffered();
+        let (waiting, moved) = (session.buffered(), cx.moved);
         let buffers = Buffers { waiting, working: messages.memory() + session.unparsed(), moved };
         if polled.is_ready() || !holdings.keep(buffers, task) {
             self.end(actor);
@@ -129,7 +127,7 @@ impl ConnectionActor {
     fn end(&mut self, actor: &mut Context<Self>) {
         actor.stop();
         let Some(open) = self.open.take() else { return };
-        let OpenConnection { session, messages, timer, permit, holdings, skip_disconnect } = open;
+        let OpenConnection { session, messages, timer, holdings, skip_disconnect } = open;
         let owns_disconnect = messages.registration().owns_disconnect();
         self.context.timers.cancel(timer);
         let (socket, status) = session.finish();
@@ -143,7 +141,7 @@ impl ConnectionActor {
             // The socket is polled first, so that `$disconnect` finds the connection closed.
             let ended = join3(linger::close(socket), messages.drain(), disconnect);
             let ((), registration, ()) = ended.await;
-            drop((registration, permit, holdings));
+            drop((registration, holdings));
         });
     }
 }

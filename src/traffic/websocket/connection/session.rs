@@ -56,6 +56,8 @@ pub(super) struct PollContext<'a, 'w> {
     pub(super) limits: &'a Limits,
     pub(super) now: Instant,
     pub(super) handler: &'a mut dyn MessageHandler,
+    /// Number of bytes that the poll has read or written.
+    pub(super) moved: usize,
 }
 
 /// How a connection ended. `$disconnect` receives it.
@@ -92,8 +94,6 @@ pub(super) struct Session<S> {
     queue: SendQueue,
     /// Since when the socket has not accepted any bytes.
     blocked_since: Option<Instant>,
-    /// Number of bytes that were read or written since the last call of `buffered`.
-    moved: usize,
     opened_at: Instant,
     activity: Activity,
     frame_limiter: FrameLimiter,
@@ -143,7 +143,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
             unparsed: unread.into(),
             queue,
             blocked_since: None,
-            moved: 0,
             opened_at: now,
             activity: Activity::new(now),
             frame_limiter: FrameLimiter::new(now),
@@ -210,12 +209,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         self.state == State::Open
     }
 
-    /// The bytes in memory that wait for the client, and those that it has sent or read since the
-    /// last call. A queue that is about to be written does not count.
+    /// The bytes in memory that wait for the client. A queue that is about to be written does not
+    /// count.
     #[inline]
-    pub(super) fn buffered(&mut self) -> (usize, usize) {
+    pub(super) fn buffered(&self) -> usize {
         let unsent = if self.blocked_since.is_some() { self.queue.memory() } else { 0 };
-        (self.reader.memory() + unsent, std::mem::take(&mut self.moved))
+        self.reader.memory() + unsent
     }
 
     /// The bytes that were read, and wait until there is room for more messages.
@@ -339,7 +338,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
                 Poll::Pending => return,
                 Poll::Ready(Ok(())) if !read.filled().is_empty() => {
                     let bytes = read.filled_mut();
-                    self.moved += bytes.len();
+                    cx.moved += bytes.len();
                     let used = self.parse(bytes, cx);
                     self.unparsed = bytes[used..].into();
                 }
@@ -438,7 +437,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
             match polled {
                 Poll::Ready(Ok(written)) if written > 0 => {
                     self.queue.advance(written);
-                    self.moved += written;
+                    cx.moved += written;
                     self.blocked_since = None;
                 }
                 Poll::Ready(_) => return self.abort(),

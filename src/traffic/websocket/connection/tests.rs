@@ -74,6 +74,7 @@ impl Polled {
             limits: &self.limits,
             now: Instant::now(),
             handler: &mut self.handler,
+            moved: 0,
         };
         self.session.poll(&mut cx, &mut self.buffer)
     }
@@ -354,10 +355,10 @@ fn the_limits_are_awss() {
     );
 }
 
-/// tokio adds 96 bytes to a task and rounds up to a multiple of 128.
+/// tokio adds 104 bytes to a task and rounds up to a multiple of 128.
 #[test]
 #[cfg(all(target_os = "linux", target_pointer_width = "64"))]
-fn the_task_of_a_connection_fits_in_1024_bytes() {
+fn the_task_of_a_connection_fits_in_896_bytes() {
     type Task = actix::dev::ContextFut<ConnectionActor, actix::Context<ConnectionActor>>;
-    assert!(size_of::<Task>() <= 1024 - 96, "it has {} bytes", size_of::<Task>());
+    assert!(size_of::<Task>() <= 896 - 104, "it has {} bytes", size_of::<Task>());
 }
