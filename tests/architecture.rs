@@ -76,7 +76,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "membership",
             "upgrade",
             "proposal",
-            "probes removal_check space",
+            "catching_up probes removal_check space whereabouts",
             "compaction election groups health leadership metrics older_copy read replacement settled",
             // The state that they share.
             "node",

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
+use crate::catching_up;
 use crate::clock::Clock;
 use crate::feed::Watch;
 use crate::health::{self, Health};
@@ -72,6 +73,21 @@ impl Cluster {
     /// Whether the data directory held no member when this node was started.
     pub fn was_new(&self) -> bool {
         self.inner.was_new
+    }
+
+    /// Whether this start of the node has created the cluster.
+    pub fn has_bootstrapped(&self) -> bool {
+        self.inner.has_bootstrapped
+    }
+
+    /// Waits until this node has caught up with the cluster, for an application that starts. Commits
+    /// do not wait for this node to [settle](Self::settled) meanwhile.
+    ///
+    /// Returns `false` if the node has data of its own and reaches no majority.
+    /// [`Health::is_behind`] then reports when that data is known to be outdated.
+    pub fn caught_up(&self) -> BoxFuture<'_, Result<bool, ReadError>> {
+        let waiting = self.inner.run(catching_up::wait(Arc::clone(&self.inner)));
+        Box::pin(async { waiting.await.unwrap_or(Err(ReadError::Stopped)) })
     }
 
     /// Derives a 32-byte key for the application's own use. Every node of the cluster derives the

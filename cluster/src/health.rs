@@ -1,11 +1,12 @@
 //! Whether the cluster can commit changes, as one node sees it.
 
+use std::net::IpAddr;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::node::Inner;
+use crate::node::{Inner, Progress};
 use crate::{Index, NodeId};
 
 /// Time without a commit, while changes are waiting, after which the cluster is stalled.
@@ -28,19 +29,32 @@ pub struct Health {
     pub round_trips: Vec<(NodeId, Duration)>,
     /// The time that this node's disk takes for a sync, if it has made one.
     pub sync: Option<Duration>,
+    /// Whether this node has started without a majority, reaches one now, and has not caught up yet.
+    pub is_behind: bool,
+    /// If this node is its cluster's only member: a node of another cluster with the same secret
+    /// that expects a member at this address. This node may have lost that member's data.
+    pub expected_by: Option<IpAddr>,
 }
 
 pub(crate) fn health(inner: &Inner) -> Health {
     let of_leader = inner.leader().and_then(|(leader, _)| inner.report_of(leader)?.stalled);
     let live = inner.member_ids().into_iter().filter(|node| inner.is_live(*node));
-    let timeouts = &inner.peers.timeouts;
+    let (timeouts, progress) = (&inner.peers.timeouts, *inner.progress.lock());
     Health {
+        is_behind: progress == Progress::Behind
+            || progress == Progress::Alone && inner.has_leader(),
+        expected_by: expected_by(inner),
         has_majority: inner.has_leader(),
         stalled: stalled_here(inner).max(of_leader),
         is_transferring: timeouts.is_transferring(),
         round_trips: live.filter_map(|node| Some((node, timeouts.round_trip(node)?))).collect(),
         sync: inner.log.sync_time(),
     }
+}
+
+fn expected_by(inner: &Inner) -> Option<IpAddr> {
+    let caller = inner.handlers.outsiders.with_secret.recent()?;
+    (inner.member_ids() == [inner.id()]).then_some(caller)
 }
 
 /// For how long changes have been waiting on this node without a commit, if that is too long.
@@ -56,6 +70,8 @@ pub(crate) struct Watcher {
     no_majority: Option<(Instant, bool)>,
     /// The index at which a stall was logged.
     stalled_at: Option<Index>,
+    /// Whether it was logged that another cluster expects this node.
+    is_expected: bool,
 }
 
 impl Watcher {
@@ -77,6 +93,7 @@ impl Watcher {
             }
         }
         self.log_majority(inner, has_majority);
+        self.log_other_cluster(inner);
         match (stalled_here(inner), self.stalled_at) {
             (Some(waited), None) => {
                 self.stalled_at = Some(applied);
@@ -88,6 +105,19 @@ impl Watcher {
                 tracing::info!(committed = applied > index, "changes are no longer stalled");
             }
             _ => {}
+        }
+    }
+
+    fn log_other_cluster(&mut self, inner: &Inner) {
+        let caller = expected_by(inner);
+        let was_expected = std::mem::replace(&mut self.is_expected, caller.is_some());
+        if let Some(caller) = caller.filter(|_| !was_expected) {
+            tracing::error!(
+                %caller,
+                "another cluster with the same secret expects a member at this address; if this \
+                 node has lost its data, restart it with an empty data directory and --join; \
+                 otherwise, remove the member from that cluster, or stop its nodes"
+            );
         }
     }
 

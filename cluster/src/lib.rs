@@ -17,6 +17,7 @@ pub mod backup;
 
 mod admission;
 mod blobs;
+mod catching_up;
 mod cluster;
 mod compaction;
 mod config;
@@ -55,6 +56,7 @@ mod token;
 mod transaction;
 mod upgrade;
 mod view;
+mod whereabouts;
 
 mod blob_store;
 mod network;

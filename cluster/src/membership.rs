@@ -461,9 +461,10 @@ pub(crate) async fn ask_members<R, M: Message<Reply = Result<R, Refused>>>(
 ) -> Result<(R, String), JoinError> {
     let deadline = Instant::now() + within;
     let mut last: Option<SendError> = None;
-    let mut tries = 0_u32;
+    let (mut tries, mut met) = (0_u32, false);
     while Instant::now() < deadline {
-        let (mut met, mut foreign) = (false, None);
+        let mut foreign = None;
+        met = false;
         for address in addresses {
             match peers.send(To::any(address), message, CHANGE_TIMEOUT).await {
                 Ok(Ok(given)) => return Ok((given, address.clone())),
@@ -479,13 +480,22 @@ pub(crate) async fn ask_members<R, M: Message<Reply = Result<R, Refused>>>(
             return Err(JoinError::Foreign { address, source });
         }
         if tries.is_multiple_of(20) {
+            let cause = match &last {
+                _ if met => Some(Refused::NotLeader.to_string()),
+                Some(error) if error.is_unknown_message() => None,
+                last => last.as_ref().map(SendError::cause),
+            };
             tracing::info!(
                 addresses = addresses.join(","),
+                cause,
                 "waiting for a member of the cluster to admit this node"
             );
         }
         tries += 1;
         tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+    if met {
+        return Err(JoinError::NoLeader(within));
     }
     Err(JoinError::Unreachable { addresses: addresses.join(","), within, source: last })
 }
@@ -508,4 +518,21 @@ pub(crate) enum JoinError {
          cluster"
     )]
     Unreachable { addresses: String, within: Duration, source: Option<SendError> },
+    #[error(
+        "the cluster has had no leader for {0:?}; start a majority of its voters with their data, \
+         or stop all its nodes and restore a backup into a new cluster"
+    )]
+    NoLeader(Duration),
+    #[error(
+        "no member has responded within {within:?}, and the node at {address} may have the \
+         cluster's data; a new cluster is created only when all nodes of --join respond, so start \
+         that node or correct its address"
+    )]
+    Undecided { address: String, within: Duration, source: SendError },
+    #[error(
+        "this node has no data, but a node at {0} expects a member of its cluster here; to rejoin \
+         that cluster, start this node with --join and the cluster secret or a join token; to \
+         create a new cluster, stop that node or pass --bootstrap-wait-ms 0"
+    )]
+    Expected(std::net::IpAddr),
 }

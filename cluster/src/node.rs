@@ -23,7 +23,7 @@ use crate::disk::Disk;
 use crate::feed::Feed;
 use crate::identity::Identity;
 use crate::level::Level;
-use crate::network::{Deadline, Handlers, Network, Peers, Proposed, Report};
+use crate::network::{Deadline, Handlers, Location, Network, Peers, Proposed, Report};
 use crate::raft::{Command, Member, Membership, Raft, Vote};
 use crate::secrets::Secrets;
 use crate::state::State;
@@ -52,6 +52,9 @@ pub(crate) struct Inner {
     pub(crate) ample_until: Mutex<Instant>,
     pub(crate) tracks_processing: bool,
     pub(crate) was_new: bool,
+    /// Whether this start has created the cluster.
+    pub(crate) has_bootstrapped: bool,
+    pub(crate) progress: Mutex<Progress>,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) blobs: Arc<BlobStore>,
     pub(crate) raft: OnceLock<Raft>,
@@ -82,8 +85,8 @@ pub(crate) struct Inner {
     pub(crate) leader_heard: Mutex<Instant>,
     /// Whether the election timeout has expired since then.
     pub(crate) has_lost_leader: AtomicBool,
-    /// A random number that tells apart two processes that run on copies of one data directory.
-    pub(crate) run_id: u128,
+    /// Its random number tells apart two processes that run on copies of one data directory.
+    pub(crate) location: Mutex<Location>,
     /// This node's release level.
     pub(crate) level: Level,
     /// The lowest release level among the members, as far as they have answered.
@@ -117,6 +120,18 @@ impl Drop for Inner {
             runtime.shutdown_background();
         }
     }
+}
+
+/// How far a node has caught up since its start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Progress {
+    /// The application waits for it, and serves nothing yet.
+    Starting,
+    /// It has reached no majority, and has only its own data.
+    Alone,
+    /// It reaches a majority, and has failed to catch up.
+    Behind,
+    CaughtUp,
 }
 
 /// A reader that waits for the read index; `None` if the leader did not confirm one in time.
@@ -309,6 +324,15 @@ impl Inner {
             || monitors
                 .iter()
                 .any(|node| *node == id || matches!(probed.get(node), Some(Probed::Legacy)))
+    }
+
+    /// The other members that this node probes.
+    pub(crate) fn probed_ids(&self) -> Vec<NodeId> {
+        let (id, monitors, probes_all) = (self.id(), self.monitors(), self.probes_all());
+        let is_disputed = |node| self.peers.liveness.is_disputed(node, self.timing.liveness);
+        let mut members = self.member_ids();
+        members.retain(|it| *it != id && (probes_all || monitors.contains(it) || is_disputed(*it)));
+        members
     }
 
     /// A member's latest report, if that is recent.

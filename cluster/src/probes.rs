@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::network::{Ping, Probe, Report, To};
-use crate::node::{Inner, Probed};
+use crate::network::{Introduction, Ping, Probe, Report, To};
+use crate::node::{Inner, Probed, Progress};
 use crate::{NodeId, health};
 
 /// Interval between probes of a member. Probes overlap, so the interval between responses does not
@@ -34,16 +34,10 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         timeouts.retain(is_member);
         inner.probed.lock().retain(|node, _| is_member(*node));
 
-        let probes_all = inner.probes_all();
-        let others = members.iter().copied().filter(|node| *node != inner.id());
-        for node in others.clone() {
-            if probes_all
-                || monitors.contains(&node)
-                || liveness.is_disputed(node, inner.timing.liveness)
-            {
-                tokio::spawn(probe(Arc::clone(&inner), node));
-            }
+        for node in inner.probed_ids().into_iter().filter(|node| !hides_from(&inner, *node)) {
+            tokio::spawn(probe(Arc::clone(&inner), node));
         }
+        let others = members.iter().copied().filter(|node| *node != inner.id());
         let has_list = monitors.contains(&inner.id()) && monitors.len() < members.len();
         let silent = others.filter(|node| inner.silence(*node) >= LISTED_AFTER);
         *inner.silent.lock() = has_list.then(|| silent.collect());
@@ -52,6 +46,14 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         drop(inner);
         tokio::time::sleep(INTERVAL).await;
     }
+}
+
+/// Whether a member before 0.4.0 has yet to reach this starting node. A probe would make it count
+/// this node as live, and its deployments would then wait for this node in vain.
+fn hides_from(inner: &Inner, node: NodeId) -> bool {
+    *inner.progress.lock() == Progress::Starting
+        && inner.peers.book.introduction(node) == Some(Introduction::Unsupported)
+        && inner.peers.liveness.since_call(node).is_none()
 }
 
 /// Round-trip time plus sync time of the slowest live voter, or this node's sync time.
@@ -81,7 +83,7 @@ async fn probe(inner: Arc<Inner>, node: NodeId) {
         Ok(None) => return,
         Err(error) => {
             if !inner.is_live(node) && !set_absent(&inner, node, true) {
-                let error = std::error::Error::source(&error).unwrap_or(&error).to_string();
+                let error = error.cause();
                 tracing::warn!(node, address, error, "a member has stopped responding");
             }
             return;

@@ -9,14 +9,14 @@ use crate::NodeId;
 use crate::clock::Clock;
 use crate::network::{
     Allot, Append, AskAcknowledged, AskLevel, AskMajority, AskPiece, AskRoom, AskRun, AskSecrets,
-    AskStanding, ChangeMembership, Elect, HaveBlob, Heartbeat, InstallSnapshot, Join, LetGo,
+    AskStanding, ChangeMembership, Elect, HaveBlob, Heartbeat, Here, InstallSnapshot, Join, LetGo,
     MarkEphemeral, Message, Observe, Ping, PreVote, Probe, Propose, Proposed, ReadIndex, Redeem,
     Refused, RequestVote, Settle, Tell, Told,
 };
 use crate::node::Inner;
 use crate::{
     admission, blobs, election, ephemeral, leadership, membership, older_copy, probes, proposal,
-    read, removal_check, rotation, settled, space,
+    read, removal_check, rotation, settled, space, whereabouts,
 };
 
 /// Registers the handlers of all messages between nodes.
@@ -122,8 +122,11 @@ fn members(inner: &Arc<Inner>) {
     });
     let level = inner.level;
     inner.handlers.set(move |_, AskLevel()| async move { level });
-    let run = inner.run_id;
+    let run = inner.location.lock().run;
     inner.handlers.set(move |_, AskRun()| async move { run });
+    on(inner, Default::default, |inner, from, message: Here| async move {
+        Some(whereabouts::respond(inner, from, message))
+    });
     on(inner, no_leader, |inner, _, Allot((wanted, instance))| async move {
         // The first node allots its own id before any other node is given one.
         if !inner.identity.read().member {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use crate::network::{Settle, To};
-use crate::node::Inner;
+use crate::node::{Inner, Progress};
 use crate::raft::Member;
 use crate::{Index, NodeId};
 
@@ -52,6 +52,10 @@ pub(crate) async fn settled(inner: &Arc<Inner>, index: Index, within: Duration) 
 /// A node that is still receiving its first copy serves nothing yet, and may take minutes. It promises
 /// to apply the index before its first linearizable read returns.
 pub(crate) async fn confirm(inner: &Inner, index: Index, within: Duration) -> bool {
+    // It catches up once more before it serves.
+    if *inner.progress.lock() == Progress::Starting {
+        return true;
+    }
     let is_starting = inner.tracks_processing && *inner.processed.borrow() == 0;
     if is_starting
         && inner.peers.timeouts.is_transferring()

@@ -5,6 +5,7 @@
 //! vote            a second copy of the vote, beside the engine's
 //! reach           up to which entry the log was on disk
 //! snapshot        the last snapshot
+//! addresses       where other members were last seen
 //! blob-…          the blobs, by their hashes
 //! cluster.secret  only if the secret was generated at bootstrap, or received for a join token
 //! lock            held while a process runs
@@ -38,8 +39,17 @@ const TEMPORARY: &str = ".new";
 /// The program's logs and metrics: no part of the store, and too many files to count each time.
 const FOREIGN: [&str; 2] = ["logs", "cloudwatch"];
 /// The files of the layout above that have fixed names.
-const FILES: [&str; 8] =
-    ["identity", "vote", "reach", "snapshot", "cluster.secret", "lock", "left", "repaired"];
+const FILES: [&str; 9] = [
+    "identity",
+    "vote",
+    "reach",
+    "snapshot",
+    "addresses",
+    "cluster.secret",
+    "lock",
+    "left",
+    "repaired",
+];
 /// The prefixes of the other entries of the layout.
 const PREFIXES: [&str; 2] = ["blob-", "damaged-"];
 

@@ -139,40 +139,13 @@ impl ConnectionPool {
         let connection =
             match tokio::time::timeout_at(deadline, self.connection(self.peer(address))).await {
                 Ok(Ok(connection)) if to.is_for(connection.node) => connection,
-                Ok(Ok(found)) => self.moved(to, &found).map_err(unreachable)?,
-                // The node may have left this address before another one has come to it.
-                Ok(Err(error)) => self.elsewhere(to).ok_or_else(|| unreachable(error))?,
+                Ok(Ok(found)) => return Err(unreachable(found.unexpected(address))),
+                Ok(Err(error)) => return Err(unreachable(error)),
                 // Nothing was sent. The connection is still being opened, for the next caller.
                 Err(_) => return Err(unreachable(io::ErrorKind::TimedOut.into())),
             };
         let response = tokio::time::timeout_at(deadline, call(&connection, address, name, payload));
         response.await.unwrap_or_else(|_| Err(SendError::Timeout(address.to_owned())))
-    }
-
-    /// The connection to a node at whose address another one answered: members that have exchanged
-    /// their addresses are still reachable at each other's.
-    fn moved(&self, to: To<'_>, found: &Connection) -> io::Result<Arc<Connection>> {
-        if !found.logged.swap(true, Ordering::Relaxed) {
-            tracing::warn!(
-                address = to.address(),
-                node = found.node,
-                "a different member is listening at this address"
-            );
-        }
-        self.elsewhere(to).ok_or_else(|| {
-            io::Error::new(
-                io::ErrorKind::PermissionDenied,
-                format!("node {} is at this address", found.node),
-            )
-        })
-    }
-
-    /// An open connection to a certain node, at whatever address.
-    fn elsewhere(&self, to: To<'_>) -> Option<Arc<Connection>> {
-        to.node?;
-        let peers: Vec<_> = self.peers.lock().values().map(Arc::clone).collect();
-        let mut met = peers.iter().filter_map(|peer| peer.state.try_lock().ok()?.connection());
-        met.find(|connection| to.is_for(connection.node))
     }
 
     fn peer(&self, address: &str) -> Arc<Peer> {
@@ -278,6 +251,20 @@ async fn call(
 }
 
 impl Connection {
+    /// The error for a request to another node than the one on this connection.
+    fn unexpected(&self, address: &str) -> io::Error {
+        let node = self.node;
+        let what = if node == 0 {
+            "a node without data is at this address".to_owned()
+        } else {
+            if !self.logged.swap(true, Ordering::Relaxed) {
+                tracing::warn!(address, node, "a different member is listening at this address");
+            }
+            format!("node {node} is at this address")
+        };
+        io::Error::new(io::ErrorKind::PermissionDenied, what)
+    }
+
     /// Closes the connection. Callers that wait for a reply get an error.
     fn close(&self) {
         self.down.store(true, Ordering::Release);

@@ -12,14 +12,14 @@ use serde_bytes::ByteBuf;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
+use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
-use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor};
 use tokio_util::codec::{Framed, LengthDelimitedCodec};
 
 use super::credentials::Issuer;
 use super::frame::{self, Frame, Greeting, Hello, Outbox, Ticket};
 use super::limits::{Handshake, Limits};
-use super::{Certificates, Handed, Handlers, Message, Redeem, Refused};
+use super::{Certificates, Handed, Handlers, Message, Redeem, Refused, tls};
 use crate::{NodeId, codec};
 
 /// Timeout for a peer to authenticate itself.
@@ -48,7 +48,7 @@ impl PortService {
         mut handshake: Handshake,
     ) {
         let authenticated = tokio::select! {
-            authenticated = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.authenticate(stream)) => {
+            authenticated = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.authenticate(stream, from)) => {
                 authenticated.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
             }
             () = handshake.aborted() => Err(io::Error::new(io::ErrorKind::QuotaExceeded, "too many concurrent handshakes")),
@@ -88,28 +88,32 @@ impl PortService {
 
     /// Authenticates the peer, and returns the issuer of the secret that it has used. Nothing is sent
     /// to the peer before that.
-    async fn authenticate(&self, stream: TcpStream) -> io::Result<(Frames, Greeting, &Issuer)> {
+    async fn authenticate(
+        &self,
+        stream: TcpStream,
+        from: SocketAddr,
+    ) -> io::Result<(Frames, Greeting, &Issuer)> {
         let (hello, Certificates { first, next, .. }) =
             (self.hello.lock().clone(), &*self.certificates);
-        let configure = |issuer: &Issuer| {
-            let credentials = issuer.credentials(&hello).map_err(io::Error::other)?;
-            let server = credentials.server.clone().ok_or(io::ErrorKind::NotConnected)?;
-            io::Result::Ok((credentials, server))
-        };
         stream.set_nodelay(true)?;
-        let (issuer, credentials, stream) = if let Some(next) = next {
-            let begun = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
-            let is_next = next.has_name(begun.client_hello().server_name());
-            let issuer = if is_next { next } else { first };
-            let (credentials, server) = configure(issuer)?;
-            (issuer, credentials, begun.into_stream(server).await?)
-        } else {
-            let (credentials, server) = configure(first)?;
-            (first, credentials, TlsAcceptor::from(server).accept(stream).await?)
-        };
-        let mut frames = frame::frames(stream);
+        let begun = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+        let (client_hello, outsiders) = (begun.client_hello(), &self.handlers.outsiders);
+        let name = client_hello.server_name();
+        let issuer = next.as_ref().filter(|next| next.has_name(name)).unwrap_or(first);
+        if !issuer.has_name(name) && name.is_some_and(|name| name.ends_with(tls::NAME_SUFFIX)) {
+            outsiders.without_secret.record(from.ip());
+        }
+        let credentials = issuer.credentials(&hello).map_err(io::Error::other)?;
+        let server = credentials.server.clone().ok_or(io::ErrorKind::NotConnected)?;
+        let mut frames = frame::frames(begun.into_stream(server).await?);
         let theirs = frame::hear_greeting(&mut frames).await?;
-        credentials.verify(&theirs, frames.get_ref().get_ref().1.peer_certificates())?;
+        let shown = frames.get_ref().get_ref().1.peer_certificates();
+        if matches!(&theirs, Greeting::Node(it) if it.cluster.is_some() && it.cluster != hello.cluster)
+            && tls::is_for(shown, &theirs.name())
+        {
+            outsiders.with_secret.record(from.ip());
+        }
+        credentials.verify(&theirs, shown)?;
         frame::greet(&mut frames, &credentials.greeting).await?;
         Ok((frames, theirs, issuer))
     }

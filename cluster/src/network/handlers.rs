@@ -8,6 +8,7 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 
 use super::frame::Ticket;
+use super::outsiders::Outsiders;
 use super::parts::{Inbox, LastPart, Part};
 use super::{Handed, Message, Redeem, Refused, Timeouts};
 use crate::{NodeId, codec};
@@ -29,6 +30,7 @@ pub(crate) struct Handlers {
     redeemer: RwLock<Option<Redeemer>>,
     inbox: Inbox,
     timeouts: Arc<Timeouts>,
+    pub(crate) outsiders: Outsiders,
 }
 
 impl Handlers {

@@ -33,6 +33,8 @@ struct Peer {
     responded: Option<Instant>,
     /// The first request that failed since then.
     failed: Option<Instant>,
+    /// The last probe from the peer, which proves that the peer can connect to this node.
+    called: Option<Instant>,
 }
 
 impl Default for Liveness {
@@ -44,7 +46,20 @@ impl Default for Liveness {
 impl Liveness {
     /// Records a probe from a node.
     pub(crate) fn heard(&self, node: NodeId) {
-        self.state.lock().peers.entry(node).or_default().heard = Some(Instant::now());
+        let (now, mut state) = (Instant::now(), self.state.lock());
+        let peer = state.peers.entry(node).or_default();
+        (peer.heard, peer.called) = (Some(now), Some(now));
+    }
+
+    /// Time since a node's last probe, if it has sent one.
+    pub(crate) fn since_call(&self, node: NodeId) -> Option<Duration> {
+        self.state.lock().peer(node).called.map(|called| called.elapsed())
+    }
+
+    /// Whether the latest request to a node got a response.
+    pub(crate) fn responds(&self, node: NodeId) -> bool {
+        let peer = self.state.lock().peer(node);
+        peer.responded.is_some() && peer.failed.is_none()
     }
 
     /// Records whether a request to a node got a response.
@@ -52,7 +67,7 @@ impl Liveness {
         let (now, mut state) = (Instant::now(), self.state.lock());
         let peer = state.peers.entry(node).or_default();
         if has_responded {
-            *peer = Peer { heard: Some(now), responded: Some(now), failed: None };
+            *peer = Peer { heard: Some(now), responded: Some(now), failed: None, ..*peer };
         } else {
             peer.failed.get_or_insert(now);
         }

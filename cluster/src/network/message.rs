@@ -14,7 +14,7 @@ use openraft::raft::{
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
-use super::Message;
+use super::{Addresses, Message};
 use crate::blob_store::BlobId;
 use crate::level::Level;
 use crate::raft::{Command, LogId, Outcome, RaftTypes, SnapshotMeta, Vote};
@@ -142,6 +142,16 @@ message!(
 );
 
 message!(
+    /// Announces the sender's location, and asks for the locations of the monitors and of these
+    /// members. Nodes before 0.4.0 do not know this message.
+    Here((Location, Vec<NodeId>)) = "here" -> Option<Whereabouts>
+);
+message!(
+    /// Asks a node without data for its rank, if it may create a cluster. Only such nodes know this
+    /// message, from 0.4.0.
+    AskEmpty() = "empty" -> Option<u128>
+);
+message!(
     /// Asks whether the receiver's disk has room for new writes.
     AskRoom() = "room" -> bool
 );
@@ -174,6 +184,23 @@ message!(
 /// Whether messages with this name carry log entries or a snapshot.
 pub(super) fn is_replication(name: &str) -> bool {
     [Append::NAME, InstallSnapshot::NAME, Propose::NAME].contains(&name)
+}
+
+/// Where a node's process listens.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Location {
+    /// The number that the process has drawn.
+    pub(crate) run: u128,
+    /// The advertised address and, if that has a host name, the IP address.
+    pub(crate) addresses: Vec<String>,
+}
+
+/// The response to an announcement.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Whereabouts {
+    pub(crate) node: NodeId,
+    pub(crate) location: Location,
+    pub(crate) others: Addresses,
 }
 
 /// A voter's part in a linearizable read.

@@ -6,6 +6,7 @@
 //! secret does not get past the handshake, but for the holder of a join token, who may ask one
 //! thing.
 
+mod address_book;
 mod client;
 mod connection;
 mod credentials;
@@ -14,6 +15,7 @@ mod handlers;
 mod limits;
 mod liveness;
 mod message;
+mod outsiders;
 mod parts;
 mod peers;
 mod raft;
@@ -38,21 +40,22 @@ use serde::de::DeserializeOwned;
 
 use crate::NodeId;
 
+pub(crate) use address_book::{AddressBook, Addresses, Introduction};
 pub(crate) use credentials::{Certificates, Credentials};
 pub(crate) use frame::{Hello, Ticket};
 pub(crate) use handlers::Handlers;
 pub(crate) use liveness::Liveness;
 pub(crate) use message::{
-    Allot, Append, AskAcknowledged, AskLevel, AskMajority, AskPiece, AskRoom, AskRun, AskSecrets,
-    AskStanding, ChangeMembership, Elect, Handed, HaveBlob, Heartbeat, InstallSnapshot, Join,
-    Joined, LetGo, MarkEphemeral, MembershipChange, Observation, Observe, Piece, Ping, PreVote,
-    Probe, Propose, Proposed, ReadIndex, Redeem, Refused, Report, RequestVote, SecretIds, Settle,
-    Standing, Tell, Told,
+    Allot, Append, AskAcknowledged, AskEmpty, AskLevel, AskMajority, AskPiece, AskRoom, AskRun,
+    AskSecrets, AskStanding, ChangeMembership, Elect, Handed, HaveBlob, Heartbeat, Here,
+    InstallSnapshot, Join, Joined, LetGo, Location, MarkEphemeral, MembershipChange, Observation,
+    Observe, Piece, Ping, PreVote, Probe, Propose, Proposed, ReadIndex, Redeem, Refused, Report,
+    RequestVote, SecretIds, Settle, Standing, Tell, Told, Whereabouts,
 };
 pub(crate) use parts::PART_SIZE;
 pub(crate) use peers::{NO_TIMEOUT, Peers};
 pub(crate) use raft::Network;
-pub(crate) use reachable::reachable;
+pub(crate) use reachable::{is_host_name, reachable};
 pub(crate) use server::TlsPort;
 pub(crate) use timeouts::{Deadline, Timeouts};
 pub(crate) use tls::{Authority, Error as TlsError, Leaf, SKEW, derive};
@@ -64,7 +67,8 @@ pub(crate) trait Port: Send + Sync + 'static {
     /// Where it is.
     fn address(&self) -> SocketAddr;
 
-    /// Has what comes answered from now on. Who `hello` says the node is may change.
+    /// Has what comes answered from now on. Who `hello` says the node is may change. A
+    /// further call closes the connections of the previous one.
     fn serve(&self, hello: Arc<Mutex<Hello>>, handlers: Arc<Handlers>);
 
     /// A way to all other nodes, with connections of its own.
@@ -176,6 +180,11 @@ impl SendError {
     /// for them.
     pub fn is_unknown_message(&self) -> bool {
         matches!(self, Self::Failed(why) if why.starts_with(handlers::UNKNOWN))
+    }
+
+    /// The error's own cause or else the error, for a log message.
+    pub(crate) fn cause(&self) -> String {
+        std::error::Error::source(self).unwrap_or(self).to_string()
     }
 
     /// Whether the other node has no handler for the message with this name.

@@ -13,7 +13,9 @@ use super::frame::MAX_FRAME;
 use super::message::is_replication;
 use super::parts::{LastPart, PART_SIZE, Part};
 use super::window::{MAX_WINDOW, Window};
-use super::{Calls, Credentials, Hello, Liveness, Message, SendError, Timeouts, To, client};
+use super::{
+    AddressBook, Calls, Credentials, Hello, Liveness, Message, SendError, Timeouts, To, client,
+};
 use crate::codec;
 
 /// Time without progress after which the transfer of a large message fails.
@@ -24,6 +26,7 @@ pub(crate) struct Peers {
     calls: Arc<dyn Calls>,
     pub(crate) timeouts: Arc<Timeouts>,
     pub(crate) liveness: Arc<Liveness>,
+    pub(crate) book: Arc<AddressBook>,
     /// The windows of recent large transfers, by address.
     windows: Mutex<HashMap<String, Arc<Window>>>,
 }
@@ -31,13 +34,19 @@ pub(crate) struct Peers {
 impl Peers {
     pub(crate) fn new(calls: Arc<dyn Calls>, timeouts: Timeouts) -> Self {
         let timeouts = Arc::new(timeouts);
-        Self { calls, timeouts, liveness: Arc::default(), windows: Mutex::default() }
+        Self {
+            calls,
+            timeouts,
+            liveness: Arc::default(),
+            book: Arc::default(),
+            windows: Mutex::default(),
+        }
     }
 
     /// Further connections to the same nodes, which share the measurements.
     pub(crate) fn with_calls(&self, calls: Arc<dyn Calls>) -> Self {
         let (timeouts, liveness) = (Arc::clone(&self.timeouts), Arc::clone(&self.liveness));
-        Self { calls, timeouts, liveness, windows: Mutex::default() }
+        Self { calls, timeouts, liveness, book: Arc::clone(&self.book), windows: Mutex::default() }
     }
 
     /// The connections of a join token's holder.
@@ -79,6 +88,8 @@ impl Peers {
         payload: Vec<u8>,
         within: Duration,
     ) -> Result<Vec<u8>, SendError> {
+        let detour = self.book.detour(to);
+        let to = detour.as_deref().map_or(to, |address| To { address, ..to });
         let response = self.calls.call(to, name, payload, within).await;
         if let Some(node) = to.node {
             self.liveness.requested(node, matches!(response, Ok(_) | Err(SendError::Failed(_))));

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
-use tokio::task::spawn_blocking;
+use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 
 use super::client::ConnectionPool;
 use super::connection::PortService;
@@ -23,8 +23,8 @@ type Rejects = fn(SocketAddr, SocketAddr) -> bool;
 /// A node's port in a real network, with mutual TLS.
 pub(crate) struct TlsPort {
     address: SocketAddr,
-    /// Taken when serving begins.
-    listener: Mutex<Option<TcpListener>>,
+    listener: Arc<TcpListener>,
+    serving: Mutex<Option<AbortHandle>>,
     certificates: Arc<Certificates>,
     rejects: Option<Rejects>,
 }
@@ -35,7 +35,8 @@ impl TlsPort {
         let address = listener.local_addr()?;
         Ok(Self {
             address,
-            listener: Mutex::new(Some(listener)),
+            listener: Arc::new(listener),
+            serving: Mutex::default(),
             certificates: Arc::new(certificates),
             rejects: None,
         })
@@ -53,14 +54,12 @@ impl Port for TlsPort {
     }
 
     fn serve(&self, hello: Arc<Mutex<Hello>>, handlers: Arc<Handlers>) {
-        if let Some(listener) = self.listener.lock().take() {
-            let certificates = Arc::clone(&self.certificates);
-            tokio::spawn(serve(
-                listener,
-                PortService { certificates, hello, handlers, limits: Arc::default() },
-                self.rejects,
-            ));
-        }
+        let mut serving = self.serving.lock();
+        serving.take().inspect(AbortHandle::abort);
+        let certificates = Arc::clone(&self.certificates);
+        let service = PortService { certificates, hello, handlers, limits: Arc::default() };
+        let task = tokio::spawn(serve(Arc::clone(&self.listener), service, self.rejects));
+        *serving = Some(task.abort_handle());
     }
 
     fn calls(&self, hello: Hello) -> Arc<dyn Calls> {
@@ -73,10 +72,11 @@ impl Port for TlsPort {
     }
 }
 
-/// Accepts connections until the task is dropped.
-async fn serve(listener: TcpListener, service: PortService, rejects: Option<Rejects>) {
-    let service = Arc::new(service);
+/// Accepts and serves connections until the task is dropped.
+async fn serve(listener: Arc<TcpListener>, service: PortService, rejects: Option<Rejects>) {
+    let (service, mut connections) = (Arc::new(service), JoinSet::new());
     loop {
+        while connections.try_join_next().is_some() {}
         match listener.accept().await {
             Ok((stream, from)) => {
                 // One check at a time: further connections wait in the kernel's limited queue.
@@ -86,7 +86,7 @@ async fn serve(listener: TcpListener, service: PortService, rejects: Option<Reje
                     continue;
                 }
                 let (service, handshake) = (Arc::clone(&service), service.limits.begin_handshake());
-                tokio::spawn(async move { service.receive(stream, from, handshake).await });
+                connections.spawn(async move { service.receive(stream, from, handshake).await });
             }
             Err(error) => {
                 tracing::warn!(%error, "can't accept a connection from another node");

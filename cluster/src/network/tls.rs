@@ -31,6 +31,8 @@ use super::frame::{Greeting, Ticket};
 use crate::clock::Clock;
 use crate::secret::Secret;
 
+/// The end of every cluster's server name.
+pub(super) const NAME_SUFFIX: &str = ".turnpike";
 /// Largest difference expected between the clocks of two nodes.
 pub(crate) const SKEW: Duration = Duration::from_secs(24 * 60 * 60);
 /// PKCS#8 header of an Ed25519 seed (RFC 8410).
@@ -147,7 +149,7 @@ impl Trust {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         Ok(Self {
             certificate,
-            name: format!("{label}.turnpike"),
+            name: format!("{label}{NAME_SUFFIX}"),
             roots: Arc::new(roots),
             provider,
             clock,

@@ -17,7 +17,7 @@ pub(super) async fn cause(world: Arc<World>, seed: u64) {
     let mut random = StdRng::seed_from_u64(seed);
     loop {
         tokio::time::sleep(Duration::from_millis(random.random_range(0..1500))).await;
-        match random.random_range(0..17) {
+        match random.random_range(0..20) {
             0 => one_loses_power(&world, &mut random).await,
             1 => all_lose_power(&world, &mut random).await,
             2 => leader_loses_power(&world, &mut random).await,
@@ -31,6 +31,8 @@ pub(super) async fn cause(world: Arc<World>, seed: u64) {
             10 | 11 => one_loses_its_disk(&world, &mut random).await,
             12 | 13 => other_links(&world, &mut random),
             14 => slow_disk(&world, &mut random),
+            15 => one_moves(&world, &mut random),
+            16 => all_move(&world, &mut random),
             _ => {
                 world.tell(|| "the network is well".to_owned());
                 world.net.heal();
@@ -81,8 +83,8 @@ async fn all_lose_power(world: &Arc<World>, random: &mut StdRng) {
 
 async fn one_loses_its_disk(world: &Arc<World>, random: &mut StdRng) {
     let at = some(world, random);
-    // The first node would begin another cluster.
-    if at == 0 || !world.is_whole() || !world.all_vote() {
+    // A new node replaces a member only at that member's address.
+    if !world.is_whole() || !world.all_vote() || !world.has_current_addresses() {
         return;
     }
     // While a third voter is being added, both of the others are still needed.
@@ -92,6 +94,24 @@ async fn one_loses_its_disk(world: &Arc<World>, random: &mut StdRng) {
     world.lose_disk(at);
     tokio::time::sleep(Duration::from_millis(random.random_range(0..3000))).await;
     world.switch_on(at);
+}
+
+/// Restarts machines at new addresses, unless a lost member is still to be replaced at its own.
+fn restart_elsewhere(world: &Arc<World>, moving: &[usize], cached: Duration) {
+    if world.is_whole() && world.all_vote() {
+        moving.iter().for_each(|at| world.cut_power(*at));
+        moving.iter().for_each(|at| world.move_host(*at, cached));
+        moving.iter().for_each(|at| world.switch_on(*at));
+    }
+}
+
+fn one_moves(world: &Arc<World>, random: &mut StdRng) {
+    let cached = Duration::from_secs(random.random_range(0..=10));
+    restart_elsewhere(world, &[some(world, random)], cached);
+}
+
+fn all_move(world: &Arc<World>, random: &mut StdRng) {
+    restart_elsewhere(world, &world.wanted(), Duration::from_secs(random.random_range(0..=5)));
 }
 
 fn apart(world: &World, ours: &[SocketAddr], theirs: &[SocketAddr], both_ways: bool) {

@@ -4,8 +4,8 @@
 //!
 //! Disks are slow and lose what was not synced. Links have latency, jitter and limited bandwidth.
 //! Messages are lost, delayed and duplicated, and links fail in one
-//! direction or both. Nodes lose their power one by one and all at once, lose their data, join and
-//! leave. Meanwhile
+//! direction or both. Nodes lose their power one by one and all at once, lose their data, get
+//! new addresses while DNS has the old ones, join and leave. Meanwhile
 //! clients write, swap and read. Afterwards the history of every key has to be that of one
 //! register, watches must have seen every change in order, and all nodes must hold the same
 //! documents, whether by replaying the log or by a snapshot. Once a majority is connected, a change
@@ -18,6 +18,7 @@
 
 mod faults;
 mod history;
+mod moves;
 mod network;
 mod slow;
 mod watching;
@@ -59,6 +60,8 @@ struct Report {
     changes: u64,
     /// Nodes that have lost their data.
     losses: u64,
+    /// Nodes that have got a new address.
+    relocations: u64,
     snapshots: u64,
     /// A hash of everything that clients saw.
     digest: u64,
@@ -71,6 +74,7 @@ impl Report {
         self.cuts += other.cuts;
         self.changes += other.changes;
         self.losses += other.losses;
+        self.relocations += other.relocations;
         self.snapshots += other.snapshots;
     }
 }
@@ -98,7 +102,12 @@ async fn simulate(seed: u64, tells: bool) -> Result<Report, String> {
     let mut random = StdRng::seed_from_u64(seed);
     let size = if random.random_bool(0.7) { 3 } else { 5 };
     let world = World::new(random.random(), size, tells);
+    if random.random_bool(0.5) {
+        world.use_names();
+    }
     world.found().await?;
+    // The first node must not create another cluster after the loss of its disk.
+    world.set_bootstrap(0, true, Duration::ZERO);
     let clients: Vec<_> = (0..4)
         .map(|client| tokio::spawn(workload::client(Arc::clone(&world), client, random.random())))
         .collect();

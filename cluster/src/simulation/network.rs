@@ -85,6 +85,8 @@ struct NetState {
     cut: HashSet<(SocketAddr, SocketAddr)>,
     /// Number of the current use of each address. Calls of earlier users are dropped.
     uses: HashMap<SocketAddr, u64>,
+    /// The records of each host name, with the time from which each is returned.
+    names: HashMap<String, Vec<(Instant, SocketAddr)>>,
 }
 
 struct Answering {
@@ -109,6 +111,7 @@ impl Net {
             answering: HashMap::new(),
             cut: HashSet::new(),
             uses: HashMap::new(),
+            names: HashMap::new(),
         };
         Self { state: Arc::new(Mutex::new(state)) }
     }
@@ -125,6 +128,20 @@ impl Net {
     /// Sets the properties of all links to and from one address.
     pub(super) fn set_remote(&self, address: SocketAddr, link: Link) {
         self.state.lock().remote.insert(address, link);
+    }
+
+    /// Points a host name at an address. DNS returns the previous record for `cached` longer.
+    pub(super) fn set_name(&self, name: &str, address: SocketAddr, cached: Duration) {
+        let mut state = self.state.lock();
+        state.names.entry(name.to_owned()).or_default().push((Instant::now() + cached, address));
+    }
+
+    /// A name without a record leads nowhere.
+    fn resolve(&self, address: &str) -> SocketAddr {
+        let state = self.state.lock();
+        let records = state.names.get(address).into_iter().flatten();
+        let current = records.rev().find(|(from, _)| *from <= Instant::now()).map(|(_, to)| *to);
+        current.or(address.parse().ok()).unwrap_or(SocketAddr::from(([0; 4], 0)))
     }
 
     /// Returns what was carried since the last call.
@@ -243,7 +260,7 @@ impl Calls for SimulatedCalls {
             from: self.from,
             using: self.using,
             caller: self.hello.lock().clone(),
-            to: to.address().parse().expect("a simulated address"),
+            to: self.net.resolve(to.address()),
             node: to.meant(),
             name,
             payload,

@@ -265,7 +265,7 @@ fn every_node_reports_a_stall_until_the_next_commit() {
     in_counted_time(1, run).expect("the stall is reported");
 }
 
-/// Messages and links in ten idle seconds, and messages for a settled change, with three voters.
+/// Messages and links in ten idle seconds, and messages in a second with a change, with three voters.
 async fn traffic_with(learners: usize) -> Result<[usize; 3], String> {
     let world = founded(LAN).await?;
     for _ in 0..learners {
@@ -277,8 +277,11 @@ async fn traffic_with(learners: usize) -> Result<[usize; 3], String> {
     world.net.take_traffic();
     sleep(Duration::from_secs(10)).await;
     let idle = world.net.take_traffic();
+    // A fixed period has a fixed number of probes.
+    let period = sleep(Duration::from_secs(1));
     let index = write(&other, 10).await?;
     assert_eq!(other.settled(index, Duration::from_secs(3)).await, Default::default());
+    period.await;
     let change = world.net.take_traffic();
 
     // Learners know each other's state although they do not probe each other.

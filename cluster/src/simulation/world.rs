@@ -42,14 +42,26 @@ pub(super) const LIVENESS: Duration = Duration::from_secs(20);
 struct Host {
     platter: Platter,
     address: SocketAddr,
+    /// The host name that it advertises instead of its address.
+    name: Option<String>,
     running: Option<Running>,
     /// Whether it is to be a member. A removed node does not return.
     wanted: bool,
+    /// Whether it may create a cluster.
     first: bool,
+    /// Whether it is also told the addresses of the others.
+    joins: bool,
+    bootstrap_wait: Duration,
     /// Whether it stays without a vote.
     learner: bool,
     /// The release level of the node that is started on it.
     level: Level,
+}
+
+impl Host {
+    fn advertised(&self) -> String {
+        self.name.clone().unwrap_or_else(|| self.address.to_string())
+    }
 }
 
 struct Running {
@@ -72,6 +84,7 @@ pub(super) struct World {
     pub(super) cuts: AtomicU64,
     pub(super) moves: AtomicU64,
     losses: AtomicU64,
+    relocations: AtomicU64,
     /// Whether a node has lost its data and is not replaced yet.
     lacks_one: AtomicBool,
     /// Nodes whose removal was requested, with an unknown result.
@@ -96,6 +109,7 @@ impl World {
             cuts: AtomicU64::new(0),
             moves: AtomicU64::new(0),
             losses: AtomicU64::new(0),
+            relocations: AtomicU64::new(0),
             lacks_one: AtomicBool::new(false),
             leaving: Mutex::default(),
         })
@@ -105,9 +119,12 @@ impl World {
         Host {
             platter: Self::platter(seed, number),
             address: SocketAddr::from(([10, 0, 0, number as u8], 1)),
+            name: None,
             running: None,
             wanted: true,
             first: number == 1,
+            joins: number != 1,
+            bootstrap_wait: Duration::ZERO,
             learner: false,
             level: LEVEL,
         }
@@ -178,6 +195,32 @@ impl World {
         self.hosts.lock()[at].level = level;
     }
 
+    /// Has all machines advertise host names.
+    pub(super) fn use_names(&self) {
+        for (at, host) in self.hosts.lock().iter_mut().enumerate() {
+            let name = host.name.insert(format!("node-{at}:1"));
+            self.net.set_name(name, host.address, Duration::ZERO);
+        }
+    }
+
+    /// Gives a machine that is switched off a new address. DNS keeps the old one for `cached`.
+    pub(super) fn move_host(&self, at: usize, cached: Duration) {
+        let [.., high, low] = (self.relocations.fetch_add(1, Ordering::Relaxed) + 1).to_be_bytes();
+        let host = &mut self.hosts.lock()[at];
+        let address = SocketAddr::from(([10, 1, high, low], 1));
+        self.tell(|| format!("{} moves to {address}", host.address));
+        host.address = address;
+        if let Some(name) = &host.name {
+            self.net.set_name(name, address, cached);
+        }
+    }
+
+    /// Lets a machine create a cluster. It either knows the others' addresses, or listens for `wait`.
+    pub(super) fn set_bootstrap(&self, at: usize, joins: bool, wait: Duration) {
+        let host = &mut self.hosts.lock()[at];
+        (host.first, host.joins, host.bootstrap_wait) = (true, joins, wait);
+    }
+
     /// Adds a machine, switched off.
     pub(super) fn add_host(&self) -> usize {
         let mut hosts = self.hosts.lock();
@@ -203,24 +246,20 @@ impl World {
 
     /// Switches a machine on. What it does depends on its disk.
     pub(super) fn switch_on(self: &Arc<Self>, at: usize) {
-        let others: Vec<String> = self.addresses().iter().map(ToString::to_string).collect();
         let mut hosts = self.hosts.lock();
+        let others = hosts.iter().enumerate().filter(|(other, host)| *other != at && host.wanted);
+        let others = others.map(|(_, host)| host.advertised()).collect();
         let host = &mut hosts[at];
         if host.running.is_some() {
             return;
         }
-        let begin = if host.first {
-            Start::Bootstrap
-        } else {
-            Start::Join(
-                others.into_iter().filter(|other| *other != host.address.to_string()).collect(),
-            )
-        };
+        let begin = if host.joins { Start::Join(others) } else { Start::Bootstrap };
+        let (may_bootstrap, bootstrap_wait) = (host.first, host.bootstrap_wait);
         let config = Config {
             data: PathBuf::new(),
             node_id: None,
             listen: String::new(),
-            advertise: Some(host.address.to_string()),
+            advertise: Some(host.advertised()),
             start: begin,
             learner: host.learner,
             secret: None,
@@ -250,7 +289,7 @@ impl World {
                     // Small enough for most stores to be rewritten at some start.
                     growth: Growth { least: 10_000, factor: 4 },
                     level,
-                    tuning: Tuning::default(),
+                    tuning: Tuning { may_bootstrap, bootstrap_wait, ..Tuning::default() },
                 };
                 match start::begin(config.clone(), platform, Handle::current()).await {
                     Ok(cluster) => {
@@ -309,6 +348,17 @@ impl World {
             self.lacks_one.store(false, Ordering::Relaxed);
         }
         !self.lacks_one.load(Ordering::Relaxed) && self.leaving.lock().is_empty()
+    }
+
+    /// Whether all nodes run, and know each other at the addresses that they advertise.
+    pub(super) fn has_current_addresses(&self) -> bool {
+        let advertised =
+            |at: usize| Some((self.node(at)?.id(), self.hosts.lock()[at].advertised()));
+        self.wanted().into_iter().map(advertised).all(|member| {
+            member.is_some_and(|(id, address)| {
+                self.nodes().iter().all(|node| node.address_of(id).as_ref() == Some(&address))
+            })
+        })
     }
 
     /// Whether any node is in a joint membership change.
@@ -438,7 +488,10 @@ impl World {
                 }
             }
         }
-        self.wait("everything is well after the faults", || self.all_vote()).await
+        self.wait("everything is well after the faults", || {
+            self.all_vote() && self.has_current_addresses()
+        })
+        .await
     }
 
     /// A random running node.
@@ -479,6 +532,7 @@ impl World {
             cuts: self.cuts.load(Ordering::Relaxed),
             changes: self.moves.load(Ordering::Relaxed),
             losses: self.losses.load(Ordering::Relaxed),
+            relocations: self.relocations.load(Ordering::Relaxed),
             snapshots: self.changes.restarts(),
             ..Report::default()
         };

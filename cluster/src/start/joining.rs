@@ -15,9 +15,7 @@ use crate::disk::{Directory, Disk};
 use crate::ephemeral;
 use crate::identity::{self, Identity};
 use crate::membership::{self, JoinError};
-use crate::network::{
-    Allot, ChangeMembership, Hello, Join, MembershipChange, Peers, Ping, Refused, To,
-};
+use crate::network::{Allot, ChangeMembership, Hello, Join, MembershipChange, Peers, Refused, To};
 use crate::node::Inner;
 use crate::raft::Member;
 use crate::removal_check;
@@ -26,8 +24,6 @@ use crate::replacement;
 use crate::secret::Secret;
 use crate::start_error::StartError;
 
-/// Timeout for a ping to this node's former address.
-const PING_TIMEOUT: Duration = Duration::from_millis(250);
 /// Timeout for another member to tell the leader this node's address.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -134,7 +130,7 @@ pub(super) async fn identify(
 
 /// The identity of a node that is about to join. It is written to disk before the first request, so
 /// that a node that is killed and asks again is recognized as the same.
-fn joining_identity(config: &Config, disk: &dyn Disk) -> io::Result<Identity> {
+pub(super) fn joining_identity(config: &Config, disk: &dyn Disk) -> io::Result<Identity> {
     if let Some(begun) = Identity::read(disk)? {
         return Ok(begun);
     }
@@ -252,12 +248,7 @@ async fn announce_address(inner: Weak<Inner>, address: String) {
         {
             return;
         }
-        if let Some((_, before)) = known {
-            // Another member may have this node's former address now, and this node knows no other
-            // address of it. The ping connects to it.
-            for peers in [&strong.peers, &strong.network.peers] {
-                let _ = peers.send(To::any(&before.address), &Ping(), PING_TIMEOUT).await;
-            }
+        if known.is_some() {
             let instance = strong.identity.read().instance;
             let request = Join((id, instance, address.clone()));
             let announced = if strong.leader().is_none() {
@@ -287,9 +278,10 @@ async fn announce_address(inner: Weak<Inner>, address: String) {
 /// Has other members tell the leader this node's address. A leader that looks for this node at an
 /// outdated address can't make itself known to it. Only a refusal that is final is an error.
 async fn announce_to_others(inner: &Inner, request: &Join) -> Result<(), Refused> {
-    for (_, member) in inner.members() {
-        if member.address != request.0.2 {
-            let sent = inner.peers.send(To::any(&member.address), request, ANNOUNCE_TIMEOUT).await;
+    for (node, member) in inner.members() {
+        if node != inner.id() {
+            let sent =
+                inner.peers.send(To::node(node, &member.address), request, ANNOUNCE_TIMEOUT).await;
             if let Ok(Err(refused @ Refused::Final(_))) = sent {
                 return Err(refused);
             }

@@ -1,6 +1,7 @@
 //! Starting a node: finding out which node it is, opening its store, starting its tasks, and
 //! becoming a member.
 
+mod founding;
 mod joining;
 
 use std::io;
@@ -26,9 +27,9 @@ use crate::disk::{self, Directory, Disk, Growth};
 use crate::identity::Identity;
 use crate::level::{FIRST, LEVEL, Level};
 use crate::network::{
-    Certificates, Handlers, Hello, Network, Peers, Port, Timeouts, TlsPort, reachable,
+    Certificates, Handlers, Hello, Location, Network, Peers, Port, Timeouts, TlsPort, reachable,
 };
-use crate::node::{Inner, Proposal, Reader};
+use crate::node::{Inner, Progress, Proposal, Reader};
 use crate::raft::Raft;
 use crate::secret::Secret;
 use crate::secrets::Secrets;
@@ -36,7 +37,7 @@ use crate::start_error::StartError;
 use crate::store::{self, Stores};
 use crate::{
     election, ephemeral, leadership, leaving, membership, older_copy, probes, proposal, read,
-    removal_check, repair, rotation, rpc_handlers, space, upgrade,
+    removal_check, repair, rotation, rpc_handlers, space, upgrade, whereabouts,
 };
 
 const LOG_POLICY: LogPolicy = LogPolicy {
@@ -159,7 +160,7 @@ async fn start(config: Config, tuning: Tuning, handle: Handle) -> Result<Cluster
 
 /// Starts a node on a given platform.
 pub(crate) async fn begin(
-    config: Config,
+    mut config: Config,
     platform: Platform,
     handle: Handle,
 ) -> Result<Cluster, StartError> {
@@ -174,6 +175,9 @@ pub(crate) async fn begin(
     let stranger = Hello { cluster: None, node: 0 };
     let calls = platform.port.calls(known.as_ref().map_or(stranger, introduction));
     let peers = Peers::new(calls, Timeouts::new(platform.tuning.delay));
+    if known.as_ref().is_none_or(|known| known.node == 0) {
+        config.start = founding::decide(&config, &platform, &peers).await?;
+    }
     let (identity, entry) = joining::identify(&config, known, disk, &peers).await?;
     let in_directory = |source| StartError::Directory { path: config.data.clone(), source };
     identity.write(disk).map_err(in_directory)?;
@@ -187,6 +191,7 @@ pub(crate) async fn begin(
     let (proposals, waiting_proposals) = mpsc::channel(proposal::MAX_PROPOSALS);
     let queues = (readers, proposals);
     let inner = assemble(&config, &platform, &stores, &identity, peers, queues, handle)?;
+    inner.location.lock().addresses.push(advertised.clone());
     start_raft(&inner, stores, platform.log).await?;
     rpc_handlers::register(&inner);
     let hello = Arc::new(Mutex::new(hello));
@@ -199,6 +204,7 @@ pub(crate) async fn begin(
     }
 
     joining::become_member(&inner, identity, entry, advertised, &hello).await?;
+    tokio::spawn(whereabouts::run(Arc::downgrade(&inner), config.start.addresses().to_vec()));
     Ok(Cluster { inner })
 }
 
@@ -244,6 +250,8 @@ fn assemble(
         ample_until: Mutex::new(Instant::now()),
         tracks_processing: config.tracks_processing,
         was_new: !identity.member,
+        has_bootstrapped: !identity.member && identity.cluster != 0,
+        progress: Mutex::new(Progress::CaughtUp),
         blobs: Arc::new(BlobStore::new(Arc::clone(&platform.disk))),
         disk: Arc::clone(&platform.disk),
         raft: OnceLock::new(),
@@ -265,7 +273,7 @@ fn assemble(
         leader_heard: Mutex::new(Instant::now()),
         has_lost_leader: AtomicBool::new(false),
         led_until: led_until.map_err(|source| StartError::of_store(&config.data, source))?,
-        run_id: rand::random(),
+        location: Mutex::new(Location { run: rand::random(), addresses: Vec::new() }),
         level: platform.level,
         // Until they have answered, members may have any level.
         lowest_level: AtomicU32::new(FIRST),
