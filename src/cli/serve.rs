@@ -97,17 +97,35 @@ impl Arguments {
     /// How a node without data begins.
     fn start(&self) -> anyhow::Result<Start> {
         let holds_data = self.data.join("identity").exists();
+        self.check_join(holds_data)?;
         Ok(match (self.bootstrap, self.join.is_empty()) {
-            (true, _) => Start::Bootstrap,
-            (false, false) => Start::Join(self.join.clone()),
+            (true, true) => Start::Bootstrap,
+            (_, false) => Start::Join(self.join.clone()),
             (false, true) if holds_data => Start::Resume,
             (false, true) => bail!(Unplaced(self.data.clone())),
         })
     }
 
+    /// Reports addresses of `--join` that can't work. That is an error only if the node needs them.
+    fn check_join(&self, holds_data: bool) -> anyhow::Result<()> {
+        let is_valid = |address: &&String| {
+            let parts = address.rsplit_once(':');
+            parts.is_some_and(|(host, port)| !host.contains('/') && port.parse::<u16>().is_ok())
+        };
+        let (valid, invalid): (Vec<_>, Vec<_>) = self.join.iter().partition(is_valid);
+        let Some(address) = invalid.first() else { return Ok(()) };
+        let problem = format!(
+            "--join {address} is invalid: expected a member's cluster address as HOST:PORT, without \
+             a scheme, such as 192.0.2.1:9400"
+        );
+        anyhow::ensure!(holds_data || !valid.is_empty() && !self.bootstrap, problem);
+        tracing::warn!("{problem}");
+        Ok(())
+    }
+
     /// Assumes `--bootstrap` for a new node that has no way to start, and returns that error.
     pub(super) fn assume_start(&mut self) -> Option<anyhow::Error> {
-        let error = self.start().err()?;
+        let error = self.start().err().filter(|error| error.is::<Unplaced>())?;
         self.bootstrap = true;
         Some(error)
     }
@@ -117,7 +135,7 @@ impl Arguments {
         match (self.ephemeral, self.ephemeral_timeout_seconds) {
             (false, None) => Ok(None),
             (false, Some(_)) => bail!("--ephemeral-timeout-seconds requires --ephemeral"),
-            (true, _) if self.join.is_empty() || self.node_id.is_some() => bail!(
+            (true, _) if self.join.is_empty() || self.bootstrap || self.node_id.is_some() => bail!(
                 "--ephemeral requires --join, and can't be used with --bootstrap or --node-id: an \
                  ephemeral learner joins an existing cluster with a new ID"
             ),
@@ -193,6 +211,8 @@ impl Arguments {
             stores_unenforced_rules: self.web_acl_unsupported == "store",
             aws_rejections: self.aws_rejections,
             callers_memory: self.callers_mib.map(|mib| mib << 20),
+            bootstrap_wait: Duration::from_millis(self.bootstrap_wait_ms),
+            may_bootstrap: self.bootstrap && !self.learner,
         }
     }
 

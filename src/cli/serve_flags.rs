@@ -148,14 +148,23 @@ pub(super) struct Arguments {
     pub(super) acme: AcmeAuthority,
     /// Create a new cluster.
     ///
-    /// This flag is ignored if the data directory already contains a node's data.
-    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_BOOTSTRAP", conflicts_with = "join")]
+    /// This flag is ignored if the data directory already contains a node's data. With --join, the
+    /// node creates a cluster only if all listed nodes report that they have no data. All voters
+    /// can then have the same flags, and keep them after the loss of a disk.
+    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_BOOTSTRAP")]
     pub(super) bootstrap: bool,
+    /// Time to listen for an existing cluster before creating one.
+    ///
+    /// This applies to --bootstrap without --join. If a cluster expects a member at the node's
+    /// address, the node has lost its data, and joins that cluster instead.
+    #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_BOOTSTRAP_WAIT_MS", value_name = "MS",
+        default_value_t = 1500, value_parser = clap::value_parser!(u64).range(..=600_000))]
+    pub(super) bootstrap_wait_ms: u64,
     /// Join an existing cluster through any of these members.
     ///
     /// The node needs either the cluster secret or a join token. To use a token, set
-    /// TURNPIKE_JOIN_TOKEN to the output of `turnpike cluster token`. This flag is ignored if the
-    /// data directory already contains a node's data.
+    /// TURNPIKE_JOIN_TOKEN to the output of `turnpike cluster token`. A node that has data uses
+    /// these addresses to find members that have moved.
     #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_JOIN", value_name = "HOST:PORT",
         value_delimiter = ',')]
     pub(super) join: Vec<String>,

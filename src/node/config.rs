@@ -126,6 +126,10 @@ pub struct Options {
     /// The memory budget for the callers of APIs and portals, in bytes. By default, it follows the
     /// node's memory.
     pub callers_memory: Option<u64>,
+    /// The time for which a new first node listens for a cluster that expects a member at its address.
+    pub bootstrap_wait: Duration,
+    /// Whether a joining node creates the cluster if none of the listed nodes has data.
+    pub may_bootstrap: bool,
 }
 
 impl Default for Options {
@@ -135,6 +139,8 @@ impl Default for Options {
             stores_unenforced_rules: false,
             aws_rejections: false,
             callers_memory: None,
+            bootstrap_wait: Duration::ZERO,
+            may_bootstrap: false,
         }
     }
 }
@@ -273,11 +279,13 @@ impl Config {
         }
     }
 
-    pub(super) fn tuning(&self) -> Tuning {
+    pub(super) fn tuning(&self, options: &Options) -> Tuning {
         let mut tuning = Tuning::default();
         tuning.delay = self.cluster_delay;
         tuning.next_secret = self.next_secret.clone();
         tuning.ephemeral = self.ephemeral;
+        tuning.bootstrap_wait = options.bootstrap_wait;
+        tuning.may_bootstrap = options.may_bootstrap;
         if self.functions.as_ref().is_some_and(|it| it.isolation.mode != isolation::Mode::Off) {
             tuning.rejects = Some(isolation::is_from_function);
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use actix_web::HttpResponse;
 use serde_json::{Value, json};
+use turnpike_catalog::{Catalog, keys};
 use turnpike_cluster::{Cluster, Health, MemberStatus, NodeId};
 use turnpike_upgrade::members::Report;
 
@@ -15,13 +16,21 @@ pub(super) fn live() -> HttpResponse {
 
 /// The response of `/health/ready`. A node that cannot commit still serves APIs, so it stays ready
 /// and reports the problem in the body.
-pub(super) fn ready(is_ready: bool, cluster: &Cluster) -> HttpResponse {
-    let (mut response, status) = if is_ready {
-        (HttpResponse::Ok(), "ok")
-    } else {
-        (HttpResponse::ServiceUnavailable(), "starting, drained or stopping")
+pub(super) fn ready(is_in_service: bool, cluster: &Cluster, catalog: &Catalog) -> HttpResponse {
+    let health = cluster.health();
+    // A node with APIs of its own may be a separate cluster on purpose.
+    let has_apis = || {
+        catalog
+            .read(|it| it.has_at_least(&keys::rest_apis(), 1) || it.has_at_least(&keys::apis(), 1))
     };
-    let (mut body, health) = (json!({"status": status}), cluster.health());
+    let (mut response, status) = if !is_in_service {
+        (HttpResponse::ServiceUnavailable(), "starting, drained or stopping")
+    } else if health.is_behind || health.expected_by.is_some() && !has_apis() {
+        (HttpResponse::ServiceUnavailable(), "without the cluster's current data")
+    } else {
+        (HttpResponse::Ok(), "ok")
+    };
+    let mut body = json!({"status": status});
     let problems = problems(&health);
     if !problems.is_empty() {
         body["majority"] = health.has_majority.into();
@@ -66,7 +75,11 @@ fn problems(health: &Health) -> Vec<String> {
         let cause = if health.is_transferring { ": a large transfer is in progress" } else { "" };
         format!("no commit for {} seconds although changes are waiting{cause}", stalled.as_secs())
     });
-    no_majority.into_iter().chain(stalled).collect()
+    let behind = health.is_behind.then(|| "this node has not caught up since its start".to_owned());
+    let expected = health.expected_by.map(|caller| {
+        format!("another cluster's node at {caller} expects a member at this node's address")
+    });
+    [no_majority, stalled, behind, expected].into_iter().flatten().collect()
 }
 
 /// Milliseconds, with one decimal.

@@ -57,7 +57,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Arbiter;
-use turnpike_cluster::{Cluster, Start};
+use turnpike_cluster::Cluster;
 
 use turnpike_catalog::{Catalog, keys};
 use turnpike_control::{Control, Settings};
@@ -174,7 +174,7 @@ impl Node {
     pub async fn start_with(config: Config, options: Options) -> Result<Self, Error> {
         let (recorder, sockets) = (Recorder::install()?, listeners::bind(&config, &options)?);
         let (clock, admin) = (Clock::system(), sockets.admin_address()?);
-        let (cluster, catalog, reporter, _reports) = join(&config).await?;
+        let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
         let (settings, owner) = (settings(&config, &root, &sockets)?, owner(&config));
@@ -287,23 +287,24 @@ impl Node {
 
 /// Joins the cluster, or begins it, and catches up with what it has committed meanwhile. The
 /// service manager gives the start more time until the reports are dropped.
-async fn join(config: &Config) -> Result<(Cluster, Catalog, Reporter, systemd::Reports), Error> {
+async fn join(
+    config: &Config,
+    options: &Options,
+) -> Result<(Cluster, Catalog, Reporter, systemd::Reports), Error> {
     files::raise();
     let reports = systemd::Reports::of_start();
-    let cluster = Cluster::start_with(config.cluster(), config.tuning()).await?;
+    let cluster = Cluster::start_with(config.cluster(), config.tuning(options)).await?;
     let reporter = Reporter::start(&cluster, config.data.clone());
     // Callers with a quota are served while there is too little space for changes of APIs.
     cluster.exempt_from_reserve(keys::WRITTEN_BY_QUOTAS);
     let catalog = Catalog::new(cluster.clone());
-    while let Err(error) = catalog.fresh().await {
-        // A node that has just joined has no copy of its own to serve.
-        if !cluster.was_new() && !cluster.health().is_transferring {
-            tracing::warn!(%error, "could not catch up with the cluster; serving from local data");
-            break;
-        }
-        tracing::info!("still catching up with the cluster");
+    // Only a removal stops a node that is starting.
+    if !cluster.caught_up().await.map_err(|_| Error::Removed(cluster.id()))? {
+        tracing::warn!(
+            "could not catch up with the cluster: no majority responds; serving from local data"
+        );
     }
-    if cluster.was_new() && matches!(config.start, Start::Bootstrap) {
+    if cluster.has_bootstrapped() {
         throttling::initialize(&catalog).await;
     }
     origins::start(&catalog).await;

@@ -54,11 +54,6 @@ def test_files_are_read_as_people_save_them(tmp_path, encoding, newline):
         (b"region = '\xe9'", "line 1 is not UTF-8: save the file as UTF-8"),
         ("workers = 1".encode("utf-16-le"), "line 1 has a NUL character: save the file as UTF-8"),
         (
-            b"join = 'a:1'\nbootstrap = true",
-            "cannot be used with '--join <HOST:PORT>'; see --help; join is set in {file}, line 1; "
-            "bootstrap is set in {file}, line 2",
-        ),
-        (
             b"functions-user = 'root'",
             "not provided: --functions <DIR>; see --help; functions-user is set in {file}, line 1",
         ),
