@@ -171,11 +171,11 @@ spec:
       {{- toYaml $labels | nindent 6 }}
   template:
     {{- include "turnpike.nodePod" (dict "chart" .chart "section" $section "labels" $labels "spread" $spread "volumes" $volumes "serviceAccount" (include "turnpike.serviceAccount" .chart)) | nindent 4 }}
-      # Covers the preStop delay, both drain periods, and leaving the cluster.
-      terminationGracePeriodSeconds: {{ add $notice (dig "websocket-drain-seconds" 10 $settings) (dig "drain-seconds" 30 $settings) (ternary 15 30 $isStateful) }}
+      # Covers both delays, both drain periods, WebSocket messages in progress, and leaving the cluster.
+      terminationGracePeriodSeconds: {{ add $notice (dig "shutdown-delay-seconds" 5 $settings) (dig "websocket-drain-seconds" 10 $settings) (dig "drain-seconds" 30 $settings) (ternary 45 60 $isStateful) }}
       containers:
         - {{- include "turnpike.node" (dict "chart" .chart "section" $section "flags" .flags "pod" (ternary "$(POD_NAME)" "" $isStateful)) | nindent 10 }}
-          # SIGTERM, which follows, hands leadership over and drains the node.
+          # SIGTERM, which follows, hands leadership over and tells clients to reconnect.
           lifecycle: {preStop: {sleep: {seconds: {{ $notice }}}}}
   {{- if $isStateful }}
   serviceName: {{ include "turnpike.name" .chart }}-peers

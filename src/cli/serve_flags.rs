@@ -71,6 +71,13 @@ pub(super) struct Arguments {
     /// The default is one per CPU.
     #[arg(long, help_heading = NODE, env = "TURNPIKE_WORKERS", value_name = "N")]
     pub(super) workers: Option<usize>,
+    /// Time to keep serving after SIGTERM, while reporting not ready.
+    ///
+    /// Set it to the time that your load balancer needs to notice a failing health check. Time in
+    /// which the node was drained counts. SIGINT (Ctrl-C) or a second signal skips the delay.
+    #[arg(long, help_heading = NODE, env = "TURNPIKE_SHUTDOWN_DELAY_SECONDS", value_name = "SECONDS",
+        default_value_t = 5, value_parser = clap::value_parser!(u64).range(..=3600))]
+    pub(super) shutdown_delay_seconds: u64,
     /// Maximum time to wait for requests in flight during shutdown.
     #[arg(long, help_heading = NODE, env = "TURNPIKE_DRAIN_SECONDS", value_name = "SECONDS",
         default_value_t = 30)]

@@ -14,6 +14,7 @@ use super::files::Reserve;
 use super::handlers::Role;
 use super::portals::Sites;
 use super::proxies::ProxyCheck;
+use super::service::Service;
 use super::shared::Shared;
 use super::tls::{self, Handshakes};
 use turnpike_http::client_stream::ClientStream;
@@ -89,10 +90,21 @@ impl Acceptor {
         let listener =
             Rc::new(listener.map_err(|()| io::Error::other("failed to set up the routes"))?);
         let timeouts = Timeouts { read, idle: KEEP_ALIVE };
-        let server = server::Server::new(timeouts, shared.clock.clone());
+        let server = Rc::new(server::Server::new(timeouts, shared.clock.clone()));
+        tokio::task::spawn_local(follow_drains(Rc::clone(&server), shared.service.clone()));
         let proxies = ProxyCheck::new(proxies, role.serves_apis());
         let handshakes = tls.map(Handshakes::new);
         Ok(Box::new(Worker { reserve, proxies, handshakes, server, listener }))
+    }
+}
+
+async fn follow_drains(server: Rc<server::Server>, service: Service) {
+    let mut withdrawn = service.withdrawn();
+    loop {
+        server.set_draining(withdrawn.borrow_and_update().is_some());
+        if withdrawn.changed().await.is_err() {
+            return;
+        }
     }
 }
 
@@ -103,7 +115,7 @@ struct Worker {
     proxies: Option<ProxyCheck>,
     /// For a listener with TLS.
     handshakes: Option<Handshakes>,
-    server: server::Server,
+    server: Rc<server::Server>,
     listener: Rc<Listener>,
 }
 
@@ -136,7 +148,7 @@ impl Worker {
             biased;
             // Boxed, so that no connection keeps the memory of this step.
             proxied = Box::pin(proxies.accept(socket)) => proxied,
-            () = self.server.stopping() => Err(io::ErrorKind::ConnectionAborted.into()),
+            () = self.server.giving_up() => Err(io::ErrorKind::ConnectionAborted.into()),
         }
     }
 
@@ -154,8 +166,7 @@ impl Worker {
             proxied.map_or_else(|| client.map_or(Holder::TRUSTED, Holder::from), Proxied::holder);
         tokio::select! {
             stream = handshakes.complete(socket, client, holder) => stream,
-            // Nothing was asked yet.
-            () = self.server.stopping() => Err(io::ErrorKind::ConnectionAborted.into()),
+            () = self.server.giving_up() => Err(io::ErrorKind::ConnectionAborted.into()),
         }
     }
 }

@@ -130,6 +130,8 @@ pub struct Options {
     pub bootstrap_wait: Duration,
     /// Whether a joining node creates the cluster if none of the listed nodes has data.
     pub may_bootstrap: bool,
+    /// The time for which the node keeps serving after SIGTERM, while it reports that it is not ready.
+    pub shutdown_delay: Duration,
 }
 
 impl Default for Options {
@@ -141,6 +143,7 @@ impl Default for Options {
             callers_memory: None,
             bootstrap_wait: Duration::ZERO,
             may_bootstrap: false,
+            shutdown_delay: Duration::ZERO,
         }
     }
 }

@@ -57,6 +57,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Arbiter;
+use tokio::time::{Instant, timeout_at};
 use turnpike_cluster::Cluster;
 
 use turnpike_catalog::{Catalog, keys};
@@ -76,7 +77,7 @@ use feeds::Feeds;
 use reports::Reporter;
 use service::Service;
 use shared::Shared;
-use shutdown::Signals;
+use shutdown::{Signals, Urgency};
 use telemetry::Telemetry;
 
 pub use acme::{Authority, ExternalAccount};
@@ -104,8 +105,8 @@ pub struct Node {
     departure: Departure,
     encryption: Encryption,
     telemetry: Telemetry,
-    /// The time that WebSocket connections get when the node stops, and the time that requests get.
-    drains: (Duration, Duration),
+    /// The times that load balancers, WebSocket connections and requests get when the node stops.
+    drains: [Duration; 3],
     /// The root credentials, and whether this start has made them.
     pub root: Root,
     /// Where it listens.
@@ -172,13 +173,13 @@ impl Node {
     /// Starts a node. Runs in an actix system, and returns when the node serves. Ports come first:
     /// one that is taken is found before anything is made.
     pub async fn start_with(config: Config, options: Options) -> Result<Self, Error> {
-        let (recorder, sockets) = (Recorder::install()?, listeners::bind(&config, &options)?);
-        let (clock, admin) = (Clock::system(), sockets.admin_address()?);
+        let (recorder, ports) = (Recorder::install()?, listeners::bind(&config, &options)?);
+        let (clock, admin) = (Clock::system(), ports.admin_address()?);
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
-        let (settings, owner) = (settings(&config, &root, &sockets)?, owner(&config));
-        let (reach, functions) = reach(&config, &catalog, &clock, &plane, &iam, &sockets)?;
+        let (settings, owner) = (settings(&config, &root, &ports)?, owner(&config));
+        let (reach, functions) = reach(&config, &catalog, &clock, &plane, &iam, &ports)?;
         let invoker = invoker(&config, &plane.tls, &reach, &clock, &owner);
         let control = control(catalog, &clock, iam, (&reach, &plane), settings, functions.clone());
         let (control, stacks) = services::add(control, invoker, &plane, &options, admin);
@@ -209,9 +210,9 @@ impl Node {
             console: config.console.clone(),
             admin_port: admin.port(),
             reporter,
-            memory: sockets.memory.clone(),
+            memory: ports.memory.clone(),
         };
-        let (servers, addresses, events) = open(sockets, &shared, &config, options, plane.orphans)?;
+        let (servers, addresses, events) = open(ports, &shared, &config, &options, plane.orphans)?;
         Ok(Self {
             cluster,
             servers,
@@ -226,7 +227,7 @@ impl Node {
             signals: Signals::listen(),
             departure: shared.departure,
             encryption,
-            drains: (config.websocket_drain, config.drain),
+            drains: [options.shutdown_delay, config.websocket_drain, config.drain],
             root,
             addresses,
         })
@@ -238,19 +239,25 @@ impl Node {
     /// go ends in the same way, and that is an error.
     pub async fn run(mut self) -> Result<(), Error> {
         systemd::ready(self.cluster.id());
-        let mut ended = tokio::select! {
-            () = self.signals.received() => Ok(()),
-            () = self.departure.requested() => Ok(()),
+        let ended = tokio::select! {
+            urgency = self.signals.received() => Ok(urgency),
+            () = self.departure.requested() => Ok(Urgency::WithNotice),
             () = self.cluster.removed() => Err(Error::Removed(self.cluster.id())),
             error = self.encryption.locked() => Err(error.into()),
         };
-        tracing::info!("stopping: waiting for requests in flight to finish");
-        self.service.end();
-        let (websocket_drain, drain) = self.drains;
+        let [delay, websocket_drain, drain] = self.drains;
+        let delay = if matches!(ended, Ok(Urgency::WithNotice)) { delay } else { Duration::ZERO };
+        let (mut ended, noticed) = (ended.map(drop), self.service.end() + delay);
         let events = self.events.stop(drain);
-        let _reports = systemd::Reports::of_stop(self.connections.clone(), websocket_drain + drain);
+        let _reports =
+            systemd::Reports::of_stop(self.connections.clone(), delay + websocket_drain + drain);
         // First of all, so that writes elsewhere go on while this node finishes its requests.
         self.cluster.hand_over().await;
+        if noticed > Instant::now() {
+            tracing::info!(?delay, "stopping: serving until load balancers have removed this node");
+            let _ = timeout_at(noticed, self.signals.received()).await;
+        }
+        tracing::info!("stopping: waiting for requests in flight to finish");
         self.servers.close_feeds().await;
         self.connections.drain(websocket_drain).await;
         self.servers.stop_traffic().await;
@@ -331,11 +338,11 @@ fn open(
     sockets: listeners::Sockets,
     shared: &Shared,
     config: &Config,
-    options: Options,
+    options: &Options,
     orphans: OrphanedConnections,
 ) -> Result<(listeners::Servers, Addresses, events::Events), Error> {
     start_tasks(shared, config, orphans);
-    let (servers, addresses) = listeners::serve(sockets, shared.clone(), config, &options)?;
+    let (servers, addresses) = listeners::serve(sockets, shared.clone(), config, options)?;
     shared.service.begin();
     Ok((servers, addresses, events::Events::start(&shared.control)))
 }

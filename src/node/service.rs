@@ -2,8 +2,8 @@
 //!
 //! A node that is drained says that it is not ready, so that load balancers send requests
 //! elsewhere; gives the lead away; refuses new WebSocket connections and closes those that it has.
-//! Requests that reach it all the same are answered. It stays so until it is told otherwise or
-//! starts again: nothing of it is written down.
+//! Requests that reach it all the same are answered, and their clients are told to reconnect. It
+//! stays so until it is told otherwise or starts again: nothing of it is written down.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +11,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::time::Instant;
 use turnpike_cluster::Cluster;
 
 use super::systemd;
@@ -30,6 +32,8 @@ struct Inner {
     /// Where they are closed.
     runtime: Handle,
     phase: Mutex<Phase>,
+    /// Since when the node is drained or stopping.
+    withdrawn: watch::Sender<Option<Instant>>,
 }
 
 /// How far a node is in its life.
@@ -76,6 +80,7 @@ impl Service {
                 over,
                 runtime: Handle::current(),
                 phase,
+                withdrawn: watch::Sender::new(None),
             }),
         }
     }
@@ -90,9 +95,21 @@ impl Service {
         *self.inner.phase.lock() = Phase::Serving;
     }
 
-    /// The node ends, and is told nothing else any more.
-    pub(super) fn end(&self) {
+    /// The node ends, and is told nothing else any more. Returns since when it has not been ready.
+    pub(super) fn end(&self) -> Instant {
         *self.inner.phase.lock() = Phase::Stopping;
+        self.withdraw()
+    }
+
+    /// Follows since when the node is drained or stopping.
+    pub(super) fn withdrawn(&self) -> watch::Receiver<Option<Instant>> {
+        self.inner.withdrawn.subscribe()
+    }
+
+    fn withdraw(&self) -> Instant {
+        let since = self.inner.withdrawn.borrow().unwrap_or_else(Instant::now);
+        self.inner.withdrawn.send_replace(Some(since));
+        since
     }
 
     /// Does as it is told, unless the node starts or ends; answers with how it is then, and with
@@ -108,6 +125,7 @@ impl Service {
             }
             Order::Undo => {
                 self.turn(&[Phase::Drained], Phase::Serving, || {
+                    self.inner.withdrawn.send_replace(None);
                     self.inner.connections.end_draining()
                 });
             }
@@ -135,6 +153,7 @@ impl Service {
     /// Begins to close all connections. Nobody waits until it is done.
     fn close(&self, over: Option<Duration>) {
         let Inner { connections, over: usual, runtime, .. } = &*self.inner;
+        self.withdraw();
         connections.begin_draining();
         let (connections, over) = (connections.clone(), over.unwrap_or(*usual));
         runtime.spawn(async move { connections.close_all(over).await });

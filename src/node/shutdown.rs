@@ -4,6 +4,13 @@ use std::future::pending;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+/// Whether load balancers get time to notice that a node stops.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Urgency {
+    WithNotice,
+    Now,
+}
+
 /// The signals that end a node, from the moment at which it listens to them.
 pub(super) struct Signals(Option<[Signal; 2]>);
 
@@ -22,11 +29,11 @@ impl Signals {
     }
 
     /// Waits until the process is told to end.
-    pub(super) async fn received(&mut self) {
+    pub(super) async fn received(&mut self) -> Urgency {
         let Some([terminate, interrupt]) = &mut self.0 else { return pending().await };
         tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
+            _ = terminate.recv() => Urgency::WithNotice,
+            _ = interrupt.recv() => Urgency::Now,
         }
     }
 }

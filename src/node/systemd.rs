@@ -17,8 +17,9 @@ const INTERVAL: Duration = Duration::from_secs(5);
 const EXTENSION: u32 = 15_000_000;
 /// Maximum time that a start asks for: a large store is read, and much may have to be caught up.
 const MAX_START: Duration = Duration::from_secs(3600);
-/// Maximum time that a stop asks for beyond the node's drains.
-const MARGIN: Duration = Duration::from_secs(30);
+/// Maximum time that a stop asks for beyond the node's drains: for the responses to WebSocket
+/// messages in progress, and for `$disconnect`.
+const MARGIN: Duration = Duration::from_secs(60);
 
 /// The node has started.
 pub(super) fn ready(node: NodeId) {

@@ -210,8 +210,9 @@ class Node:
             "TURNPIKE_CLUSTER_SECRET": CLUSTER_SECRET,
             # A scenario with many clients can overload a debug build.
             "TURNPIKE_SHED_DELAY_MS": "0",
-            # The scenarios of restarts test the default.
+            # The scenarios of restarts test the defaults.
             "TURNPIKE_BOOTSTRAP_WAIT_MS": "0",
+            "TURNPIKE_SHUTDOWN_DELAY_SECONDS": "0",
             # Parsing the machine's authorities takes three quarters of a debug build's start.
             "SSL_CERT_FILE": str(pathlib.Path(__file__).parent / "support/unused-authority.pem"),
             "SSL_CERT_DIR": "",

@@ -17,10 +17,12 @@ use std::rc::Rc;
 
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::client_stream::ClientStream;
 use crate::event_loop::outbox;
 use crate::memory;
+use timeouts::FIRST_REQUEST;
 use turnpike_observe::clock::Clock;
 
 pub use application::Application;
@@ -61,8 +63,12 @@ impl Server {
         });
         let Some(charge) = charge else { return Box::pin(async {}) };
         if stream.speaks_http2() {
-            let serving =
-                http2::serve(stream, client, Rc::new(service), self.timeouts, self.stopping());
+            let usable_until = Instant::now() + FIRST_REQUEST;
+            let closing = async move {
+                self.http1.draining().await;
+                Box::pin(sleep_until(usable_until)).await;
+            };
+            let serving = http2::serve(stream, client, Rc::new(service), self.timeouts, closing);
             return Box::pin(serving.map(|()| drop(charge)));
         }
         Box::pin(async move {
@@ -73,6 +79,13 @@ impl Server {
         })
     }
 
+    /// While the server drains, it tells clients to reconnect: by `Connection: close` on each
+    /// response, or by GOAWAY. An idle HTTP/1.1 connection stays open, because its client may be
+    /// sending a request at that moment.
+    pub fn set_draining(&self, is_draining: bool) {
+        self.http1.set_draining(is_draining);
+    }
+
     /// Ends each connection as soon as the requests that have arrived on it are answered.
     pub fn stop(&self) {
         self.http1.stop();
@@ -81,5 +94,11 @@ impl Server {
     /// Waits until the server is told to stop.
     pub async fn stopping(&self) {
         self.http1.stopping().await;
+    }
+
+    /// Waits until a stopping server gives up on connections that have not sent a request yet.
+    pub async fn giving_up(&self) {
+        self.stopping().await;
+        Box::pin(sleep(FIRST_REQUEST)).await;
     }
 }

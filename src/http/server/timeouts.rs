@@ -7,6 +7,10 @@ use tokio::time::Instant;
 
 use crate::event_loop::LazyTimer;
 
+/// Time that a new connection gets for its first request while its server drains or stops. A client
+/// can't tell whether a request on a closed connection was processed, so it does not repeat it.
+pub(super) const FIRST_REQUEST: Duration = Duration::from_millis(500);
+
 /// How long a client may take.
 #[derive(Clone, Copy, Debug)]
 pub struct Timeouts {

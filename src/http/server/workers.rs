@@ -6,8 +6,8 @@
 use std::io;
 use std::net::{TcpListener, TcpStream};
 use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use actix::Arbiter;
@@ -39,6 +39,8 @@ const CROWDED: usize = MAX_CONNECTIONS / 8 * 7;
 const MAX_HELPERS: usize = 512;
 /// Pause after a failure to accept a connection, which is mostly a lack of files.
 const ERROR_PAUSE: Duration = Duration::from_millis(500);
+/// Time for the TCP handshakes in progress to finish before a socket closes, on a local network.
+const HANDSHAKE_TIME: Duration = Duration::from_millis(10);
 /// Interval at which the numbers of connections are checked, when they are waited for.
 const POLL: Duration = Duration::from_millis(10);
 
@@ -68,6 +70,8 @@ pub trait Worker {
 /// The running workers of a listener.
 pub struct Workers {
     team: Arc<Team>,
+    /// The accepting workers own the socket.
+    socket: Weak<TcpListener>,
     threads: Vec<Arbiter>,
     drain: Duration,
 }
@@ -124,14 +128,18 @@ impl Workers {
         for _ in 0..workers {
             results.recv().map_err(io::Error::other)??;
         }
-        Ok(Self { team, threads, drain })
+        Ok(Self { team, socket: Arc::downgrade(&socket), threads, drain })
     }
 
     /// Closes the socket and ends the threads. If `gracefully`, requests in flight finish first.
     pub async fn stop(&self, gracefully: bool) {
+        if gracefully && self.socket.upgrade().is_some_and(|it| ignore_new_clients(&it).is_ok()) {
+            sleep(HANDSHAKE_TIME).await;
+        }
         self.team.is_stopping.send_replace(true);
+        let has_connections = |member: &Member| member.connections.load(Relaxed) > 0;
         let draining = async {
-            while self.team.members.iter().any(|it| it.connections.load(Relaxed) > 0) {
+            while self.socket.strong_count() > 0 || self.team.members.iter().any(has_connections) {
                 sleep(POLL).await;
             }
         };
@@ -199,8 +207,8 @@ impl Thread {
         });
         spawn_local(async move {
             let accepting = async {
-                match socket {
-                    Some(socket) => this.accept_all(&socket).await,
+                match &socket {
+                    Some(socket) => this.accept_all(socket).await,
                     None => pending().await,
                 }
             };
@@ -208,6 +216,9 @@ impl Thread {
                 biased;
                 () = this.team.stopping() => {}
                 () = accepting => {}
+            }
+            if let Some(socket) = socket {
+                this.accept_waiting(socket.get_ref());
             }
             this.worker.stop();
         });
@@ -242,6 +253,15 @@ impl Thread {
         }
     }
 
+    /// Serves the connections in the socket's queue, which closing the socket would reset.
+    fn accept_waiting(self: &Rc<Self>, socket: &TcpListener) {
+        let waiting = std::iter::from_fn(|| accept(socket).ok()).take(MAX_CONNECTIONS);
+        for connection in waiting.filter(|connection| self.admits(connection)) {
+            self.team.members[self.index].connections.fetch_add(1, Relaxed);
+            self.serve(connection);
+        }
+    }
+
     fn admits(&self, connection: &TcpStream) -> bool {
         // The workers take connections in turn, so each has about as many.
         let is_crowded = self.team.members[self.index].connections.load(Relaxed) >= CROWDED;
@@ -261,6 +281,32 @@ impl Thread {
             }
         });
     }
+}
+
+/// Has the kernel drop the first packet of each new connection. Its client repeats the packet, is
+/// then refused, and can safely go elsewhere. A connection that is established while the socket
+/// closes would be reset instead, after the client has sent its request.
+#[cfg(target_os = "linux")]
+fn ignore_new_clients(socket: &TcpListener) -> io::Result<()> {
+    use socket2::{SockFilter, SockRef};
+
+    // Instructions of classic BPF, which sees a segment from its TCP header on.
+    const LOAD_BYTE: u16 = 0x30;
+    const JUMP_IF_SET: u16 = 0x45;
+    const KEEP_BYTES: u16 = 0x06;
+    const FLAGS_OFFSET: u32 = 13;
+    const SYN: u32 = 0x02;
+    SockRef::from(socket).attach_filter(&[
+        SockFilter::new(LOAD_BYTE, 0, 0, FLAGS_OFFSET),
+        SockFilter::new(JUMP_IF_SET, 0, 1, SYN),
+        SockFilter::new(KEEP_BYTES, 0, 0, 0),
+        SockFilter::new(KEEP_BYTES, 0, 0, u32::MAX),
+    ])
+}
+
+#[cfg(not(target_os = "linux"))]
+fn ignore_new_clients(_: &TcpListener) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
 }
 
 /// Accepts a connection without blocking.

@@ -97,6 +97,9 @@ async fn watch(checker: Rc<Checker>, group: Arc<Group>, target: Arc<Target>) {
             group.pool.checked(&target, verdict);
         }
         if let Err(problem) = result {
+            if target.health() == Health::Unknown {
+                group.pool.failed_first_check(&target);
+            }
             group.problems.lock().insert(target.address, problem);
         }
         let due = || started + seconds(group.document.load().health_check.interval_seconds);

@@ -131,6 +131,13 @@ impl Pool {
         members.draining.clone()
     }
 
+    /// Records a failed check of a target that has no verdict yet.
+    pub fn failed_first_check(&self, target: &Target) {
+        let members = self.members.lock();
+        target.fail_check();
+        members.apply_min_healthy();
+    }
+
     /// Records the verdict of a target's active checks.
     pub fn checked(&self, target: &Target, health: Health) {
         let members = self.members.lock();
@@ -255,8 +262,11 @@ impl Members {
 
     fn apply_min_healthy(&self) {
         let healthy = self.targets.iter().filter(|it| it.health() == Health::Healthy).count();
+        let unchecked = self.targets.iter().filter(|it| it.awaits_check()).count();
         for target in &self.targets {
-            target.ignore_health(healthy < self.policy.min_healthy);
+            // A target that has failed is needed only if the unchecked ones are too few as well.
+            let better = if target.awaits_check() { healthy } else { healthy + unchecked };
+            target.ignore_health(better < self.policy.min_healthy);
         }
     }
 }

@@ -93,6 +93,8 @@ pub(in crate::client) enum Failure {
 #[derive(Default)]
 struct State {
     health: Health,
+    /// Whether a check has failed. It counts until there is a verdict.
+    has_failed_check: bool,
     ignores_health: bool,
     is_standby: bool,
     /// Whether it came with its pool's first targets, and has had no verdict yet.
@@ -118,6 +120,7 @@ impl State {
         };
         match self.health {
             Health::Unhealthy if !self.ignores_health => Rank::Unhealthy,
+            Health::Unknown if !self.ignores_health && self.has_failed_check => Rank::Unhealthy,
             Health::Unknown if !self.ignores_health => Rank::Unchecked,
             _ if self.is_ejected(now) => Rank::Ejected,
             _ if self.is_standby => Rank::Standby,
@@ -302,6 +305,16 @@ impl Target {
                 state.warming = warms.then(|| (Instant::now(), slow_start));
             }
         });
+    }
+
+    /// Whether its first check has no result yet.
+    pub(super) fn awaits_check(&self) -> bool {
+        let state = self.state.lock();
+        state.health == Health::Unknown && !state.has_failed_check
+    }
+
+    pub(super) fn fail_check(&self) {
+        self.change(|state| state.has_failed_check = true);
     }
 
     pub(super) fn ignore_health(&self, ignores: bool) {

@@ -137,6 +137,11 @@ impl<S: Socket> Connection<S> {
         self.answered
     }
 
+    /// Whether the connection is new, or has the start of a request.
+    pub(super) fn expects_request(&self) -> bool {
+        self.answered == 0 || !self.buffer.is_empty()
+    }
+
     /// A token that the reader of the request's body holds.
     pub(super) fn new_reader(&mut self) -> Rc<()> {
         let reader = Rc::new(());

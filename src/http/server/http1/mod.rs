@@ -17,20 +17,20 @@ mod tests;
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::rc::Rc;
-use std::task::Poll;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::join;
 use http::StatusCode;
 use tokio::sync::Notify;
-use tokio::time::timeout;
+use tokio::time::{Sleep, sleep, timeout};
 
 use super::charges;
 use super::service::{Answer, Client, Opening, Service, bare};
-use super::timeouts::Timeouts;
+use super::timeouts::{FIRST_REQUEST, Timeouts};
 use crate::{Body, Reply};
 use connection::{Connection, NoRequest, Socket};
 use head::{Fault, Terms};
@@ -47,6 +47,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Server {
     timeouts: Timeouts,
     date: DateField,
+    /// Whether each response is the last of its connection. A stopping server drains too.
+    is_draining: Cell<bool>,
+    drain: Notify,
     is_stopping: Cell<bool>,
     stop: Notify,
 }
@@ -62,12 +65,35 @@ pub(super) struct Upgrade<S> {
 impl Server {
     pub(super) fn new(timeouts: Timeouts, clock: Clock) -> Self {
         let date = DateField::new(clock);
-        Self { timeouts, date, is_stopping: Cell::new(false), stop: Notify::new() }
+        let (is_draining, drain) = (Cell::new(false), Notify::new());
+        Self {
+            timeouts,
+            date,
+            is_draining,
+            drain,
+            is_stopping: Cell::new(false),
+            stop: Notify::new(),
+        }
+    }
+
+    pub(super) fn set_draining(&self, is_draining: bool) {
+        self.is_draining.set(is_draining || self.is_stopping.get());
+        if is_draining {
+            self.drain.notify_waiters();
+        }
+    }
+
+    /// Waits until the server drains.
+    pub(super) async fn draining(&self) {
+        if !self.is_draining.get() {
+            self.drain.notified().await;
+        }
     }
 
     /// Closes idle connections now, and the others after their responses.
     pub(super) fn stop(&self) {
         self.is_stopping.set(true);
+        self.set_draining(true);
         self.stop.notify_waiters();
     }
 
@@ -90,10 +116,12 @@ impl Server {
         let _ = poll_fn(|task| Poll::Ready(stopping.as_mut().poll(task))).await;
         let connection = Rc::new(RefCell::new(Connection::new(stream, client, self.timeouts)));
         let mut writer = Writer::new(&connection, &self.date);
+        let mut grace = None;
         loop {
-            let next = poll_fn(|task| match connection.borrow_mut().poll_request(client, task) {
-                Poll::Pending if self.is_stopping.get() => Poll::Ready(Err(NoRequest::Ended)),
-                polled => polled,
+            let next = poll_fn(|task| {
+                let polled = connection.borrow_mut().poll_request(client, task);
+                let must_end = polled.is_pending() && self.is_stopping.get();
+                if must_end { poll_stop(&connection, &mut grace, task).map(Err) } else { polled }
             });
             let (mut reply, mut terms) = match next.await {
                 Ok((mut request, terms)) => {
@@ -119,7 +147,7 @@ impl Server {
                 Err(NoRequest::Ended) => break,
             };
             charges::response(&mut reply, || connection.borrow().holder());
-            terms.is_last |= self.is_stopping.get() || !response::may_be_followed(&reply, terms);
+            terms.is_last |= self.is_draining.get() || !response::may_be_followed(&reply, terms);
             if matches!(reply.body, Body::Stream { .. }) && connection.borrow().has_reader() {
                 terms.is_last = true;
                 Box::pin(answer_meanwhile(&connection, &mut writer, reply, terms)).await?;
@@ -136,6 +164,21 @@ impl Server {
         let _ = timeout(CLOSE_TIMEOUT, connection::close(&connection)).await;
         None
     }
+}
+
+/// Ends a connection of a stopping server: at once if it is idle, and soon if a request is due.
+#[cold]
+fn poll_stop<S: Socket>(
+    connection: &RefCell<Connection<S>>,
+    last_chance: &mut Option<Pin<Box<Sleep>>>,
+    task: &mut Context<'_>,
+) -> Poll<NoRequest> {
+    if connection.borrow().expects_request() {
+        ready!(
+            last_chance.get_or_insert_with(|| Box::pin(sleep(FIRST_REQUEST))).as_mut().poll(task)
+        );
+    }
+    Poll::Ready(NoRequest::Ended)
 }
 
 /// The response to a head that is not accepted.

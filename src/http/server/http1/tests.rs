@@ -258,7 +258,7 @@ async fn the_idle_timeout_counts_from_the_last_response() {
         let ((stream, mut client), start) = (duplex(4096), Instant::now());
         let asking = async {
             for pause in [0].into_iter().chain(pauses) {
-                tokio::time::sleep(Duration::from_secs(pause)).await;
+                sleep(Duration::from_secs(pause)).await;
                 client.write_all(request("GET /", "|").as_bytes()).await.expect("room");
             }
         };
@@ -274,7 +274,7 @@ async fn a_server_that_stops_answers_what_has_arrived_and_closes_idle_connection
     let (serving, first) = (Rc::clone(&server), sent.clone());
     let idle =
         local.spawn_local(async move { converse_with(&serving, first.as_bytes(), 99).await });
-    local.spawn_local(tokio::time::sleep(Duration::from_secs(1)).map(move |()| stopped.stop()));
+    local.spawn_local(sleep(Duration::from_secs(1)).map(move |()| stopped.stop()));
     assert_eq!(local.run_until(idle).await.expect("no panic"), ok(""));
     assert_eq!(start.elapsed().as_secs(), 1);
 

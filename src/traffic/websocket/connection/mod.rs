@@ -35,8 +35,10 @@ use in_flight::InFlightMessages;
 use session::{CloseStatus, PollContext, Session};
 use timers::{TimerId, Wake};
 use turnpike_http::client_stream::ClientStream;
+use turnpike_http::websocket::GOING_AWAY;
 
 pub(super) use holdings::Holdings;
+pub(super) use session::FINISH_TIMEOUT;
 pub(super) use thread_context::ThreadContext;
 
 /// A connection.
@@ -221,7 +223,11 @@ impl Handler<CloseConnection> for ConnectionActor {
         let CloseConnection { code, reason, skip_disconnect } = close;
         if let Some(open) = &mut self.open {
             open.skip_disconnect |= skip_disconnect;
-            open.session.close(CloseStatus { code, reason }, Instant::now());
+            if code == GOING_AWAY && !skip_disconnect {
+                open.session.go_away(Instant::now());
+            } else {
+                open.session.close(CloseStatus { code, reason }, Instant::now());
+            }
         }
     }
 }

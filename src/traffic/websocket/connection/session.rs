@@ -29,6 +29,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for replies to the messages that a client sent before it closed the connection or
 /// violated the protocol.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for replies to the messages in progress when the gateway goes away. It exceeds the
+/// default timeout of an integration.
+pub(in crate::websocket) const FINISH_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of reads in one poll, so that other connections get their turn.
 const MAX_READS: usize = 4;
 
@@ -112,6 +115,11 @@ struct Ending {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Open,
+    /// The gateway is going away. Nothing is read any more, and the close frame follows the replies
+    /// to the messages in progress.
+    Finishing {
+        until: Instant,
+    },
     /// The client has closed the connection or violated the protocol. Replies to its earlier
     /// messages are still sent.
     AwaitingReplies {
@@ -157,6 +165,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         let was_empty = self.queue.is_empty();
         self.read(cx, buffer);
         self.flush_after_replies(cx);
+        self.close_after_replies(cx);
         if was_empty && !self.queue.is_empty() && self.is_open() {
             // Replies are sent at the end of the event loop's turn, with those of other connections.
             cx.task.waker().wake_by_ref();
@@ -177,7 +186,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         limits: &Limits,
         now: Instant,
     ) -> Result<(), DeliveryError> {
-        if !self.is_open() {
+        // A backend may reply to a message in progress in this way.
+        if !matches!(self.state, State::Open | State::Finishing { .. }) {
             return Err(DeliveryError::Gone);
         }
         if !self.queue.has_room(frames.len(), limits.queue) {
@@ -190,17 +200,28 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
     /// Sends the reply to a client's message. Replies ignore the limit of the send queue: while it
     /// is full, no further messages are read.
     pub(super) fn reply(&mut self, frames: Bytes, now: Instant) {
-        if matches!(self.state, State::Open | State::AwaitingReplies { .. }) {
+        if matches!(
+            self.state,
+            State::Open | State::Finishing { .. } | State::AwaitingReplies { .. }
+        ) {
             self.send(frames, now);
         }
     }
 
     /// Starts the close handshake, behind everything that is in the send queue.
     pub(super) fn close(&mut self, status: CloseStatus, now: Instant) {
-        if self.state == State::Open {
+        if matches!(self.state, State::Open | State::Finishing { .. }) {
             self.queue.push(websocket::close(status.code, &status.reason));
             self.end_with(status);
             self.state = State::AwaitingClose { until: now + CLOSE_TIMEOUT };
+        }
+    }
+
+    /// Closes with 1001 once the messages in progress have their replies. The client can then send
+    /// all other messages again, because they were not processed.
+    pub(super) fn go_away(&mut self, now: Instant) {
+        if self.is_open() {
+            self.state = State::Finishing { until: now + FINISH_TIMEOUT };
         }
     }
 
@@ -234,7 +255,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
             State::Open => {
                 (self.activity.last() + limits.idle).min(self.opened_at + limits.lifetime)
             }
-            State::AwaitingReplies { until }
+            State::Finishing { until }
+            | State::AwaitingReplies { until }
             | State::AwaitingClose { until }
             | State::Flushing { until } => until,
             State::Closed => now,
@@ -268,12 +290,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
                 if now >= self.activity.last() + limits.idle
                     || now >= self.opened_at + limits.lifetime =>
             {
-                self.close(CloseStatus::GOING_AWAY, now);
+                self.go_away(now);
             }
             State::AwaitingClose { until } | State::Flushing { until } if now >= until => {
                 self.abort()
             }
             State::Open
+            | State::Finishing { .. }
             | State::AwaitingReplies { .. }
             | State::AwaitingClose { .. }
             | State::Flushing { .. }
@@ -290,6 +313,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
                 self.queue.push(frame);
             }
             self.state = State::Flushing { until: cx.now + CLOSE_TIMEOUT };
+        }
+    }
+
+    fn close_after_replies(&mut self, cx: &PollContext<'_, '_>) {
+        if let State::Finishing { until } = self.state
+            && (cx.handler.is_idle() || cx.now >= until)
+        {
+            self.close(CloseStatus::GOING_AWAY, cx.now);
+            // The next poll reads again, for the client's close frame.
+            cx.task.waker().wake_by_ref();
         }
     }
 
@@ -310,7 +343,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
                     && self.frame_limiter.paused_until(cx.now).is_none()
             }
             State::AwaitingClose { .. } => self.frame_limiter.paused_until(cx.now).is_none(),
-            State::AwaitingReplies { .. } | State::Flushing { .. } | State::Closed => false,
+            State::Finishing { .. }
+            | State::AwaitingReplies { .. }
+            | State::Flushing { .. }
+            | State::Closed => false,
         }
     }
 
@@ -413,7 +449,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         self.unparsed = Box::default();
         let (state, ending) = (self.state, self.end_with(status));
         self.state = match state {
-            State::Open => {
+            State::Open | State::Finishing { .. } => {
                 ending.close_frame = Some(close_frame);
                 State::AwaitingReplies { until: now + REPLY_TIMEOUT }
             }

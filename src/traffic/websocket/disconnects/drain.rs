@@ -1,11 +1,13 @@
 //! Closes a node's connections when it stops or is drained. They are closed one after the other, so
 //! that their clients do not all reconnect to the other nodes at once.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{interval, timeout};
 
-use super::super::handle::CloseConnection;
+use super::super::connection::FINISH_TIMEOUT;
+use super::super::handle::{CloseConnection, ConnectionHandle};
 use super::super::registry::Registry;
 use super::super::stage_connections::Audience;
 
@@ -19,7 +21,8 @@ impl Registry {
     /// stops: it waits for `$disconnect`s, but not without limit.
     pub async fn drain(&self, over: Duration) {
         self.begin_draining();
-        if timeout(over + DISCONNECT_TIMEOUT, self.close_all(over)).await.is_err() {
+        if timeout(over + FINISH_TIMEOUT + DISCONNECT_TIMEOUT, self.close_all(over)).await.is_err()
+        {
             tracing::warn!(
                 connections = self.live_connections(),
                 "some connections are still being closed; the node stops without waiting for them"
@@ -38,25 +41,18 @@ impl Registry {
         }
         tracing::info!(connections, ?over, "closing connections");
         let batch = batch_size(connections, over);
+        // Later connections close themselves. These stay registered until they end, because backends
+        // may still post replies to them.
+        let open = self.stages().into_iter().flat_map(|stage| stage.handles(&Audience::All));
+        let mut open: Vec<Arc<dyn ConnectionHandle>> = open.collect();
         let mut ticks = interval(TICK);
         while self.live_connections() > 0 {
             ticks.tick().await;
             if !self.is_latest_drain(drain) {
                 return;
             }
-            self.close_batch(batch).await;
-        }
-    }
-
-    /// Closes up to `batch` connections. Each is removed first, so that it is closed once.
-    async fn close_batch(&self, batch: usize) {
-        let mut left = batch;
-        for connections in self.stages() {
-            for id in connections.ids(&Audience::All, None, left) {
-                left -= 1;
-                if let Some(handle) = connections.remove(&id) {
-                    handle.close(CloseConnection::going_away()).await;
-                }
+            for handle in open.split_off(open.len().saturating_sub(batch)) {
+                handle.close(CloseConnection::going_away()).await;
             }
         }
     }
@@ -71,7 +67,6 @@ fn batch_size(connections: usize, over: Duration) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use bytes::Bytes;
@@ -80,7 +75,7 @@ mod tests {
     use parking_lot::Mutex;
 
     use super::super::super::handle::tests::StubHandle;
-    use super::super::super::handle::{ConnectionHandle, DeliveryError, Description};
+    use super::super::super::handle::{DeliveryError, Description};
     use super::super::super::registry::{NewConnection, Registration};
     use super::*;
     use crate::execute::ConnectionRecord;
