@@ -63,6 +63,8 @@ pub struct MeasuredUsage {
     pub silent: Vec<NodeId>,
     /// Whether the records may lack a commit, because it or the cluster's majority timed out.
     pub is_stalled: bool,
+    /// Whether all members have responded, and no commit of the keys was in flight meanwhile.
+    pub is_exact: bool,
 }
 
 impl Documents<'_> {
@@ -102,6 +104,16 @@ struct AskReturn {
 impl Message for AskReturn {
     const NAME: &'static str = "usage/withdrawal";
     type Reply = bool;
+}
+
+/// Ends the pause of leases that follows an [`AskReturn`]. Nodes before 0.4.0 do not know this
+/// message, and wait for the pause to expire.
+#[derive(Serialize, Deserialize)]
+struct Resume(AskReturn);
+
+impl Message for Resume {
+    const NAME: &'static str = "usage/resume";
+    type Reply = ();
 }
 
 impl Catalog {
@@ -150,6 +162,26 @@ impl Catalog {
         self.fresh().await
     }
 
+    /// Registers `resume`, which lets this node lease a key's quota again after it has returned it.
+    pub fn on_resume_request(
+        &self,
+        resume: impl Fn(UsagePlanId, ApiKeyId) + Send + Sync + 'static,
+    ) {
+        self.cluster.receive(move |_, Resume(AskReturn { plan, key })| {
+            resume(UsagePlanId::new(plan), ApiKeyId::new(key));
+            std::future::ready(())
+        });
+    }
+
+    /// Lets all nodes lease a key's quota again after [`Catalog::reclaim_leases`].
+    pub fn resume_leases(&self, plan: &UsagePlanId, key: &ApiKeyId) {
+        for member in self.cluster.member_ids() {
+            let message = Resume(AskReturn { plan: plan.to_string(), key: key.to_string() });
+            let cluster = self.cluster.clone();
+            tokio::spawn(async move { cluster.send(member, message, ANSWER_TIMEOUT).await });
+        }
+    }
+
     /// Served requests that are not counted as used yet, by key and day; negative where nodes have
     /// leased tokens that they have not spent.
     pub async fn uncounted_usage(
@@ -172,7 +204,8 @@ impl Catalog {
     ) -> Result<MeasuredUsage, Error> {
         let recorded = |key| self.read(|documents| documents.usage(plan, key, days));
         let records = keys.iter().map(recorded).collect::<Result<_, _>>()?;
-        let mut measured = MeasuredUsage { records, silent: Vec::new(), is_stalled: false };
+        let mut measured =
+            MeasuredUsage { records, silent: Vec::new(), is_stalled: false, is_exact: true };
         let mut members = self.cluster.member_ids();
         let mut open: Vec<_> = keys.iter().zip(&mut measured.records).collect();
         for attempt in 1..=MAX_MEASUREMENTS {
@@ -189,7 +222,9 @@ impl Catalog {
             let is_last = attempt == MAX_MEASUREMENTS || !is_fresh;
             for (key, record) in std::mem::take(&mut open) {
                 let current = recorded(key)?;
-                if is_last || (current == *record && !balances.unsettled.contains(key.as_str())) {
+                let is_stable = current == *record && !balances.unsettled.contains(key.as_str());
+                if is_last || is_stable {
+                    measured.is_exact &= is_stable && is_fresh;
                     *record = balances.correct(key, current);
                 } else {
                     *record = current;
@@ -197,6 +232,7 @@ impl Catalog {
                 }
             }
             measured.is_stalled = !is_fresh || !balances.unsettled.is_empty();
+            measured.is_exact &= balances.silent.is_empty();
             measured.silent.extend(balances.silent);
         }
         Ok(measured)

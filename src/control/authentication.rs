@@ -22,7 +22,8 @@ impl Control {
         Ok(())
     }
 
-    pub(super) fn needs_identities(&self, call: &Call) -> bool {
+    /// Whether [`Control::catch_up`] waits for the cluster.
+    pub fn needs_identities(&self, call: &Call) -> bool {
         if matches!(self.settings.authentication, Authentication::Off) {
             return false;
         }

@@ -14,8 +14,8 @@ use crate::bodies::Format;
 use crate::service::Opaque;
 use crate::wire::{Answer, Call, Error};
 use crate::{
-    Audited, Callers, Consistency, Context, Control, Output, Route, Service, audit, constraints,
-    request_id, unsupported,
+    Audited, Callers, Consistency, Context, Control, Output, Route, Service, Warnings, audit,
+    constraints, request_id, unsupported,
 };
 use turnpike_catalog::{Witness, witnessed};
 use turnpike_iam::Caller;
@@ -23,7 +23,7 @@ use turnpike_model::work;
 
 /// Maximum number of attempts at an operation whose edit meets a conflict.
 const MAX_ATTEMPTS: u32 = 20;
-/// Time after which [`Consistency::BestEffort`] uses this node's state.
+/// Time after which a node without a majority gives up catching up. An election takes less.
 const BEST_EFFORT: Duration = Duration::from_secs(3);
 
 /// A service that the node serves, with its state.
@@ -102,6 +102,16 @@ impl Control {
         context.run().await
     }
 
+    /// Catches up with the cluster, for work that must also be possible without a majority. Returns
+    /// whether this node has the latest state.
+    pub async fn try_to_catch_up(&self) -> bool {
+        let mut fresh = std::pin::pin!(self.catalog.fresh());
+        match tokio::time::timeout(BEST_EFFORT + self.catalog.allowance(), &mut fresh).await {
+            Ok(result) => result.is_ok(),
+            Err(_) => self.catalog.cluster().health().has_majority && fresh.await.is_ok(),
+        }
+    }
+
     /// Routes a call. Its input is still empty.
     fn context(&self, call: &Call, caller: Arc<Caller>) -> Result<Context, Error> {
         let Registered { service, state } = self.registered(call)?.clone();
@@ -114,7 +124,7 @@ impl Control {
             granted: Arc::default(),
             service,
             state,
-            warnings: Arc::default(),
+            warnings: Warnings::default(),
             kept: Arc::default(),
         })
     }
@@ -169,7 +179,7 @@ impl Context {
                 Output::Members(members) => protocol.respond(operation, &self.call, members),
                 Output::Response(response) => response,
             };
-            Ok(self.with_warnings(response))
+            Ok(self.warnings.attach(response, self.operation(), &self.caller))
         }))
     }
 
@@ -177,10 +187,7 @@ impl Context {
         let (catalog, operation) = (&self.control.catalog, self.route.operation);
         match operation.consistency {
             Consistency::Latest => catalog.fresh().await?,
-            Consistency::BestEffort => {
-                let within = BEST_EFFORT + catalog.allowance();
-                let _ = tokio::time::timeout(within, catalog.fresh()).await;
-            }
+            Consistency::BestEffort => drop(self.control.try_to_catch_up().await),
             Consistency::Local => {}
         }
         let needs = match self.authorize() {

@@ -45,7 +45,6 @@ use turnpike_model::portal_site::{Slot, default_host};
 use turnpike_model::rest::{ROLLOUT_TAG, Strings};
 use turnpike_observe::clock::Clock;
 use turnpike_rollouts::ROLLOUT_LEVEL;
-use wire::Error;
 
 pub use audit::{Audited, vouched_for};
 pub use condition_keys::is_listed;
@@ -56,7 +55,7 @@ pub use public_url::{ApiAddress, PublicUrl, stage_path};
 pub use service::{
     Callers, Consistency, Context, Effect, Operation, Output, Parsed, Protocol, Route, Run, Service,
 };
-pub use warnings::AWS_REJECTS;
+pub use warnings::{AWS_REJECTS, Warnings};
 
 /// The control plane of one node. Cheap to clone.
 #[derive(Clone)]
@@ -88,6 +87,8 @@ pub struct Control {
     /// The events of log groups.
     pub logs: Logs,
     services: Arc<[frame::Registered]>,
+    /// The warnings of the call that this handle belongs to, if there is one.
+    warnings: Option<Warnings>,
 }
 
 /// Functions that list the settings of a deployment that cannot work. Only the data plane knows
@@ -206,6 +207,7 @@ impl Control {
             aws_rejections: false,
             logs,
             services: Arc::default(),
+            warnings: None,
         }
     }
 
@@ -232,21 +234,18 @@ impl Control {
     }
 
     /// Waits until every live node has dealt with a commit: from then on it serves what was
-    /// deployed.
-    pub async fn settle(&self, index: u64) -> Result<(), Error> {
+    /// deployed. A node that lags causes only a warning: after an error, a client would not know
+    /// that the change was saved.
+    pub async fn settle(&self, index: u64) {
         let within = self.settings.settle_within;
-        let settled = self.catalog.settled(index, within).await;
-        if settled.lagging.is_empty() {
-            return Ok(());
+        let lagging = self.catalog.settled(index, within).await.lagging;
+        if !lagging.is_empty() {
+            self.warn(format!(
+                "The change was saved, but nodes {lagging:?} did not confirm within {} s that they \
+                 are serving it. Run `turnpike cluster status` to check them.",
+                within.as_secs()
+            ));
         }
-        // Not a status that clients try again by themselves: the change is made, and would be made
-        // twice.
-        Err(Error::conflict(format!(
-            "The change was saved, but nodes {:?} did not confirm within {} s that they are \
-             serving it.",
-            settled.lagging,
-            within.as_secs()
-        )))
     }
 }
 

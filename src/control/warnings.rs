@@ -2,11 +2,13 @@
 //! (docs/aws-compatibility.md#inputs-that-aws-rejects).
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 
 use crate::wire::{Answer, Error};
 use crate::{Context, Control};
+use turnpike_iam::Caller;
 
 /// The start of a warning about an input that AWS rejects.
 pub const AWS_REJECTS: &str = "AWS rejects ";
@@ -15,7 +17,44 @@ const MAX_WARNINGS: usize = 10;
 /// Maximum number of inputs that a node logs as tolerated.
 const MAX_LOGGED: usize = 1000;
 
+/// The warnings of one call. Clones share them.
+#[derive(Clone, Default)]
+pub struct Warnings(Arc<Mutex<BTreeSet<String>>>);
+
+impl Warnings {
+    fn add(&self, warning: String) {
+        let mut warnings = self.0.lock();
+        if warnings.len() < MAX_WARNINGS {
+            warnings.insert(warning);
+        }
+    }
+
+    /// Logs the warnings, and adds each to the response as a header.
+    pub fn attach(&self, mut response: Answer, operation: &'static str, caller: &Caller) -> Answer {
+        for warning in self.0.lock().iter() {
+            if !warning.starts_with(AWS_REJECTS) || is_first(operation, warning) {
+                tracing::warn!(operation, caller = caller.principal.arn, "{warning}");
+            }
+            response.headers.push(("x-turnpike-warning", warning.clone()));
+        }
+        response
+    }
+}
+
 impl Control {
+    /// A handle for one call, which collects its warnings.
+    pub fn with_warnings(&self, warnings: &Warnings) -> Self {
+        Self { warnings: Some(warnings.clone()), ..self.clone() }
+    }
+
+    /// Adds a warning to the current call, or logs it if there is none. It becomes a header value.
+    pub fn warn(&self, warning: String) {
+        match &self.warnings {
+            Some(warnings) => warnings.add(warning),
+            None => tracing::warn!("{warning}"),
+        }
+    }
+
     /// Whether new functions stop recursive loops, as at AWS. The scripts of a cluster that was
     /// upgraded from 0.2.0 may create functions that invoke themselves on purpose.
     pub fn stops_loops_by_default(&self) -> bool {
@@ -26,10 +65,7 @@ impl Control {
 impl Context {
     /// Adds a warning to the log and to the response. It must not quote a value, which may be secret.
     pub(crate) fn warn(&self, warning: String) {
-        let mut warnings = self.warnings.lock();
-        if warnings.len() < MAX_WARNINGS {
-            warnings.insert(warning);
-        }
+        self.warnings.add(warning);
     }
 
     /// Accepts a harmless input that AWS rejects, with a warning that names `what` it is. Under
@@ -42,18 +78,6 @@ impl Context {
             "{AWS_REJECTS}{what}. Turnpike accepts it unless --aws-rejections is set."
         ));
         Ok(())
-    }
-
-    /// Logs the warnings, and adds each to the response as a header.
-    pub(crate) fn with_warnings(&self, mut response: Answer) -> Answer {
-        for warning in self.warnings.lock().iter() {
-            if !warning.starts_with(AWS_REJECTS) || is_first(self.operation(), warning) {
-                let (operation, caller) = (self.operation(), &self.caller.principal.arn);
-                tracing::warn!(operation, caller, "{warning}");
-            }
-            response.headers.push(("x-turnpike-warning", warning.clone()));
-        }
-        response
     }
 }
 

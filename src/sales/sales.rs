@@ -155,14 +155,14 @@ impl Sales {
                 edit = edit.and(event);
             }
             let index = self.catalog.commit(edit).await?;
-            if self.catalog.settled(index, self.settle_timeout).await.lagging.is_empty() {
-                return Ok(());
+            let lagging = self.catalog.settled(index, self.settle_timeout).await.lagging;
+            if !lagging.is_empty() {
+                tracing::warn!(
+                    ?lagging,
+                    "a change was saved, but some nodes have not confirmed it"
+                );
             }
-            // Clients retry a 503, which would repeat the change.
-            Err(Error::Conflict(format!(
-                "The change was saved, but not all nodes confirmed it within {} s.",
-                self.settle_timeout.as_secs()
-            )))
+            Ok(())
         })
     }
 }

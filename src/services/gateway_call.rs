@@ -48,7 +48,8 @@ impl<'a, const VERSION: u8> GatewayCall<'a, VERSION> {
 
     /// Commits an edit and waits until every live node serves it.
     pub(crate) async fn publish(&self, edit: Edit) -> Result<(), Error> {
-        self.control.settle(self.commit(edit).await?).await
+        self.control.settle(self.commit(edit).await?).await;
+        Ok(())
     }
 
     /// Commits `edit` together with the update of a document, unless the document is unchanged.

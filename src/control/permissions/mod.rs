@@ -116,7 +116,7 @@ impl Context {
         };
         Control {
             catalog: self.control.catalog.guarded_by(Arc::new(guard)),
-            ..self.control.clone()
+            ..self.control.with_warnings(&self.warnings)
         }
     }
 }

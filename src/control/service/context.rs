@@ -1,16 +1,14 @@
 //! The state of one call, which the frame passes to an operation.
 
 use std::any::Any;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use super::{Parsed, Route, Service};
-use crate::Control;
 use crate::access::Need;
 use crate::wire::{Call, Error};
+use crate::{Control, Warnings};
 use turnpike_iam::Caller;
 use turnpike_model::arn;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
@@ -35,7 +33,7 @@ pub struct Context {
     pub granted: Arc<[Need]>,
     pub(crate) service: &'static Service,
     pub(crate) state: Opaque,
-    pub(crate) warnings: Arc<Mutex<BTreeSet<String>>>,
+    pub(crate) warnings: Warnings,
     pub(crate) kept: Arc<OnceCell<Opaque>>,
 }
 

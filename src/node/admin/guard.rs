@@ -1,7 +1,10 @@
 //! The steps before the handler of every signed route, in one order: admit, receive, catch up,
-//! authenticate, authorize. The audit trail records the outcome. Only handlers parse bodies.
+//! authenticate, authorize. Every handler but those of the status sees all acknowledged changes,
+//! unless the node has no majority. The audit trail records the outcome. Only handlers parse bodies.
 
 use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use actix_web::web::{Data, Payload};
@@ -14,7 +17,7 @@ use crate::node::shared::Shared;
 use turnpike_control::access::Need;
 use turnpike_control::bodies::Expected;
 use turnpike_control::wire::{Answer, Call, Error};
-use turnpike_control::{Audited, Control, listener, request_id};
+use turnpike_control::{Audited, Control, Warnings, listener, request_id};
 use turnpike_iam::Caller;
 use turnpike_model::id::{ApiId, StageName};
 
@@ -133,22 +136,22 @@ pub(super) async fn serve(
         let (caller, hash) = check(&shared, &call, permission, is_upload).await?;
         let user = caller.principal.clone();
         let (call, segments) = (Rc::clone(&call), call.segments());
-        let context =
-            Context { shared: shared.clone(), call, caller, pattern, permission, segments };
+        let warnings = Warnings::default();
+        let (own, _caught_up) = for_call(&shared, &call, permission, &warnings).await;
+        let context = Context { shared: own, call, caller, pattern, permission, segments };
+        let finish = |it| listener::respond(warnings.attach(it, pattern, &context.caller));
         match handler {
             Handler::Live(respond) if is_handshake(&request) => {
                 shared.feeds.open(&request, Some(&user), changes(context, respond)).await
             }
             Handler::Buffered(respond) | Handler::Live(respond) => {
-                respond(&context).await.map(listener::respond)
+                respond(&context).await.map(finish)
             }
             Handler::Feed(messages) => {
                 shared.feeds.open(&request, Some(&user), messages(context)?).await
             }
             Handler::Download(send) => send(&context).await,
-            Handler::Upload(receive) => {
-                receive(&context, payload, hash).await.map(listener::respond)
-            }
+            Handler::Upload(receive) => receive(&context, payload, hash).await.map(finish),
         }
     };
     let audited = match permission {
@@ -160,6 +163,25 @@ pub(super) async fn serve(
     };
     let response = control.audited((&call, id), audited, work).await;
     response.unwrap_or_else(|error| listener::respond(error.answer().of_request(id)))
+}
+
+/// The node's state for one authorized call. While the returned flag exists, a handler that must fail
+/// without a majority can ask to catch up at no cost.
+async fn for_call(
+    shared: &Shared,
+    call: &Call,
+    permission: Permission,
+    warnings: &Warnings,
+) -> (Data<Shared>, Option<Arc<AtomicBool>>) {
+    let (mut control, mut caught_up) = (shared.control.with_warnings(warnings), None);
+    // `check` has caught up for every caller but the root user.
+    if !matches!(permission, Permission::Status(_))
+        && (control.needs_identities(call) || control.try_to_catch_up().await)
+    {
+        let (catalog, flag) = control.catalog.caught_up();
+        (control.catalog, caught_up) = (catalog, Some(flag));
+    }
+    (Data::new(Shared { control, ..shared.clone() }), caught_up)
 }
 
 /// Authenticates and authorizes a call. For an upload, also returns the signed hash of the body.

@@ -25,7 +25,7 @@ pub(super) async fn start(context: &Context) -> Result<Answer, Error> {
     shared.control.authorize_stage_variables(caller, (&api, &stage), &start.variables).await?;
     let started = shared.rollouts.start(&api, &stage, start).await.map_err(refused)?;
     if let Some(index) = started.index {
-        shared.control.settle(index).await?;
+        shared.control.settle(index).await;
     }
     Ok(Answer::json(200, json!({ "warnings": started.warnings })))
 }
@@ -35,7 +35,7 @@ pub(super) async fn change(context: &Context) -> Result<Answer, Error> {
     let (Context { shared, call, .. }, (api, stage)) = (context, context.stage());
     let order = order(context.name("action"), &body(call)?).ok_or_else(|| context.unknown())?;
     let index = shared.rollouts.obey(&api, &stage, order, call.caller()).await.map_err(refused)?;
-    shared.control.settle(index).await?;
+    shared.control.settle(index).await;
     Ok(Answer::json(200, json!({})))
 }
 
@@ -61,7 +61,7 @@ pub(super) async fn roll_back(context: &Context) -> Result<Answer, Error> {
     let to = body(call)?.get("deploymentId").and_then(Value::as_str).map(DeploymentId::new);
     let done = shared.rollouts.roll_back(&api, &stage, to, call.caller()).await;
     let (index, deployment, was_rolled_back) = done.map_err(refused)?;
-    shared.control.settle(index).await?;
+    shared.control.settle(index).await;
     let mut response = json!({ "deploymentId": deployment });
     if was_rolled_back {
         response["warning"] = json!(format!(

@@ -153,7 +153,8 @@ impl Browser {
             login.ok_or_else(|| Error::access_denied("Failed authentication".to_owned()))?;
             control.authenticate(&call)?;
             let Some(edit) = edit else { return Ok(()) };
-            control.settle(control.catalog.commit(edit).await?).await
+            control.settle(control.catalog.commit(edit).await?).await;
+            Ok(())
         };
         control.audited((&call, request_id()), Some(audited), work).await
     }

@@ -82,7 +82,7 @@ impl Target<'_> {
         let key = catalog.seal(&key_to_store(&given.key));
         let edit = edit.put(&keys::certificate_key(&id), &key);
         let index = catalog.commit(edit).await?;
-        self.control.settle(index).await?;
+        self.control.settle(index).await;
         Ok(json(Members::new().set("CertificateArn", self.arn(&id))))
     }
 

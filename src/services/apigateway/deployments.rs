@@ -76,7 +76,7 @@ impl Target<'_> {
             .create(&keys::snapshot(api, &deployment.id), &snapshot);
         let index = self.commit(edit).await?;
         if name.is_some() {
-            self.control.settle(index).await?;
+            self.control.settle(index).await;
         }
         let review = self.control.review.methods;
         let warning = deployment_warning::of(move || review(&snapshot)).await;

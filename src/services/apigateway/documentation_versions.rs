@@ -57,7 +57,7 @@ impl Target<'_> {
         })?;
         let index = self.commit(edit.create(&key, &version)).await?;
         if stage.is_some() {
-            self.control.settle(index).await?;
+            self.control.settle(index).await;
         }
         Ok(Answer::json(201, members(&version)))
     }

@@ -247,7 +247,8 @@ pub(crate) async fn create(
         edit = edit.create(&keys::domain_name_key(&label), &control.catalog.seal(key.as_bytes()));
     }
     let index = control.catalog.commit(edit).await?;
-    control.settle(index).await
+    control.settle(index).await;
+    Ok(())
 }
 
 /// Writes a domain name that was changed, if it was, and waits until it is served so. Its trust
@@ -279,7 +280,8 @@ pub(crate) async fn update(
     let edit = domain_certificates::rely(control, changed, edit);
     let edit = edit.update(&keys::domain_name(&label), found, changed);
     let index = control.catalog.commit(edit).await?;
-    control.settle(index).await
+    control.settle(index).await;
+    Ok(())
 }
 
 /// Deletes a domain name. Its mappings and, if it is private, its access associations go with it.
@@ -295,7 +297,8 @@ pub(crate) async fn delete(control: &Control, label: &str) -> Result<(), Error> 
         Ok::<_, Error>(edit.delete(&key, &found).discard_below(&key))
     })?;
     let index = control.catalog.commit(edit).await?;
-    control.settle(index).await
+    control.settle(index).await;
+    Ok(())
 }
 
 /// The host of a domain name's edge endpoint, and its zone.

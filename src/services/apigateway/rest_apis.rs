@@ -176,7 +176,7 @@ impl Target<'_> {
         })?;
         let index = self.commit(edit).await?;
         if stages > 0 {
-            self.control.settle(index).await?;
+            self.control.settle(index).await;
         }
         Ok(Answer::empty(202))
     }

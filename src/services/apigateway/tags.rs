@@ -91,7 +91,7 @@ impl Target<'_> {
         if tags != found.tags {
             let index = self.commit((found.retag)(tags)).await?;
             if is_stage || is_plan {
-                self.control.settle(index).await?;
+                self.control.settle(index).await;
             }
             if let Taggable::UsagePlan(plan) = &thing {
                 self.warn_of_unused_enrollment(plan);

@@ -7,14 +7,14 @@ use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
 use super::{Target, api_keys, usage_plans};
-use turnpike_catalog::{Edit, Stored, keys};
+use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{
     Answer, Call, Error, Input, Members, Op, Operation, any_of, operations,
 };
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::usage::{Record, Window, date};
-use turnpike_model::rest::{Quota, Usage};
+use turnpike_model::rest::{Quota, Usage, UsagePlan};
 
 /// Maximum number of days in one report of usage.
 const MAX_DAYS: i64 = 90;
@@ -66,8 +66,7 @@ impl Target<'_> {
         Ok((all, position))
     }
 
-    /// Takes back what nodes have leased of the quota before it grants more, so that exactly
-    /// `remaining` is left.
+    /// Leaves exactly `remaining` requests.
     pub(super) async fn update_usage(&self, plan: &str, key: &str) -> Result<Answer, Error> {
         let (id, key) = (UsagePlanId::new(plan), ApiKeyId::new(key));
         let operations = operations(self.body, "updateUsageInput")?;
@@ -75,54 +74,94 @@ impl Target<'_> {
         for operation in &operations {
             patch(&mut remaining, operation)?;
         }
-        if remaining.is_some() {
-            // From the commit on exactly what the caller says is left: nobody spends earlier
-            // leases.
-            self.control.catalog.reclaim_leases(&id, &key).await?;
-        }
         let today = date(usage_plans::quota_time(self.control)?);
         let days = Window { first: today, last: today };
-        let (plan, found, record) = self.read(|documents| {
-            let plan = usage_plans::find(documents, &id)?;
-            if !documents.exists(&keys::usage_plan_key(&id, &key)) {
-                return Err(Error::not_found(api_keys::MISSING));
-            }
-            let found: Option<Stored<Usage>> = documents.get(&keys::usage(&id, &key, today))?;
-            let record = documents.usage(&plan.value, &key, days)?;
-            Ok((plan, found, record))
-        })?;
-        let Some(quota) = plan.value.quota else {
-            return Err(Error::bad_request(format!("Usage Plan {id} does not have a quota")));
-        };
         let (catalog, only) = (&self.control.catalog, std::slice::from_ref(&key));
-        let record = match remaining {
-            // The commit checks the record, and has to arrive before the nodes lease again.
-            Some(_) => catalog.balances(&id, only).await.correct(&key, record),
-            None => catalog
-                .measure_usage(&plan.value, only, days)
-                .await?
-                .records
-                .pop()
-                .unwrap_or(record),
-        };
-        let mut told = pair(Some(&quota), &record, today);
+        let before = self.read(|documents| Recorded::read(documents, &id, &key, today))?;
+        let mut measured = catalog.measure_usage(&before.plan.value, only, days).await?;
+        let used = measured.records.pop().unwrap_or(before.record);
+        let mut told = pair(Some(&before.quota), &used, today);
         if let Some(remaining) = remaining {
-            let mut changed = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
-            let granted = &mut changed.days.entry(today.day()).or_default().granted;
-            *granted = granted.saturating_add(quota.grant_for(&record, today, remaining));
-            let document = keys::usage(&id, &key, today);
-            let edit = Edit::new()
-                .rely_on(&keys::usage_plan(&id), &plan)
-                .require(&keys::usage_plan_key(&id, &key));
-            let edit = match &found {
-                Some(found) => edit.update(&document, found, &changed),
-                None => edit.create(&document, &changed),
+            let now = self.read(|documents| Recorded::read(documents, &id, &key, today))?;
+            // Leases can stay if they are a part of what is to remain, so callers notice nothing.
+            let grant = now.quota.grant_for(&used, today, remaining);
+            let covers_leases = grant >= now.quota.grant_for(&now.record, today, 0);
+            let has_same_grants = now.record.day(today).granted == used.day(today).granted;
+            let index = if !has_same_grants {
+                return Err(Error::Overtaken);
+            } else if measured.is_exact && covers_leases {
+                self.commit(now.grant(&key, today, grant)).await?
+            } else {
+                let granted = self.grant_without_leases(&id, &key, today, remaining).await;
+                catalog.resume_leases(&id, &key);
+                granted?
             };
-            self.publish(edit).await?;
+            self.control.settle(index).await;
             told.1 = i64::try_from(remaining).unwrap_or(i64::MAX);
         }
         let values = Map::from_iter([(key.to_string(), json!([told]))]);
         Ok(Answer::json(200, members(&id, days, values)))
+    }
+
+    /// Takes back what nodes have leased, so that nobody spends earlier leases after the commit.
+    async fn grant_without_leases(
+        &self,
+        plan: &UsagePlanId,
+        key: &ApiKeyId,
+        today: Date,
+        remaining: u64,
+    ) -> Result<u64, Error> {
+        let catalog = &self.control.catalog;
+        catalog.reclaim_leases(plan, key).await?;
+        let now = self.read(|documents| Recorded::read(documents, plan, key, today))?;
+        // The commit checks the record, and has to arrive before the nodes lease again.
+        let balances = catalog.balances(plan, std::slice::from_ref(key)).await;
+        let used = balances.correct(key, now.record.clone());
+        self.commit(now.grant(key, today, now.quota.grant_for(&used, today, remaining))).await
+    }
+}
+
+/// A key's usage in a plan as of one commit. Leased tokens count as used.
+struct Recorded {
+    plan: Stored<UsagePlan>,
+    quota: Quota,
+    month: Option<Stored<Usage>>,
+    record: Record,
+}
+
+impl Recorded {
+    fn read(
+        documents: &Documents<'_>,
+        id: &UsagePlanId,
+        key: &ApiKeyId,
+        today: Date,
+    ) -> Result<Self, Error> {
+        let plan = usage_plans::find(documents, id)?;
+        if !documents.exists(&keys::usage_plan_key(id, key)) {
+            return Err(Error::not_found(api_keys::MISSING));
+        }
+        let Some(quota) = plan.value.quota else {
+            return Err(Error::bad_request(format!("Usage Plan {id} does not have a quota")));
+        };
+        let month = documents.get(&keys::usage(id, key, today))?;
+        let record = documents.usage(&plan.value, key, Window { first: today, last: today })?;
+        Ok(Self { plan, quota, month, record })
+    }
+
+    /// The edit that adds to today's grant, if the usage is still as it was read.
+    fn grant(&self, key: &ApiKeyId, today: Date, more: i64) -> Edit {
+        let id = &self.plan.value.id;
+        let mut changed = self.month.as_ref().map(|found| found.value.clone()).unwrap_or_default();
+        let granted = &mut changed.days.entry(today.day()).or_default().granted;
+        *granted = granted.saturating_add(more);
+        let edit = Edit::new()
+            .rely_on(&keys::usage_plan(id), &self.plan)
+            .require(&keys::usage_plan_key(id, key));
+        let document = keys::usage(id, key, today);
+        match &self.month {
+            Some(found) => edit.update(&document, found, &changed),
+            None => edit.create(&document, &changed),
+        }
     }
 }
 

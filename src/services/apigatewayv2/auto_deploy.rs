@@ -4,7 +4,10 @@
 //! At AWS it happens some time after the change; here it is done when the call that changed the API
 //! is answered.
 
+use std::time::Duration;
+
 use futures_util::future::LocalBoxFuture;
+use tokio::time::{Instant, sleep};
 
 use super::{Target, deployments, stages};
 use crate::deployment_warning;
@@ -21,20 +24,37 @@ const BY: &str = "the stage itself";
 /// Maximum number of automatic deployments that are kept though no stage serves them any longer;
 /// deployments that people made are all kept.
 const KEPT: usize = 25;
+/// Time for which a deployment is repeated after its call has ended.
+const RETRY_TIME: Duration = Duration::from_secs(300);
+/// Interval between those attempts.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Target<'_> {
     /// Has the stages that deploy by themselves serve what the API is now, and waits until they do.
+    /// The change is saved already, so a failed deployment is a warning and the stage's status.
     pub(super) async fn deploy_by_itself(&self, api: &ApiId) -> Result<(), Error> {
         if !deploys_by_itself(self.control, api)? || auto_deploy::postpone() {
             return Ok(());
         }
+        let changed_at = self.control.catalog.read(|documents| documents.index());
         // On its own, not as a part of the operation: the change that was made is not made again.
-        match retry_on_conflict(async || deploy_once(self.control, api).await).await {
+        match deploy(self.control, api, changed_at).await {
             Ok(index) => self.control.settle(index).await,
-            Err(error) => Err(Error::conflict(format!(
-                "The change was saved, but the automatic deployment failed: {error}"
-            ))),
+            Err(error) => {
+                self.control.warn(
+                    "The change was saved, but its automatic deployment failed. The stage's \
+                     LastDeploymentStatusMessage has the cause."
+                        .to_owned(),
+                );
+                tokio::task::spawn_local(retry(
+                    self.control.clone(),
+                    api.clone(),
+                    changed_at,
+                    error,
+                ));
+            }
         }
+        Ok(())
     }
 
     /// Gives the stages that deploy automatically the API's annotations. Annotations do not affect
@@ -64,7 +84,7 @@ impl Target<'_> {
 pub fn resume(control: &Control, api: ApiId) -> LocalBoxFuture<'_, Result<(), Error>> {
     Box::pin(async move {
         if deploys_by_itself(control, &api)? {
-            let index = retry_on_conflict(async || deploy_once(control, &api).await).await?;
+            let index = deploy(control, &api, control.catalog.read(|it| it.index())).await?;
             control.catalog.settled(index, control.settings.settle_within).await;
         }
         Ok(())
@@ -73,6 +93,60 @@ pub fn resume(control: &Control, api: ApiId) -> LocalBoxFuture<'_, Result<(), Er
 
 fn deploys_by_itself(control: &Control, api: &ApiId) -> Result<bool, Error> {
     control.catalog.read(|documents| Ok(!waiting(documents, api)?.is_empty()))
+}
+
+/// Deploys the changes up to an index, unless other calls have done so. Returns an index that has the
+/// deployment.
+async fn deploy(control: &Control, api: &ApiId, changed_at: u64) -> Result<u64, Error> {
+    let _turn = auto_deploy::take_turn(api).await;
+    retry_on_conflict(async || {
+        match control.catalog.read(|it| covered_at(it, api, changed_at))? {
+            Some(index) => Ok(index),
+            None => deploy_once(control, api).await,
+        }
+    })
+    .await
+}
+
+/// The current index, if the stages have been given the changes up to `changed_at`.
+///
+/// The first automatic deployment after a change may have read the API before it. The second has
+/// not: it commits only if it has read the stages as the first one left them.
+fn covered_at(
+    documents: &Documents<'_>,
+    api: &ApiId,
+    changed_at: u64,
+) -> Result<Option<u64>, Error> {
+    let mut later = documents.list(&keys::api_deployments(api))?;
+    later.retain(|found| {
+        // An update of the description changes only the deployment's own revision.
+        let snapshot = || documents.pick(&keys::api_snapshot(api, &found.value.id));
+        found.value.auto_deployed
+            && found.revision > changed_at
+            && snapshot().is_some_and(|snapshot| snapshot.revision() > changed_at)
+    });
+    Ok((later.len() >= 2).then(|| documents.index()))
+}
+
+/// Reports a failed deployment in the stages, and repeats it while the cluster is unavailable or busy.
+async fn retry(control: Control, api: ApiId, changed_at: u64, mut error: Error) {
+    let deadline = Instant::now() + RETRY_TIME;
+    while (matches!(error, Error::Overtaken) || error.parts().0 == 503) && Instant::now() < deadline
+    {
+        sleep(RETRY_INTERVAL).await;
+        match deploy(&control, &api, changed_at).await {
+            Ok(_) => return,
+            Err(again) => error = again,
+        }
+    }
+    tracing::warn!(%api, %error, "an automatic deployment failed; the API's next change repeats it");
+    let status = Some(format!("Deployment attempt failed: {error}"));
+    let report = async || {
+        let stages = control.catalog.read(|documents| waiting(documents, &api))?;
+        let set = |stage: &mut Stage| stage.last_deployment_status.clone_from(&status);
+        Ok(control.catalog.commit(tell(&api, &stages, Edit::new(), set)).await?)
+    };
+    let _ = retry_on_conflict(report).await;
 }
 
 async fn deploy_once(control: &Control, api: &ApiId) -> Result<u64, Error> {

@@ -50,7 +50,7 @@ impl Target<'_> {
         })?;
         let index = self.commit(edit).await?;
         if name.is_some() {
-            self.control.settle(index).await?;
+            self.control.settle(index).await;
         }
         let review = self.control.review.routes;
         let warning = deployment_warning::of(move || review(&snapshot)).await;

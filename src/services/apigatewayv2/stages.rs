@@ -55,7 +55,7 @@ impl Target<'_> {
         let index = self.commit(edit).await?;
         match stage.auto_deploy {
             true => self.deploy_by_itself(api).await?,
-            false => self.control.settle(index).await?,
+            false => self.control.settle(index).await,
         }
         self.answer_stage(201, api, &stage.name)
     }
@@ -104,7 +104,7 @@ impl Target<'_> {
             match changed.auto_deploy && !found.value.auto_deploy {
                 // It begins with what the API is now.
                 true => self.deploy_by_itself(api).await?,
-                false => self.control.settle(index).await?,
+                false => self.control.settle(index).await,
             }
         }
         self.answer_stage(200, api, name)

@@ -181,7 +181,7 @@ impl Target<'_> {
             "DeleteTrail" => Edit::new().delete(&key, &found),
             _ => Edit::new().update(&key, &found, &trail),
         };
-        self.control.settle(self.control.catalog.commit(edit).await?).await?;
+        self.control.settle(self.control.catalog.commit(edit).await?).await;
         Ok(json!({}))
     }
 

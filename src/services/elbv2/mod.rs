@@ -111,7 +111,7 @@ impl<'a> Target<'a> {
             _ => self.catalog.commit(edit).await?,
         };
         drop(turn);
-        self.context.control.settle(index).await?;
+        self.context.control.settle(index).await;
         Ok(output)
     }
 

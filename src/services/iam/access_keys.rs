@@ -38,9 +38,7 @@ impl Target<'_> {
             Ok((edit, key))
         })?;
         let index = self.commit(edit).await?;
-        if let Err(error) = self.control.settle(index).await {
-            tracing::warn!(%error, key = key.id, "an access key has not reached all nodes yet");
-        }
+        self.control.settle(index).await;
         let shown =
             show::access_key(&key, now).set("SecretAccessKey", credentials.secret_access_key);
         Ok(Some(Members::new().set("AccessKey", shown)))

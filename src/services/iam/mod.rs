@@ -144,7 +144,7 @@ impl<'a> Target<'a> {
     ) -> Result<T, Error> {
         let (edit, made) = self.read(decide)?;
         let index = self.commit(edit).await?;
-        self.control.settle(index).await?;
+        self.control.settle(index).await;
         Ok(made)
     }
 

@@ -183,7 +183,8 @@ impl<'a> Target<'a> {
     /// Makes a change, and waits until every node goes by it.
     async fn commit(&self, edit: Edit) -> Result<(), Error> {
         let index = self.control.catalog.commit(edit).await?;
-        self.control.settle(index).await
+        self.control.settle(index).await;
+        Ok(())
     }
 
     /// Now, in milliseconds since 1970.

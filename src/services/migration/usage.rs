@@ -58,7 +58,7 @@ pub async fn import_usage(
             edit = edit.and(added);
         }
         if changed > 0 {
-            control.settle(control.catalog.commit(edit).await?).await?;
+            control.settle(control.catalog.commit(edit).await?).await;
         }
         Ok(changed)
     };

@@ -101,7 +101,7 @@ impl<'a> Target<'a> {
         let (edit, output) = decide()?;
         let index = self.catalog.commit(edit).await?;
         drop(turn);
-        self.context.control.settle(index).await?;
+        self.context.control.settle(index).await;
         Ok(output)
     }
 

@@ -189,7 +189,7 @@ impl<'a> Target<'a> {
 
     /// All nodes sample by the change when it returns.
     async fn commit(&self, edit: Edit, rule: &SamplingRule) -> Result<Members, Error> {
-        self.control.settle(self.control.catalog.commit(edit).await?).await?;
+        self.control.settle(self.control.catalog.commit(edit).await?).await;
         Ok(Members::new().set("SamplingRuleRecord", rule::record(rule, &self.arns)))
     }
 }

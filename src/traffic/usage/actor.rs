@@ -68,6 +68,11 @@ pub(super) struct Recall(pub(super) ApiKeyId);
 #[rtype(result = "bool")]
 pub(super) struct Withdraw(pub(super) ApiKeyId);
 
+/// Ends the pause of a key's leases after a [`Withdraw`].
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(super) struct Resume(pub(super) ApiKeyId);
+
 /// Gives back all tokens of the plan, and stops the actor.
 #[derive(Message)]
 #[rtype(result = "()")]
@@ -264,6 +269,15 @@ impl Handler<Withdraw> for PlanActor {
             }
             None => Box::pin(ready(self.leases.is_free_of(&key)).into_actor(self)),
         }
+    }
+}
+
+impl Handler<Resume> for PlanActor {
+    type Result = ();
+
+    fn handle(&mut self, Resume(key): Resume, context: &mut Self::Context) {
+        self.leases.resume(&key);
+        self.read_inbox(context);
     }
 }
 

@@ -27,7 +27,7 @@ const KEPT_SECONDS: f64 = 5.0;
 /// Least demand that is assumed of a key that has come into use since the last review, in tokens
 /// per second.
 const INITIAL_DEMAND: u32 = 32;
-/// Time after a withdrawal of a key's tokens in which no lease is asked for.
+/// Maximum time after a withdrawal of a key's tokens in which no lease is asked for.
 const WITHDRAWAL_PAUSE: Duration = Duration::from_millis(300);
 /// Weight of the latest review in the moving average of a key's demand.
 const DEMAND_WEIGHT: f64 = 0.5;
@@ -163,6 +163,13 @@ impl Leases {
         tracked.paused_until = Some(Instant::now() + WITHDRAWAL_PAUSE + 2 * self.allowance);
         self.pending.extend(give_back(&tracked.quota, 0));
         self.pending.extend(give_back_stale(&tracked.quota));
+    }
+
+    /// Ends the pause after a withdrawal.
+    pub(super) fn resume(&mut self, key: &ApiKeyId) {
+        if let Some(tracked) = self.keys.get_mut(key) {
+            tracked.paused_until = None;
+        }
     }
 
     fn is_paused(&self, key: &ApiKeyId) -> bool {

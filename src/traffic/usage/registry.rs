@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use turnpike_cluster::Cluster;
 
-use super::actor::{Close, Observe, Observed, PlanActor, Recall, Withdraw};
+use super::actor::{Close, Observe, Observed, PlanActor, Recall, Resume, Withdraw};
 use super::calendar::Calendar;
 use super::cluster_store::ClusterStore;
 use super::handle::PlanHandle;
@@ -118,6 +118,11 @@ impl PlanRegistry {
         catalog.on_return_request(move |plan, key| {
             let registry = registry.clone();
             async move { registry.withdraw(plan, key).await }
+        });
+        let registry = self.clone();
+        catalog.on_resume_request(move |plan, key| {
+            // If the mailbox is full, the pause ends by its timeout.
+            let _ = registry.shared.actor(&plan).map(|actor| actor.try_send(Resume(key)));
         });
     }
 

@@ -65,7 +65,7 @@ pub async fn put(control: &Control, pattern: &str, archive: Bytes) -> Result<Ans
     for it in found.iter().map(|found| &found.value).chain([&content]) {
         code::settle(catalog, &it.code.sha256).await?;
     }
-    control.settle(committed?).await?;
+    control.settle(committed?).await;
     Ok(Answer::json(200, describe(&content)))
 }
 
@@ -87,7 +87,7 @@ pub async fn remove(control: &Control, pattern: &str) -> Result<Answer, Error> {
     })?;
     let index = catalog.commit(release(Edit::new(), &found.value).delete(&key, &found)).await?;
     code::settle(catalog, &found.value.code.sha256).await?;
-    control.settle(index).await?;
+    control.settle(index).await;
     Ok(Answer::empty(204))
 }
 
