@@ -85,6 +85,9 @@ pub struct Tuning {
     /// With [`Start::Join`] and no data: whether the node creates the cluster if all listed nodes
     /// report that they have no data either. If several nodes may, exactly one does.
     pub may_bootstrap: bool,
+    /// Selects by key the documents whose values stay on disk instead of in memory, where equal ones
+    /// are stored once. Use it for large values that are rarely read.
+    pub on_disk: Option<fn(&str) -> bool>,
 }
 
 /// Timeouts and intervals on a local network. Each timeout is extended by four times the measured

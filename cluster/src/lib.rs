@@ -70,6 +70,7 @@ mod codec;
 mod disk;
 mod frames;
 mod samples;
+mod shelf;
 mod state_lock;
 
 #[cfg(test)]

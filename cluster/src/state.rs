@@ -141,11 +141,9 @@ impl State {
 
     fn violated(&self, transaction: &Transaction) -> Option<(usize, String)> {
         let holds = |condition: &Condition| match condition {
-            Condition::Exists(key) => self.documents.get(key).is_some(),
-            Condition::Absent(key) => self.documents.get(key).is_none(),
-            Condition::Revision(key, revision) => {
-                self.documents.get(key).is_some_and(|document| document.revision == *revision)
-            }
+            Condition::Exists(key) => self.documents.revision(key).is_some(),
+            Condition::Absent(key) => self.documents.revision(key).is_none(),
+            Condition::Revision(key, revision) => self.documents.revision(key) == Some(*revision),
             Condition::Unchanged { prefix, at, count } => {
                 self.documents.unchanged(prefix, *at) == Some(*count)
             }
@@ -173,8 +171,7 @@ impl State {
                     }
                 }
                 Change::DeletePrefix { prefix } => {
-                    let keys: Vec<_> = self.documents.under(prefix).map(|(key, _)| key).collect();
-                    for key in keys {
+                    for (key, _) in self.documents.sizes(prefix) {
                         self.documents.remove(&key);
                         changed.push(ChangedKey { key, kind: Kind::Deleted });
                     }

@@ -4,7 +4,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use crate::Index;
-use crate::documents::{Cursor, Document};
+use crate::documents::{Cursor, Document, KeyedDocument};
 use crate::state::State;
 
 /// A consistent view of a node's documents.
@@ -74,6 +74,31 @@ impl View<'_> {
                 cursor.seek(Bound::Included(&format!("{}0", &key[..prefix.len() + slash])));
             }
         })
+    }
+
+    /// One short step of a search among the documents with a prefix, from the key `from` on. Returns
+    /// those whose values match, and the key at which the search continues, unless it is complete.
+    ///
+    /// `matches` is first tried on many values at once, so it must also hold for any bytes that
+    /// contain a matching value. Values that are [on disk](crate::Tuning::on_disk) count as empty.
+    pub fn search(
+        &self,
+        prefix: &str,
+        from: &str,
+        matches: &dyn Fn(&[u8]) -> bool,
+    ) -> (Vec<KeyedDocument>, Option<Arc<str>>) {
+        self.state.documents().search(prefix, from, matches)
+    }
+
+    /// The keys that start with a prefix, each with the bytes that its value has in memory before
+    /// compression.
+    pub fn sizes(&self, prefix: &str) -> Vec<(Arc<str>, usize)> {
+        self.state.documents().sizes(prefix)
+    }
+
+    /// Approximate memory that all documents take on this node, in bytes.
+    pub fn memory(&self) -> u64 {
+        self.state.documents().memory() as u64
     }
 
     /// The number of documents whose keys start with a prefix.

@@ -365,6 +365,11 @@ impl<T: Document> EncodedDocument<T> {
         memchr::memmem::find(&self.document.value, text.as_bytes()).is_some()
     }
 
+    /// The number of stored bytes.
+    pub fn size(&self) -> usize {
+        self.document.value.len()
+    }
+
     /// The stored bytes.
     pub(super) fn bytes(&self) -> &[u8] {
         &self.document.value

@@ -7,6 +7,7 @@
 mod api_keys;
 mod backup_secrets;
 mod blobs;
+mod budget;
 mod change_listener;
 mod client_identities;
 mod cluster_keys;
@@ -29,10 +30,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use memchr::memmem::Finder;
 use turnpike_cluster::{Cluster, NoSpace, Settled, TransactError, View, Watch};
 
 pub use api_keys::JoinError;
 pub use backup_secrets::SecretMismatch;
+pub use budget::Charge;
 pub use change_listener::ChangeListener;
 pub use client_identities::{CertificateUse, ClientIdentity, EncodedIdentity};
 pub use document::{Document, EncodedDocument, Stored};
@@ -58,6 +61,7 @@ pub struct Catalog {
     cluster: Cluster,
     keyring: Arc<Keyring>,
     origins: Arc<origins::Known>,
+    budget: Arc<budget::Budget>,
     /// Decides about guarded values that edits change; without one every change is made.
     guard: Option<Guard>,
     caught_up: Weak<AtomicBool>,
@@ -81,6 +85,16 @@ pub enum Error {
     /// A node's disk is full or nearly full. Nothing was changed.
     #[error(transparent)]
     NoSpace(NoSpace),
+    /// The edit would add to a catalog that has used up its budget. Nothing was changed.
+    #[error(
+        "the catalog takes {} MiB of memory and has reached its budget of {} MiB; delete unused \
+         resources, or give all nodes more memory or a higher --catalog-mib", used >> 20, budget >> 20)]
+    Full {
+        /// The catalog's memory, in bytes.
+        used: u64,
+        /// The budget, in bytes.
+        budget: u64,
+    },
     /// The edit may or may not have been made.
     #[error("the change may or may not have been applied")]
     Unknown(#[source] Arc<dyn std::error::Error + Send + Sync>),
@@ -134,6 +148,7 @@ impl Catalog {
             cluster,
             keyring: Arc::default(),
             origins: Arc::default(),
+            budget: Arc::default(),
             guard: None,
             caught_up: Weak::new(),
         }
@@ -175,6 +190,7 @@ impl Catalog {
         let added = edit.check(self.guard.as_ref())?;
         let transaction = witness::with_record(edit).and(added).into_transaction()?;
         self.check_secrets(&transaction)?;
+        self.check_budget(&transaction)?;
         let committed = self.cluster.transact(transaction).await.map_err(Error::of)?;
         witness::committed();
         Ok(committed.index)
@@ -345,6 +361,23 @@ impl Documents<'_> {
     ) -> Vec<EncodedDocument<T>> {
         let children = self.view.children_after(prefix.as_str(), after.unwrap_or_default());
         children.take(limit).map(|(key, document)| EncodedDocument::new(&key, document)).collect()
+    }
+
+    /// One short step of a search among the documents directly under a prefix, starting with the one
+    /// named `from`. Returns those whose stored bytes contain all texts, and the name at which the
+    /// search continues. Not for compressed documents.
+    pub fn search<T: Document>(
+        &self,
+        prefix: &Prefix<T>,
+        from: &str,
+        texts: &[String],
+    ) -> (Vec<EncodedDocument<T>>, Option<String>) {
+        let (prefix, finders) = (prefix.as_str(), Vec::from_iter(texts.iter().map(Finder::new)));
+        let matches = |bytes: &[u8]| finders.iter().all(|finder| finder.find(bytes).is_some());
+        let (found, next) = self.view.search(prefix, &format!("{prefix}{from}"), &matches);
+        let children = found.into_iter().filter(|(key, _)| !key[prefix.len()..].contains('/'));
+        let found = children.map(|(key, document)| EncodedDocument::new(&key, document)).collect();
+        (found, next.and_then(|key| Some(key.strip_prefix(prefix)?.to_owned())))
     }
 
     /// Whether at least so many documents are directly under a prefix. None of them is kept in memory.

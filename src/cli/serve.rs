@@ -211,6 +211,7 @@ impl Arguments {
             stores_unenforced_rules: self.web_acl_unsupported == "store",
             aws_rejections: self.aws_rejections,
             callers_memory: self.callers_mib.map(|mib| mib << 20),
+            catalog_memory: self.catalog_mib.map(|mib| mib << 20),
             bootstrap_wait: Duration::from_millis(self.bootstrap_wait_ms),
             shutdown_delay: Duration::from_secs(self.shutdown_delay_seconds),
             may_bootstrap: self.bootstrap && !self.learner,

@@ -263,6 +263,13 @@ pub(super) struct Arguments {
     #[arg(long, help_heading = LIMITS, env = "TURNPIKE_CONTROL_BODIES_MIB", value_name = "MIB",
         value_parser = clap::value_parser!(u64).range(16..1 << 20))]
     pub(super) control_bodies_mib: Option<u64>,
+    /// Memory budget for the cluster's configuration and served stages.
+    ///
+    /// At the budget, the node rejects new resources. Deletions, small updates and deployments still
+    /// work. The default is a quarter of the node's memory. Use the same value on all nodes.
+    #[arg(long, help_heading = LIMITS, env = "TURNPIKE_CATALOG_MIB", value_name = "MIB",
+        value_parser = clap::value_parser!(u64).range(1..1 << 30))]
+    pub(super) catalog_mib: Option<u64>,
     /// Queueing delay above which the node sheds load, in milliseconds.
     ///
     /// If a worker thread's backlog exceeds this time for five times as long, the thread rejects the

@@ -17,6 +17,9 @@ impl From<turnpike_catalog::Error> for Error {
                 tracing::error!(%why, "a change was rejected");
                 Self::unavailable(format!("Nothing was changed: {why}."))
             }
+            turnpike_catalog::Error::Full { .. } => {
+                Self::limit_exceeded(format!("Nothing was changed: {error}."))
+            }
             turnpike_catalog::Error::Unknown(_) => Self::unavailable(
                 "The cluster did not confirm the change in time: it may or may not have been made."
                     .to_owned(),

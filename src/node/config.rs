@@ -132,6 +132,8 @@ pub struct Options {
     pub may_bootstrap: bool,
     /// The time for which the node keeps serving after SIGTERM, while it reports that it is not ready.
     pub shutdown_delay: Duration,
+    /// The memory budget of the catalog, in bytes. By default, it follows the node's memory.
+    pub catalog_memory: Option<u64>,
 }
 
 impl Default for Options {
@@ -144,6 +146,7 @@ impl Default for Options {
             bootstrap_wait: Duration::ZERO,
             may_bootstrap: false,
             shutdown_delay: Duration::ZERO,
+            catalog_memory: None,
         }
     }
 }
@@ -289,6 +292,7 @@ impl Config {
         tuning.ephemeral = self.ephemeral;
         tuning.bootstrap_wait = options.bootstrap_wait;
         tuning.may_bootstrap = options.may_bootstrap;
+        tuning.on_disk = Some(turnpike_catalog::keys::is_kept_on_disk);
         if self.functions.as_ref().is_some_and(|it| it.isolation.mode != isolation::Mode::Off) {
             tuning.rejects = Some(isolation::is_from_function);
         }

@@ -71,7 +71,9 @@ impl Figures {
         record_node();
         self.record_api_names();
         self.recorder.set_info(metrics::WEB_ACL_UNENFORCED, self.web_acls.unenforced());
-        self.directory.register_counters();
+        metrics::gauge_of(metrics::CATALOG_MEMORY).set(self.catalog.memory() as f64);
+        metrics::gauge_of(metrics::CATALOG_BUDGET).set(self.catalog.budget() as f64);
+        self.directory.register_counters(&self.recorder);
         backend_metrics::record(&self.pools);
         record(&self.cluster);
         let pieces = self.recorder.pieces(format, process::cpu_seconds());

@@ -1,4 +1,4 @@
-//! The node's memory budgets for its peers (docs/limits.md#memory-for-callers).
+//! The node's memory budgets for its peers and its catalog (docs/limits.md).
 
 use std::sync::OnceLock;
 
@@ -39,6 +39,11 @@ impl Budgets {
             }),
         }
     }
+}
+
+/// The catalog's budget, in bytes.
+pub(super) fn for_catalog(options: &Options) -> u64 {
+    options.catalog_memory.unwrap_or_else(|| process::memory().unwrap_or(USUAL_MEMORY) / 4)
 }
 
 /// `charged` keeps its gauge, because finding it would cost more than the charge.

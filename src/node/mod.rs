@@ -305,6 +305,7 @@ async fn join(
     // Callers with a quota are served while there is too little space for changes of APIs.
     cluster.exempt_from_reserve(keys::WRITTEN_BY_QUOTAS);
     let catalog = Catalog::new(cluster.clone());
+    catalog.set_budget(memory::for_catalog(options));
     // Only a removal stops a node that is starting.
     if !cluster.caught_up().await.map_err(|_| Error::Removed(cluster.id()))? {
         tracing::warn!(

@@ -54,6 +54,11 @@ impl Series {
 }
 
 impl MethodMetrics {
+    /// Whether nothing was recorded.
+    pub fn is_idle(&self) -> bool {
+        self.0.get().is_none()
+    }
+
     /// Records a request and its response.
     pub fn record(
         &self,

@@ -225,6 +225,10 @@ metrics! {
         "Stages that this node serves.";
     DOCUMENTS: Gauge "turnpike_catalog_documents", &[],
         "Documents in the catalog.";
+    CATALOG_MEMORY: Gauge "turnpike_catalog_bytes", &[],
+        "Estimated memory of the catalog and the served stages, in bytes.";
+    CATALOG_BUDGET: Gauge "turnpike_catalog_budget_bytes", &[],
+        "Value of `turnpike_catalog_bytes` from which this node rejects new resources.";
     DISK: Gauge "turnpike_store_disk_bytes", &[],
         "Disk space used by this node's store, in bytes.";
     FREE: Gauge "turnpike_store_free_bytes", &[],

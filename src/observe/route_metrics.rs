@@ -54,6 +54,11 @@ struct RouteSeries {
 }
 
 impl RouteMetrics {
+    /// Whether nothing was recorded.
+    pub fn is_idle(&self) -> bool {
+        self.0.get().is_none()
+    }
+
     /// Counts an event. `place` contains the names of the API, the stage and the route.
     pub fn count(&self, place: [&str; 3], what: SocketCount) {
         self.series(place).counts[what as usize].increment(1);

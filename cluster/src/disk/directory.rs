@@ -6,6 +6,7 @@
 //! reach           up to which entry the log was on disk
 //! snapshot        the last snapshot
 //! addresses       where other members were last seen
+//! shelf.….new     rarely used documents, while a process runs
 //! blob-…          the blobs, by their hashes
 //! cluster.secret  only if the secret was generated at bootstrap, or received for a join token
 //! lock            held while a process runs

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use super::{Documents, KeyedDocument, page};
+use crate::shelf::Shelf;
 
 /// Documents under construction.
 #[derive(Default)]
@@ -17,8 +18,12 @@ pub(crate) struct Builder {
 }
 
 impl Builder {
+    pub(crate) fn new(shelf: Option<Arc<Shelf>>) -> Self {
+        Self { documents: Documents::new(shelf), ..Self::default() }
+    }
+
     /// Adds a document. One that is out of order is accepted, at a higher cost.
-    pub(crate) fn push(&mut self, found: KeyedDocument) {
+    pub(crate) fn push(&mut self, mut found: KeyedDocument) {
         if self.part.last().is_some_and(|(last, _)| *last >= found.0) || self.bytes >= page::SIZE {
             self.close();
         }
@@ -26,6 +31,7 @@ impl Builder {
             self.documents.insert(&found.0, found.1);
             return;
         }
+        self.documents.shelved.set(&found.0, Some(&mut found.1));
         self.bytes += page::size(std::slice::from_ref(&found));
         self.part.push(found);
     }

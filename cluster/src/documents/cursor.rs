@@ -5,6 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use super::page::Page;
+use super::shelved::Shelved;
 use super::{Documents, KeyedDocument};
 
 /// A position among the documents.
@@ -69,7 +70,8 @@ impl Iterator for Cursor<'_> {
             self.turn(Some(end));
         }
         self.at += 1;
-        Some(self.page[self.at - 1].clone())
+        let (key, document) = &self.page[self.at - 1];
+        Some((Arc::clone(key), self.documents.shelved.restore(key, document.clone())))
     }
 }
 
@@ -77,14 +79,15 @@ impl Iterator for Cursor<'_> {
 #[derive(Clone)]
 pub(crate) struct Listing {
     pages: std::vec::IntoIter<Page>,
+    shelved: Shelved,
     page: Arc<[KeyedDocument]>,
     at: usize,
     left: usize,
 }
 
 impl Listing {
-    pub(super) fn new(pages: Vec<Page>, len: usize) -> Self {
-        Self { pages: pages.into_iter(), page: Arc::default(), at: 0, left: len }
+    pub(super) fn new(pages: Vec<Page>, shelved: Shelved, len: usize) -> Self {
+        Self { pages: pages.into_iter(), shelved, page: Arc::default(), at: 0, left: len }
     }
 }
 
@@ -98,7 +101,8 @@ impl Iterator for Listing {
         }
         self.at += 1;
         self.left -= 1;
-        Some(self.page[self.at - 1].clone())
+        let (key, document) = &self.page[self.at - 1];
+        Some((Arc::clone(key), self.shelved.restore(key, document.clone())))
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {

@@ -2,12 +2,14 @@
 //!
 //! Most documents of a large application resemble each other and are rarely read. So neighbours are
 //! stored together in compressed pages. A page is unpacked when one of its documents is read, and
-//! the pages read last stay unpacked as well.
+//! the pages read last stay unpacked as well. The application can have the values of some documents
+//! kept on the [shelf](crate::shelf) instead.
 
 mod builder;
 mod cursor;
 mod page;
 mod run;
+mod shelved;
 #[cfg(test)]
 mod tests;
 
@@ -23,8 +25,10 @@ use quick_cache::sync::Cache;
 pub(crate) use builder::Builder;
 pub(crate) use cursor::{Cursor, Listing};
 use page::{Page, divide, size};
+use shelved::Shelved;
 
 use crate::Index;
+use crate::shelf::Shelf;
 
 /// Approximate size of the cache of unpacked pages, in bytes.
 const CACHE_BYTES: u64 = 8 * 1024 * 1024;
@@ -32,6 +36,8 @@ const CACHE_BYTES: u64 = 8 * 1024 * 1024;
 const MERGE_SIZE: usize = page::SIZE / 4;
 /// Memory that an unpacked document takes beside its key and value, in bytes.
 const OVERHEAD: usize = 96;
+/// Maximum number of pages that one step of a search reads: about a millisecond of work.
+const SEARCHED_PAGES: usize = 64;
 
 /// A document as of one commit. Cheap to clone. Holding it may keep some kilobytes of neighbouring
 /// documents in memory.
@@ -50,6 +56,9 @@ pub(crate) type KeyedDocument = (Arc<str>, Document);
 pub(crate) struct Documents {
     /// The pages by their first key. Each reaches up to the next one.
     pages: BTreeMap<Arc<str>, Page>,
+    /// The memory of all pages, in bytes.
+    memory: usize,
+    shelved: Shelved,
     len: usize,
     numbers: u64,
     unpacked: Cache<u64, Arc<[KeyedDocument]>, Weight>,
@@ -68,13 +77,23 @@ impl Weighter<u64, Arc<[KeyedDocument]>> for Weight {
 
 impl Default for Documents {
     fn default() -> Self {
-        let unpacked =
-            Cache::with_weighter(CACHE_BYTES as usize / (2 * page::SIZE), CACHE_BYTES, Weight);
-        Self { pages: BTreeMap::new(), len: 0, numbers: 0, unpacked }
+        Self::new(None)
     }
 }
 
 impl Documents {
+    pub(crate) fn new(shelf: Option<Arc<Shelf>>) -> Self {
+        let unpacked =
+            Cache::with_weighter(CACHE_BYTES as usize / (2 * page::SIZE), CACHE_BYTES, Weight);
+        let shelved = Shelved::new(shelf);
+        Self { pages: BTreeMap::new(), memory: 0, shelved, len: 0, numbers: 0, unpacked }
+    }
+
+    /// Approximate memory of the documents without the cache, in bytes.
+    pub(crate) fn memory(&self) -> usize {
+        self.memory + self.shelved.memory()
+    }
+
     /// The number of documents.
     pub(crate) fn len(&self) -> usize {
         self.len
@@ -82,6 +101,15 @@ impl Documents {
 
     /// The document with a key.
     pub(crate) fn get(&self, key: &str) -> Option<Document> {
+        Some(self.shelved.restore(key, self.in_page(key)?))
+    }
+
+    /// The revision of the document with a key.
+    pub(crate) fn revision(&self, key: &str) -> Option<Index> {
+        Some(self.in_page(key)?.revision)
+    }
+
+    fn in_page(&self, key: &str) -> Option<Document> {
         let (_, page) = self.page(key)?;
         page.get(key, |page| self.unpack(page))
     }
@@ -101,6 +129,43 @@ impl Documents {
         let prefix = prefix.to_owned();
         let cursor = Cursor::at(self, Bound::Included(&prefix));
         cursor.take_while(move |(key, _)| key.starts_with(&prefix))
+    }
+
+    /// The keys that start with a prefix, each with the size of its value in memory.
+    pub(crate) fn sizes(&self, prefix: &str) -> Vec<(Arc<str>, usize)> {
+        let mut sizes = Vec::new();
+        for (page, _) in self.pages_under(prefix) {
+            let documents = self.all(page);
+            let under = documents.iter().filter(|(key, _)| key.starts_with(prefix));
+            sizes.extend(under.map(|(key, document)| (Arc::clone(key), document.value.len())));
+        }
+        sizes
+    }
+
+    /// One step of a search among the documents with a prefix, from a key on. Returns those whose
+    /// values match, and the key at which the search continues.
+    pub(crate) fn search(
+        &self,
+        prefix: &str,
+        from: &str,
+        matches: &dyn Fn(&[u8]) -> bool,
+    ) -> (Vec<KeyedDocument>, Option<Arc<str>>) {
+        let (from, mut found, mut buffer) = (from.max(prefix), Vec::new(), Vec::new());
+        let first = self.page(from).map_or("", |(begin, _)| begin);
+        let pages = self.pages.range::<str, _>((Bound::Included(first), Bound::Unbounded));
+        let pages = pages.take_while(|(begin, _)| &***begin <= from || begin.starts_with(prefix));
+        for (number, (begin, page)) in pages.enumerate() {
+            if number == SEARCHED_PAGES || !found.is_empty() {
+                return (found, Some(Arc::clone(begin)));
+            }
+            if page.may_match(&mut buffer, matches) {
+                let is_wanted = |(key, document): &&KeyedDocument| {
+                    &**key >= from && key.starts_with(prefix) && matches(&document.value)
+                };
+                found.extend(self.all(page).iter().filter(is_wanted).cloned());
+            }
+        }
+        (found, None)
     }
 
     /// The number of documents whose keys start with a prefix.
@@ -135,14 +200,15 @@ impl Documents {
 
     /// A copy that shares the packed pages.
     pub(crate) fn freeze(&self) -> Listing {
-        Listing::new(self.pages.values().cloned().collect(), self.len)
+        Listing::new(self.pages.values().cloned().collect(), self.shelved.clone(), self.len)
     }
 
-    fn set(&mut self, key: &Arc<str>, document: Option<Document>) -> bool {
-        let existed = self.get(key).is_some();
+    fn set(&mut self, key: &Arc<str>, mut document: Option<Document>) -> bool {
+        let existed = self.in_page(key).is_some();
         if document.is_none() && !existed {
             return false;
         }
+        self.shelved.set(key, document.as_mut());
         self.len = self.len + usize::from(document.is_some()) - usize::from(existed);
         let begin = match self.page(key) {
             Some((begin, _)) => Arc::clone(begin),
@@ -150,7 +216,9 @@ impl Documents {
             None => Arc::from(""),
         };
         let page = self.pages.entry(Arc::clone(&begin)).or_default();
+        self.memory -= page.memory();
         page.set(key, document, existed);
+        self.memory += page.memory();
         if page.len() == 0 || page.is_due() {
             self.pack(&begin);
         }
@@ -160,18 +228,15 @@ impl Documents {
     /// Repacks a page: splits it if it has grown, merges it with the one before if it is small,
     /// removes it if it is empty.
     fn pack(&mut self, begin: &Arc<str>) {
-        let Some(page) = self.pages.remove(begin) else { return };
+        let Some(mut documents) = self.take(begin) else { return };
         let mut begin = Arc::clone(begin);
-        let mut documents = self.all(&page);
-        self.unpacked.remove(&page.number);
         if size(&documents) < MERGE_SIZE
             && let Some((before, small)) = self.page_before(&begin)
             && small.size() < page::SIZE / 2
         {
             let before = Arc::clone(before);
-            if let Some(small) = self.pages.remove(&before) {
-                documents = self.all(&small).iter().chain(&*documents).cloned().collect();
-                self.unpacked.remove(&small.number);
+            if let Some(small) = self.take(&before) {
+                documents = small.iter().chain(&*documents).cloned().collect();
                 begin = before;
             }
         }
@@ -181,10 +246,21 @@ impl Documents {
         }
     }
 
+    /// Removes a page, and returns its documents.
+    fn take(&mut self, begin: &str) -> Option<Arc<[KeyedDocument]>> {
+        let page = self.pages.remove(begin)?;
+        self.memory -= page.memory();
+        let documents = self.all(&page);
+        self.unpacked.remove(&page.number);
+        Some(documents)
+    }
+
     /// Adds a page with these documents.
     fn add(&mut self, begin: Arc<str>, documents: &[KeyedDocument]) {
         self.numbers += 1;
-        self.pages.insert(begin, Page::pack(self.numbers, documents));
+        let page = Page::pack(self.numbers, documents);
+        self.memory += page.memory();
+        self.pages.insert(begin, page);
     }
 
     /// The page to which a key belongs, if there is one, with its first key.

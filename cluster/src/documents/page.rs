@@ -46,6 +46,16 @@ impl Page {
         self.packed.size() + self.fresh.size()
     }
 
+    /// Approximate memory, in bytes.
+    pub(super) fn memory(&self) -> usize {
+        self.packed.memory() + self.fresh.memory()
+    }
+
+    /// Whether the value of one of its documents may match. `false` is certain.
+    pub(super) fn may_match(&self, buffer: &mut Vec<u8>, matches: &dyn Fn(&[u8]) -> bool) -> bool {
+        matches(self.fresh.bytes(buffer)) || matches(self.packed.bytes(buffer))
+    }
+
     /// Whether certainly none of its documents was written after `than`.
     pub(super) fn is_older(&self, than: Index) -> bool {
         self.packed.newest() <= than && self.fresh.newest() <= than

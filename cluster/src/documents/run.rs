@@ -10,6 +10,8 @@ use crate::Index;
 
 /// Usual size of the lengths and the revision of an entry, in bytes.
 const NUMBERS_SIZE: usize = 8;
+/// Approximate memory of a run beside its bytes and marks, with its share of the map of pages.
+const OVERHEAD: usize = 160;
 
 /// A document that was written, or the key of one that was removed.
 pub(super) type Entry = (Arc<str>, Option<Document>);
@@ -99,6 +101,20 @@ impl Run {
             }
             None => self.bytes.clone(),
         }
+    }
+
+    /// The encoded entries, which contain every value unchanged. `buffer` is used if they are
+    /// compressed.
+    pub(super) fn bytes<'a>(&'a self, buffer: &'a mut Vec<u8>) -> &'a [u8] {
+        let Some(size) = self.unpacked else { return &self.bytes };
+        buffer.resize(buffer.len().max(size as usize), 0);
+        let size = lz4_flex::block::decompress_into(&self.bytes, buffer);
+        &buffer[..size.expect("what was compressed can be decompressed")]
+    }
+
+    /// Approximate memory, in bytes.
+    pub(super) fn memory(&self) -> usize {
+        if self.len() == 0 { 0 } else { OVERHEAD + self.bytes.len() + size_of_val(&*self.marks) }
     }
 
     /// The number of entries.

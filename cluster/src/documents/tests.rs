@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
+use std::time::Duration;
 
 use proptest::prelude::*;
 
 use super::{Builder, Cursor, Document, Documents, KeyedDocument, page};
+use crate::disk::memory::Platter;
+use crate::shelf::Shelf;
 
 /// An operation on documents.
 #[derive(Clone, Debug)]
@@ -23,6 +26,10 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
+fn is_shelved(key: &str) -> bool {
+    key.starts_with("b/a") || key.starts_with("b/c")
+}
+
 /// Compares the documents with the model through every way of reading them.
 fn compare(documents: &Documents, model: &BTreeMap<Arc<str>, Document>) {
     let expected: Vec<KeyedDocument> =
@@ -35,12 +42,25 @@ fn compare(documents: &Documents, model: &BTreeMap<Arc<str>, Document>) {
         assert_eq!(documents.get(key).as_ref(), Some(document), "{key}");
         assert_eq!(documents.get(&format!("{key}/none")), None);
     }
+    assert_eq!(documents.memory, documents.pages.values().map(page::Page::memory).sum::<usize>());
     let newest = model.values().map(|document| document.revision).max().unwrap_or_default();
     for prefix in ["", "a", "a/", "a/a", "a/ab/", "b/", "b/d", "c", "a/a/b"] {
         let under: Vec<_> =
             expected.iter().filter(|(key, _)| key.starts_with(prefix)).cloned().collect();
         assert!(documents.under(prefix).eq(under.iter().cloned()), "{prefix}");
         assert_eq!(documents.count(prefix), under.len() as u64, "{prefix}");
+        assert!(
+            documents.sizes(prefix).iter().map(|(key, _)| key).eq(under.iter().map(|(key, _)| key))
+        );
+        let matches = |bytes: &[u8]| bytes.iter().any(|byte| byte % 7 == 3);
+        let (mut found, mut from) = (Vec::new(), Some(Arc::from("")));
+        while let Some(key) = from {
+            let (more, next) = documents.search(prefix, &key, &matches);
+            found.extend(more.into_iter().filter(|(key, _)| !is_shelved(key)));
+            from = next;
+        }
+        let matching = under.iter().filter(|(key, it)| !is_shelved(key) && matches(&it.value));
+        assert!(found.iter().eq(matching), "{prefix}");
         for since in [newest, newest.saturating_sub(3), newest / 2, 0] {
             let unchanged = under
                 .iter()
@@ -60,7 +80,9 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
     fn pages_are_one_ordered_map(steps in proptest::collection::vec(step(), 1..300)) {
-        let (mut documents, mut model) = (Documents::default(), BTreeMap::new());
+        let disk = Arc::new(Platter::new(1, Duration::ZERO..Duration::ZERO).using());
+        let shelf = Shelf::new(disk, is_shelved, 0);
+        let (mut documents, mut model) = (Documents::new(Some(Arc::clone(&shelf))), BTreeMap::new());
         for (revision, step) in (1..).zip(steps) {
             match step {
                 Step::Put(key, size) => {
@@ -79,11 +101,14 @@ proptest! {
             }
         }
         compare(&documents, &model);
-        for key in model.into_keys() {
-            documents.remove(&key);
+        let (frozen, mut rebuilt) = (documents.freeze(), Builder::new(Some(shelf)));
+        for key in model.keys() {
+            documents.remove(key);
         }
+        frozen.for_each(|found| rebuilt.push(found));
+        compare(&rebuilt.finish(), &model);
         compare(&documents, &BTreeMap::new());
-        prop_assert!(documents.pages.is_empty());
+        prop_assert!(documents.pages.is_empty() && documents.memory() == 0);
     }
 }
 

@@ -33,6 +33,7 @@ use crate::node::{Inner, Progress, Proposal, Reader};
 use crate::raft::Raft;
 use crate::secret::Secret;
 use crate::secrets::Secrets;
+use crate::shelf::Shelf;
 use crate::start_error::StartError;
 use crate::store::{self, Stores};
 use crate::{
@@ -326,7 +327,9 @@ async fn open_stores(
     has_identity: bool,
 ) -> Result<Stores, StartError> {
     let in_store = |source| StartError::of_store(&config.data, source);
-    let stores = open(&platform.disk, platform.growth, platform.level, config.timing.open).await;
+    let Platform { disk, growth, level, tuning, .. } = platform;
+    let shelf = tuning.on_disk.map(|takes| Shelf::new(Arc::clone(disk), takes, config.reserve));
+    let stores = open(disk, *growth, *level, shelf, config.timing.open).await;
     let stores = stores.map_err(in_store)?;
     if !has_identity && stores.log.was_used().map_err(in_store)? {
         let what = "the identity file is missing, so the data directory";
@@ -340,6 +343,7 @@ async fn open(
     disk: &Arc<dyn Disk>,
     growth: Growth,
     level: Level,
+    shelf: Option<Arc<Shelf>>,
     within: Duration,
 ) -> io::Result<Stores> {
     let looking = Arc::clone(disk);
@@ -358,7 +362,7 @@ async fn open(
         }
     };
     let opening = Arc::clone(disk);
-    work_within(&**disk, within, move || store::open(&opening, engine, level)).await
+    work_within(&**disk, within, move || store::open(&opening, engine, level, shelf)).await
 }
 
 /// Runs work on the store with a timeout. Opening damaged files may never finish, or panic; the
@@ -429,8 +433,8 @@ mod tests {
     async fn a_store_that_does_not_open_in_time_is_given_up() {
         let slow = Duration::from_secs(10);
         let disk: Arc<dyn Disk> = Arc::new(Platter::new(1, slow..slow).using());
-        let error = open(&disk, STORE_GROWTH, LEVEL, slow / 2).await.err().expect("given up");
+        let error = open(&disk, STORE_GROWTH, LEVEL, None, slow / 2).await.err().expect("given up");
         assert_eq!(error.to_string(), "timed out after 5 s");
-        assert!(open(&disk, STORE_GROWTH, LEVEL, slow * 2).await.is_ok());
+        assert!(open(&disk, STORE_GROWTH, LEVEL, None, slow * 2).await.is_ok());
     }
 }

@@ -16,6 +16,7 @@ use parking_lot::RwLock;
 use super::snapshots::{self, Snapshots};
 use crate::NodeId;
 use crate::disk::File;
+use crate::documents::Documents;
 use crate::feed::{Changed, Feed};
 use crate::level;
 use crate::raft::{LogId, Membership, Outcome, RaftTypes, SnapshotMeta, StorageError};
@@ -57,10 +58,15 @@ impl Machine {
     ) -> io::Result<(Self, Arc<StateLock<State>>, Arc<Feed>)> {
         let (position, state) = match snapshots.current()? {
             Some(mut file) => {
-                let (meta, state) = snapshots::read(&mut file, snapshots.level())?;
+                let (meta, state) =
+                    snapshots::read(&mut file, snapshots.level(), snapshots.shelf.clone())?;
                 (Position::from(&meta), state)
             }
-            None => (Position::default(), State::default()),
+            None => {
+                let mut state = State::default();
+                state.restore_documents(Documents::new(snapshots.shelf.clone()));
+                (Position::default(), state)
+            }
         };
         let feed = Feed::new(state.applied());
         let state = Arc::new(StateLock::new(state));
@@ -104,9 +110,9 @@ impl Machine {
 
     /// Installs a snapshot from the leader.
     async fn install(&mut self, meta: &SnapshotMeta, mut file: File) -> io::Result<()> {
-        let level = self.snapshots.level();
+        let (level, shelf) = (self.snapshots.level(), self.snapshots.shelf.clone());
         let read = move || {
-            let (_, state) = snapshots::read(&mut file, level)?;
+            let (_, state) = snapshots::read(&mut file, level, shelf)?;
             Ok((file, state))
         };
         let (file, state) = self.snapshots.work(read).await?;

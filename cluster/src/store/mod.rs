@@ -19,6 +19,7 @@ use parking_lot::RwLock;
 use crate::disk::{Disk, Engine, damaged};
 use crate::feed::Feed;
 use crate::level::Level;
+use crate::shelf::Shelf;
 use crate::state::State;
 use crate::state_lock::StateLock;
 
@@ -47,8 +48,9 @@ pub(crate) fn open(
     disk: &Arc<dyn Disk>,
     engine: Arc<dyn Engine>,
     level: Level,
+    shelf: Option<Arc<Shelf>>,
 ) -> io::Result<Stores> {
-    let snapshots = Arc::new(Snapshots::open(Arc::clone(disk), level)?);
+    let snapshots = Arc::new(Snapshots::open(Arc::clone(disk), level, shelf)?);
     let (durable_index, reached) = DurableIndex::open(&**disk)?;
     let durable_index = Arc::new(durable_index);
     let flusher = Flusher::start(Arc::clone(disk), Arc::clone(&engine), Arc::clone(&durable_index));
@@ -96,7 +98,7 @@ mod tests {
     use crate::transaction::Transaction;
 
     fn open(disk: &Arc<dyn Disk>) -> io::Result<Stores> {
-        super::open(disk, disk.engine()?, LEVEL)
+        super::open(disk, disk.engine()?, LEVEL, None)
     }
 
     /// Keeps the directories until the test ends: a store whose directory is removed while it is in
@@ -250,7 +252,7 @@ mod tests {
         assert_eq!(error.to_string(), needs("the log"));
         assert!(matches!(StartError::of_store(Path::new("data"), error), StartError::Store { .. }));
 
-        let later = super::open(&disk, disk.engine().expect("an engine"), LEVEL + 1);
+        let later = super::open(&disk, disk.engine().expect("an engine"), LEVEL + 1, None);
         let mut later = later.expect("readable for the next release");
         later.machine.apply([entry]).await.expect("applied");
         later.machine.get_snapshot_builder().await.build_snapshot().await.expect("built");

@@ -22,6 +22,7 @@ use crate::documents::{self, Document};
 use crate::frames::{self, FRAME_SIZE, FrameError, Frames, Stored};
 use crate::level::{self, Level};
 use crate::raft::{LogId, Outcome, SnapshotMeta};
+use crate::shelf::Shelf;
 use crate::state::{Frozen, Place, State};
 
 /// Name of the snapshot's file.
@@ -92,11 +93,15 @@ fn read_meta(file: &mut File, own: Level) -> io::Result<SnapshotMeta> {
 }
 
 /// Reads and checks a complete snapshot, and returns to the start of the file.
-pub(crate) fn read(file: &mut File, own: Level) -> io::Result<(SnapshotMeta, State)> {
+pub(crate) fn read(
+    file: &mut File,
+    own: Level,
+    shelf: Option<Arc<Shelf>>,
+) -> io::Result<(SnapshotMeta, State)> {
     file.seek(SeekFrom::Start(0))?;
     let mut input = Frames::new(BufReader::new(&mut *file));
     let (format, meta) = begin(&mut input, own)?;
-    let (mut state, mut documents) = (State::default(), documents::Builder::default());
+    let (mut state, mut documents) = (State::default(), documents::Builder::new(shelf));
     let documents = loop {
         match input.next().map_err(unreadable)? {
             Part::Documents(stored) => {
@@ -158,6 +163,8 @@ fn unreadable(error: FrameError) -> io::Error {
 pub(crate) struct Snapshots {
     disk: Arc<dyn Disk>,
     level: Level,
+    /// For the documents of the snapshots that are read.
+    pub(super) shelf: Option<Arc<Shelf>>,
     status: watch::Sender<Status>,
     /// Held while a snapshot is being stored, so that of two the later one remains.
     saving: Mutex<()>,
@@ -172,9 +179,13 @@ struct Status {
 }
 
 impl Snapshots {
-    pub(super) fn open(disk: Arc<dyn Disk>, level: Level) -> io::Result<Self> {
+    pub(super) fn open(
+        disk: Arc<dyn Disk>,
+        level: Level,
+        shelf: Option<Arc<Shelf>>,
+    ) -> io::Result<Self> {
         let snapshots =
-            Self { disk, level, status: watch::Sender::default(), saving: Mutex::default() };
+            Self { disk, level, shelf, status: watch::Sender::default(), saving: Mutex::default() };
         let saved = match snapshots.current()? {
             Some(mut file) => snapshots.read_meta(&mut file)?.last_log_id,
             None => None,
@@ -291,7 +302,7 @@ mod tests {
     fn read_bytes(bytes: &[u8], platter: &Platter) -> io::Result<(SnapshotMeta, State)> {
         let mut file = platter.using().create("any").expect("begun");
         file.write_all(bytes).expect("written");
-        read(&mut file, LEVEL)
+        read(&mut file, LEVEL, None)
     }
 
     #[test]

@@ -25,6 +25,11 @@ struct Series {
 }
 
 impl FailureCounters {
+    /// Whether no counter was used.
+    pub fn is_idle(&self) -> bool {
+        self.0.get().is_none()
+    }
+
     /// Registers the series that alerts use. Prometheus's `increase` misses the first event of a
     /// series that it has not scraped at zero.
     pub fn register(&self, stage: [&str; 2]) {

@@ -16,7 +16,7 @@ use metrics_exporter_prometheus::formatting::{write_help_line, write_type_line};
 use metrics_util::registry::Registry;
 use parking_lot::Mutex;
 
-use super::metrics::{ALL, CPU, Kind, Metric};
+use super::metrics::{ALL, CPU, INTEGRATION_FAILURES, Kind, Metric, UNROUTED};
 use values::{Reading, Values, line};
 
 /// Time for which the series of what was deleted are still shown.
@@ -36,6 +36,8 @@ struct Inner {
     shards: [Registry<Key, Values>; SHARDS],
     /// Series whose subject does not exist, and when that was first seen.
     deleted: Mutex<HashMap<Key, Duration>>,
+    /// The labels `api` and `stage` of the failure counters that the next page shows as zero.
+    late: Mutex<HashSet<[String; 2]>>,
 }
 
 /// A trace that shows one of the durations in a histogram.
@@ -132,7 +134,7 @@ impl<'a> Subject<'a> {
 impl Default for Recorder {
     fn default() -> Self {
         let shards = std::array::from_fn(|_| Registry::new(Values));
-        Self(Arc::new(Inner { shards, deleted: Mutex::default() }))
+        Self(Arc::new(Inner { shards, deleted: Mutex::default(), late: Mutex::default() }))
     }
 }
 
@@ -220,6 +222,12 @@ impl Recorder {
         }
     }
 
+    /// Has the next page show zeros for the failure counters of these stages, by their labels `api` and
+    /// `stage`. Prometheus needs that sample to see the first event.
+    pub fn show_as_zero(&self, stages: HashSet<[String; 2]>) {
+        *self.0.late.lock() = stages;
+    }
+
     /// Makes a trace the exemplar of its bucket, in the series with these values of the labels.
     pub fn exemplify(&self, metric: Metric, values: &[&str], exemplar: Exemplar) {
         let labels = metric.labels.iter().zip(values);
@@ -247,8 +255,17 @@ impl Recorder {
                 parts.push(part);
             }
         };
+        let late = std::mem::take(&mut *self.0.late.lock());
+        let is_late = |key: &Key| {
+            !late.is_empty()
+                && [INTEGRATION_FAILURES.name, UNROUTED.name].contains(&key.name())
+                && matches!(Subject::of(key), Some(Subject::Stage { api, stage })
+                    if late.contains(&[api, stage].map(str::to_owned)))
+        };
         for registry in &self.0.shards {
-            registry.visit_counters(|key, value| add(key, Part::Text(line(key, value.get()))));
+            registry.visit_counters(|key, value| {
+                add(key, Part::Text(line(key, if is_late(key) { 0 } else { value.get() })));
+            });
             registry.visit_gauges(|key, value| {
                 add(key, Part::Text(line(key, f64::from_bits(value.load(Acquire)))))
             });

@@ -2,6 +2,7 @@
 //! [`api_key_import`](super::api_key_import).
 
 use super::api_key_values::{checked_value, unreadable};
+use super::lists::KeyFilter;
 use super::tagging::{Shown, show};
 use super::{Target, kinds};
 use crate::counts::check_quota;
@@ -103,18 +104,8 @@ impl Target<'_> {
         let named = self.call.parameter("name").unwrap_or_default();
         let customer = self.call.non_empty("customerId");
         let with_values = self.call.parameter("includeValues").as_deref() == Some("true");
-        let wanted = |key: &ApiKey| {
-            key.name.as_deref().unwrap_or_default().starts_with(&named)
-                && customer
-                    .as_ref()
-                    .is_none_or(|customer| key.customer_id.as_ref() == Some(customer))
-        };
-        let pick = |key: ApiKey| Ok(Some(key).filter(wanted));
-        // The name as JSON has it, without the closing quote.
-        let mut start = serde_json::Value::from(named.as_str()).to_string();
-        start.pop();
-        let (found, position) =
-            self.page_mentioning(&start, &keys::api_keys(), |key| key.id.as_str(), pick).await?;
+        let filter = KeyFilter { name: &named, customer: customer.as_deref(), plan: None };
+        let (found, position) = self.search_api_keys(&filter).await?;
         let mut warnings = Vec::new();
         let mut items = Vec::with_capacity(found.len());
         for key in &found {

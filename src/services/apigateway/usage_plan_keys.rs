@@ -1,6 +1,7 @@
 //! The keys of usage plans: CreateUsagePlanKey, GetUsagePlanKeys, GetUsagePlanKey,
 //! DeleteUsagePlanKey.
 
+use super::lists::KeyFilter;
 use super::{Target, api_keys, plan_stages, usage_plans};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::{Answer, Error, Members};
@@ -8,6 +9,9 @@ use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::{ApiKey, UsagePlanKey};
 
 const API_KEY: &str = "API_KEY";
+
+/// Maximum size of a plan whose keys a search looks up one by one. Searching all keys is then cheaper.
+const MAX_LOOKUPS: u64 = 1000;
 
 impl Target<'_> {
     /// Refuses a key that is in another plan for one of this plan's stages: a request counts in one
@@ -49,8 +53,15 @@ impl Target<'_> {
             let key = key.map(|found| found.value);
             Ok(key.filter(|key| key.name.as_deref().unwrap_or_default().starts_with(&named)))
         };
-        let prefix = keys::usage_plan_keys(&UsagePlanId::new(plan));
-        let (found, position) = self.page(&prefix, |joined| joined.key.as_str(), pick).await?;
+        let plan = UsagePlanId::new(plan);
+        let prefix = keys::usage_plan_keys(&plan);
+        let size = self.control.catalog.read(|documents| documents.count(&prefix));
+        let (found, position) = if !named.is_empty() && size > MAX_LOOKUPS {
+            let filter = KeyFilter { name: &named, customer: None, plan: Some(&plan) };
+            self.search_api_keys(&filter).await?
+        } else {
+            self.page(&prefix, |joined| joined.key.as_str(), pick).await?
+        };
         Ok(Answer::list(found.iter().map(|key| self.members(key).into()).collect(), position))
     }
 

@@ -9,15 +9,26 @@ use actix::{
 use serde::Serialize;
 
 use super::cache;
+use super::canary::Side;
 use super::compiled::CarriedOver;
 use super::compiled::{CompiledStage, Sources};
 use super::directory::Slot;
 use super::throttles::Throttles;
 use super::web_acls::WebAcls;
-use turnpike_catalog::{Catalog, Documents, EncodedIdentity, keys};
+use turnpike_catalog::{Catalog, Charge, Documents, EncodedIdentity, keys};
 use turnpike_http::client::{Identity, Upstream};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::Flushes;
+
+/// Estimated memory of a stage without its deployments, in bytes.
+const STAGE_MEMORY: usize = 12 << 10;
+/// Estimated memory of a compiled method or route, in bytes.
+const METHOD_MEMORY: usize = 1536;
+/// Estimated memory for each byte of a compressed snapshot. It covers templates and models.
+const SNAPSHOT_FACTOR: usize = 8;
+
+/// A compiled stage, the commit that it was compiled from, and the size of its snapshots in bytes.
+type Compiled = (CompiledStage, u64, usize);
 
 /// Compiles a stage, and stores it where the [`Directory`](super::Directory) finds it.
 pub(super) struct StageActor {
@@ -27,6 +38,8 @@ pub(super) struct StageActor {
     web_acls: WebAcls,
     carried_over: CarriedOver,
     observed: Observed,
+    /// The share of the served stage in the catalog's budget.
+    charge: Option<Charge>,
 }
 
 /// The state of a stage actor.
@@ -79,12 +92,12 @@ impl StageActor {
         let carried_over = CarriedOver::new(throttles, &api, &stage);
         let observed =
             Observed { api, stage, deployment: None, index: 0, compilations: 0, failure: None };
-        Self { catalog, slot, upstream, web_acls, carried_over, observed }
+        Self { catalog, slot, upstream, web_acls, carried_over, observed, charge: None }
     }
 
     /// Compiles the stage of an API of either version. None if the stage was deleted meanwhile, or
     /// has no deployment.
-    fn compile(&mut self) -> Result<Option<(u64, CompiledStage)>, turnpike_catalog::Error> {
+    fn compile(&mut self) -> Result<Option<Compiled>, turnpike_catalog::Error> {
         self.carried_over.begin();
         let key = keys::api_stage(&self.observed.api, &self.observed.stage);
         match self.catalog.read(|documents| documents.exists(&key)) {
@@ -94,7 +107,7 @@ impl StageActor {
     }
 
     /// Reads stage and deployments of an HTTP or a WebSocket API, as of one commit.
-    fn compile_routes(&mut self) -> Result<Option<(u64, CompiledStage)>, turnpike_catalog::Error> {
+    fn compile_routes(&mut self) -> Result<Option<Compiled>, turnpike_catalog::Error> {
         let api = &self.observed.api;
         let found = self.catalog.read(|documents| {
             let Some(stage) = documents.get(&keys::api_stage(api, &self.observed.stage))? else {
@@ -127,11 +140,11 @@ impl StageActor {
             certificate: certificate.as_ref().map(EncodedIdentity::revisions),
         };
         let compiled = CompiledStage::of_routes(&sources, &deployment, &mut self.carried_over)?;
-        Ok(Some((index, compiled)))
+        Ok(Some((compiled, index, sources.size())))
     }
 
     /// Reads stage and deployments of a REST API, as of one commit.
-    fn compile_methods(&mut self) -> Result<Option<(u64, CompiledStage)>, turnpike_catalog::Error> {
+    fn compile_methods(&mut self) -> Result<Option<Compiled>, turnpike_catalog::Error> {
         let api = &self.observed.api;
         // Only bytes are copied under the catalog's lock. Parsing a deployment takes long, and
         // comes afterwards.
@@ -162,7 +175,7 @@ impl StageActor {
             identity: self.identity(certificate.as_ref())?,
             certificate: certificate.as_ref().map(EncodedIdentity::revisions),
         };
-        Ok(Some((index, CompiledStage::new(&sources, &mut self.carried_over)?)))
+        Ok(Some((CompiledStage::new(&sources, &mut self.carried_over)?, index, sources.size())))
     }
 
     /// The client certificate that backends get from this stage.
@@ -206,7 +219,12 @@ impl Handler<Compile> for StageActor {
 
     fn handle(&mut self, _: Compile, context: &mut Self::Context) {
         match self.compile() {
-            Ok(Some((index, mut compiled))) => {
+            Ok(Some((mut compiled, index, size))) => {
+                let canary =
+                    compiled.canary.as_ref().map_or(0, |_| compiled.deployed(Side::Canary).size);
+                let methods = compiled.base.size + canary;
+                let memory = STAGE_MEMORY + methods * METHOD_MEMORY + size * SNAPSHOT_FACTOR;
+                self.charge = Some(self.catalog.charge(memory as u64));
                 compiled.web_acl = self.web_acls.of_stage(&compiled.api, &compiled.name);
                 self.observed.deployment = Some(compiled.base.deployment.to_string());
                 self.observed.index = index;
@@ -214,7 +232,10 @@ impl Handler<Compile> for StageActor {
                 self.observed.failure = None;
                 self.slot.store(Some(Arc::new(compiled)));
             }
-            Ok(None) => self.slot.store(None),
+            Ok(None) => {
+                self.slot.store(None);
+                self.charge = None;
+            }
             Err(error) => {
                 let (api, stage) = (&self.observed.api, &self.observed.stage);
                 tracing::error!(
@@ -250,6 +271,7 @@ impl Handler<Close> for StageActor {
 
     fn handle(&mut self, _: Close, context: &mut Self::Context) {
         self.slot.store(None);
+        self.charge = None;
         context.stop();
     }
 }

@@ -1,27 +1,59 @@
 //! Tells whether what a metric is about is still served, by the labels that it has there.
 
+use std::collections::HashSet;
+
 use super::canary::Side;
 use super::directory::Directory;
 use turnpike_model::rest::Verb;
 use turnpike_model::rest::behavior::Difference;
-use turnpike_observe::recorder::Subject;
+use turnpike_observe::failures::FailureCounters;
+use turnpike_observe::recorder::{Recorder, Subject};
+
+/// Maximum number of stages without a request whose failure counters a node exports.
+const MAX_IDLE: usize = 100;
 
 impl Directory {
-    /// Registers the failure counters of all stages, so that a scrape shows them before their first
-    /// event. A node that is never scraped does not spend the memory.
-    pub fn register_counters(&self) {
-        for stage in self.stages() {
-            let canary = stage.canary.as_ref().map(|_| Side::Canary);
-            for side in [Side::Base].into_iter().chain(canary) {
-                let labels = [stage.api.as_str(), &side.counted(&stage.name)];
-                let failures = &stage.metrics(side).failures;
-                if stage.deployed(side).behavior.has(Difference::UnroutedLabels) {
-                    failures.register(labels);
-                } else {
-                    failures.register_causes(labels);
-                }
+    /// Registers the failure counters of stages, so that a scrape shows them before their first event.
+    /// A node that is never scraped does not spend the memory.
+    ///
+    /// Beyond [`MAX_IDLE`] idle stages, the counters appear with a stage's first request. The next
+    /// scrape shows them as zero even if that request has failed, or `increase()` would miss it.
+    pub fn register_counters(&self, recorder: &Recorder) {
+        let (stages, mut exported) = (self.stages(), self.exported.lock());
+        let previous = std::mem::take(&mut *exported);
+        let mut sides = Vec::new();
+        for stage in &stages {
+            for side in [Side::Base].into_iter().chain(stage.canary.as_ref().map(|_| Side::Canary))
+            {
+                let labels = [stage.api.to_string(), side.counted(&stage.name).to_string()];
+                let has_unrouted = stage.deployed(side).behavior.has(Difference::UnroutedLabels);
+                sides.push((labels, has_unrouted, stage.metrics(side).is_idle()));
             }
         }
+        let kept =
+            sides.iter().filter(|(it, _, is_idle)| *is_idle && previous.sides.contains_key(it));
+        let (mut room, mut late) = (MAX_IDLE.saturating_sub(kept.count()), HashSet::new());
+        for (labels, has_unrouted, is_idle) in sides {
+            let known = previous.sides.get(&labels);
+            if known.is_none() && is_idle {
+                exported.has_omitted |= room == 0;
+                let Some(left) = room.checked_sub(1) else { continue };
+                room = left;
+            } else if known.is_none() && previous.has_omitted {
+                late.insert(labels.clone());
+            }
+            if known != Some(&has_unrouted) {
+                let (counters, names) =
+                    (FailureCounters::default(), labels.each_ref().map(String::as_str));
+                if has_unrouted {
+                    counters.register(names)
+                } else {
+                    counters.register_causes(names)
+                }
+            }
+            exported.sides.insert(labels, has_unrouted);
+        }
+        recorder.show_as_zero(late);
     }
 
     /// Whether this node serves a method, a route or a stage.

@@ -1,10 +1,12 @@
 //! Finds stages by API and name, and custom domain names by host, without a lock.
 
+use std::collections::HashMap;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use foldhash::fast::FixedState;
+use parking_lot::Mutex;
 use smallvec::SmallVec;
 
 use super::Table;
@@ -24,6 +26,17 @@ pub struct Directory {
     /// All HTTP APIs, with or without stages.
     http_apis: Arc<Shards<ApiId, ()>>,
     names: DomainNames,
+    pub(super) exported: Arc<Mutex<Exported>>,
+}
+
+/// The failure counters that scrapes show. A stage can't record that itself, because each change
+/// replaces its metrics.
+#[derive(Default)]
+pub(super) struct Exported {
+    /// The labels of each side, and whether it has a counter of unrouted requests.
+    pub(super) sides: HashMap<[String; 2], bool>,
+    /// Whether the previous scrape has left out an idle stage.
+    pub(super) has_omitted: bool,
 }
 
 struct Shards<K, V>([ArcSwap<Table<K, V>>; SHARDS]);

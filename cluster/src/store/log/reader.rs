@@ -186,7 +186,7 @@ mod tests {
         let live = Arc::new(Live { engine, stop: Mutex::default() });
         append(&*live, 1, 0..10);
         let engine = Arc::clone(&live);
-        let stores = store::open(&disk, engine, LEVEL).expect("opened");
+        let stores = store::open(&disk, engine, LEVEL, None).expect("opened");
         (live, stores)
     }
 

@@ -37,7 +37,7 @@ use crate::message::Head;
 use carried_over::SideContext;
 use kept_deployments::{Inputs, Settings};
 use method::{Models, Shared};
-use turnpike_catalog::{EncodedDocument, Error};
+use turnpike_catalog::{Document, EncodedDocument, Error};
 use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::http::{self, RouteSettings};
@@ -112,6 +112,13 @@ pub(super) struct Sources<'a, S, T> {
     pub(super) identity: Option<Identity>,
     /// The commits that wrote it and its key.
     pub(super) certificate: Option<[u64; 2]>,
+}
+
+impl<S, T: Document> Sources<'_, S, T> {
+    /// The size of the snapshots, in bytes.
+    pub(super) fn size(&self) -> usize {
+        self.base.size() + self.canary.as_ref().map_or(0, EncodedDocument::size)
+    }
 }
 
 /// What stages of both versions have in common.

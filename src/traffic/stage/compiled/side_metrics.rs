@@ -38,6 +38,13 @@ impl SideMetrics {
         }
     }
 
+    /// Whether the side has had no request since the stage last changed.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.failures.is_idle()
+            && self.methods.iter().all(MethodMetrics::is_idle)
+            && self.routes.iter().all(RouteMetrics::is_idle)
+    }
+
     /// The metrics of a method of this side's deployment.
     pub fn method(&self, method: &CompiledMethod) -> Option<&MethodMetrics> {
         self.methods.get(method.number)

@@ -1,0 +1,76 @@
+//! How each kind of document counts toward the catalog's memory budget.
+
+/// Documents that the cluster writes in order to keep running. Each kind has a limit of its own, or
+/// grows only with other documents.
+const OF_OPERATION: &[&str] = &[
+    "acme/",
+    "alarmactions/",
+    "alarmchange",
+    "alarmhistory/",
+    "audit/",
+    "claims/",
+    "connections/",
+    "encryption/",
+    "eventprogress/",
+    "identity/root",
+    "invocations/",
+    "loggroups/",
+    "openday",
+    "origins",
+    "rollouts/",
+    "sales/expiries/",
+    "stacks/",
+    "stackwork/",
+    "throttling",
+    "triggerticks/",
+    "usage/",
+];
+
+/// The kind of a document that belongs to an API or a portal, such as `stages`, if it has a name.
+fn kind_below<'a>(owners: &[&str], key: &'a str) -> Option<&'a str> {
+    let rest = owners.iter().find_map(|owner| key.strip_prefix(owner))?;
+    Some(rest.split_once('/')?.1.split_once('/')?.0)
+}
+
+/// Whether a document has the contents of a deployment. Only the stages that serve it need them in
+/// memory, and they hold them in compiled form.
+pub fn is_kept_on_disk(key: &str) -> bool {
+    matches!(kind_below(&["restapis/", "apis/"], key), Some("snapshots" | "annotations"))
+}
+
+/// Whether a write is subject to the budget. Deployments are not, so that a full cluster can still
+/// deploy a fix.
+pub(crate) fn is_budgeted(key: &str) -> bool {
+    !(OF_OPERATION.iter().any(|start| key.starts_with(start))
+        || is_kept_on_disk(key)
+        || matches!(kind_below(&["restapis/", "apis/"], key), Some("deployments" | "flushes"))
+        || key.starts_with("sales/portals/") && key.ends_with("/deliveryerror")
+        || kind_below(&["sales/portals/"], key) == Some("outbox"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn documents_are_classified_by_their_keys() {
+        for (key, on_disk, budgeted) in [
+            ("restapis/a", false, true),
+            ("restapis/a/annotations", false, true),
+            ("restapis/a/annotations/d", true, false),
+            ("restapis/a/snapshots/d", true, false),
+            ("apis/a/snapshots/d", true, false),
+            ("apis/a/deployments/d", false, false),
+            ("restapis/a/stages/snapshots", false, true),
+            ("restapis/a/resources/r/children/snapshots", false, true),
+            ("apikeys/k", false, true),
+            ("usageplans/p", false, true),
+            ("usage/p/k/2026-01", false, false),
+            ("stacknames/s", false, true),
+            ("sales/portals/p/customers/c", false, true),
+            ("sales/portals/p/outbox/e", false, false),
+        ] {
+            assert_eq!((is_kept_on_disk(key), is_budgeted(key)), (on_disk, budgeted), "{key}");
+        }
+    }
+}
