@@ -1,248 +1,234 @@
-"""The chart's pods, run from its manifests: a cluster is installed, scaled, updated and hurt."""
+"""The chart on real Kubernetes with cached DNS: installed, upgraded, scaled and hurt."""
 
+import contextlib
+import os
+import pathlib
 import re
+import signal
 
 import pytest
+import yaml
 from websockets.exceptions import ConnectionClosed
 
 import sockets
-from charts import RELEASED_CHARTS, needs_helm, of_kind, render
-from conftest import eventually, fetch, serve
-from integrations import mock
-from kubernetes_api import render_for
-from kubernetes_cluster import Callers, JobFailed, cluster
-from networks import mounts
-from releases import needs_previous, needs_second
+from charts import CHART, RELEASED_CHARTS, needs_helm
+from conftest import BINARY, eventually, fetch, serve
+from kubernetes_cluster import CommandFailed, Release, Traffic
+from kubernetes_machine import IPV4, IPV6, IS_FETCHED, machine
+from releases import PREVIOUS, PREVIOUS_VERSION, SECOND, needs_previous, needs_second
 
-pytestmark = needs_helm
+pytestmark = [
+    needs_helm,
+    needs_previous,
+    needs_second,
+    pytest.mark.skipif(os.geteuid() != 0, reason="only root can run Kubernetes"),
+    pytest.mark.skipif(not IS_FETCHED, reason="run `tests/fetch-tools kubernetes`"),
+]
 
-BASE = {"backup": {"schedule": "0 3 * * *", "claim": "backups", "keep": 2}}
-DEPLOYMENT = {"enabled": True, "kind": "Deployment"}
-
-
-@pytest.fixture(scope="module", autouse=True)
-def locked():
-    with mounts():
-        yield
-
-
-@pytest.fixture(scope="module")
-def kubernetes(tmp_path_factory):
-    """An installed release with the values `BASE`. Scenarios leave three voters behind."""
-    with cluster(tmp_path_factory.mktemp("kubernetes")) as kubernetes:
-        kubernetes.install(render(values=BASE))
-        yield kubernetes
+VERSION = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
+BACKUPS = {"backup": {"schedule": "0 3 1 1 *", "claim": "backups", "keep": 2}}
+DEPLOYMENT = {"enabled": True, "kind": "Deployment", "min": 1}
+TRIAL = {
+    "service": {"ipFamilies": ["IPv6"]},
+    "settings": {"shutdown-delay-seconds": 1},
+    "voters": {"replicas": 1, "resources": {"requests": {"cpu": "10m"}}},
+}
 
 
-@pytest.fixture(scope="module")
-def url(kubernetes):
-    return deploy(kubernetes)
+@pytest.fixture(scope="class")
+def kubernetes(request, tmp_path_factory):
+    """The working directory of a cluster with the class's addresses."""
+    work = tmp_path_factory.mktemp("kubernetes")
+    binaries = {VERSION: BINARY, PREVIOUS_VERSION: PREVIOUS, "0.2.0": SECOND}
+    with machine(work, binaries, request.cls.addresses):
+        yield work
 
 
-def deploy(kubernetes):
-    """Deploys an API. Returns a function that gives its URL at a pod."""
-    first = kubernetes.pods["turnpike-0"]
-    address = serve(first, {"/hello": {"GET": (mock(response="hello"), {})}})("/hello")
-    return lambda pod: address.replace(first.address("gateway"), pod.address("gateway"))
+@contextlib.contextmanager
+def new_release(kubernetes, namespace, values):
+    release = Release(kubernetes, namespace, values)
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"}}
+    release.kubectl("create", "--filename", "-", manifest=claim | {"spec": spec})
+    try:
+        yield release
+    finally:
+        release.uninstall()
 
 
-def settled(kubernetes, voters, learners=0):
-    """Waits until all pods know exactly these pods as members; gives the cluster's id."""
-
-    def agreed():
-        views = [pod.status() for pod in kubernetes.pods.values()]
-        if not all(views):
-            return None
-        seen = {
-            (view["cluster"], *sorted(kind(member) for member in view["members"])) for view in views
-        }
-        expected = [f"turnpike-{number} votes" for number in range(voters)]
-        expected += [f"{pod} learns" for pod in kubernetes.pods_of("turnpike-learner")]
-        assert len(expected) == voters + learners
-        cluster, *members = seen.pop()
-        return not seen and members == sorted(expected) and cluster
-
-    def kind(member):
-        host = member["address"].rpartition(":")[0]
-        names = {pod.ip: name for name, pod in kubernetes.pods.items()}
-        role = "learns" if member["role"] == "learner" else "votes"
-        return f"{names.get(host, host.split('.')[0])} {role}"
-
-    return eventually(agreed, within=60, what=f"{voters} voters and {learners} learners")
-
-
-def back_up(kubernetes, manifests):
+def back_up(release, name):
     """Runs the CronJob once. Returns the names of the files on its volume."""
-    (schedule,) = of_kind(manifests, "CronJob")
-    kubernetes.run("backup", schedule["spec"]["jobTemplate"]["spec"]["template"])
-    return sorted(file.name for file in kubernetes.volumes["backups"].iterdir())
+    release.kubectl("create", "job", name, "--from", "cronjob/turnpike-backup")
+    release.kubectl("wait", f"job/{name}", "--for", "condition=complete", "--timeout", "2m")
+    return sorted(file.name for file in release.volume("backups").iterdir())
 
 
-def test_an_installation_is_one_cluster_and_passes_the_charts_test(kubernetes):
-    settled(kubernetes, 3)
-    (test,) = of_kind(render(), "Pod")
-    kubernetes.run("test", test)
+def process_of(release, pod):
+    """The ID of the process of a pod's node, which has the pod's data directory locked."""
+    lock = (release.volume(f"data-{pod}") / "lock").stat().st_ino
+    locks = pathlib.Path("/proc/locks").read_text()
+    (process,) = re.findall(rf"FLOCK +ADVISORY +WRITE +(\d+) \w+:\w+:{lock} ", locks)
+    return int(process)
 
 
-def test_a_scheduled_backup_is_dated_and_whole_and_replaces_the_oldest(kubernetes):
-    volume = kubernetes.volume("backups")
-    older = [f"turnpike-2020010{day}T030000Z.backup" for day in (1, 2)]
-    for name in [*older, "other"]:
-        (volume / name).touch()
-    *kept, new = back_up(kubernetes, render(values=BASE))
-    assert kept == ["other", older[1]] and re.fullmatch(r"turnpike-\d{8}T\d{6}Z.backup", new)
-    done = kubernetes.pods["turnpike-0"].command("cluster", "verify", volume / new)
-    assert done.returncode == 0, done.stderr
+@contextlib.contextmanager
+def frozen(release, pod):
+    process = process_of(release, pod)
+    os.kill(process, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(process, signal.SIGCONT)
 
 
-def test_an_upgrade_does_not_start_while_a_voter_is_down(kubernetes):
-    settled(kubernetes, 3)
-    kubernetes.lose("turnpike-0")
-    before = dict(kubernetes.pods)
-    with pytest.raises(JobFailed, match=r"voter \d+ at turnpike-0\.\S+ does not respond") as failed:
-        kubernetes.upgrade(BASE | {"settings": {"max-request-mib": 9}})
-    assert kubernetes.pods == before
-    assert "--set upgradeCheck.enabled=false" in str(failed.value)
-    kubernetes.upgrade(BASE | {"upgradeCheck": {"enabled": False}})
-    settled(kubernetes, 3)
+class TestThreeVoters:
+    """The scenarios share one release, and leave three voters behind."""
+
+    addresses = IPV4
+
+    @pytest.fixture(scope="class")
+    def release(self, kubernetes):
+        """Installed by the previous release, and upgraded under load."""
+        with new_release(kubernetes, "gateways", BACKUPS) as release:
+            release.upgrade(chart=RELEASED_CHARTS[PREVIOUS_VERSION])
+            release.cluster, release.traffic = release.settled(3), Traffic(release)
+            with release.traffic:
+                release.upgrade()
+                assert release.settled(3) == release.cluster
+            yield release
+
+    def test_the_previous_release_is_upgraded_without_a_failed_call(self, release):
+        members = release.service().status()["members"]
+        assert [member["release"] for member in members] == [VERSION] * 3
+        release.run("helm", "test", "turnpike")
+
+    @pytest.mark.parametrize(
+        "number", [1, *(pytest.param(it, marks=pytest.mark.long) for it in (2, 3))]
+    )
+    def test_an_update_goes_from_pod_to_pod_and_no_call_fails(self, release, number):
+        before, pods = release.uids(), [release.pod(name) for name in release.pods()]
+        api = sockets.make(pods[0], {"$default": sockets.mock("{}")})
+        connections = [sockets.Socket(pod, api) for pod in pods for _ in range(5)]
+        release.values["podAnnotations"] = {"update": str(number)}
+        with release.traffic:
+            release.upgrade()
+            assert release.settled(3) == release.cluster
+        assert not before.items() & release.uids().items()
+        for client in connections:
+            with pytest.raises(ConnectionClosed) as closed:
+                client.hear()
+            assert closed.value.rcvd.code == 1001
+
+    def test_one_voter_at_a_time_is_evicted_and_no_call_fails(self, release):
+        def evict(pod):
+            path = f"/api/v1/namespaces/{release.namespace}/pods/{pod}/eviction"
+            eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}}
+            release.kubectl("create", "--raw", path, "--filename", "-", manifest=eviction)
+
+        before = release.uids()
+        release.kubectl("wait", "pdb/turnpike", "--for", "jsonpath={.status.disruptionsAllowed}=1")
+        with release.traffic:
+            evict("turnpike-1")
+            with pytest.raises(CommandFailed, match="disruption budget"):
+                evict("turnpike-2")
+            assert release.settled(3) == release.cluster
+        assert {name for name, _ in before.items() - release.uids().items()} == {"turnpike-1"}
+
+    @pytest.mark.parametrize(
+        "pod", ["turnpike-0", pytest.param("turnpike-2", marks=pytest.mark.long)]
+    )
+    def test_a_voter_that_lost_its_volume_joins_the_others_again(self, release, pod):
+        before = release.pod(pod).status()["node"]["id"]
+        with release.traffic:
+            release.kubectl("delete", "pvc", f"data-{pod}", "--wait=false")
+            release.delete_pods(pod)
+            assert release.settled(3) == release.cluster
+        assert before not in [member["id"] for member in release.pod(pod).status()["members"]]
+
+    def test_all_pods_are_lost_at_once_and_come_back_at_other_addresses(self, release):
+        release.delete_pods(*release.pods(), grace=1)
+        assert release.settled(3) == release.cluster
+        eventually(lambda: release.traffic.request() == 200)
+
+    def test_an_upgrade_does_not_start_while_a_voter_is_down(self, release):
+        before = release.uids()
+        with frozen(release, "turnpike-0"):
+            release.kubectl("wait", "pod/turnpike-0", "--for", "condition=ready=false")
+            with pytest.raises(
+                CommandFailed, match=r"at turnpike-0\.\S+ does not respond"
+            ) as failed:
+                release.upgrade({"settings": {"max-request-mib": 9}})
+            assert "--set upgradeCheck.enabled=false" in str(failed.value)
+            assert release.uids() == before
+            release.upgrade({"upgradeCheck": {"enabled": False}}, "--wait=hookOnly")
+        assert release.settled(3) == release.cluster
+
+    def test_a_scheduled_backup_is_dated_and_whole_and_replaces_the_oldest(self, release):
+        volume = release.volume("backups")
+        older = [f"turnpike-2020010{day}T030000Z.backup" for day in (1, 2)]
+        for name in [*older, "other"]:
+            (volume / name).touch()
+        *kept, new = back_up(release, "manual")
+        assert kept == ["other", older[1]] and re.fullmatch(r"turnpike-\d{8}T\d{6}Z.backup", new)
+        done = release.service().command("cluster", "verify", volume / new)
+        assert done.returncode == 0, done.stderr
+
+    def test_voters_and_learners_come_and_go_and_no_call_fails(self, release):
+        before = release.uids()
+        with release.traffic:
+            release.upgrade({"voters": {"replicas": 5}, "learners": {"enabled": True, "min": 1}})
+            assert release.settled(5, learners=1) == release.cluster
+            # Without Helm's help, nobody tells a voter to leave.
+            release.kubectl("scale", "statefulset/turnpike", "--replicas", "4")
+            release.delete_pods("turnpike-learner-0")
+            release.kubectl(
+                "exec", "turnpike-0", "--", "turnpike", "cluster", "remove", "turnpike-4"
+            )
+            assert release.settled(4, learners=1) == release.cluster
+            release.upgrade({"learners": DEPLOYMENT}, "--force-conflicts")
+            assert release.settled(3, learners=1) == release.cluster
+            release.upgrade()
+            assert release.settled(3) == release.cluster
+        assert release.uids() == before, "the voters that stay are not restarted"
 
 
-def test_voters_are_added_and_removed_while_apis_are_called(kubernetes, url):
-    cluster, before = settled(kubernetes, 3), dict(kubernetes.pods)
-    five = BASE | {"voters": {"replicas": 5}}
-    with Callers(kubernetes, url) as callers:
-        kubernetes.upgrade(five)
-        assert settled(kubernetes, 5) == cluster
-        kubernetes.upgrade(BASE)
-        assert settled(kubernetes, 3) == cluster
-        # On the volumes of those that have left.
-        kubernetes.upgrade(five)
-        assert settled(kubernetes, 5) == cluster
-        # Without Helm's help nobody tells them to leave.
-        kubernetes.update(render_for(kubernetes.running(), values=BASE))
-        for pod in ("turnpike-3", "turnpike-4"):
-            kubernetes.pods["turnpike-0"].execute("cluster", "remove", pod)
-            del kubernetes.volumes[f"data-{pod}"]
-        assert settled(kubernetes, 3) == cluster
-    assert set(callers.answers) == {200}, callers.answers
-    assert kubernetes.pods == before, "the voters that stay are not restarted"
+class TestTrials:
+    """Each scenario has a release of its own, in a cluster without IPv4."""
 
+    addresses = IPV6
 
-def test_an_update_goes_from_pod_to_pod_and_no_call_fails(kubernetes, url):
-    cluster, before = settled(kubernetes, 3), dict(kubernetes.pods)
-    api = sockets.make(kubernetes.pods["turnpike-0"], {"$default": sockets.mock("{}")})
-    connections = [sockets.Socket(pod, api) for pod in before.values() for _ in range(5)]
-    with Callers(kubernetes, url) as callers:
-        kubernetes.upgrade(BASE | {"settings": {"max-request-mib": 9}})
-        assert settled(kubernetes, 3) == cluster
-    assert set(callers.answers) == {200}, callers.answers
-    assert all(kubernetes.pods[name] is not pod for name, pod in before.items())
-    for client in connections:
-        with pytest.raises(ConnectionClosed) as closed:
-            client.hear()
-        assert closed.value.rcvd.code == 1001
+    def test_a_trial_rotates_its_secret_and_grows_to_three_voters_with_any_user(self, kubernetes):
+        # What OpenShift assigns to a pod that names no user.
+        user = {"runAsUser": 1000660000, "runAsGroup": 0, "fsGroup": 1000660000}
+        with new_release(kubernetes, "trial", TRIAL | {"podSecurityContext": user}) as release:
+            release.upgrade()
+            cluster, traffic = release.settled(1), Traffic(release)
+            new = release.secret("turnpike") | {"cluster-secret": "n" * 43}
+            literals = [f"--from-literal={name}={text}" for name, text in new.items()]
+            release.kubectl("create", "secret", "generic", "new", *literals)
+            release.upgrade({"nextSecret": "new"})
+            release.settled(1)
+            release.upgrade({"secret": "new"})
+            release.settled(1)
+            before = release.uids()
+            with traffic:
+                learners = DEPLOYMENT | {"timeoutSeconds": 10}
+                release.upgrade({"secret": "new", "voters": {"replicas": 3}, "learners": learners})
+                assert release.settled(3, learners=1) == cluster
+            assert before.items() <= release.uids().items()
+            for name in release.pods():
+                assert fetch(f"http://{release.pod(name).address('metrics')}/metrics").status == 200
 
-
-@pytest.mark.parametrize("pod", ["turnpike-0", "turnpike-2"])
-def test_a_voter_that_lost_its_volume_joins_the_others_again(kubernetes, url, pod):
-    cluster = settled(kubernetes, 3)
-    kubernetes.lose(pod, volumes=True)
-    kubernetes.heal()
-    assert settled(kubernetes, 3) == cluster
-    assert kubernetes.calls.call(url) == 200
-
-
-def test_all_pods_are_lost_at_once_and_come_back_at_other_addresses(kubernetes, url):
-    cluster = settled(kubernetes, 3)
-    kubernetes.lose(*kubernetes.pods)
-    kubernetes.heal()
-    assert settled(kubernetes, 3) == cluster
-    assert kubernetes.calls.call(url) == 200
-
-
-def test_learners_come_back_as_the_same_members_or_leave_with_their_pods(kubernetes, url):
-    settled(kubernetes, 3)
-    # The voters keep their values, so that they are not restarted.
-    values = kubernetes.values or BASE
-    kubernetes.upgrade(values | {"learners": {"enabled": True}})
-    settled(kubernetes, 3, learners=1)
-    kubernetes.lose("turnpike-learner-0")
-    kubernetes.heal()
-    settled(kubernetes, 3, learners=1)
-    with Callers(kubernetes, url) as callers:
-        kubernetes.upgrade(values | {"learners": DEPLOYMENT})
-        settled(kubernetes, 3, learners=1)
-        kubernetes.scale("turnpike-learner", 0)
-        settled(kubernetes, 3)
-    assert set(callers.answers) == {200}, callers.answers
-    kubernetes.upgrade(values)
-
-
-def test_a_trial_grows_to_three_voters_with_only_ipv6_and_any_user(tmp_path):
-    values = {
-        "service": {"ipFamilies": ["IPv6"]},
-        "podSecurityContext": dict.fromkeys(["runAsUser", "runAsGroup", "fsGroup"]),
-    }
-    with cluster(tmp_path, ipv6=True) as kubernetes:
-        kubernetes.install(render(values=values | {"voters": {"replicas": 1}}))
-        identity, first, url = (
-            settled(kubernetes, 1),
-            kubernetes.pods["turnpike-0"],
-            deploy(kubernetes),
-        )
-        kubernetes.upgrade(values | {"learners": DEPLOYMENT | {"timeoutSeconds": 10}})
-        assert settled(kubernetes, 3, learners=1) == identity
-        assert kubernetes.pods["turnpike-0"] is first
-        for pod in kubernetes.pods.values():
-            assert fetch(url(pod)).status == 200
-            assert fetch(f"http://{pod.address('metrics')}/metrics").status == 200
-        # A killed pod cannot leave, so the leader removes it.
-        kubernetes.lose(*kubernetes.pods_of("turnpike-learner"))
-        settled(kubernetes, 3)
-
-
-def test_two_upgrades_rotate_the_cluster_secret_and_no_call_fails(tmp_path):
-    values = {"learners": DEPLOYMENT}
-    with cluster(tmp_path) as kubernetes:
-        kubernetes.install(render(values=values))
-        identity, url = settled(kubernetes, 3, learners=1), deploy(kubernetes)
-        key = kubernetes.pods["turnpike-0"].client().create_api_key(name="before")
-        kubernetes.secrets["new"] = kubernetes.secrets["turnpike"] | {"cluster-secret": "n" * 43}
-        with Callers(kubernetes, url) as callers:
-            kubernetes.upgrade(values | {"nextSecret": "new"})
-            kubernetes.upgrade(values | {"secret": "new"})
-            assert settled(kubernetes, 3, learners=1) == identity
-        assert set(callers.answers) == {200}, callers.answers
-        for pod in kubernetes.pods.values():
-            assert kubernetes.secrets["turnpike"]["cluster-secret"] not in pod.environment.values()
-            read = pod.client().get_api_key(apiKey=key["id"], includeValue=True)
-            assert read["value"] == key["value"]
-
-
-@needs_previous
-@needs_second
-@pytest.mark.parametrize("version", RELEASED_CHARTS)
-def test_a_release_of_an_earlier_chart_is_checked_and_upgraded(tmp_path, version):
-    values = {"backup": {"schedule": "0 3 * * *", "claim": "backups"}}
-    with cluster(tmp_path) as kubernetes:
-        kubernetes.install(render(values=values, chart=RELEASED_CHARTS[version]))
-        identity, url = settled(kubernetes, 3), deploy(kubernetes)
-        kubernetes.lose("turnpike-0")
-        with pytest.raises(JobFailed, match="does not respond"):
-            kubernetes.upgrade(values)
-        kubernetes.heal()
-        settled(kubernetes, 3)
-        with Callers(kubernetes, url) as callers:
-            # First only the chart, as with a values file that pins the image.
-            manifests = kubernetes.upgrade(values | {"image": {"tag": version}})
-            assert len(back_up(kubernetes, manifests)) == 1
-            if version == "0.2.0":
-                # The API is never called. Later releases do not connect to its backend.
-                backend = {"type": "http_proxy", "httpMethod": "GET", "uri": "http://169.254.10.10"}
-                serve(kubernetes.pods["turnpike-0"], {"/a": {"GET": (backend, {})}})
-                with pytest.raises(JobFailed, match="acceptFindings=true"):
-                    kubernetes.upgrade(values)
-                values["upgradeCheck"] = {"acceptFindings": True}
-            assert len(back_up(kubernetes, kubernetes.upgrade(values))) == 2
-            assert settled(kubernetes, 3) == identity
-        assert set(callers.answers) == {200}, callers.answers
+    def test_an_upgrade_from_an_earlier_chart_reports_what_it_changes(self, kubernetes):
+        with new_release(kubernetes, "earlier", TRIAL) as release:
+            # The chart of 0.2.0 has no IPv6, so today's chart runs that release's image.
+            release.upgrade({"image": {"tag": "0.2.0"}})
+            cluster = release.settled(1)
+            # The API is never called. Later releases do not connect to its backend.
+            backend = {"type": "http_proxy", "httpMethod": "GET", "uri": "http://169.254.10.10"}
+            serve(release.service(), {"/a": {"GET": (backend, {})}})
+            with pytest.raises(CommandFailed, match="acceptFindings=true"):
+                release.upgrade()
+            release.upgrade({"upgradeCheck": {"acceptFindings": True}})
+            assert release.settled(1) == cluster

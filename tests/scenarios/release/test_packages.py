@@ -18,7 +18,6 @@ import yaml
 
 from conftest import BINARY, CLUSTER_SECRET, KEY, SECRET, Node, fetch
 from functions import ECHO, NODE, call, make
-from kubelet import ENTER
 from machines import machine
 from networks import mounts
 
@@ -26,6 +25,15 @@ ROOT = pathlib.Path(__file__).parents[3]
 SOURCES = ROOT / "src/packages"
 # The block of docs/install.md that installs the tarball.
 TARBALL = r"<!-- not run: test_packages.py runs it[^\n]* -->\n```sh\n(.*?)```"
+# Runs a program with only an image's files, in a mount namespace of its own. The user is UID:GID.
+ENTER = """set -e
+root=$1 user=$2; shift 2
+mount --bind "$root" "$root"
+while [ "$1" != -- ]; do mount --rbind "$1" "$root$2"; shift 2; done
+mount -o remount,bind,ro "$root"
+shift
+exec chroot --userspec="$(echo "$user" | cut -d: -f1,2)" --groups="${user##*:}" "$root" "$@"
+"""
 # Answers what the packages ask of the program, and no more: packing the real one takes a while.
 STAND_IN = r"""
 #include <stdio.h>

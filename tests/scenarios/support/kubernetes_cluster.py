@@ -1,273 +1,209 @@
-"""What Helm and Kubernetes' controllers do with the chart's manifests; `kubelet` runs the pods."""
+"""A Helm release on the cluster of `kubernetes_machine`, as its operator and its callers see it."""
 
 import base64
 import collections
-import contextlib
 import itertools
+import json
 import subprocess
 import threading
 
-import pytest
-
-from charts import hook, of_kind
-from conftest import eventually, fetch
-from kubelet import Pod, PodNetwork
-from kubernetes_api import render_for
+from charts import CHART
+from conftest import Node, eventually, fetch, serve
+from integrations import mock
+from kubernetes_machine import environment
 from workload import Threads
 
-CLIENTS = 3
+# The machine may have two cores, and five voters must fit.
+SMALL = {"resources": {"requests": {"cpu": "10m", "memory": "64Mi"}}}
+SCHEMES = {"securitySchemes": {"key": {"type": "apiKey", "name": "x-api-key", "in": "header"}}}
 
 
-@contextlib.contextmanager
-def cluster(directory, ipv6=False):
-    """An empty Kubernetes cluster. The caller must hold `networks.mounts`."""
-    network = PodNetwork(ipv6)
-    kubernetes = Kubernetes(directory, network)
-    try:
-        try:
-            network.build()
-        except (OSError, subprocess.CalledProcessError) as error:
-            pytest.skip(f"no network namespaces here: {getattr(error, 'stderr', error)}".strip())
-        yield kubernetes
-    finally:
-        for pod in kubernetes.pods.values():
-            pod.kill()
-        network.remove()
+class Endpoint(Node):
+    """A pod or a Service; clients call it as they call any node."""
+
+    def __init__(self, release, admin, gateway):
+        bracketed = lambda ip: f"[{ip}]" if ":" in ip else ip
+        self.host, self.hosts = bracketed(admin), {"gateway": bracketed(gateway)}
+        self.ports = {"admin": 9000, "metrics": 9090, "gateway": 8080 if admin == gateway else 80}
+        secret = release.secret("turnpike")
+        self.root = {
+            "key": secret["root-access-key-id"],
+            "secret": secret["root-secret-access-key"],
+        }
+        self.environment = release.environment | {
+            "TURNPIKE_ROOT_ACCESS_KEY_ID": self.root["key"],
+            "TURNPIKE_ROOT_SECRET_ACCESS_KEY": self.root["secret"],
+        }
+
+    def client(self, service="apigateway", **options):
+        return super().client(service, **self.root | options)
 
 
-class JobFailed(AssertionError):
-    """All attempts of a Job failed. The message is the log of the last one."""
+class CommandFailed(AssertionError):
+    """The message has the command's output."""
 
 
-class Kubernetes:
-    def __init__(self, directory, network):
-        self.directory, self.network, self.namespace = directory, network, "gateways"
-        self.secrets, self.services, self.sets, self.volumes = {}, {}, {}, {}
-        self.pods, self.numbers = {}, itertools.count()
-        self.calls = Calls(self)
-        # The values of the last successful upgrade.
-        self.values = None
+class Release:
+    """The release `turnpike` in a namespace of its own."""
 
-    def install(self, manifests):
-        """`helm install`"""
-        self.run_hooks(manifests, "pre-install")
-        self.update(manifests)
-
-    def upgrade(self, values):
-        """`helm upgrade`, until all pods are as they should be. Returns the manifests."""
-        manifests = render_for(self.running(), values=values)
-        self.run_hooks(manifests, "pre-upgrade")
-        self.update(manifests)
-        self.values = values
-        return manifests
-
-    def run_hooks(self, manifests, event):
-        weight = lambda manifest: int(
-            manifest["metadata"]["annotations"].get("helm.sh/hook-weight", 0)
+    def __init__(self, work, namespace, values=None):
+        """`values` apply to the installation and to every upgrade."""
+        self.work, self.namespace, self.environment = work, namespace, environment(work)
+        self.values = {"voters": SMALL, "learners": SMALL} | (values or {})
+        self.kubectl("create", "namespace", namespace)
+        self.kubectl(
+            "label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted"
         )
-        for manifest in sorted((it for it in manifests if hook(it) == event), key=weight):
-            self.apply(manifest)
 
-    def update(self, manifests):
-        """Applies the manifests without their hooks."""
-        before, self.sets = self.sets, {}
-        for manifest in manifests:
-            if not hook(manifest):
-                self.apply(manifest)
-        for name, manifest in before.items():
-            if self.sets.get(name, {}).get("kind") != manifest["kind"]:
-                self.delete(*self.pods_of(name))
-        self.heal()
+    def run(self, program, *words, input=None):
+        command = [program, "--namespace", self.namespace, *map(str, words)]
+        options = {"capture_output": True, "text": True, "timeout": 600}
+        done = subprocess.run(command, env=self.environment, input=input, check=False, **options)
+        if done.returncode != 0:
+            raise CommandFailed(f"{command}:\n{done.stdout}{done.stderr}")
+        return done.stdout
 
-    def heal(self):
-        """Lets the controllers create, delete and replace pods."""
-        for manifest in of_kind(self.sets.values(), "StatefulSet"):
-            self.reconcile(manifest)
-        for manifest in of_kind(self.sets.values(), "Deployment"):
-            self.scale(manifest["metadata"]["name"], 1)
+    def kubectl(self, *words, manifest=None):
+        return self.run("kubectl", *words, input=json.dumps(manifest))
 
-    def running(self):
-        """The workloads and Secrets as Helm finds them."""
-        found = [
-            # An autoscaler sets the replicas that a manifest omits.
-            (one["kind"], name, {"spec": {"replicas": len(self.pods_of(name))} | one["spec"]})
-            for name, one in self.sets.items()
-        ]
-        for name, entries in self.secrets.items():
-            data = {key: base64.b64encode(text.encode()).decode() for key, text in entries.items()}
-            found.append(("Secret", name, {"data": data}))
-        return found
+    def get(self, *words):
+        return json.loads(self.kubectl("get", *words, "--output", "json"))
 
-    def apply(self, manifest):
-        name = manifest["metadata"]["name"]
-        match manifest["kind"]:
-            case "Secret":
-                data = manifest.get("data", {}).items()
-                decoded = {key: base64.b64decode(text).decode() for key, text in data}
-                self.secrets[name] = manifest.get("stringData", decoded)
-            case "PersistentVolumeClaim":
-                self.volume(name)
-            case "Service":
-                self.services[name] = manifest["spec"]
-            case "Job":
-                self.run(
-                    name, manifest["spec"]["template"], manifest["spec"].get("backoffLimit", 0)
-                )
-            case "StatefulSet" | "Deployment":
-                self.sets[name] = manifest
+    def upgrade(self, values=None, *words, chart=CHART):
+        """Installs or upgrades the release, and waits until its pods are ready."""
+        base = self.work / "values.json"
+        base.write_text(json.dumps(self.values))
+        # The default strategy would wait for the autoscaler's metrics, which this cluster lacks.
+        options = ["--install", "--wait=legacy", "--timeout=6m", "--values", base, "--values", "-"]
+        self.run(
+            "helm", "upgrade", "turnpike", chart, *options, *words, input=json.dumps(values or {})
+        )
 
-    def run(self, name, template, retries=0):
-        """Runs a pod that ends."""
-        for _ in range(1 + retries):
-            pod = Pod(name, template, self.volumes_of(template), self)
-            self.name_pods(pod)
-            try:
-                return pod.run_to_its_end()
-            except AssertionError as error:
-                failure = error
-            finally:
-                pod.kill()
-        raise JobFailed(pod.tail()) from failure
+    def uninstall(self):
+        self.kubectl("delete", "statefulsets,deployments", "--all", "--wait=false")
+        self.kubectl("delete", "pods", "--all", "--grace-period=1", "--wait=false")
 
-    def volumes_of(self, template):
-        """The directories of a pod's volumes, by their names."""
-        found = {}
-        for volume in template["spec"].get("volumes", []):
-            claim = volume.get("persistentVolumeClaim", {}).get("claimName")
-            found[volume["name"]] = directory = self.volume(claim or f"own-{next(self.numbers)}")
-            if "secret" in volume:
-                for key, text in self.secrets[volume["secret"]["secretName"]].items():
-                    (directory / key).write_text(text)
-        return found
+    def secret(self, name):
+        data = self.get("secret", name)["data"]
+        return {key: base64.b64decode(text).decode() for key, text in data.items()}
 
     def volume(self, claim):
-        """The directory behind a claim, which stays as long as nobody deletes it."""
-        if claim not in self.volumes:
-            self.volumes[claim] = self.directory / f"{claim}-{next(self.numbers)}"
-            self.volumes[claim].mkdir()
-        return self.volumes[claim]
+        """The directory behind a claim."""
+        bound = eventually(lambda: self.get("pvc", claim)["spec"].get("volumeName"), pause=0.5)
+        return self.work / "volumes" / bound
 
-    def create(self, manifest, suffix):
-        """Makes a pod of a StatefulSet or Deployment, and starts it."""
-        template = manifest["spec"]["template"]
-        name = f"{manifest['metadata']['name']}-{suffix}"
-        volumes = self.volumes_of(template) | {
-            claim["metadata"]["name"]: self.volume(f"{claim['metadata']['name']}-{name}")
-            for claim in manifest["spec"].get("volumeClaimTemplates", [])
-        }
-        self.pods[name] = Pod(name, template, volumes, self)
-        self.name_pods()
-        self.pods[name].tend()
+    def pods(self):
+        """The pods of nodes, by their names."""
+        found = self.get("pods", "--selector", "turnpike/role")["items"]
+        return {pod["metadata"]["name"]: pod for pod in found}
 
-    def pods_of(self, name):
-        return sorted(pod for pod in self.pods if pod.rpartition("-")[0] == name)
+    def uids(self):
+        return {name: pod["metadata"]["uid"] for name, pod in self.pods().items()}
 
-    def delete(self, *names):
-        for name in names:
-            self.pods[name].delete()
-            del self.pods[name]
+    def delete_pods(self, *names, grace=-1):
+        """Waits for their successors. kubectl's own wait can hang if a name is used again."""
+        before = self.uids().items()
+        self.kubectl("delete", "pods", *names, "--wait=false", f"--grace-period={grace}")
+        old = {(name, uid) for name, uid in before if name in names}
+        eventually(lambda: not old & self.uids().items(), within=120, pause=1)
 
-    def reconcile(self, manifest):
-        """Makes the pods that are missing, all at once; then deletes those that are too many, and
-        replaces those that are outdated, from the last to the first."""
-        assert manifest["spec"]["podManagementPolicy"] == "Parallel"
-        name, count = manifest["metadata"]["name"], manifest["spec"].get("replicas", 1)
-        for ordinal in range(count):
-            if f"{name}-{ordinal}" not in self.pods:
-                self.create(manifest, ordinal)
-        self.delete(*reversed(self.pods_of(name)[count:]))
-        self.wait_ready()
-        for ordinal in reversed(range(count)):
-            pod = self.pods[f"{name}-{ordinal}"]
-            if pod.spec != manifest["spec"]["template"]["spec"]:
-                pod.delete()
-                self.create(manifest, ordinal)
-                self.wait_ready()
+    def pod(self, name):
+        ip = self.get("pod", name)["status"]["podIP"]
+        return Endpoint(self, ip, ip)
 
-    def scale(self, name, count):
-        """Gives a Deployment this many current pods, and then deletes its other pods."""
-        manifest = self.sets[name]
-        is_current = lambda pod: self.pods[pod].spec == manifest["spec"]["template"]["spec"]
-        current = list(filter(is_current, self.pods_of(name)))
-        surplus = set(self.pods_of(name)) - set(current[:count])
-        for _ in range(count - len(current)):
-            self.create(manifest, f"x{next(self.numbers)}")
-        self.wait_ready()
-        self.delete(*surplus)
+    def service(self):
+        ips = (
+            self.get("service", it)["spec"]["clusterIP"] for it in ("turnpike-admin", "turnpike")
+        )
+        return Endpoint(self, *ips)
 
-    def lose(self, *names, volumes=False):
-        """The machines of these pods are gone; their volumes too, or not."""
-        for name in names:
-            self.pods.pop(name).kill()
-            if volumes:
-                del self.volumes[f"data-{name}"]
-        self.name_pods()
+    def logs(self):
+        return self.kubectl("logs", "--selector", "turnpike/role", "--prefix", "--tail=30")
 
-    def wait_ready(self):
-        def ready():
-            for pod in self.pods.values():
-                pod.ready = pod.tend()
-            return all(pod.ready for pod in self.pods.values())
+    def settled(self, voters, learners=0):
+        """Waits until exactly so many pods are ready and know each other. Returns the cluster."""
+
+        def is_ready(pod):
+            conditions = {it["type"]: it["status"] for it in pod["status"].get("conditions", [])}
+            return conditions.get("Ready") == "True" and "deletionTimestamp" not in pod["metadata"]
+
+        def agreed():
+            pods = self.pods()
+            if len(pods) != voters + learners or not all(map(is_ready, pods.values())):
+                return None
+            views = [self.pod(name).status() for name in pods]
+            for view in views:
+                members = view["members"] if view else []
+                roles = [member["role"] != "learner" for member in members if member["live"]]
+                if (len(members), len(roles), sum(roles)) != (len(pods), len(pods), voters):
+                    return None
+            (cluster,) = {view["cluster"] for view in views}
+            return cluster
 
         try:
-            eventually(ready, within=120, what="ready pods")
-        except AssertionError:
-            raise AssertionError("\n".join(pod.tail() for pod in self.pods.values())) from None
-        self.name_pods()
-
-    def endpoints(self):
-        """The pods that a Service sends callers to."""
-        return [pod for pod in list(self.pods.values()) if pod.ready and not pod.ending]
-
-    def name_pods(self, *more):
-        """Writes the names of Services and pods for all pods, and for `more`."""
-        lines = []
-        for name, service in self.services.items():
-            for pod in self.pods.values():
-                chosen = service["selector"].items() <= pod.labels.items()
-                if not chosen or not (pod.ready or service.get("publishNotReadyAddresses")):
-                    continue
-                own = f"{pod.name}." if service.get("clusterIP") == "None" else ""
-                lines.append(f"{pod.ip} {own}{name}.{self.namespace}.svc {own}{name}\n")
-        for pod in [*self.pods.values(), *more]:
-            (pod.root / "etc/hosts").write_text("".join(lines))
+            return eventually(
+                agreed, within=240, pause=1, what=f"{voters} voters, {learners} learners"
+            )
+        except AssertionError as error:
+            error.add_note(self.kubectl("get", "pods") + self.logs())
+            raise
 
 
-class Calls:
-    """Which pods are being called, by clients who never use one that is about to end."""
+class Traffic(Threads):
+    """Requests with an API key and a quota, and deployments, all through the Services.
 
-    def __init__(self, kubernetes):
-        self.kubernetes, self.lock = kubernetes, threading.Lock()
-        self.open = collections.Counter()
+    No client repeats a call. The control plane's client keeps its connection.
+    """
 
-    def wait_for(self, pod):
-        eventually(lambda: not self.open[pod.name], what=f"the end of calls of {pod.name}")
+    def __init__(self, release):
+        self.release, service = release, release.service()
+        self.client = service.client()
+        url = serve(
+            service,
+            {"/hello": {"GET": (mock(response="hello"), {"security": [{"key": []}]})}},
+            components=SCHEMES,
+        )
+        self.url, self.api = url("/hello"), url("").split("/")[-2]
+        key = self.client.create_api_key(enabled=True)
+        plan = self.client.create_usage_plan(
+            name="plan",
+            apiStages=[{"apiId": self.api, "stage": "prod"}],
+            quota={"limit": 1_000_000, "period": "MONTH"},
+        )
+        self.client.create_usage_plan_key(
+            usagePlanId=plan["id"], keyId=key["id"], keyType="API_KEY"
+        )
+        self.headers, self.numbers = {"x-api-key": key["value"]}, itertools.count()
 
-    def call(self, url):
-        with self.lock:
-            pod = min(self.kubernetes.endpoints(), key=lambda pod: self.open[pod.name])
-            self.open[pod.name] += 1
-        try:
-            return fetch(url(pod)).status
-        finally:
-            with self.lock:
-                self.open[pod.name] -= 1
+    def request(self):
+        return fetch(self.url, headers=self.headers, timeout=10).status
 
+    def change(self):
+        variables = {"number": str(next(self.numbers))}
+        made = self.client.create_deployment(
+            restApiId=self.api, stageName="prod", variables=variables
+        )
+        metadata = made["ResponseMetadata"]
+        return metadata["HTTPHeaders"].get("x-turnpike-warning", metadata["HTTPStatusCode"])
 
-class Callers(Threads):
-    """Clients that call an API all the time."""
+    def __enter__(self):
+        self.over = threading.Event()
+        self.results = {self.request: collections.Counter(), self.change: collections.Counter()}
+        work = [(self.request, 0.1), (self.change, 0.5)]
+        self.threads = [threading.Thread(target=self.repeat, args=it) for it in work]
+        return super().__enter__()
 
-    def __init__(self, kubernetes, url):
-        self.answers, self.over = collections.Counter(), threading.Event()
-        work = (kubernetes.calls, url)
-        self.threads = [threading.Thread(target=self.go_on, args=work) for _ in range(CLIENTS)]
-
-    def go_on(self, calls, url):
-        # Often enough to meet every moment, and no more: nodes have to start meanwhile.
-        while not self.over.wait(0.02):
+    def repeat(self, call, pause):
+        while not self.over.wait(pause):
             try:
-                answer = calls.call(url)
-            except OSError as error:
-                answer = repr(error)
-            with calls.lock:
-                self.answers[answer] += 1
+                result = call()
+            except Exception as error:
+                result = repr(error)
+            self.results[call][result] += 1
+
+    def __exit__(self, kind, *rest):
+        super().__exit__(kind, *rest)
+        requests, changes = self.results.values()
+        print(f"requests: {dict(requests)}; changes: {dict(changes)}")
+        if kind is None:
+            assert (set(requests), set(changes)) == ({200}, {201}), self.release.logs()
