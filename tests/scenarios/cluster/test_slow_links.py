@@ -16,18 +16,17 @@ from conftest import (
     build,
     eventually,
     fetch,
-    free_port,
     nodes,
     refused,
     replace,
     serve,
 )
 from integrations import mock
+from links import BENCH, distant_nodes, relay_to
 from plans import ask, day, keyed_api, make_key, make_plan, used
 from sockets import ME, Socket, make, management
 from workload import incompressible
 
-BENCH = pathlib.Path(BINARY).with_name("turnpike-bench")
 ROUND_TRIP_MS = 300
 
 
@@ -42,31 +41,9 @@ def test_no_change_fails_during_a_large_import_and_memory_stays_bounded(case):
     assert measured["peak_mib"] < 300
 
 
-def relay_to(node, stack, round_trip_ms, megabits):
-    """Starts a relay to a node's cluster port, and returns its address."""
-    port = free_port()
-    link = ["--round-trip-ms", str(round_trip_ms), "--megabits", str(megabits)]
-    ports = ["--port", str(port), "--to", str(node.ports["cluster"])]
-    relay = stack.enter_context(
-        subprocess.Popen([BENCH, "relay", *ports, *link], stdout=subprocess.PIPE)
-    )
-    stack.callback(relay.kill)
-    assert relay.stdout.readline() == b"ready\n"
-    return f"127.0.0.1:{port}"
-
-
 @pytest.fixture(scope="module")
 def distant(tmp_path_factory):
-    """Three voters with long round trips between them."""
-    directory, started = tmp_path_factory.mktemp("distant"), []
-    with contextlib.ExitStack() as stack:
-        for number in (1, 2, 3):
-            node = Node(directory, number, join=started[0].address("cluster") if started else None)
-            node.start("--advertise", relay_to(node, stack, ROUND_TRIP_MS, 10))
-            stack.callback(node.kill)
-            started.append(node.wait_ready())
-        roles = lambda: [member["role"] for member in started[0].status()["members"]]
-        eventually(lambda: "learner" not in roles(), within=90, what="three voters")
+    with distant_nodes(tmp_path_factory.mktemp("distant"), ROUND_TRIP_MS, 10) as started:
         yield started
 
 

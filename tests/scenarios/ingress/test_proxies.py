@@ -4,11 +4,9 @@ import contextlib
 import http.client
 import ipaddress
 import json
-import shutil
 import socket
 import ssl
 import struct
-import subprocess
 import urllib.parse
 
 import botocore.credentials
@@ -24,6 +22,7 @@ from consoles import ROOT, Visitor
 from identities import policy, statement, user
 from integrations import mock
 from lambda_api import proxy
+from proxies import running, running_nginx
 from signatures import serve_signed, sign
 
 # Addresses of this machine. The proxies are in the private network, as they are in real life.
@@ -233,35 +232,11 @@ def test_a_signature_may_cover_the_forwarded_headers(site):
     assert forwarded(answer)[:2] == (CALLER, "https")
 
 
-@contextlib.contextmanager
-def running(command, port):
-    """Runs a proxy until it listens on a port."""
-    program = shutil.which(command[0]) or shutil.which(command[0], path="/usr/sbin")
-    if not program:
-        pytest.skip(f"{command[0]} is not installed (tests/fetch-tools {command[0]})")
-
-    def listens():
-        assert process.poll() is None, f"{program} has exited"
-        with contextlib.suppress(OSError), connect(port, CALLER):
-            return True
-
-    with subprocess.Popen([program, *command[1:]]) as process:
-        try:
-            eventually(listens, what=program)
-            yield
-        finally:
-            process.kill()
-
-
 @pytest.fixture(scope="module")
 def nginx(site, keys, tmp_path_factory):
     """The ports of nginx: for APIs without and with TLS, and for the control plane."""
     home, ports = tmp_path_factory.mktemp("nginx"), [free_port() for _ in range(3)]
-    kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
-    (home / "nginx.conf").write_text(f"""
-        daemon off; master_process off; pid {home}/pid; events {{}}
-        http {{
-            access_log off; {"".join(f"{kind}_temp_path {home}/{kind};" for kind in kinds)}
+    settings = f"""
             ssl_certificate {keys}/tls.pem; ssl_certificate_key {keys}/tls.key;
             proxy_bind {PROXY};
             proxy_http_version 1.1;
@@ -276,8 +251,8 @@ def nginx(site, keys, tmp_path_factory):
                 location / {{ proxy_pass http://{site.node.address("gateway")}; }}
             }}
             server {{ listen 127.0.0.1:{ports[2]}; location / {{ proxy_pass {site.node.admin}; }} }}
-        }}""")
-    with running(["nginx", "-p", home, "-c", home / "nginx.conf", "-e", "stderr"], ports[2]):
+    """
+    with running_nginx(home, settings, ports[2]):
         yield ports
 
 

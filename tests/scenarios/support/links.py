@@ -1,0 +1,37 @@
+"""Nodes behind relays that add delay and limit bandwidth."""
+
+import contextlib
+import pathlib
+import subprocess
+
+from conftest import BINARY, Node, eventually, free_port
+
+BENCH = pathlib.Path(BINARY).with_name("turnpike-bench")
+
+
+def relay_to(node, stack, round_trip_ms, megabits):
+    """Starts a relay to a node's cluster port, and returns its address."""
+    port = free_port()
+    link = ["--round-trip-ms", str(round_trip_ms), "--megabits", str(megabits)]
+    ports = ["--port", str(port), "--to", str(node.ports["cluster"])]
+    relay = stack.enter_context(
+        subprocess.Popen([BENCH, "relay", *ports, *link], stdout=subprocess.PIPE)
+    )
+    stack.callback(relay.kill)
+    assert relay.stdout.readline() == b"ready\n"
+    return f"127.0.0.1:{port}"
+
+
+@contextlib.contextmanager
+def distant_nodes(directory, round_trip_ms, megabits):
+    """Three voters with long round trips between them."""
+    started = []
+    with contextlib.ExitStack() as stack:
+        for number in (1, 2, 3):
+            node = Node(directory, number, join=started[0].address("cluster") if started else None)
+            node.start("--advertise", relay_to(node, stack, round_trip_ms, megabits))
+            stack.callback(node.kill)
+            started.append(node.wait_ready())
+        roles = lambda: [member["role"] for member in started[0].status()["members"]]
+        eventually(lambda: "learner" not in roles(), within=90, what="three voters")
+        yield started
