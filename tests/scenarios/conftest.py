@@ -53,8 +53,10 @@ PROCESSES = []
 # The files that take longest, in this order: they begin first, so that none is left to one worker
 # when the others have nothing to do any more.
 LONGEST = (
+    "test_helm_cluster",
     "test_terraform",
     "test_deploy_tools",
+    "test_supervisors",
     "test_slow_links",
     "test_console",
     "test_terraform_functions",
@@ -63,6 +65,7 @@ LONGEST = (
     "test_terraform_websocket",
     "test_terraform_http",
     "test_power_cut",
+    "test_restarts",
     "test_bench",
     "test_websocket_conformance",
     "test_control",
@@ -79,7 +82,6 @@ LONGEST = (
     "test_aws_services",
     "test_function_runs",
     "test_websocket_control",
-    "test_helm_cluster",
     "test_packages",
     "test_encryption",
     "test_canary",
@@ -228,11 +230,15 @@ class Node:
     def admin(self):
         return "http://" + self.address("admin")
 
+    def placement(self):
+        """The flags that say which cluster the node belongs to."""
+        return ["--join", self.join] if self.join else ["--bootstrap"]
+
     def start(self, *arguments):
         command = [*self.inside, self.binary, "serve", "--data", str(self.data), "--workers", "1"]
         for name in self.ports:
             command += [f"--{name}", self.address(name)]
-        command += ["--join", self.join] if self.join else ["--bootstrap"]
+        command += self.placement()
         self.log = open(f"{self.data}.log", "ab")
         self.process = subprocess.Popen(
             command + list(arguments),

@@ -85,8 +85,8 @@ def served_by(url, count, method="GET", body=None):
         return collections.Counter(outcome_of(connection, method, path, body) for _ in range(count))
 
 
-def outcome_of(connection, method, path, body):
-    connection.request(method, path, body)
+def outcome_of(connection, method, path, body, headers=()):
+    connection.request(method, path, body, dict(headers))
     response = connection.getresponse()
     text = response.read().decode()
     return text if response.status == 200 else response.status
@@ -109,8 +109,8 @@ def connect(url):
 class Callers(Threads):
     """Callers with one request at a time each. `outcomes` are counted as in `served_by`."""
 
-    def __init__(self, url, methods=("GET",) * 8, pause=0.02):
-        self.url, self.pause = url, pause
+    def __init__(self, url, methods=("GET",) * 8, pause=0.02, headers=()):
+        self.url, self.pause, self.headers = url, pause, headers
         self.outcomes = collections.Counter()
         self.over, self.lock = threading.Event(), threading.Lock()
         self.threads = [threading.Thread(target=self.call, args=(it,)) for it in methods]
@@ -121,7 +121,7 @@ class Callers(Threads):
         with contextlib.closing(connection):
             while not self.over.wait(self.pause):
                 try:
-                    outcome = outcome_of(connection, method, path, body)
+                    outcome = outcome_of(connection, method, path, body, self.headers)
                 except (OSError, http.client.HTTPException) as error:
                     connection.close()
                     outcome = type(error)
