@@ -1,0 +1,83 @@
+"""With 80 ms between nodes, a saved change is no error, and is visible on every node at once."""
+
+import concurrent.futures
+import json
+
+import pytest
+
+from conftest import eventually, fetch, replace, serve
+from http_apis import HttpApi, url
+from integrations import mock
+from links import distant_nodes
+from plans import Load, day, keyed_api, make_key, make_plan
+from portals import Portal
+from sockets import signed
+from terraform import configurations
+from workload import leader_of
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    """The leader comes first."""
+    with distant_nodes(tmp_path_factory.mktemp("distant"), 80, 1000) as started:
+        leader = leader_of(started)
+        yield sorted(started, key=lambda node: node is not leader)
+
+
+def test_terraform_creates_a_hundred_routes_on_a_stage_that_deploys_itself(
+    cluster, backend, tmp_path
+):
+    routes = configurations(tmp_path, cluster[1], backend)("routes.tf")
+    assert "103 added" in routes.apply()
+    api = routes.outputs()["api"]
+    urls = [cluster[number % 3].url(api, "live", f"/r{number}") for number in range(100)]
+    assert {fetch(it).status for it in urls} == {200}
+
+
+def test_concurrent_changes_on_all_nodes_share_deployments_and_are_live_when_they_return(
+    cluster, backend
+):
+    api = HttpApi(cluster, "live")
+    target = api.call("create_integration", **url(f"http://{backend}/"))["IntegrationId"]
+    clients = [node.client("apigatewayv2") for node in cluster]
+
+    def add(number):
+        made = clients[number % 3].create_route(
+            ApiId=api.id, RouteKey=f"GET /r{number}", Target=f"integrations/{target}"
+        )
+        assert "x-turnpike-warning" not in made["ResponseMetadata"]["HTTPHeaders"]
+        return fetch(cluster[(number + 1) % 3].url(api.id, "live", f"/r{number}")).status
+
+    with concurrent.futures.ThreadPoolExecutor(24) as pool:
+        assert set(pool.map(add, range(24))) == {200}
+    assert len(api.call("get_deployments")["Items"]) < 24
+
+
+def test_admin_routes_of_a_follower_see_what_the_leader_has_acknowledged(cluster):
+    leader, follower, _ = cluster
+    api = serve(leader, {"/": {"GET": (mock(response="here"), {})}})("").split("/")[-2]
+    client = leader.client()
+    deploy = lambda: client.create_deployment(restApiId=api)["id"]
+
+    def call(method, path, **members):
+        body = json.dumps(members).encode() if members else b""
+        response = signed(method, f"{follower.admin}/_turnpike/{path}", body, "apigateway")
+        assert response.status == 200, response.text
+
+    for _ in range(3):
+        call("GET", f"deployments/{api}?deploymentId={deploy()}&stageName=prod")
+        call("POST", f"deployments/{api}/prod/rollback", deploymentId=deploy())
+        call("PUT", f"portals/{Portal(leader).id}/stages/{api}/prod")
+
+
+def test_updates_of_the_usage_reject_no_caller(cluster):
+    client = cluster[1].client()
+    api, _ = keyed_api(cluster[0])
+    plan = make_plan(client, api, quota=day(1_000_000))
+    key, value = make_key(client, plan)
+    with Load([node.url(api, "prod", "/pets") for node in cluster], value, clients=1) as load:
+        eventually(lambda: load.allowed > 100)
+        for _ in range(20):
+            patch = replace("/remaining", "500000")
+            client.update_usage(usagePlanId=plan, keyId=key, patchOperations=patch)
+    assert set(load.counts) == {(200, "")}
