@@ -8,6 +8,21 @@ use super::{encryption, output, secret_rotation};
 use turnpike_model::duration;
 use turnpike_model::json::{items, text};
 
+const HEAD: [&str; 12] = [
+    "NODE",
+    "ROLE",
+    "LIVE",
+    "APPLIED",
+    "BEHIND",
+    "LEVEL",
+    "ADDRESS",
+    "RTT",
+    "RELEASE",
+    "UPTIME",
+    "MEMORY",
+    "DISK FREE",
+];
+
 pub(super) fn table(answer: &Value) -> String {
     let text = |value: &Value| match value {
         Value::Null => "-".to_owned(),
@@ -33,20 +48,6 @@ pub(super) fn table(answer: &Value) -> String {
             row
         })
         .collect();
-    let head = [
-        "NODE",
-        "ROLE",
-        "LIVE",
-        "APPLIED",
-        "BEHIND",
-        "LEVEL",
-        "ADDRESS",
-        "RTT",
-        "RELEASE",
-        "UPTIME",
-        "MEMORY",
-        "DISK FREE",
-    ];
     let restoring = match answer["restoring"]["documents"].as_u64() {
         Some(documents) => format!(
             "\na backup of {documents} documents is being restored; if the restore was \
@@ -60,12 +61,13 @@ pub(super) fn table(answer: &Value) -> String {
     let encryption = encryption::state(&answer["encryption"]);
     let encryption = encryption.map(|state| format!("\n{state}")).unwrap_or_default();
     let secret = secret_rotation::lines(&answer["secret"]);
-    let problems: String = problems(answer).iter().map(|it| format!("\nWARNING: {it}")).collect();
+    let problems = voter_problems(answer, 0).into_iter().map(|it| format!("\nWARNING: {it}"));
     format!(
-        "{}\n\nterm {}, as reported by node {}{drained}{restoring}{encryption}{secret}{problems}",
-        output::table(&head, &rows),
+        "{}\n\nterm {}, as reported by node {}{drained}{restoring}{encryption}{secret}{}",
+        output::table(&HEAD, &rows),
         answer["node"]["term"],
-        answer["node"]["id"]
+        answer["node"]["id"],
+        String::from_iter(problems)
     )
 }
 
@@ -210,6 +212,7 @@ mod tests {
             (1, "1 leader yes 9 0 2 here:1 80.0 ms 0.4.0 1h1m 3.0 MiB 2.0 KiB"),
             (2, "2 follower NO - - - here:1 - - - - -"),
             (3, "3 follower yes 7 2 - here:1 - - - - -"),
+            (6, "WARNING: voter 2 at here:1 does not respond"),
         ] {
             assert_eq!(words[line].join(" "), expected);
         }
