@@ -25,7 +25,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.job }} has no leader and is rejecting changes"
+          summary: "{{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} has no leader and is rejecting changes"
           runbook: docs/alerts.md#turnpikenoleader
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikenoleader'
       - alert: TurnpikeCommitsStalled
@@ -33,7 +33,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.job }}: no commit for {{ $value | printf \"%.0f\" }} seconds while changes are pending"
+          summary: "{{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }}: no commit for {{ $value | printf \"%.0f\" }} seconds while changes are pending"
           runbook: docs/alerts.md#turnpikecommitsstalled
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikecommitsstalled'
       - alert: TurnpikeQuorumAtRisk
@@ -44,7 +44,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.job }} will lose its quorum if one more voter fails"
+          summary: "{{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} will lose its quorum if one more voter fails"
           runbook: docs/alerts.md#turnpikequorumatrisk
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikequorumatrisk'
       - alert: TurnpikeVoterLost
@@ -54,7 +54,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} voter(s) in {{ $labels.namespace }}/{{ $labels.job }} have been down for an hour and still count toward the quorum"
+          summary: "{{ $value }} voter(s) in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} have been down for an hour and still count toward the quorum"
           runbook: docs/alerts.md#turnpikevoterlost
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikevoterlost'
       - alert: TurnpikeBackendDown
@@ -73,7 +73,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A client certificate in {{ $labels.namespace }}/{{ $labels.job }} expires in {{ $value | humanizeDuration }}"
+          summary: "A client certificate in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} expires in {{ $value | humanizeDuration }}"
           runbook: docs/alerts.md#turnpikecertificateexpires
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikecertificateexpires'
       - alert: TurnpikeListenerCertificateExpires
@@ -124,7 +124,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Nodes in {{ $labels.namespace }}/{{ $labels.job }} cannot acquire quota leases and are rejecting requests that have a quota"
+          summary: "Nodes in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} cannot acquire quota leases and are rejecting requests that have a quota"
           runbook: docs/alerts.md#turnpikequotaleasesstarve
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikequotaleasesstarve'
       - alert: TurnpikeNodeRestarts
@@ -149,7 +149,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The nodes of {{ $labels.namespace }}/{{ $labels.job }} have run {{ $value }} different releases for an hour"
+          summary: "The nodes of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} have run {{ $value }} different releases for an hour"
           runbook: docs/alerts.md#turnpikemixedreleases
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikemixedreleases'
       - alert: TurnpikeFileLimitNear
@@ -162,6 +162,24 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file limit and may reject connections"
           runbook: docs/alerts.md#turnpikefilelimitnear
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikefilelimitnear'
+      - alert: TurnpikeCatalogFillsUp
+        expr: |
+          max by (namespace, job) (turnpike_catalog_bytes / turnpike_catalog_budget_bytes) > 0.7
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The catalog of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} uses {{ $value | humanizePercentage }} of its memory budget"
+          runbook: docs/alerts.md#turnpikecatalogfillsup
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikecatalogfillsup'
+      - alert: TurnpikeNodeOverloaded
+        expr: |
+          rate(turnpike_shed_requests_total[2m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded and is rejecting {{ $value | humanize }} requests per second"
+          runbook: docs/alerts.md#turnpikenodeoverloaded
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikenodeoverloaded'
 
   - name: turnpike-rollouts
     rules:

@@ -90,6 +90,10 @@ def restarts(*minutes):
     return each("process_start_time_seconds", " ".join([*runs, f"{starts[-1] * 60}+0"]))
 
 
+def catalog(used):
+    return {"turnpike_catalog_bytes": used, "turnpike_catalog_budget_bytes": 1000}
+
+
 def files(count):
     return each("process_open_fds", count) | each("process_max_fds", 1000)
 
@@ -228,6 +232,10 @@ CASES = [
     ("TurnpikeFileLimitNear warning", False, NODE | files(500)),
     ("TurnpikeFileLimitNear warning", True, NODE | files(740)),
     ("TurnpikeFileLimitNear warning", False, files(740)),
+    ("TurnpikeCatalogFillsUp warning", False, catalog(600)),
+    ("TurnpikeCatalogFillsUp warning", True, catalog(750)),
+    ("TurnpikeNodeOverloaded critical", False, each("turnpike_shed_requests_total", 0, 900)),
+    ("TurnpikeNodeOverloaded critical", True, each("turnpike_shed_requests_total", 0, "0+900")),
     # A six-day certificate with three days left, and with one.
     *[
         (
@@ -311,6 +319,15 @@ def test_alerts_show_one_name_and_an_absolute_link(names, shown, tmp_path):
     (summary,) = re.findall(r'summary="(.*?)"', printed)
     assert re.fullmatch(rf"The new deployment of API {shown}\(a/prod\) was rolled back", summary)
     assert 'runbook_url="http://node:9090/runbooks#turnpikecanaryrolledback"' in printed
+
+
+@needs_prometheus
+@pytest.mark.parametrize(("namespace", "shown"), [("", "gateway"), ("apis", "apis/gateway")])
+def test_alerts_name_the_cluster_also_outside_kubernetes(namespace, shown, tmp_path):
+    series = {f'turnpike_cluster_has_leader{{job="gateway",namespace="{namespace}"}}': 0}
+    test = promtool_test("TurnpikeNoLeader critical", True, series)
+    test["alert_rule_test"] = [{"eval_time": f"{MINUTES}m", "alertname": "TurnpikeNoLeader"}]
+    assert f'summary="{shown} has no leader' in promtool("TurnpikeNoLeader", test, tmp_path).stderr
 
 
 def test_each_alert_has_cases_and_a_runbook():
