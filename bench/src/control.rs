@@ -112,7 +112,7 @@ async fn measure(options: &Options) -> anyhow::Result<Measured> {
 }
 
 /// A description of about this size, and the number of its paths; half of it is paths, half models.
-fn file(bytes: usize) -> (String, usize) {
+pub(crate) fn file(bytes: usize) -> (String, usize) {
     let one = description(1, 1).len() - description(0, 0).len();
     let paths = (bytes / one).max(1);
     (description(paths, paths), paths)

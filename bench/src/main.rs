@@ -5,6 +5,7 @@ mod options;
 mod output;
 
 mod broadcast;
+mod catalog;
 mod churn;
 mod cloudwatch;
 mod commits;
@@ -84,6 +85,8 @@ enum Command {
     Stacks(stacks::Options),
     /// Latency of the control plane for an API with many resources and for importing a large file
     Control(control::Options),
+    /// Memory that many deployments, APIs and keys add to a node, and CPU time of a search for keys
+    Catalog(catalog::Options),
     /// Time and size of the console's pages with many APIs and keys
     Console(console::Options),
     /// Time and size of a portal's pages with many endpoints and customers
@@ -166,6 +169,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::Deploys(options) => Box::pin(deploys::run(options)).await,
         Command::Mirror(options) => Box::pin(mirror::run(options)).await,
         Command::Control(options) => Box::pin(control::run(options)).await,
+        Command::Catalog(options) => Box::pin(catalog::run(options)).await,
         Command::Console(options) => Box::pin(console::run(options)).await,
         Command::Portal(options) => Box::pin(portal::run(options)).await,
         Command::Push(options) => Box::pin(push::run(options)).await,

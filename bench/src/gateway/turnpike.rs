@@ -107,6 +107,8 @@ impl Launch<'_> {
         };
         command.args(arguments).env("AWS_EC2_METADATA_DISABLED", "true");
         command.env("TURNPIKE_ADMIN_AUTH", "off").env("TURNPIKE_CLUSTER_SECRET", self.secret);
+        // These waits are for other nodes and for load balancers, and would hide the measured times.
+        command.env("TURNPIKE_BOOTSTRAP_WAIT_MS", "0").env("TURNPIKE_SHUTDOWN_DELAY_SECONDS", "0");
         if let Some((key, secret)) = self.root {
             command
                 .env("TURNPIKE_ROOT_ACCESS_KEY_ID", key)

@@ -57,6 +57,12 @@ def test_a_node_starts_on_what_it_had():
     ]
 
 
+def test_the_catalog_is_filled_and_searched():
+    measured = measure("catalog", "--deployments", "2", "--apis", "5", "--keys", "1500")
+    assert all(row["estimated_mib"] > 0 for row in measured["growth"])
+    assert len(measured["search_cpu_ms"]) == 3
+
+
 def test_a_node_that_creates_and_deletes_is_looked_at():
     words = ["--minutes", "0", "--kept", "2", "--methods", "2"]
     (row,) = measure("churn", *words)["rows"]
