@@ -126,7 +126,11 @@ impl Drop for Slot {
         if contents.slots.get(&self.digest).is_some_and(|slot| slot.strong_count() == 0) {
             contents.slots.remove(&self.digest);
         }
-        contents.free.entry(slot_size(self.len)).or_default().push(self.offset);
+        let size = slot_size(self.len);
+        if let Some(file) = &mut contents.file {
+            file.discard(self.offset, size);
+        }
+        contents.free.entry(size).or_default().push(self.offset);
     }
 }
 

@@ -282,6 +282,12 @@ impl Contents for OnDisk {
     fn persisted(&mut self) {
         self.1 = None;
     }
+
+    #[cfg(target_os = "linux")]
+    fn discard(&mut self, offset: u64, len: u64) {
+        use rustix::fs::{FallocateFlags as Flags, fallocate};
+        let _ = fallocate(&self.0, Flags::PUNCH_HOLE | Flags::KEEP_SIZE, offset, len);
+    }
 }
 
 impl Drop for OnDisk {

@@ -17,6 +17,9 @@ pub(crate) trait Contents: Read + Write + Seek + Send + Sync + Unpin {
 
     /// Called when the file was renamed to its final name.
     fn persisted(&mut self);
+
+    /// Gives the space of a range back to the file system, if that is possible.
+    fn discard(&mut self, _offset: u64, _len: u64) {}
 }
 
 /// An open file.
@@ -42,6 +45,11 @@ impl File {
     /// Waits until everything written so far is on disk.
     pub(crate) fn sync(&mut self) -> io::Result<()> {
         self.contents.sync()
+    }
+
+    /// Frees the space of a range. Its contents are undefined afterward.
+    pub(crate) fn discard(&mut self, offset: u64, len: u64) {
+        self.contents.discard(offset, len);
     }
 
     /// Whether this is a new file that can be persisted, and not one that was opened for reading.

@@ -14,7 +14,6 @@ const OF_OPERATION: &[&str] = &[
     "eventprogress/",
     "identity/root",
     "invocations/",
-    "loggroups/",
     "openday",
     "origins",
     "rollouts/",
@@ -42,6 +41,7 @@ pub fn is_kept_on_disk(key: &str) -> bool {
 /// deploy a fix.
 pub(crate) fn is_budgeted(key: &str) -> bool {
     !(OF_OPERATION.iter().any(|start| key.starts_with(start))
+        || key.starts_with("loggroups/") && !key.contains("/streams/")
         || is_kept_on_disk(key)
         || matches!(kind_below(&["restapis/", "apis/"], key), Some("deployments" | "flushes"))
         || key.starts_with("sales/portals/") && key.ends_with("/deliveryerror")
@@ -66,6 +66,8 @@ mod tests {
             ("apikeys/k", false, true),
             ("usageplans/p", false, true),
             ("usage/p/k/2026-01", false, false),
+            ("loggroups/g", false, false),
+            ("loggroups/g/streams/s", false, true),
             ("stacknames/s", false, true),
             ("sales/portals/p/customers/c", false, true),
             ("sales/portals/p/outbox/e", false, false),

@@ -77,6 +77,11 @@ def test_deployments_that_no_stage_serves_take_no_memory_and_can_be_served_again
             node.start().wait_ready()
             assert fetch(url).text == texts[number]
 
+        blocks = lambda: sum(file.stat().st_blocks for file in node.data.rglob("*shelf*"))
+        before = blocks()
+        client.delete_rest_api(restApiId=api)
+        eventually(lambda: blocks() < before / 4, what="free disk space")
+
 
 def test_idle_stages_export_few_series_and_a_first_failure_follows_a_zero(tmp_path):
     with nodes(tmp_path, 1) as (node,):
