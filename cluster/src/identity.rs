@@ -10,7 +10,7 @@ use crate::disk::{self, Disk};
 use crate::secret::Secret;
 
 const IDENTITY: &str = "identity";
-const SECRET: &str = "cluster.secret";
+pub(crate) const SECRET: &str = "cluster.secret";
 
 /// A node's identity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

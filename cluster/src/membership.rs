@@ -535,4 +535,9 @@ pub(crate) enum JoinError {
          create a new cluster, stop that node or pass --bootstrap-wait-ms 0"
     )]
     Expected(std::net::IpAddr),
+    #[error(
+        "this node had begun to join a cluster, and no member has called; start it with --join, or \
+         empty its data directory to create a new cluster"
+    )]
+    Unfinished,
 }

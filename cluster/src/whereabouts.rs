@@ -173,8 +173,11 @@ async fn locate(inner: &Inner, node: NodeId, Location { run, addresses }: &Locat
     inner.peers.book.end_detour(node, CHECK_TIMEOUT + inner.allowance());
     for address in addresses.iter().filter(|address| **address != recorded) {
         if run_at(inner, node, address).await == Some(*run) {
-            tracing::info!(node, address, instead_of = recorded, "found a member at a new address");
-            return inner.peers.book.set_detour(node, &recorded, address);
+            if inner.peers.book.set_detour(node, &recorded, address) {
+                let instead_of = recorded;
+                tracing::info!(node, address, instead_of, "found a member at a new address");
+            }
+            return;
         }
     }
 }

@@ -52,10 +52,12 @@ impl AddressBook {
         Some(Arc::clone(&detour.address))
     }
 
-    /// Sends a member's messages to an address at which it has responded.
-    pub(crate) fn set_detour(&self, node: NodeId, instead_of: &str, address: &str) {
-        let (instead_of, address) = (instead_of.to_owned(), address.into());
-        self.0.lock().detours.insert(node, Detour { instead_of, address, since: Instant::now() });
+    /// Sends a member's messages to an address at which it has responded. Returns whether that is a
+    /// change.
+    pub(crate) fn set_detour(&self, node: NodeId, instead_of: &str, address: &str) -> bool {
+        let (instead_of, since) = (instead_of.to_owned(), Instant::now());
+        let detour = Detour { instead_of, address: address.into(), since };
+        self.0.lock().detours.insert(node, detour).is_none_or(|old| *old.address != *address)
     }
 
     /// Ends a member's detour, if it is at least this old.

@@ -146,10 +146,18 @@ message!(
     /// members. Nodes before 0.4.0 do not know this message.
     Here((Location, Vec<NodeId>)) = "here" -> Option<Whereabouts>
 );
+
+/// A node without data that may create a cluster. The one with the lowest rank does.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Candidate {
+    pub(crate) rank: u128,
+    pub(crate) address: String,
+}
+
 message!(
-    /// Asks a node without data for its rank, if it may create a cluster. Only such nodes know this
-    /// message, from 0.4.0.
-    AskEmpty() = "empty" -> Option<u128>
+    /// Asks a node without data for the best candidate that it knows, which may be the sender. Only
+    /// such nodes know this message, from 0.4.0.
+    AskEmpty(Candidate) = "empty" -> Option<Candidate>
 );
 message!(
     /// Asks whether the receiver's disk has room for new writes.

@@ -47,7 +47,7 @@ pub(crate) use handlers::Handlers;
 pub(crate) use liveness::Liveness;
 pub(crate) use message::{
     Allot, Append, AskAcknowledged, AskEmpty, AskLevel, AskMajority, AskPiece, AskRoom, AskRun,
-    AskSecrets, AskStanding, ChangeMembership, Elect, Handed, HaveBlob, Heartbeat, Here,
+    AskSecrets, AskStanding, Candidate, ChangeMembership, Elect, Handed, HaveBlob, Heartbeat, Here,
     InstallSnapshot, Join, Joined, LetGo, Location, MarkEphemeral, MembershipChange, Observation,
     Observe, Piece, Ping, PreVote, Probe, Propose, Proposed, ReadIndex, Redeem, Refused, Report,
     RequestVote, SecretIds, Settle, Standing, Tell, Told, Whereabouts,

@@ -24,7 +24,7 @@ use crate::cluster::Cluster;
 use crate::compaction::{self, Bounds, LogPolicy};
 use crate::config::{Config, Start, Timing, Tuning};
 use crate::disk::{self, Directory, Disk, Growth};
-use crate::identity::Identity;
+use crate::identity::{self, Identity};
 use crate::level::{FIRST, LEVEL, Level};
 use crate::network::{
     Certificates, Handlers, Hello, Location, Network, Peers, Port, Timeouts, TlsPort, reachable,
@@ -129,6 +129,9 @@ async fn start(config: Config, tuning: Tuning, handle: Handle) -> Result<Cluster
         leaving::forget(&directory).map_err(in_directory)?;
     }
     space::check_start(&directory, &config.data, config.reserve)?;
+    let generates_secret = config.start == Start::Bootstrap
+        && config.secret.is_none()
+        && identity::secret(&directory).map_err(in_directory)?.is_none();
     let secret = joining::secret(&config, &directory).await?;
     let next = Secrets::new(secret.clone(), tuning.next_secret.clone()).next;
     let certificates = Certificates::new(&secret, Clock::system())
@@ -143,20 +146,22 @@ async fn start(config: Config, tuning: Tuning, handle: Handle) -> Result<Cluster
         let peers = Peers::new(calls, Timeouts::new(tuning.delay));
         joining::prepare_ephemeral(&config, &directory, &peers).await?;
     }
-    begin(
-        config,
-        Platform {
-            disk: Arc::new(directory),
-            port: Arc::new(port),
-            secret,
-            log: LOG_POLICY,
-            growth: STORE_GROWTH,
-            level: LEVEL,
-            tuning,
-        },
-        handle,
-    )
-    .await
+    let disk = Arc::new(directory);
+    let platform = Platform {
+        disk: disk.clone(),
+        port: Arc::new(port),
+        secret,
+        log: LOG_POLICY,
+        growth: STORE_GROWTH,
+        level: LEVEL,
+        tuning,
+    };
+    let started = begin(config, platform, handle).await;
+    if generates_secret && matches!(started, Err(StartError::Join(_))) {
+        // No cluster uses it, and it would take precedence over a join token.
+        let _ = disk.remove(identity::SECRET);
+    }
+    started
 }
 
 /// Starts a node on a given platform.
@@ -176,8 +181,9 @@ pub(crate) async fn begin(
     let stranger = Hello { cluster: None, node: 0 };
     let calls = platform.port.calls(known.as_ref().map_or(stranger, introduction));
     let peers = Peers::new(calls, Timeouts::new(platform.tuning.delay));
-    if known.as_ref().is_none_or(|known| known.node == 0) {
-        config.start = founding::decide(&config, &platform, &peers).await?;
+    if known.as_ref().is_none_or(|known| known.cluster == 0 && !known.member) {
+        let has_id = known.as_ref().is_some_and(|known| known.node != 0);
+        config.start = founding::decide(&config, &platform, &peers, &advertised, has_id).await?;
     }
     let (identity, entry) = joining::identify(&config, known, disk, &peers).await?;
     let in_directory = |source| StartError::Directory { path: config.data.clone(), source };
@@ -190,8 +196,8 @@ pub(crate) async fn begin(
 
     let (readers, waiting_readers) = mpsc::channel(read::MAX_READERS);
     let (proposals, waiting_proposals) = mpsc::channel(proposal::MAX_PROPOSALS);
-    let queues = (readers, proposals);
-    let inner = assemble(&config, &platform, &stores, &identity, peers, queues, handle)?;
+    let tasks = (readers, proposals, handle);
+    let inner = Arc::new(assemble(&config, &platform, &stores, &identity, peers, tasks)?);
     inner.location.lock().addresses.push(advertised.clone());
     start_raft(&inner, stores, platform.log).await?;
     rpc_handlers::register(&inner);
@@ -234,12 +240,10 @@ fn assemble(
     stores: &Stores,
     identity: &Identity,
     peers: Peers,
-    (readers, proposals): (mpsc::Sender<Reader>, mpsc::Sender<Proposal>),
-    handle: Handle,
-) -> Result<Arc<Inner>, StartError> {
-    let network = Network::new(peers.with_calls(platform.port.calls(introduction(identity))));
-    let led_until = stores.log.led_until(identity.node);
-    Ok(Arc::new(Inner {
+    (readers, proposals, handle): (mpsc::Sender<Reader>, mpsc::Sender<Proposal>, Handle),
+) -> Result<Inner, StartError> {
+    let in_store = |source| StartError::of_store(&config.data, source);
+    Ok(Inner {
         identity: RwLock::new(identity.clone()),
         address: platform.port.address(),
         secrets: Secrets::new(platform.secret.clone(), platform.tuning.next_secret.clone()),
@@ -262,8 +266,8 @@ fn assemble(
         processed: watch::channel(0).0,
         promised: Mutex::new(Some(0)),
         handlers: Arc::new(Handlers::new(Arc::clone(&peers.timeouts))),
+        network: Network::new(peers.with_calls(platform.port.calls(introduction(identity)))),
         peers,
-        network,
         readers,
         proposals,
         proposal_budget: Arc::new(Semaphore::new(proposal::MAX_PROPOSAL_BYTES)),
@@ -273,7 +277,7 @@ fn assemble(
         silent: Mutex::default(),
         leader_heard: Mutex::new(Instant::now()),
         has_lost_leader: AtomicBool::new(false),
-        led_until: led_until.map_err(|source| StartError::of_store(&config.data, source))?,
+        led_until: stores.log.led_until(identity.node).map_err(in_store)?,
         location: Mutex::new(Location { run: rand::random(), addresses: Vec::new() }),
         level: platform.level,
         // Until they have answered, members may have any level.
@@ -288,7 +292,7 @@ fn assemble(
         writing_bytes: AtomicUsize::new(0),
         handle,
         runtime: Mutex::new(None),
-    }))
+    })
 }
 
 /// Starts Raft, which applies the log after the last snapshot.

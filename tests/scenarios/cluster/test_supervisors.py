@@ -159,6 +159,12 @@ def compose(site, stack):
             machine.environment[name] = machine.environment[name] if "$" in value else value
 
 
+def incomplete_lists(site, _):
+    """All nodes may create the cluster, and know only the first one."""
+    for machine in site.machines:
+        machine.flags = ["--bootstrap", "--join", site.machines[0].address("cluster")]
+
+
 def first_without_join(site, _):
     """The commands of the manual of 0.3.0."""
     first, *others = site.machines
@@ -235,6 +241,27 @@ def test_a_cluster_recovers_when_all_nodes_have_new_addresses(tmp_path, configur
         assert {site.served_by(machine).text for machine in site.machines} == {"1"}
 
 
+def test_incomplete_lists_lead_to_no_second_cluster(tmp_path):
+    with founded(tmp_path, incomplete_lists) as site:
+        site.machines[0].kill()
+        site.machines[0].lose_disk()
+        site.start(site.machines[0])
+        site.wait_until_whole()
+
+
+def test_a_first_node_that_is_killed_while_it_rejoins_creates_no_cluster(tmp_path):
+    with founded(tmp_path, first_without_join) as site:
+        first = site.machines[0]
+        first.kill()
+        first.lose_disk()
+        # The file has its new number. `eventually` would pause for longer than the admission takes.
+        first.start()
+        while not (first.data / "identity").exists():
+            assert first.process.poll() is None, first.tail()
+        first.kill()
+        site.start(first)
+
+
 def test_a_first_node_without_join_learns_of_its_cluster_from_the_calls_of_its_peers(tmp_path):
     with founded(tmp_path, first_without_join) as site:
         first, *peers = site.machines
@@ -282,6 +309,7 @@ def test_a_node_that_has_lost_its_secret_with_its_disk_says_what_to_do(tmp_path)
         first.lose_disk()
         assert first.start("--bootstrap-wait-ms", "5000").process.wait(60) == 1
         assert "start this node with --join and the cluster secret" in first.tail()
+        assert not (first.data / "cluster.secret").exists(), "a token must be able to replace it"
 
 
 def test_other_commands_of_the_manual_start_a_single_node_or_use_a_token():
