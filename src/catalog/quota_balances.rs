@@ -63,7 +63,7 @@ pub struct MeasuredUsage {
     pub silent: Vec<NodeId>,
     /// Whether the records may lack a commit, because it or the cluster's majority timed out.
     pub is_stalled: bool,
-    /// Whether all members have responded, and no commit of the keys was in flight meanwhile.
+    /// Whether no commit of the keys was in flight during the measurement.
     pub is_exact: bool,
 }
 
@@ -153,7 +153,16 @@ impl Catalog {
     /// Has all nodes return what they have leased of a key's quota. The leases of a node that does
     /// not answer in time stay counted as used.
     pub async fn reclaim_leases(&self, plan: &UsagePlanId, key: &ApiKeyId) -> Result<(), Error> {
-        let members = self.cluster.member_ids();
+        self.reclaim_leases_of(&self.cluster.member_ids(), plan, key).await
+    }
+
+    /// Like [`Catalog::reclaim_leases`], for some of the members.
+    pub async fn reclaim_leases_of(
+        &self,
+        members: &[NodeId],
+        plan: &UsagePlanId,
+        key: &ApiKeyId,
+    ) -> Result<(), Error> {
         let asked = members.iter().map(|member| {
             let message = AskReturn { plan: plan.to_string(), key: key.to_string() };
             self.cluster.send(*member, message, ANSWER_TIMEOUT)
@@ -232,7 +241,6 @@ impl Catalog {
                 }
             }
             measured.is_stalled = !is_fresh || !balances.unsettled.is_empty();
-            measured.is_exact &= balances.silent.is_empty();
             measured.silent.extend(balances.silent);
         }
         Ok(measured)
@@ -243,7 +251,8 @@ impl Catalog {
         self.balances_of(&self.cluster.member_ids(), plan, keys).await
     }
 
-    async fn balances_of(
+    /// Like [`Catalog::balances`], for some of the members.
+    pub async fn balances_of(
         &self,
         members: &[NodeId],
         plan: &UsagePlanId,

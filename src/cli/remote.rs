@@ -8,7 +8,9 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use reqwest::{Body, RequestBuilder, Response, StatusCode};
 use serde_json::Value;
 
+use super::output;
 use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, query};
+use turnpike_control::WAS_SAVED;
 use turnpike_http::client::{Proxy, builder, plain_builder};
 use turnpike_identity::sigv4::{self, Credentials};
 use turnpike_observe::clock::Clock;
@@ -271,6 +273,12 @@ impl Remote {
             sent.with_context(|| format!("no response from the node at {}", self.endpoint))?;
         let status = response.status();
         if status.is_success() {
+            let warnings = response.headers().get_all("x-turnpike-warning");
+            for warning in warnings.iter().filter_map(|value| value.to_str().ok()) {
+                if warning.starts_with(WAS_SAVED) {
+                    output::mention(format!("warning: {warning}"));
+                }
+            }
             return Ok(response);
         }
         let url = response.url();

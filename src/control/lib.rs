@@ -22,6 +22,7 @@ mod service;
 pub mod system_tags;
 pub mod tag_limits;
 pub mod text_file;
+mod tolerance;
 mod unsupported;
 mod warnings;
 pub mod wire;
@@ -55,7 +56,7 @@ pub use public_url::{ApiAddress, PublicUrl, stage_path};
 pub use service::{
     Callers, Consistency, Context, Effect, Operation, Output, Parsed, Protocol, Route, Run, Service,
 };
-pub use warnings::{AWS_REJECTS, Warnings};
+pub use warnings::{AWS_REJECTS, WAS_SAVED, Warnings};
 
 /// The control plane of one node. Cheap to clone.
 #[derive(Clone)]
@@ -241,8 +242,8 @@ impl Control {
         let lagging = self.catalog.settled(index, within).await.lagging;
         if !lagging.is_empty() {
             self.warn(format!(
-                "The change was saved, but nodes {lagging:?} did not confirm within {} s that they \
-                 are serving it. Run `turnpike cluster status` to check them.",
+                "{WAS_SAVED}nodes {lagging:?} did not confirm within {} s that they are serving \
+                 it. Run `turnpike cluster status` to check them.",
                 within.as_secs()
             ));
         }

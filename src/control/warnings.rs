@@ -1,17 +1,18 @@
-//! The warnings of a call, and the rejections that only imitate AWS
-//! (docs/aws-compatibility.md#inputs-that-aws-rejects).
+//! The warnings of a call.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::wire::{Answer, Error};
-use crate::{Context, Control};
+use crate::Control;
+use crate::wire::Answer;
 use turnpike_iam::Caller;
 
 /// The start of a warning about an input that AWS rejects.
 pub const AWS_REJECTS: &str = "AWS rejects ";
+/// The start of a warning about a change that is not in effect everywhere yet.
+pub const WAS_SAVED: &str = "The change was saved, but ";
 /// Maximum number of warnings of a call.
 const MAX_WARNINGS: usize = 10;
 /// Maximum number of inputs that a node logs as tolerated.
@@ -22,7 +23,7 @@ const MAX_LOGGED: usize = 1000;
 pub struct Warnings(Arc<Mutex<BTreeSet<String>>>);
 
 impl Warnings {
-    fn add(&self, warning: String) {
+    pub(crate) fn add(&self, warning: String) {
         let mut warnings = self.0.lock();
         if warnings.len() < MAX_WARNINGS {
             warnings.insert(warning);
@@ -59,25 +60,6 @@ impl Control {
     /// upgraded from 0.2.0 may create functions that invoke themselves on purpose.
     pub fn stops_loops_by_default(&self) -> bool {
         self.aws_rejections || !self.catalog.origins().skipped_0_3
-    }
-}
-
-impl Context {
-    /// Adds a warning to the log and to the response. It must not quote a value, which may be secret.
-    pub(crate) fn warn(&self, warning: String) {
-        self.warnings.add(warning);
-    }
-
-    /// Accepts a harmless input that AWS rejects, with a warning that names `what` it is. Under
-    /// `--aws-rejections`, returns AWS's error instead.
-    pub fn tolerate(&self, what: &str, error: impl FnOnce() -> Error) -> Result<(), Error> {
-        if self.control.aws_rejections {
-            return Err(error());
-        }
-        self.warn(format!(
-            "{AWS_REJECTS}{what}. Turnpike accepts it unless --aws-rejections is set."
-        ));
-        Ok(())
     }
 }
 

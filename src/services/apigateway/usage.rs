@@ -92,7 +92,11 @@ impl Target<'_> {
             } else if measured.is_exact && covers_leases {
                 self.commit(now.grant(&key, today, grant)).await?
             } else {
-                let granted = self.grant_without_leases(&id, &key, today, remaining).await;
+                // The pause of the others' leases would expire during the wait for a silent member.
+                let mut members = catalog.cluster().member_ids();
+                members.retain(|member| !measured.silent.contains(member));
+                let granted =
+                    self.grant_without_leases(&members, &id, &key, today, remaining).await;
                 catalog.resume_leases(&id, &key);
                 granted?
             };
@@ -106,16 +110,17 @@ impl Target<'_> {
     /// Takes back what nodes have leased, so that nobody spends earlier leases after the commit.
     async fn grant_without_leases(
         &self,
+        members: &[u64],
         plan: &UsagePlanId,
         key: &ApiKeyId,
         today: Date,
         remaining: u64,
     ) -> Result<u64, Error> {
         let catalog = &self.control.catalog;
-        catalog.reclaim_leases(plan, key).await?;
+        catalog.reclaim_leases_of(members, plan, key).await?;
         let now = self.read(|documents| Recorded::read(documents, plan, key, today))?;
         // The commit checks the record, and has to arrive before the nodes lease again.
-        let balances = catalog.balances(plan, std::slice::from_ref(key)).await;
+        let balances = catalog.balances_of(members, plan, std::slice::from_ref(key)).await;
         let used = balances.correct(key, now.record.clone());
         self.commit(now.grant(key, today, now.quota.grant_for(&used, today, remaining))).await
     }

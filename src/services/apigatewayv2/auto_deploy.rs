@@ -7,13 +7,13 @@
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{Target, deployments, stages};
 use crate::deployment_warning;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::Error;
-use turnpike_control::{Control, auto_deploy, retry_on_conflict};
+use turnpike_control::{Control, WAS_SAVED, auto_deploy, retry_on_conflict};
 use turnpike_model::http::{Deployment, Stage};
 use turnpike_model::id::{ApiId, DeploymentId};
 use turnpike_model::rest::ROLLOUT_TAG;
@@ -24,6 +24,8 @@ const BY: &str = "the stage itself";
 /// Maximum number of automatic deployments that are kept though no stage serves them any longer;
 /// deployments that people made are all kept.
 const KEPT: usize = 25;
+/// Timeout for the other deployments of the API on this node. Without a majority, each takes long.
+const TURN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Time for which a deployment is repeated after its call has ended.
 const RETRY_TIME: Duration = Duration::from_secs(300);
 /// Interval between those attempts.
@@ -41,11 +43,10 @@ impl Target<'_> {
         match deploy(self.control, api, changed_at).await {
             Ok(index) => self.control.settle(index).await,
             Err(error) => {
-                self.control.warn(
-                    "The change was saved, but its automatic deployment failed. The stage's \
-                     LastDeploymentStatusMessage has the cause."
-                        .to_owned(),
-                );
+                self.control.warn(format!(
+                    "{WAS_SAVED}its automatic deployment failed. If further attempts fail too, the \
+                     stage's LastDeploymentStatusMessage will have the cause."
+                ));
                 tokio::task::spawn_local(retry(
                     self.control.clone(),
                     api.clone(),
@@ -59,7 +60,14 @@ impl Target<'_> {
 
     /// Gives the stages that deploy automatically the API's annotations. Annotations do not affect
     /// requests, so they need no new deployment.
-    pub(super) async fn refresh_annotations(&self, api: &ApiId) -> Result<(), Error> {
+    pub(super) async fn refresh_annotations(&self, api: &ApiId) {
+        if retry_on_conflict(async || self.copy_annotations(api).await).await.is_err() {
+            let warning = "stages show the API's new descriptions only after its next deployment.";
+            self.control.warn(format!("{WAS_SAVED}{warning}"));
+        }
+    }
+
+    async fn copy_annotations(&self, api: &ApiId) -> Result<(), Error> {
         let edit = self.read(|documents| {
             let stages = waiting(documents, api)?;
             let served = stages.iter().filter_map(|stage| stage.value.served().shown().deployment);
@@ -98,7 +106,10 @@ fn deploys_by_itself(control: &Control, api: &ApiId) -> Result<bool, Error> {
 /// Deploys the changes up to an index, unless other calls have done so. Returns an index that has the
 /// deployment.
 async fn deploy(control: &Control, api: &ApiId, changed_at: u64) -> Result<u64, Error> {
-    let _turn = auto_deploy::take_turn(api).await;
+    let turn = timeout(TURN_TIMEOUT + control.catalog.allowance(), auto_deploy::take_turn(api));
+    let _turn = turn
+        .await
+        .map_err(|_| Error::unavailable("Other deployments take too long.".to_owned()))?;
     retry_on_conflict(async || {
         match control.catalog.read(|it| covered_at(it, api, changed_at))? {
             Some(index) => Ok(index),

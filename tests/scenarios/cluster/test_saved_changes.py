@@ -2,10 +2,11 @@
 
 import concurrent.futures
 import json
+import signal
 
 import pytest
 
-from conftest import eventually, fetch, replace, serve
+from conftest import eventually, fetch, nodes, replace, serve
 from http_apis import HttpApi, url
 from integrations import mock
 from links import distant_nodes
@@ -81,3 +82,24 @@ def test_updates_of_the_usage_reject_no_caller(cluster):
             patch = replace("/remaining", "500000")
             client.update_usage(usagePlanId=plan, keyId=key, patchOperations=patch)
     assert set(load.counts) == {(200, "")}
+
+
+def test_a_member_that_hangs_causes_a_warning_and_fails_no_update_of_the_usage(tmp_path):
+    with nodes(tmp_path, 3, lambda _: {"environment": {"TURNPIKE_SETTLE_SECONDS": "1"}}) as cluster:
+        leader = leader_of(cluster)
+        follower, frozen = (node for node in cluster if node is not leader)
+        client, (api, _) = leader.client(), keyed_api(leader)
+        client.create_deployment(restApiId=api, stageName="prod")
+        plan = make_plan(client, api, quota=day(1_000_000))
+        key, value = make_key(client, plan)
+
+        frozen.process.send_signal(signal.SIGSTOP)
+        done = leader.command("rollback", api, "prod")
+        assert done.returncode == 0
+        assert f"saved, but nodes [{frozen.number}] did not confirm" in done.stderr
+
+        with Load([it.url(api, "prod", "/pets") for it in (leader, follower)], value, 1) as load:
+            eventually(lambda: load.allowed > 20)
+            patch = replace("/remaining", "500000")
+            client.update_usage(usagePlanId=plan, keyId=key, patchOperations=patch)
+        assert set(load.counts) == {(200, "")}

@@ -137,7 +137,7 @@ impl Target<'_> {
                 self.commit(edit.and(links)).await?;
                 match changes_api {
                     true => self.deploy_by_itself(api).await?,
-                    false => self.refresh_annotations(api).await?,
+                    false => self.refresh_annotations(api).await,
                 }
             }
             (201, self.api_members(&after.api))
