@@ -17,6 +17,8 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 # Names of the files and directories in which crates, and the C code they bundle, keep notices.
 NOTICE_NAME = re.compile(r"(un)?licen[sc]e|copying|copyright|notice", re.IGNORECASE)
 NOT_TEXT = {".rs", ".c", ".h", ".py", ".sh", ".toml", ".yml", ".yaml", ".json"}
+# Bundled programs and tests that are not compiled, and have another licence than their library.
+NOT_LINKED = re.compile(r"liblz4/(?!lib/)")
 RULE = "=" * 80
 INTRODUCTION = """Third-party licences
 
@@ -93,6 +95,7 @@ def notices(crate: Crate, standard_texts: pathlib.Path) -> dict[str, str]:
         for path in paths
         if any(map(NOTICE_NAME.match, path.parts))
         and path.suffix not in NOT_TEXT
+        and not NOT_LINKED.match(path.as_posix())
         and (crate.directory / path).is_file()
     }
     if found:

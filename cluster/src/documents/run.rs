@@ -1,5 +1,8 @@
 //! A run of neighbouring documents as bytes: each key without the prefix that it shares with the
 //! one before, and all of it compressed if that makes it smaller.
+//!
+//! A search decompresses all runs, so they use the C library, which is several times as fast as the
+//! memory-safe decoder for the network. It only ever reads what it has written.
 
 use std::sync::Arc;
 
@@ -32,8 +35,8 @@ impl Run {
     /// Creates a run that is rarely read: compressed.
     pub(super) fn pack(entries: &[Entry]) -> Self {
         let mut run = Self::write(entries);
-        let packed = lz4_flex::block::compress(&run.bytes);
-        if packed.len() < run.bytes.len() {
+        let packed = lz4::block::compress(&run.bytes, None, false).ok();
+        if let Some(packed) = packed.filter(|packed| packed.len() < run.bytes.len()) {
             run.unpacked = u32::try_from(run.bytes.len()).ok();
             run.bytes = packed.into_boxed_slice().into();
         }
@@ -96,7 +99,7 @@ impl Run {
     fn unpack(&self) -> Bytes {
         match self.unpacked {
             Some(size) => {
-                let bytes = lz4_flex::block::decompress(&self.bytes, size as usize);
+                let bytes = lz4::block::decompress(&self.bytes, Some(size as i32));
                 bytes.expect("what was compressed can be decompressed").into()
             }
             None => self.bytes.clone(),
@@ -108,7 +111,7 @@ impl Run {
     pub(super) fn bytes<'a>(&'a self, buffer: &'a mut Vec<u8>) -> &'a [u8] {
         let Some(size) = self.unpacked else { return &self.bytes };
         buffer.resize(buffer.len().max(size as usize), 0);
-        let size = lz4_flex::block::decompress_into(&self.bytes, buffer);
+        let size = lz4::block::decompress_to_buffer(&self.bytes, Some(size as i32), buffer);
         &buffer[..size.expect("what was compressed can be decompressed")]
     }
 
