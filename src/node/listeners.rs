@@ -4,6 +4,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 
@@ -154,10 +155,13 @@ impl Servers {
         join_all(self.traffic.iter().map(|server| server.stop(true))).await;
     }
 
-    /// Stops serving operators, whose calls are waited for or not.
-    pub(super) async fn stop_others(&self, gracefully: bool) {
-        for server in &self.others {
-            server.stop(gracefully).await;
+    /// Stops serving operators. A call that is cut off may have saved its change.
+    pub(super) async fn stop_others(&self) {
+        /// Timeout for the calls in progress. Only transfers, such as backups, take longer.
+        const TIMEOUT: Duration = Duration::from_secs(12);
+        let stop = |gracefully| join_all(self.others.iter().map(move |it| it.stop(gracefully)));
+        if tokio::time::timeout(TIMEOUT, stop(true)).await.is_err() {
+            stop(false).await;
         }
     }
 }

@@ -263,7 +263,7 @@ impl Node {
         self.servers.stop_traffic().await;
         let leaves = ended.is_ok() && self.departure.is_wanted(&self.cluster);
         if !leaves {
-            self.servers.stop_others(false).await;
+            self.servers.stop_others().await;
         }
         // Those whose `$connect` has agreed since.
         self.connections.drain(Duration::ZERO).await;
@@ -280,7 +280,7 @@ impl Node {
         if leaves {
             ended = self.departure.complete(&self.cluster).await;
             // Who has asked for it is still to be answered.
-            self.servers.stop_others(true).await;
+            self.servers.stop_others().await;
         }
         self.cluster.stop().await;
         ended

@@ -1,5 +1,6 @@
 """Clients notice neither a drain nor a restart."""
 
+import concurrent.futures
 import signal
 import socket
 import ssl
@@ -10,7 +11,7 @@ from websockets.exceptions import ConnectionClosed
 
 import http2
 from certificates import self_signed
-from conftest import Node, eventually, fetch, free_port, nodes, serve
+from conftest import Node, build, eventually, fetch, free_port, nodes, serve
 from declared_pools import Balancer, Group
 from integrations import mock
 from manual import block
@@ -118,6 +119,25 @@ def test_websocket_messages_in_progress_get_their_responses(node, withdraw):
                 client.hear()
             assert client.connection.close_code == 1001
         withdrawal.join()
+
+
+def test_a_control_plane_call_in_progress_is_completed(node):
+    with started_targets() as start, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        (target,) = start(holding)
+        client = node.client()
+        api, resource = build(client, target.address, path="held")
+        place = {"restApiId": api, "resourceId": resource, "httpMethod": "GET"}
+        call = pool.submit(client.test_invoke_method, **place)
+        eventually(lambda: target.requests)
+        interrupt(node)
+
+        def has_closed():
+            with socket.socket() as probe:
+                return probe.connect_ex((node.host, node.ports["admin"])) != 0
+
+        eventually(has_closed, what="the end of the listener")
+        target.released.set()
+        assert call.result()["status"] == 200
 
 
 def test_a_starting_node_avoids_a_target_whose_first_check_has_failed(tmp_path):
