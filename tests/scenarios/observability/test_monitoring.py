@@ -391,8 +391,12 @@ def test_metrics_that_are_asked_for_exist():
 
 # What these nodes have nothing of: they run no functions, and all have a vote.
 ABSENT = re.compile(r'turnpike_function_|role="learner"')
-# The selectors of rules that match nothing here: there is no rollback and no partition.
-UNSEEN = {'turnpike:rollout_decisions:increase5m{action="rolled-back"}', "turnpike_plans_cut_off"}
+# The selectors of rules that match nothing here: there is no rollback, partition or overload.
+UNSEEN = {
+    'turnpike:rollout_decisions:increase5m{action="rolled-back"}',
+    "turnpike_plans_cut_off",
+    "turnpike_shed_requests_total",
+}
 
 
 class Use:
