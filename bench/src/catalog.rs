@@ -42,7 +42,7 @@ pub(crate) struct Options {
     keys: u32,
 }
 
-/// What a kind of resource has added to a new node.
+/// The memory that one kind of resource adds to a new node.
 #[derive(Serialize)]
 struct Growth {
     added: String,

@@ -17,7 +17,7 @@ const MAX_ADDRESSES: usize = 4;
 /// Addresses by member.
 pub(crate) type Addresses = BTreeMap<NodeId, Vec<String>>;
 
-/// What a node knows of the members' locations, beyond the membership.
+/// The members' announced addresses, which supplement those in the membership.
 #[derive(Default)]
 pub(crate) struct AddressBook(Mutex<Entries>);
 

@@ -157,7 +157,7 @@ impl Listener {
         heard.best.as_ref().filter(|best| best.rank < rank).map(|best| vec![best.address.clone()])
     }
 
-    /// Fails if a cluster has called that this node can't join by itself.
+    /// Fails if another cluster's node has called, and this node can't join that cluster by itself.
     fn check_outsiders(&self, config: &Config) -> Result<(), JoinError> {
         let outsiders = &self.handlers.outsiders;
         // A generated secret was lost together with the data.

@@ -1,5 +1,5 @@
 //! The steps before the handler of every signed route, in one order: admit, receive, catch up,
-//! authenticate, authorize. Every handler but those of the status sees all acknowledged changes,
+//! authenticate, authorize. All handlers except the status handlers see every acknowledged change,
 //! unless the node has no majority. The audit trail records the outcome. Only handlers parse bodies.
 
 use std::rc::Rc;
