@@ -66,8 +66,9 @@ def back_up(release, name):
 def process_of(release, pod):
     """The ID of the process of a pod's node, which has the pod's data directory locked."""
     lock = (release.volume(f"data-{pod}") / "lock").stat().st_ino
-    locks = pathlib.Path("/proc/locks").read_text()
-    (process,) = re.findall(rf"FLOCK +ADVISORY +WRITE +(\d+) \w+:\w+:{lock} ", locks)
+    line = re.compile(rf"FLOCK +ADVISORY +WRITE +(\d+) \w+:\w+:{lock} ")
+    # The list can repeat or omit a line while other processes take and release locks.
+    (process,) = eventually(lambda: {*line.findall(pathlib.Path("/proc/locks").read_text())})
     return int(process)
 
 
@@ -93,9 +94,12 @@ class TestThreeVoters:
         with new_release(kubernetes, "gateways", BACKUPS) as release:
             release.upgrade(chart=RELEASED_CHARTS[PREVIOUS_VERSION])
             release.cluster, release.traffic = release.settled(3), Traffic(release)
+            # A kept connection stays with its pod, and 0.3.0 cuts off its call at SIGTERM.
+            release.traffic.keeps_connection = False
             with release.traffic:
                 release.upgrade()
                 assert release.settled(3) == release.cluster
+            release.traffic.keeps_connection = True
             yield release
 
     def test_the_previous_release_is_upgraded_without_a_failed_call(self, release):

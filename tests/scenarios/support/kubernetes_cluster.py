@@ -152,8 +152,11 @@ class Release:
 class Traffic(Threads):
     """Requests with an API key and a quota, and deployments, all through the Services.
 
-    No client repeats a call. The control plane's client keeps its connection.
+    No client repeats a call.
     """
+
+    #: Whether the control plane's client keeps its connection. The AWS CLI has a new one each time.
+    keeps_connection = True
 
     def __init__(self, release):
         self.release, service = release, release.service()
@@ -179,6 +182,8 @@ class Traffic(Threads):
         return fetch(self.url, headers=self.headers, timeout=10).status
 
     def change(self):
+        if not self.keeps_connection:
+            self.client.close()
         variables = {"number": str(next(self.numbers))}
         made = self.client.create_deployment(
             restApiId=self.api, stageName="prod", variables=variables
@@ -204,6 +209,9 @@ class Traffic(Threads):
     def __exit__(self, kind, *rest):
         super().__exit__(kind, *rest)
         requests, changes = self.results.values()
-        print(f"requests: {dict(requests)}; changes: {dict(changes)}")
+        summary = f"requests: {dict(requests)}; changes: {dict(changes)}"
+        print(summary)
         if kind is None:
-            assert (set(requests), set(changes)) == ({200}, {201}), self.release.logs()
+            assert (set(requests), set(changes)) == ({200}, {201}), (
+                f"{summary}\n{self.release.logs()}"
+            )
