@@ -1,15 +1,16 @@
 """With 80 ms between nodes, a saved change is no error, and is visible on every node at once."""
 
 import concurrent.futures
+import contextlib
 import json
 import signal
 
 import pytest
 
-from conftest import eventually, fetch, nodes, replace, serve
+from conftest import Node, eventually, fetch, nodes, replace, serve
 from http_apis import HttpApi, url
 from integrations import mock
-from links import distant_nodes
+from links import distant_nodes, relay_to
 from plans import Load, day, keyed_api, make_key, make_plan
 from portals import Portal
 from sockets import signed
@@ -84,20 +85,35 @@ def test_updates_of_the_usage_reject_no_caller(cluster):
     assert set(load.counts) == {(200, "")}
 
 
-def test_a_member_that_hangs_causes_a_warning_and_fails_no_update_of_the_usage(tmp_path):
-    with nodes(tmp_path, 3, lambda _: {"environment": {"TURNPIKE_SETTLE_SECONDS": "1"}}) as cluster:
+IMPATIENT = {"environment": {"TURNPIKE_SETTLE_SECONDS": "1"}}
+
+
+def test_a_live_member_that_gets_no_changes_causes_a_warning(tmp_path):
+    with nodes(tmp_path, 1, lambda _: IMPATIENT) as (leader,), contextlib.ExitStack() as stack:
+        late = Node(tmp_path, 2, leader.address("cluster"))
+        late.start("--learner", "--advertise", relay_to(late, stack, 1, 1000))
+        stack.callback(late.kill)
+        late.wait_ready()
+        api, _ = keyed_api(leader)
+        leader.client().create_deployment(restApiId=api, stageName="prod")
+
+        # The member's own probes do not pass through the relay, so it stays live.
+        late.relay.send_signal(signal.SIGSTOP)
+        done = leader.command("rollback", api, "prod")
+        assert done.returncode == 0
+        assert f"saved, but nodes [{late.number}] did not confirm" in done.stderr
+
+
+def test_a_member_that_hangs_fails_no_update_of_the_usage(tmp_path):
+    with nodes(tmp_path, 3, lambda _: IMPATIENT) as cluster:
         leader = leader_of(cluster)
         follower, frozen = (node for node in cluster if node is not leader)
         client, (api, _) = leader.client(), keyed_api(leader)
-        client.create_deployment(restApiId=api, stageName="prod")
         plan = make_plan(client, api, quota=day(1_000_000))
         key, value = make_key(client, plan)
 
         frozen.process.send_signal(signal.SIGSTOP)
-        done = leader.command("rollback", api, "prod")
-        assert done.returncode == 0
-        assert f"saved, but nodes [{frozen.number}] did not confirm" in done.stderr
-
+        eventually(lambda: not all(member["live"] for member in leader.status()["members"]))
         with Load([it.url(api, "prod", "/pets") for it in (leader, follower)], value, 1) as load:
             eventually(lambda: load.allowed > 20)
             patch = replace("/remaining", "500000")

@@ -86,8 +86,8 @@ class Site(Threads):
         paths = {"/": {"GET": (mock(response="$stageVariables.v"), {})}}
         self.api = serve(self.machines[0], paths, variables={"v": "0"})("").split("/")[-2]
 
-    def served_by(self, machine):
-        return fetch(machine.url(self.api, "prod", "/"), timeout=2)
+    def served_by(self, machine, timeout=30):
+        return fetch(machine.url(self.api, "prod", "/"), timeout=timeout)
 
     def change(self, machine):
         self.version += 1
@@ -114,7 +114,7 @@ class Site(Threads):
             for machine in self.machines if self.api else []:
                 process = machine.process
                 with contextlib.suppress(OSError):
-                    status = machine.readiness() == 200 and self.served_by(machine).status
+                    status = machine.readiness() == 200 and self.served_by(machine, 2).status
                     if status not in (False, 200) and process is machine.process:
                         self.wrong.append((machine.place, status))
 

@@ -10,7 +10,7 @@ BENCH = pathlib.Path(BINARY).with_name("turnpike-bench")
 
 
 def relay_to(node, stack, round_trip_ms, megabits):
-    """Starts a relay to a node's cluster port, and returns its address."""
+    """Starts a relay to a node's cluster port, and returns its address. Sets `node.relay`."""
     port = free_port()
     link = ["--round-trip-ms", str(round_trip_ms), "--megabits", str(megabits)]
     ports = ["--port", str(port), "--to", str(node.ports["cluster"])]
@@ -18,6 +18,7 @@ def relay_to(node, stack, round_trip_ms, megabits):
         subprocess.Popen([BENCH, "relay", *ports, *link], stdout=subprocess.PIPE)
     )
     stack.callback(relay.kill)
+    node.relay = relay
     assert relay.stdout.readline() == b"ready\n"
     return f"127.0.0.1:{port}"
 
