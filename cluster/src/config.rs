@@ -79,8 +79,8 @@ pub struct Tuning {
     /// Called with the local and the remote address of each incoming connection. If it returns
     /// `true`, the node closes the connection without reading from it. The function may block.
     pub rejects: Option<fn(SocketAddr, SocketAddr) -> bool>,
-    /// With [`Start::Bootstrap`] and no data: the time for which the node first listens for a cluster
-    /// that expects a member at its address. If one calls, the node joins it instead.
+    /// The time for which a node listens before it creates a cluster. An existing cluster may expect
+    /// a member at its address. If one calls, the node joins it instead.
     pub bootstrap_wait: Duration,
     /// With [`Start::Join`] and no data: whether the node creates the cluster if all listed nodes
     /// report that they have no data either. If several nodes may, exactly one does.

@@ -162,8 +162,8 @@ pub(super) struct Arguments {
     pub(super) bootstrap: bool,
     /// Time to listen for an existing cluster before creating one.
     ///
-    /// This applies to --bootstrap without --join. If a cluster expects a member at the node's
-    /// address, the node has lost its data, and joins that cluster instead.
+    /// This applies to --bootstrap. If a cluster expects a member at the node's address,
+    /// the node has lost its data, and joins that cluster instead.
     #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_BOOTSTRAP_WAIT_MS", value_name = "MS",
         default_value_t = 1500, value_parser = clap::value_parser!(u64).range(..=600_000))]
     pub(super) bootstrap_wait_ms: u64,
