@@ -9,8 +9,18 @@ use turnpike_cluster::{Change, Transaction, View};
 
 use super::{Catalog, Error, keys};
 
-/// Bytes by which an edit that adds no document may always grow, so that settings can be changed.
+/// Bytes by which an edit that adds no resource may always grow, so that settings can be changed.
 const SMALL_GROWTH: i64 = 4096;
+
+tokio::task_local! {
+    static EXEMPT: ();
+}
+
+/// Runs work whose commits the budget does not reject. Use it only for work that restores or replaces
+/// resources, so that its growth is bounded.
+pub fn beyond_budget<T>(work: impl Future<Output = T>) -> impl Future<Output = T> {
+    EXEMPT.scope((), work)
+}
 
 /// The limit, and the memory that is derived from documents.
 pub(super) struct Budget {
@@ -62,7 +72,7 @@ impl Catalog {
     pub(super) fn check_budget(&self, transaction: &Transaction) -> Result<(), Error> {
         let is_budgeted =
             |it: &Change| matches!(it, Change::Put { key, .. } if keys::is_budgeted(key));
-        if !transaction.changes.iter().any(is_budgeted) {
+        if EXEMPT.try_with(|()| ()).is_ok() || !transaction.changes.iter().any(is_budgeted) {
             return Ok(());
         }
         let (used, budget) = (self.memory(), self.budget());
@@ -73,7 +83,7 @@ impl Catalog {
     }
 }
 
-/// Whether changes add documents or more than a few bytes, after what they remove.
+/// Whether changes add resources or more than a few bytes, after what they remove.
 fn grows(view: &View<'_>, changes: &[Change]) -> bool {
     // The size of each affected document before and after.
     let mut sizes: HashMap<Arc<str>, [Option<usize>; 2]> = HashMap::new();
@@ -90,10 +100,15 @@ fn grows(view: &View<'_>, changes: &[Change]) -> bool {
         let before = view.get(change.key()).map(|document| document.value.len());
         sizes.insert(change.key().into(), [before, after]);
     }
-    let sum = |measure: fn(Option<usize>) -> i64| -> i64 {
-        sizes.values().map(|[before, after]| measure(*after) - measure(*before)).sum()
-    };
-    sum(|size| size.is_some().into()) > 0 || sum(|size| size.unwrap_or(0) as i64) > SMALL_GROWTH
+    let mut resources = 0;
+    let mut bytes = 0;
+    for (key, [before, after]) in sizes {
+        if !keys::is_setting(&key) {
+            resources += i64::from(after.is_some()) - i64::from(before.is_some());
+        }
+        bytes += after.unwrap_or(0) as i64 - before.unwrap_or(0) as i64;
+    }
+    resources > 0 || bytes > SMALL_GROWTH
 }
 
 #[cfg(test)]
@@ -110,6 +125,9 @@ mod tests {
         replica.apply(&first).expect("applied");
         for (case, transaction, expected) in [
             ("a new document", new().put("apis/b", bytes(1)), true),
+            ("a first setting", new().put("functions/f/environment/1", bytes(4096)), false),
+            ("a large setting", new().put("functions/f/environment/1", bytes(4097)), true),
+            ("a parameter", new().put("parameters/p", "").put("parameters/p/versions/1", ""), true),
             ("a small update", new().put("apis/a", bytes(14_096)), false),
             ("a large update", new().put("apis/a", bytes(14_097)), true),
             ("a replacement", new().delete("apis/a").put("apis/b", bytes(10_000)), false),

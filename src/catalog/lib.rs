@@ -35,7 +35,7 @@ use turnpike_cluster::{Cluster, NoSpace, Settled, TransactError, View, Watch};
 
 pub use api_keys::JoinError;
 pub use backup_secrets::SecretMismatch;
-pub use budget::Charge;
+pub use budget::{Charge, beyond_budget};
 pub use change_listener::ChangeListener;
 pub use client_identities::{CertificateUse, ClientIdentity, EncodedIdentity};
 pub use document::{Document, EncodedDocument, Stored};

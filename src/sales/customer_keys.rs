@@ -6,7 +6,7 @@ use crate::account::Account;
 use crate::error::{Error, Result};
 use crate::sales::{Change, Sales};
 use crate::types::{CustomerKey, NewKey};
-use turnpike_catalog::{Edit, Stored, keys};
+use turnpike_catalog::{Edit, Stored, beyond_budget, keys};
 use turnpike_model::id::ApiKeyId;
 use turnpike_model::rest::{ApiKey, KeyLink};
 
@@ -80,7 +80,7 @@ impl Sales {
     /// Replaces a key with a new key of the same name. The old key works until the portal's grace
     /// period ends.
     pub async fn roll_key(&self, portal: &str, customer: &str, key: &ApiKeyId) -> Result<NewKey> {
-        self.change(|| {
+        let roll = self.change(|| {
             let mut account = self.active_account(portal, customer)?;
             let old = self.own_key(&account, key)?;
             self.check_roll(&account, &old)?;
@@ -94,8 +94,9 @@ impl Sales {
             let parameters = json!({"keyId": key, "newKeyId": new.key.id, "expires": expires});
             let action = account.action("RollPortalKey", parameters);
             Ok(Change::new(account.save(edit), new).by(action))
-        })
-        .await
+        });
+        // A leaked key must be replaceable in a full catalog too.
+        beyond_budget(roll).await
     }
 
     /// Deletes a key. When the call returns, no node accepts the key.

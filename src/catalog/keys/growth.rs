@@ -48,6 +48,23 @@ pub(crate) fn is_budgeted(key: &str) -> bool {
         || kind_below(&["sales/portals/"], key) == Some("outbox"))
 }
 
+/// Whether a document is a setting of another resource, so that adding it is an update. Each resource
+/// has a limited number of them.
+pub(crate) fn is_setting(key: &str) -> bool {
+    matches!(
+        key.split('/').collect::<Vec<_>>()[..],
+        ["account"]
+            | ["acls", "stages", _]
+            | ["balancertags", ..]
+            | ["domainnames", _, "key" | "truststore"]
+            | ["functions", _, "environment" | "invokeconfigs", _]
+            | ["parameters", _, "versions", _]
+            | ["restapis", _, "gatewayresponses", _]
+            | ["sales", "portals", _, "invitations", _]
+            | ["sales", "secrets", _, _]
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

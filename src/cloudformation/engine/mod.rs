@@ -25,7 +25,7 @@ use crate::handler::Context;
 use crate::notifications::Publisher;
 use crate::stack::{Claim, Stack, Status};
 use phase::Phase;
-use turnpike_catalog::{Edit, Stored, keys};
+use turnpike_catalog::{Edit, Stored, beyond_budget, keys};
 use turnpike_cluster::Cluster;
 use turnpike_control::wire::Error;
 
@@ -126,9 +126,8 @@ impl Stacks {
             let context = Context { stacks: self, stack, client, claim: claim.clone() };
             let phase = Phase::new(&context)?;
             let next = match context.stack.status {
-                Status::CreateInProgress
-                | Status::UpdateInProgress
-                | Status::UpdateRollbackInProgress => phase.apply().await?,
+                Status::CreateInProgress | Status::UpdateInProgress => phase.apply().await?,
+                Status::UpdateRollbackInProgress => beyond_budget(phase.apply()).await?,
                 status if status.is_cleanup() => phase.clean_up().await?,
                 Status::RollbackInProgress | Status::DeleteInProgress => phase.delete_all().await?,
                 _ => return Err(Error::Overtaken),

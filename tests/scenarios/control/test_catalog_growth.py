@@ -9,6 +9,8 @@ import pytest
 from conftest import eventually, fetch, nodes, replace, serve
 from integrations import mock
 from plans import ask, day, keyed_api, make_key, make_plan
+from portal_accounts import BEHIND_PROXY, Store
+from stacks import Stack, ref, resource, stored, web_acl
 from workload import incompressible
 
 MIB = 1 << 20
@@ -23,21 +25,27 @@ def import_keys(client, rows):
     return client.import_api_keys(body=body, format="csv", failOnWarnings=True)["ids"]
 
 
+def exceed_budget(node):
+    """Restarts a node with a budget below its catalog. Returns the API that takes the memory."""
+    client = node.client()
+    large = client.create_rest_api(name="large")["id"]
+    for number in range(8):
+        schema = json.dumps({"description": incompressible(300_000)})
+        client.create_model(
+            restApiId=large, name=f"M{number}", contentType="application/json", schema=schema
+        )
+    assert memory(node) > 2 * MIB
+    node.stop()
+    node.start("--catalog-mib", "1").wait_ready()
+    return large
+
+
 def test_a_catalog_above_its_budget_serves_and_shrinks_but_does_not_grow(tmp_path):
     with nodes(tmp_path, 1) as (node,):
         client = node.client()
         api, url = keyed_api(node)
         _, key = make_key(client, make_plan(client, api, quota=day(1000)))
-        large = client.create_rest_api(name="large")["id"]
-        for number in range(8):
-            schema = json.dumps({"description": incompressible(300_000)})
-            client.create_model(
-                restApiId=large, name=f"M{number}", contentType="application/json", schema=schema
-            )
-        assert memory(node) > 2 * MIB
-
-        node.stop()
-        node.start("--catalog-mib", "1").wait_ready()
+        large = exceed_budget(node)
         assert float(node.figures()["turnpike_catalog_budget_bytes"]) == MIB
         for grow in (client.create_api_key, client.create_rest_api, client.create_usage_plan):
             with pytest.raises(
@@ -53,6 +61,43 @@ def test_a_catalog_above_its_budget_serves_and_shrinks_but_does_not_grow(tmp_pat
         client.delete_rest_api(restApiId=large)
         eventually(lambda: memory(node) < MIB)
         client.create_api_key(name="more")
+
+
+def test_a_stack_is_updated_and_rolled_back_above_the_budget(tmp_path):
+    def template(value, paths, **more):
+        paths = {f"/{name}": {"get": {"responses": {}}} for name in paths}
+        body = {"openapi": "3.0.1", "info": {"title": "t", "version": "1"}, "paths": paths}
+        api = resource("ApiGateway::RestApi", Body=body)
+        return {"Resources": {"Value": stored(value), "Api": api, **more}}
+
+    with nodes(tmp_path, 1) as (node,):
+        stack = Stack(node).create(template("first", "abc"))
+        exceed_budget(node)
+        stack.update(template("second", "abc"))
+        key = resource("ApiGateway::ApiKey") | {"DependsOn": "Api"}
+        stack.update(template("second", "ab", Key=key), ends="UPDATE_ROLLBACK_COMPLETE")
+        assert "budget of 1 MiB" in stack.failures()["Key"]
+        found = node.client().get_resources(restApiId=stack.ids()["Api"])["items"]
+        assert sorted(it["path"] for it in found) == ["/", "/a", "/b", "/c"]
+
+
+def test_an_incident_can_be_handled_above_the_budget(tmp_path):
+    with nodes(tmp_path, 1, lambda _: {"environment": BEHIND_PROXY}) as (node,):
+        store = Store(node)
+        customer = store.customer()
+        customer.act(f"/account/plans/{store.free}/subscribe")
+        url = serve(node, {"/": {"GET": (mock(response="here"), {})}})("/")
+        template = {"Resources": {"Acl": web_acl(DefaultAction={"Block": {}})}}
+        stack = Stack(node).create(template | {"Outputs": {"Arn": {"Value": ref("Acl.Arn")}}})
+        exceed_budget(node)
+
+        rolled = customer.submit(customer.get(customer.keys()[0]), "/roll").path.partition("?")[0]
+        assert store.call(customer.value(rolled)) == 200
+        reset = store.admin("POST", "invitations", email=customer.email)
+        assert store.client().get(reset["url"]).status == 200
+        stage = f"arn:aws:apigateway:us-east-1::/restapis/{url.split('/')[-3]}/stages/prod"
+        node.client("wafv2").associate_web_acl(WebACLArn=stack.outputs()["Arn"], ResourceArn=stage)
+        assert fetch(url).status == 403
 
 
 def test_deployments_that_no_stage_serves_take_no_memory_and_can_be_served_again(tmp_path):
