@@ -90,7 +90,7 @@ pub(super) async fn log_stopped_apis(catalog: Catalog, outbound: Outbound) {
         let runtime = tokio::runtime::Handle::current();
         // Decoding all deployments takes too long for the thread that handles signals.
         let find =
-            move || runtime.block_on(stopped_apis(&Inventory::of_apis(&cluster, ""), &outbound));
+            move || runtime.block_on(stopped_apis(&Inventory::of_apis(&cluster, "")?, &outbound));
         let findings = match tokio::task::spawn_blocking(find).await {
             Ok(Ok(findings)) => findings,
             Ok(Err(error)) => return tracing::warn!(%error, "failed to check the deployed APIs"),

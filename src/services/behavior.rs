@@ -43,7 +43,7 @@ pub fn show(control: &Control, api: ApiId) -> LocalBoxFuture<'_, Result<Answer, 
             served.push(json!({"stage": stage, "version": catalog.behavior_of(&api, &id)?}));
         }
         let (cluster, id) = (catalog.cluster().clone(), api.clone());
-        let find = move || affected_routes(&Inventory::of_apis(&cluster, id.as_str()), &id);
+        let find = move || affected_routes(&Inventory::of_apis(&cluster, id.as_str())?, &id);
         let affected = tokio::task::spawn_blocking(find).await.map_err(|_| Error::internal())?;
         let affected = affected.map_err(|error| Error::unavailable(error.to_string()))?;
         let describe = |Row { difference, since, subject, before, after, remedy }: &Row| {

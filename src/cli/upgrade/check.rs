@@ -1,5 +1,6 @@
 //! `turnpike upgrade check`: reads a backup or a running cluster, and lists what an upgrade changes.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -56,6 +57,8 @@ struct Contents {
     release: String,
     inventory: Inventory,
     evidence: Evidence,
+    /// The keys of the served deployments that need a second pass. They precede their stages in a backup.
+    missing: BTreeSet<String>,
 }
 
 pub(super) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
@@ -79,8 +82,12 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
     listeners.extend(serve.tls_admin.into_iter().chain(serve.tls_metrics));
     let mut releases = Vec::new();
     let contents = if let Some(file) = &backup {
-        let input = File::open(file).with_context(|| format!("can't open {}", file.display()))?;
-        read(input).with_context(|| format!("invalid backup {}", file.display()))?
+        load(async |contents| {
+            let input =
+                File::open(file).with_context(|| format!("can't open {}", file.display()))?;
+            read(input, contents).with_context(|| format!("invalid backup {}", file.display()))
+        })
+        .await?
     } else {
         let remote = node.remote()?;
         // The backup user may not read the status, and the check works without it.
@@ -96,7 +103,7 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
             return Ok(false);
         }
         listeners = of_members(&remote, members, &listeners);
-        fetch(&remote).await?
+        load(async |contents| fetch(&remote, contents).await).await?
     };
     releases.push(contents.release);
     let from = releases.into_iter().min_by_key(|it| Release::of(it)).unwrap_or_default();
@@ -123,19 +130,40 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
     Ok(urgent > 0)
 }
 
-fn read(input: impl Read) -> Result<Contents, backup::Error> {
-    let mut contents = Contents::default();
+/// Reads a backup in one pass, or in two if it has many deployments.
+async fn load(
+    pass: impl AsyncFn(Contents) -> anyhow::Result<Contents>,
+) -> anyhow::Result<Contents> {
+    let mut contents = pass(Contents::default()).await?;
+    contents.missing = contents.inventory.missing()?;
+    if contents.missing.is_empty() {
+        return Ok(contents);
+    }
+    let contents = pass(contents).await.context(
+        "failed to read the backup a second time; one with many deployments can't come from a pipe",
+    )?;
+    if let Some(key) = contents.inventory.missing()?.first() {
+        anyhow::bail!("the deployment {key} was deleted during the check; run the check again");
+    }
+    Ok(contents)
+}
+
+fn read(input: impl Read, mut contents: Contents) -> Result<Contents, backup::Error> {
     let summary = backup::inspect(input, |key, value| {
-        contents.inventory.add(key, value);
-        contents.evidence.add(key, value);
+        if contents.missing.is_empty() {
+            contents.inventory.add(key, value);
+            contents.evidence.add(key, value);
+        } else if contents.missing.contains(key) {
+            contents.inventory.insert(key, value);
+        }
     })?;
     Ok(Contents { release: summary.header.release, ..contents })
 }
 
 /// Reads a backup while it is downloaded. It has secrets and may be large, so it is never stored.
-async fn fetch(remote: &Remote) -> anyhow::Result<Contents> {
+async fn fetch(remote: &Remote, contents: Contents) -> anyhow::Result<Contents> {
     let (input, mut pipe) = io::pipe()?;
-    let reading = tokio::task::spawn_blocking(move || read(input));
+    let reading = tokio::task::spawn_blocking(move || read(input, contents));
     // If the reader has stopped, its own error is the cause.
     let write = move |piece: &[u8]| {
         let _ = pipe.write_all(piece);
