@@ -8,6 +8,7 @@
 use std::sync::Weak;
 use std::time::Duration;
 
+use crate::level::SHARED_VALUES;
 use crate::node::Inner;
 use crate::store::SNAPSHOT;
 
@@ -54,14 +55,18 @@ impl LogPolicy {
 
 /// Checks the log's size regularly.
 pub(crate) async fn run(inner: Weak<Inner>, policy: LogPolicy) {
+    let mut shared_before = None;
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let Some(inner) = inner.upgrade().filter(|inner| !inner.is_stopped()) else { return };
         let (log, trigger) = (&inner.log, inner.raft().trigger());
         let (entries, bytes) = log.behind_snapshot();
+        // The next snapshot is smaller, and its format shows the level to `level_of_data`.
+        let shares = inner.state.read().level() >= SHARED_VALUES;
+        let begins_sharing = shared_before.replace(shares) == Some(false) && shares;
         // These requests fail only once Raft has stopped. One for a snapshot is ignored while
         // another is being made.
-        if policy.is_due(entries, bytes, inner.disk.size(SNAPSHOT)) {
+        if begins_sharing || policy.is_due(entries, bytes, inner.disk.size(SNAPSHOT)) {
             let _ = trigger.snapshot().await;
         }
         if let Some(last) = log.last_followed_by(policy.bounds.kept) {

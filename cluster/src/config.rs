@@ -86,7 +86,8 @@ pub struct Tuning {
     /// report that they have no data either. If several nodes may, exactly one does.
     pub may_bootstrap: bool,
     /// Selects by key the documents whose values stay on disk instead of in memory, where equal ones
-    /// are stored once. Use it for large values that are rarely read.
+    /// are stored once. Use it for large values that are rarely read. When their copies grow beyond
+    /// 8 MiB, the cluster records release level 3, from which snapshots omit the copies too.
     pub on_disk: Option<fn(&str) -> bool>,
 }
 

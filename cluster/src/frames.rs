@@ -3,10 +3,11 @@
 use std::io::{self, Read, Write};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::documents::Document;
+use crate::documents::{Document, Equals, KeyedDocument};
 use crate::{Index, codec};
 
 /// Size at which a frame of documents is closed, in bytes.
@@ -47,9 +48,36 @@ pub(crate) struct Stored {
 }
 
 impl Stored {
+    pub(crate) fn into_document(self) -> KeyedDocument {
+        (self.key, Document { revision: self.revision, value: self.value.into() })
+    }
+
     /// Size of key and value, in bytes.
     pub(crate) fn size(&self) -> usize {
         self.key.len() + self.value.len()
+    }
+}
+
+/// A frame's value that several documents share.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Shared {
+    #[serde(with = "serde_bytes")]
+    pub(crate) value: Vec<u8>,
+    /// The documents' keys in order, with their revisions.
+    pub(crate) documents: Vec<(Arc<str>, Index)>,
+}
+
+impl Shared {
+    /// Reads the value from the shelf.
+    pub(crate) fn read(Equals { value, documents }: Equals) -> Self {
+        Self { value: value.read().into(), documents }
+    }
+
+    /// Returns each document, without copying the value.
+    pub(crate) fn into_documents(self) -> Vec<KeyedDocument> {
+        let value = Bytes::from(self.value);
+        let document = |revision| Document { revision, value: value.clone() };
+        self.documents.into_iter().map(|(key, revision)| (key, document(revision))).collect()
     }
 }
 

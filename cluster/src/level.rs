@@ -13,12 +13,14 @@ use std::path::Path;
 pub(crate) type Level = u32;
 
 /// Level of this release.
-pub const LEVEL: u32 = 2;
+pub const LEVEL: u32 = 3;
 /// Level of release e5a54ed, whose nodes don't know the question for it.
 pub(crate) const FIRST: Level = 1;
-/// Lowest level that is recorded in the log by itself. Nodes of level 1 can't read the record: they
-/// may come back until the application needs level 2 of all nodes.
-pub(crate) const RECORDED: Level = 3;
+/// Level from which snapshots and backups store equal values once.
+pub(crate) const SHARED_VALUES: Level = 3;
+/// Lowest level that is recorded in the log as soon as all members have it. A lower level is recorded
+/// only when the cluster needs it, so that nodes can be downgraded until then.
+pub(crate) const RECORDED: Level = 4;
 
 /// The release level that a data directory needs, as its files say; `None` if it holds no node.
 /// The node may be running.

@@ -437,6 +437,7 @@ pub(crate) async fn admit(
         }
         None => {
             replacement::check_secret(inner, *node, address).await?;
+            upgrade::check_new(inner, *node, address).await?;
             for replaced in replacement::learners_replaced_by(inner, *node, address).await? {
                 remove(inner, replaced).await?;
             }

@@ -35,6 +35,8 @@ struct Contents {
     /// Created for the first value.
     file: Option<File>,
     end: u64,
+    /// The size of all values, in bytes.
+    stored: u64,
     slots: HashMap<Digest, Weak<Slot>>,
     /// The offsets of free slots, by their size.
     free: HashMap<u64, Vec<u64>>,
@@ -74,7 +76,13 @@ impl Shelf {
         let (offset, len, checksum) = (written.ok()?, value.len(), crc32fast::hash(value));
         let slot = Arc::new(Slot { shelf: Arc::clone(self), digest, offset, len, checksum });
         contents.slots.insert(digest, Arc::downgrade(&slot));
+        contents.stored += slot.size();
         Some(slot)
+    }
+
+    /// The size of all values, in bytes.
+    pub(crate) fn stored(&self) -> u64 {
+        self.contents.lock().stored
     }
 
     /// Writes a value to a free slot or a new one, and returns the offset.
@@ -101,6 +109,16 @@ fn slot_size(len: usize) -> u64 {
 }
 
 impl Slot {
+    /// The size of the value, in bytes.
+    pub(crate) fn size(&self) -> u64 {
+        self.len as u64
+    }
+
+    /// The position in the file, which identifies the slot.
+    pub(crate) fn offset(&self) -> u64 {
+        self.offset
+    }
+
     /// Reads the value. A failure ends the node, like every other failure of its disk.
     pub(crate) fn read(&self) -> Bytes {
         self.try_read().inspect_err(|error| self.shelf.disk.fail(error)).unwrap_or_default().into()
@@ -126,6 +144,7 @@ impl Drop for Slot {
         if contents.slots.get(&self.digest).is_some_and(|slot| slot.strong_count() == 0) {
             contents.slots.remove(&self.digest);
         }
+        contents.stored -= self.size();
         let size = slot_size(self.len);
         if let Some(file) = &mut contents.file {
             file.discard(self.offset, size);

@@ -11,8 +11,8 @@ use futures_util::future::join_all;
 use serde_bytes::ByteBuf;
 
 use crate::NodeId;
-use crate::level::{FIRST, Level, RECORDED};
-use crate::network::{AskLevel, To};
+use crate::level::{self, FIRST, Level, RECORDED, SHARED_VALUES};
+use crate::network::{AskLevel, Refused, To};
 use crate::node::Inner;
 use crate::proposal;
 use crate::raft::Command;
@@ -25,22 +25,47 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 const ANSWER: Duration = Duration::from_secs(1);
 /// Timeout for recording a level. The next round tries again.
 const RECORD: Duration = Duration::from_secs(5);
+/// Size of the copies in a snapshot from which the cluster records [`SHARED_VALUES`], in bytes. A
+/// smaller saving is not worth the end of downgrades.
+const MAX_COPIED: u64 = 8 * 1024 * 1024;
 
 /// Keeps up with the lowest level among the members, and records it while this node leads.
 pub(crate) async fn watch(inner: Weak<Inner>) {
+    let mut copied = None;
     loop {
         let Some(strong) = inner.upgrade().filter(|inner| !inner.is_stopped()) else { return };
         let asks = strong.probes_all();
         let lowest = if asks { lowest(&strong).await } else { reported(&strong) };
         strong.lowest_level.store(lowest, Ordering::Release);
-        let recorded = strong.state.read().level();
-        if strong.leads() && lowest >= RECORDED && lowest > recorded {
-            let record = Command::Extension { level: lowest, body: ByteBuf::new() };
-            let _ = proposal::propose(&strong, record, RECORD).await;
+        let may_record = strong.leads() && lowest > strong.state.read().level();
+        let before = copied;
+        copied = (may_record && lowest >= SHARED_VALUES)
+            .then(|| strong.state.read().documents().copied());
+        // Only a new copy counts. An upgrade alone must leave the way back open, because it may fail.
+        let saves_space =
+            before.zip(copied).is_some_and(|(before, now)| now > before && now >= MAX_COPIED);
+        if saves_space || may_record && lowest >= RECORDED {
+            record_if_confirmed(&strong, lowest).await;
         }
         drop(strong);
         tokio::time::sleep(if asks { INTERVAL } else { REPORT_INTERVAL }).await;
     }
+}
+
+/// Records a level if every member reports it now. A member that is down may return with an earlier
+/// release, and would then be locked out.
+async fn record_if_confirmed(inner: &Arc<Inner>, level: Level) {
+    if levels(inner).await.into_iter().all(|it| it >= Some(level)) && record(inner, level).await {
+        tracing::info!(
+            release_level = level,
+            "the cluster now uses formats that earlier releases can't read"
+        );
+    }
+}
+
+async fn record(inner: &Arc<Inner>, level: Level) -> bool {
+    let record = Command::Extension { level, body: ByteBuf::new() };
+    proposal::propose(inner, record, RECORD).await.is_ok()
 }
 
 /// Records that the cluster uses what only nodes of this level can read; `false` while a member has
@@ -49,18 +74,21 @@ pub(crate) async fn require(inner: &Arc<Inner>, level: Level) -> bool {
     if inner.state.read().level() >= level {
         return true;
     }
-    let record = Command::Extension { level, body: ByteBuf::new() };
-    lowest(inner).await >= level && proposal::propose(inner, record, RECORD).await.is_ok()
+    lowest(inner).await >= level && record(inner, level).await
 }
 
 /// The lowest level among the members. One that does not answer may have any: it keeps the level
 /// from rising.
 async fn lowest(inner: &Arc<Inner>) -> Level {
-    let members = inner.members();
-    let asked = members.iter().map(|(node, member)| level_of(inner, *node, &member.address));
     let before = inner.lowest_level.load(Ordering::Acquire);
-    let levels = join_all(asked).await.into_iter().map(|level| level.unwrap_or(before));
+    let levels = levels(inner).await.into_iter().map(|level| level.unwrap_or(before));
     levels.fold(inner.level, Level::min)
+}
+
+/// Asks each member for its level.
+async fn levels(inner: &Inner) -> Vec<Option<Level>> {
+    let members = inner.members();
+    join_all(members.iter().map(|(node, member)| level_of(inner, *node, &member.address))).await
 }
 
 /// The lowest level that the monitors have found among the members.
@@ -68,6 +96,18 @@ fn reported(inner: &Inner) -> Level {
     let reports = inner.monitors().into_iter().filter_map(|node| inner.report_of(node));
     let lowest = reports.map(|report| report.lowest_level).min();
     lowest.unwrap_or_else(|| inner.lowest_level.load(Ordering::Acquire)).min(inner.level)
+}
+
+/// Rejects a new node that could not read the cluster's log.
+pub(crate) async fn check_new(inner: &Inner, node: NodeId, address: &str) -> Result<(), Refused> {
+    let needed = inner.state.read().level();
+    if needed >= SHARED_VALUES
+        && let Some(own) = level_of(inner, node, address).await
+    {
+        level::check("the cluster", needed, own)
+            .map_err(|error| Refused::Final(error.to_string()))?;
+    }
+    Ok(())
 }
 
 /// The release level of a member, if it answers.

@@ -63,7 +63,7 @@ pub(super) async fn download(
     remote: &Remote,
     mut take: impl FnMut(&[u8]) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let mut answer = remote.download(BACKUP).await?;
+    let mut answer = remote.download(&format!("{BACKUP}?maxFormat={}", backup::MAX_FORMAT)).await?;
     let (progress, mut received) = (Progress::new(), 0);
     loop {
         let next = tokio::time::timeout(PIECE_DEADLINE, answer.chunk()).await;

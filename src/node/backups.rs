@@ -27,11 +27,20 @@ use turnpike_control::wire::{Answer, Call, Error};
 /// Maximum size of a backup that is restored, in bytes. Documents have a lower limit of their own;
 /// the rest are packages of functions, which need only the disk.
 const MAX_BACKUP: u64 = 1024 * 1024 * 1024 * 1024;
+/// The latest format for a client that states none. The CLI before 0.4.0 rejects later ones.
+const DEFAULT_FORMAT: u32 = 2;
 
 /// Answers with a backup.
-pub(super) async fn send(shared: &Shared) -> Result<HttpResponse, Error> {
+pub(super) async fn send(shared: &Shared, call: &Call) -> Result<HttpResponse, Error> {
+    let format = call.parameter("maxFormat").map_or(Some(DEFAULT_FORMAT), |it| it.parse().ok());
+    let format = format.filter(|format| *format >= DEFAULT_FORMAT).ok_or_else(|| {
+        Error::bad_request(format!(
+            "Invalid maxFormat: expected a number of at least {DEFAULT_FORMAT}. Pass the latest \
+             backup format that your client reads, or omit the parameter."
+        ))
+    })?;
     let made = u64::try_from(shared.clock.seconds()).unwrap_or_default();
-    let backup = shared.cluster.backup(made).await.map_err(|error| match error {
+    let backup = shared.cluster.backup_up_to(made, format).await.map_err(|error| match error {
         BackupError::Read(_) => Error::unavailable(chain(&error)),
         BackupError::Restoring => Error::conflict(error.to_string()),
         BackupError::Blob(BlobError::Unknown(id)) => Error::unavailable(format!(

@@ -50,6 +50,14 @@ const AWS_REJECTIONS: Rule<'_> = notice(
      changes as complete.",
     "To test templates and scripts for AWS, start the nodes with --aws-rejections.",
 );
+const DOWNGRADE: Rule<'_> = notice(
+    "downgrade",
+    "If 8 MiB of this cluster's deployments are equal, the next equal one after the upgrade changes \
+     the storage format. Nodes then cannot be downgraded.",
+    "Keep a backup from before the upgrade, or delete old deployments.",
+);
+/// Size of all deployments from which [`DOWNGRADE`] can apply, in bytes.
+const MANY_DEPLOYMENTS: usize = 8 << 20;
 /// The defaults that 0.3.0 changed, each with its setting.
 const DEFAULTS: [(&str, Rule<'_>); 2] = [
     (
@@ -112,6 +120,9 @@ pub(crate) fn check(
     })?;
     if inventory.get(&keys::throttling())?.is_none_or(|it| it.scope.is_none()) {
         findings.add(THROTTLES, setting("throttle scope"), []);
+    }
+    if inventory.deployment_bytes >= MANY_DEPLOYMENTS {
+        findings.add(DOWNGRADE, setting("release level"), []);
     }
     if release == Release::V0_3 {
         findings.add(AWS_REJECTIONS, setting("--aws-rejections"), []);

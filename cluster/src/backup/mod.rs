@@ -7,11 +7,13 @@
 //! header               a frame
 //! blobs                for each a frame with its id and size, and frames of 256 KiB with its
 //!                      bytes, in the order of ids
-//! documents            frames of about 256 KiB, in the order of keys
+//! shared values        for each a frame with the value and the keys of its documents
+//! other documents      frames of about 256 KiB, in the order of keys
 //! end                  a frame
 //! ```
 //! Blobs come first because they are kept again before a document that needs them is restored. A
-//! backup without blobs has format 1, which the first release reads as well.
+//! backup without blobs has format 1, which the first release reads as well. Shared values come
+//! early for the same reason, and need format 3.
 //!
 //! Members, their ids and remembered proposals belong to one cluster and are left out. Restored
 //! documents have new revisions.
@@ -27,8 +29,9 @@ use serde_bytes::ByteBuf;
 
 use crate::Index;
 use crate::blob_store::BlobId;
+use crate::documents::KeyedDocument;
 pub use crate::frames::FrameError;
-use crate::frames::Stored;
+use crate::frames::{Shared, Stored};
 pub use read::{inspect, verify};
 pub use restore::{IsOwn, RestoreError, Restored, Restoring};
 pub use scratch::Scratch;
@@ -39,6 +42,10 @@ const MAGIC: &[u8; 4] = b"TPBK";
 const DOCUMENTS_ONLY: u32 = 1;
 /// Format of a backup with blobs.
 const WITH_BLOBS: u32 = 2;
+/// Format of a backup with shared values. It may have blobs too.
+const WITH_SHARED: u32 = 3;
+/// The latest format that this release reads.
+pub const MAX_FORMAT: u32 = WITH_SHARED;
 
 /// Describes a backup.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -64,6 +71,20 @@ enum Part {
     Blob(BlobId, u64),
     /// The next bytes of the blob that was begun.
     Piece(ByteBuf),
+    Shared(Shared),
+}
+
+impl Part {
+    /// The documents of a part that has some.
+    fn into_documents(self) -> Option<Vec<KeyedDocument>> {
+        match self {
+            Self::Documents(stored) => {
+                Some(stored.into_iter().map(Stored::into_document).collect())
+            }
+            Self::Shared(shared) => Some(shared.into_documents()),
+            Self::End | Self::Blob(..) | Self::Piece(_) => None,
+        }
+    }
 }
 
 /// The result of reading a backup to its end and finding it intact.
@@ -93,7 +114,7 @@ pub enum Error {
     /// The backup has a format that this release does not know.
     #[error(
         "the backup has format {0}, but this release reads only formats up \
-         to {WITH_BLOBS}; use the release that created the backup"
+         to {MAX_FORMAT}; use the release that created the backup"
     )]
     Format(u32),
     /// The number of documents does not match the header.

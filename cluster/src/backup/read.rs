@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use aws_lc_rs::digest::{Context, SHA256};
 
-use super::{DOCUMENTS_ONLY, Error, MAGIC, Part, Summary, WITH_BLOBS};
+use super::{DOCUMENTS_ONLY, Error, MAGIC, MAX_FORMAT, Part, Summary, WITH_BLOBS, WITH_SHARED};
 use crate::blob_store::{self, BlobId, MAX_BLOB};
 use crate::blobs;
-use crate::frames::{FrameError, Frames, Stored};
+use crate::documents::{KeyedDocument, MAX_EQUALS};
+use crate::frames::{FrameError, Frames, Shared, Stored};
 use crate::transaction::{MAX_BYTES, MAX_KEY, RESTORE_MARKER};
 
 /// Reads a backup to its end, checks all of it, and returns a summary.
@@ -17,11 +18,12 @@ pub fn verify(backup: impl Read) -> Result<Summary, Error> {
     inspect(backup, |_, _| {})
 }
 
-/// Verifies a backup, and calls `visit` with the key and value of each document.
+/// Verifies a backup, and calls `visit` with the key and value of each document. In format 3, the
+/// documents that share a value come first. All others are in the order of their keys.
 pub fn inspect(backup: impl Read, mut visit: impl FnMut(&str, &[u8])) -> Result<Summary, Error> {
     let mut reader = Reader::open(backup)?;
     while let Some(documents) = reader.group()? {
-        documents.iter().for_each(|document| visit(&document.key, &document.value));
+        documents.iter().for_each(|(key, document)| visit(key, &document.value));
     }
     Ok(reader.summary)
 }
@@ -29,7 +31,8 @@ pub fn inspect(backup: impl Read, mut visit: impl FnMut(&str, &[u8])) -> Result<
 /// Reads a backup frame by frame.
 pub(super) struct Reader<R> {
     frames: Frames<BufReader<R>>,
-    has_blobs: bool,
+    format: u32,
+    has_shared: bool,
     /// The blob whose bytes come next.
     open: Option<Open>,
     /// The blobs that were read, until the documents come that register them.
@@ -56,16 +59,16 @@ impl<R: Read> Reader<R> {
         if [m0, m1, m2, m3] != *MAGIC {
             return Err(Error::NotABackup);
         }
-        let has_blobs = match u32::from_le_bytes(format) {
-            DOCUMENTS_ONLY => false,
-            WITH_BLOBS => true,
-            format => return Err(Error::Format(format)),
-        };
+        let format = u32::from_le_bytes(format);
+        if !(DOCUMENTS_ONLY..=MAX_FORMAT).contains(&format) {
+            return Err(Error::Format(format));
+        }
         let header = frames.next()?;
         let bytes = frames.at();
         Ok(Self {
             frames,
-            has_blobs,
+            format,
+            has_shared: false,
             open: None,
             unregistered: VecDeque::new(),
             last_blob: None,
@@ -85,18 +88,17 @@ impl<R: Read> Reader<R> {
 
     /// Whether the file has the blobs that its documents register.
     pub(super) fn has_blobs(&self) -> bool {
-        self.has_blobs
+        self.format >= WITH_BLOBS
     }
 
     /// The documents of the next frame that has some; `None` after the end frame.
-    pub(super) fn group(&mut self) -> Result<Option<Vec<Stored>>, Error> {
-        loop {
-            match self.part()? {
-                Part::Documents(documents) => return Ok(Some(documents)),
-                Part::End => return Ok(None),
-                Part::Blob(..) | Part::Piece(_) => {}
+    pub(super) fn group(&mut self) -> Result<Option<Vec<KeyedDocument>>, Error> {
+        while !self.ended {
+            if let Some(documents) = self.part()?.into_documents() {
+                return Ok(Some(documents));
             }
         }
+        Ok(None)
     }
 
     /// The next part, which was checked. The end is followed by itself.
@@ -112,6 +114,11 @@ impl<R: Read> Reader<R> {
             // A blob ends before anything else begins.
             _ if self.open.is_some() => return Err(FrameError::Content(start).into()),
             Part::Documents(documents) => self.check_documents(start, documents)?,
+            Part::Shared(shared) => self.check_shared(start, shared)?,
+            // The format's number has no checksum, so the parts must agree with it.
+            Part::End if self.format == WITH_SHARED && !self.has_shared => {
+                return Err(FrameError::Content(start).into());
+            }
             Part::End => self.check_end()?,
         }
         self.summary.bytes = self.frames.at();
@@ -120,7 +127,7 @@ impl<R: Read> Reader<R> {
 
     fn begin_blob(&mut self, start: u64, id: BlobId, size: u64) -> Result<(), Error> {
         let in_order = self.last_blob.is_none_or(|last| last < id);
-        let allowed = self.has_blobs && self.last_key.is_none() && size <= MAX_BLOB;
+        let allowed = self.has_blobs() && self.documents == 0 && size <= MAX_BLOB;
         if !(in_order && allowed && self.open.is_none()) {
             return Err(FrameError::Content(start).into());
         }
@@ -147,27 +154,48 @@ impl<R: Read> Reader<R> {
         if blob_store::finish(read.hash) == read.id { Ok(()) } else { Err(Error::Blob(read.id)) }
     }
 
+    fn check_shared(
+        &mut self,
+        start: u64,
+        Shared { value, documents }: &Shared,
+    ) -> Result<(), Error> {
+        let is_valid = self.format >= WITH_SHARED
+            && self.last_key.is_none()
+            && (2..=MAX_EQUALS).contains(&documents.len())
+            && documents.is_sorted_by(|(one, _), (next, _)| one < next)
+            && documents.iter().all(|(key, _)| blobs::registration(key).is_none());
+        if !is_valid {
+            return Err(FrameError::Content(start).into());
+        }
+        self.has_shared = true;
+        documents.iter().try_for_each(|(key, _)| self.count(start, key, value))
+    }
+
+    /// Counts a document, unless no transaction could have written it.
+    fn count(&mut self, start: u64, key: &str, value: &[u8]) -> Result<(), Error> {
+        let size = key.len() + value.len();
+        if key.len() > MAX_KEY || size > MAX_BYTES || key == RESTORE_MARKER {
+            return Err(FrameError::Content(start).into());
+        }
+        self.documents += 1;
+        self.summary.content += size as u64;
+        Ok(())
+    }
+
     fn check_documents(&mut self, start: u64, documents: &[Stored]) -> Result<(), Error> {
         for document in documents {
-            // A backup holds no document that a transaction could not have written, and none out of
-            // order.
-            let in_order = self.last_key.as_ref().is_none_or(|last| *last < document.key);
-            let allowed = document.key.len() <= MAX_KEY
-                && document.size() <= MAX_BYTES
-                && &*document.key != RESTORE_MARKER;
-            if !(in_order && allowed) {
+            if self.last_key.as_ref().is_some_and(|last| *last >= document.key) {
                 return Err(FrameError::Content(start).into());
             }
+            self.count(start, &document.key, &document.value)?;
             if let Some(id) = blobs::registration(&document.key) {
-                if !self.has_blobs {
+                if !self.has_blobs() {
                     self.summary.absent_blobs += 1;
                 } else if self.unregistered.pop_front() != Some(id) {
                     return Err(Error::NoBlob(id));
                 }
             }
             self.last_key = Some(Arc::clone(&document.key));
-            self.documents += 1;
-            self.summary.content += document.size() as u64;
         }
         Ok(())
     }
@@ -195,6 +223,7 @@ mod tests {
     use super::*;
     use crate::blob_store::BlobStore;
     use crate::disk::memory::Platter;
+    use crate::documents::tests::with_equal_values;
     use crate::frames;
     use crate::raft::Command;
     use crate::state::State;
@@ -248,6 +277,25 @@ mod tests {
         (ids.clone(), concat(backup.with_blobs(BlobParts::new(&store, ids))))
     }
 
+    fn backup_with_shared_values() -> Vec<u8> {
+        concat(Backup::new(header(9), with_equal_values().freeze()).with_shared_values())
+    }
+
+    #[test]
+    fn a_shared_value_is_stored_once_and_read_for_each_document() {
+        let bytes = backup_with_shared_values();
+        assert_eq!(bytes.len() / 10_000, 4);
+        let mut reader = Reader::open(&bytes[..]).expect("whole");
+        let mut found: Vec<_> =
+            std::iter::from_fn(|| reader.group().expect("whole")).flatten().collect();
+        found.sort_by(|(one, _), (other, _)| one.cmp(other));
+        assert!(with_equal_values().freeze().eq(found));
+        assert_eq!(reader.summary.content / 10_000, 9);
+
+        let without_equals = Backup::new(header(5), state(&[]).documents().freeze());
+        assert_eq!(concat(without_equals.with_shared_values()), backup().1);
+    }
+
     #[test]
     fn what_was_written_is_read() {
         let (header, bytes) = backup();
@@ -262,7 +310,7 @@ mod tests {
             found.extend(
                 group
                     .into_iter()
-                    .map(|stored| (stored.key.to_string(), stored.revision, stored.value)),
+                    .map(|(key, it)| (key.to_string(), it.revision, it.value.to_vec())),
             );
         }
         let expected: Vec<_> =
@@ -286,7 +334,7 @@ mod tests {
                     assert!(piece.len() <= frames::FRAME_SIZE);
                     found.last_mut().expect("begun").1.extend_from_slice(&piece);
                 }
-                Part::Documents(_) | Part::End => break,
+                Part::Documents(_) | Part::Shared(_) | Part::End => break,
             }
         }
         let mut expected = BLOBS.to_vec();
@@ -321,7 +369,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_flipped_bit_a_missing_end_and_a_longer_one_are_found() {
-        for bytes in [backup().1, backup_with_blobs().await.1] {
+        for bytes in [backup().1, backup_with_blobs().await.1, backup_with_shared_values()] {
             let everywhere = (0..bytes.len())
                 .step_by(bytes.len() / 97)
                 .chain(0..200)
@@ -352,7 +400,7 @@ mod tests {
         let with =
             |head: &[u8]| verify(&[head, &bytes[head.len()..]].concat()[..]).expect_err("refused");
         assert!(matches!(with(b"TPSN"), Error::NotABackup));
-        assert!(matches!(with(b"TPBK\x03\0\0\0"), Error::Format(3)));
+        assert!(matches!(with(b"TPBK\x04\0\0\0"), Error::Format(4)));
         assert!(matches!(verify(&b""[..]), Err(Error::Frame(FrameError::Cut(0)))));
     }
 
@@ -383,6 +431,34 @@ mod tests {
                 matches!(file(2, &keys), Err(Error::Frame(FrameError::Content(_)))),
                 "{keys:?}"
             );
+        }
+    }
+
+    #[test]
+    fn shared_values_that_are_invalid_or_out_of_place_are_found() {
+        let shared = |keys: &[&str]| {
+            let documents = keys.iter().map(|key| (Arc::from(*key), 1)).collect();
+            Part::Shared(Shared { value: b"x".into(), documents })
+        };
+        let empty = blob_store::finish(Context::new(&SHA256));
+        let registration = blobs::registered(empty);
+        let whole = vec![Part::Blob(empty, 0), shared(&["x", "y"]), documents(&[&registration])];
+        assert_eq!(verify_parts(WITH_SHARED, 3, whole).expect("whole").blobs, 1);
+
+        let many: Vec<_> = (0..=MAX_EQUALS).map(|number| format!("{number:05}")).collect();
+        for (format, parts) in [
+            (WITH_BLOBS, vec![shared(&["a", "b"])]),
+            (WITH_SHARED, vec![documents(&["a", "b"])]),
+            (WITH_SHARED, vec![shared(&[])]),
+            (WITH_SHARED, vec![shared(&["a", "a"])]),
+            (WITH_SHARED, vec![shared(&["a", RESTORE_MARKER])]),
+            (WITH_SHARED, vec![shared(&["a", &registration])]),
+            (WITH_SHARED, vec![shared(&many.iter().map(String::as_str).collect::<Vec<_>>())]),
+            (WITH_SHARED, vec![documents(&["a"]), shared(&["b", "c"])]),
+            (WITH_SHARED, vec![shared(&["a", "b"]), Part::Blob(empty, 0)]),
+        ] {
+            let error = verify_parts(format, 2, parts).expect_err("rejected");
+            assert!(matches!(error, Error::Frame(FrameError::Content(_))), "{error}");
         }
     }
 

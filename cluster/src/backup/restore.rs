@@ -23,7 +23,7 @@ use crate::blob_store::BlobStore;
 use crate::blobs;
 use crate::cluster::Cluster;
 use crate::disk;
-use crate::frames::Stored;
+use crate::documents::KeyedDocument;
 use crate::read::ReadError;
 use crate::space;
 use crate::transaction::{Change, Condition, NoSpace, RESTORE_MARKER, TransactError, Transaction};
@@ -39,8 +39,8 @@ const STEP_PARTS: usize = 2048;
 const SINGLE_BYTES: usize = 4 * 1024 * 1024;
 /// Maximum number of changes with which a backup is restored by one transaction.
 const SINGLE_PARTS: usize = 4096;
-/// Maximum size of all documents of a backup that is restored, in bytes: every node keeps them in
-/// memory.
+/// Maximum size of all documents of a backup that is restored, in bytes. Every node stores them
+/// all. A shared value counts once.
 const MAX_DOCUMENTS: u64 = 16 * 1024 * 1024 * 1024;
 
 /// A restore that is under way, or was interrupted.
@@ -182,8 +182,9 @@ async fn restore<R: Read + Seek + Send + 'static>(
         Ok((summary, Source::open(backup, is_own)?))
     });
     let (summary, mut source) = verified.await?;
-    if summary.content > MAX_DOCUMENTS {
-        return Err(RestoreError::TooLarge(summary.content));
+    let size = summary.content.min(summary.bytes - summary.blob_bytes);
+    if size > MAX_DOCUMENTS {
+        return Err(RestoreError::TooLarge(size));
     }
     space::check_file(&cluster.inner, summary.blob_bytes)?;
     cluster.fresh().await?;
@@ -324,7 +325,7 @@ impl Existing {
         let is_foreign = |key: &Arc<str>| {
             **key == *RESTORE_MARKER || !(is_own(key) || key.starts_with(OWN_PREFIX))
         };
-        let foreign = || view.scan("").map(|(key, _)| key).filter(is_foreign);
+        let foreign = || view.state.documents().keys().filter(is_foreign);
         let interrupted = view.get(RESTORE_MARKER).is_some();
         if !interrupted && let Some(example) = foreign().next() {
             return Err(RestoreError::NotEmpty {
@@ -333,7 +334,7 @@ impl Existing {
             });
         }
         // No document refers to the blobs that an interrupted restore has kept.
-        let keys = view.scan("").map(|(key, _)| key);
+        let keys = view.state.documents().keys();
         let kept = keys.filter(|key| !is_foreign(key) && !key.starts_with(OWN_PREFIX)).collect();
         let blobs = blobs::all_in(view).into_iter().filter(|_| interrupted).map(blobs::registered);
         Ok(Self {
@@ -353,7 +354,7 @@ impl Existing {
 /// A verified backup, read one transaction's changes at a time.
 struct Source<R> {
     reader: Reader<R>,
-    group: Peekable<std::vec::IntoIter<Stored>>,
+    group: Peekable<std::vec::IntoIter<KeyedDocument>>,
     is_own: IsOwn,
     /// The keys of documents that the cluster has already, and keeps.
     kept: BTreeSet<Arc<str>>,
@@ -375,11 +376,10 @@ impl<R: Read> Source<R> {
     fn blob(&mut self, store: &BlobStore) -> io::Result<Option<Copied>> {
         match self.reader.part().map_err(io::Error::other)? {
             Part::Blob(id, size) => copy(&mut self.reader, store, id, size).map(Some),
-            Part::Documents(documents) => {
-                self.group = documents.into_iter().peekable();
+            part @ (Part::Documents(_) | Part::Shared(_) | Part::Piece(_) | Part::End) => {
+                self.group = part.into_documents().unwrap_or_default().into_iter().peekable();
                 Ok(None)
             }
-            Part::Piece(_) | Part::End => Ok(None),
         }
     }
 
@@ -388,26 +388,26 @@ impl<R: Read> Source<R> {
     fn step(&mut self, bytes: usize, parts: usize) -> Result<Vec<Change>, Error> {
         let (mut changes, mut size) = (Vec::new(), 0);
         while changes.len() < parts {
-            let Some(document) = self.group.peek() else {
+            let Some((key, document)) = self.group.peek() else {
                 let Some(group) = self.reader.group()? else { break };
                 self.group = group.into_iter().peekable();
                 continue;
             };
-            if !changes.is_empty() && size + document.size() > bytes {
+            let added = key.len() + document.value.len();
+            if !changes.is_empty() && size + added > bytes {
                 break;
             }
-            let Some(document) = self.group.next() else { break };
-            if self.reader.has_blobs() && blobs::registration(&document.key).is_some() {
+            let Some((key, document)) = self.group.next() else { break };
+            if self.reader.has_blobs() && blobs::registration(&key).is_some() {
                 // It was restored with its blob.
                 continue;
             }
-            let key = &document.key;
-            if (self.is_own)(key) || key.starts_with(OWN_PREFIX) || self.kept.contains(key) {
+            if (self.is_own)(&key) || key.starts_with(OWN_PREFIX) || self.kept.contains(&key) {
                 self.left_out += 1;
                 continue;
             }
-            size += document.size();
-            changes.push(Change::Put { key: document.key.to_string(), value: document.value });
+            size += added;
+            changes.push(Change::Put { key: key.to_string(), value: document.value.into() });
         }
         Ok(changes)
     }

@@ -7,12 +7,13 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 
 use super::blobs::BlobParts;
-use super::{DOCUMENTS_ONLY, Header, MAGIC, Part, WITH_BLOBS};
+use super::{DOCUMENTS_ONLY, Header, MAGIC, Part, WITH_BLOBS, WITH_SHARED};
 use crate::blob_store::BlobError;
 use crate::blobs;
 use crate::cluster::Cluster;
-use crate::documents::Listing;
-use crate::frames;
+use crate::documents::{Equals, Listing};
+use crate::frames::{self, Shared};
+use crate::level::SHARED_VALUES;
 use crate::read::ReadError;
 use crate::transaction::RESTORE_MARKER;
 
@@ -24,6 +25,7 @@ use crate::transaction::RESTORE_MARKER;
 pub struct Backup {
     header: Header,
     blobs: Option<BlobParts>,
+    equals: Vec<Equals>,
     documents: Listing,
     next: Next,
 }
@@ -56,6 +58,17 @@ impl Cluster {
     /// Makes a backup of everything that was committed before this call, on any node. `made` is the
     /// current time, in seconds since 1970.
     pub fn backup(&self, made: u64) -> BoxFuture<'_, Result<Backup, BackupError>> {
+        self.backup_up_to(made, WITH_BLOBS)
+    }
+
+    /// Makes a backup like [`Cluster::backup`], for a reader that knows the formats up to `format`,
+    /// which is at least 2. A later format is used only after the cluster has recorded its release
+    /// level, so that the backup stays usable for a downgrade.
+    pub fn backup_up_to(
+        &self,
+        made: u64,
+        format: u32,
+    ) -> BoxFuture<'_, Result<Backup, BackupError>> {
         Box::pin(async move {
             self.fresh().await?;
             let cluster = self.cluster();
@@ -74,7 +87,10 @@ impl Cluster {
                 };
                 Ok((Backup::new(header, documents), blobs::all_in(view)))
             })?;
-            let backup = backup.with_blobs(BlobParts::new(&self.inner.blobs, ids.clone()));
+            let mut backup = backup.with_blobs(BlobParts::new(&self.inner.blobs, ids.clone()));
+            if format >= WITH_SHARED && self.read(|view| view.state.level()) >= SHARED_VALUES {
+                backup = backup.with_shared_values();
+            }
             let inner = Arc::clone(&self.inner);
             let complete = self.inner.run(async move { blobs::complete(&inner, &ids).await });
             complete.await.unwrap_or(Err(BlobError::Stopped))?;
@@ -85,12 +101,18 @@ impl Cluster {
 
 impl Backup {
     pub(super) fn new(header: Header, documents: Listing) -> Self {
-        Self { header, blobs: None, documents, next: Next::Header }
+        Self { header, blobs: None, equals: Vec::new(), documents, next: Next::Header }
     }
 
     /// Adds the blobs that the documents register.
     pub(super) fn with_blobs(self, blobs: BlobParts) -> Self {
         Self { blobs: Some(blobs).filter(|blobs| !blobs.ids().is_empty()), ..self }
+    }
+
+    /// Stores equal values once.
+    pub(super) fn with_shared_values(mut self) -> Self {
+        self.equals = self.documents.take_equals();
+        self
     }
 
     /// The backup's header.
@@ -100,12 +122,26 @@ impl Backup {
 }
 
 impl Backup {
+    /// The earliest format that can hold the parts.
+    fn format(&self) -> u32 {
+        if !self.equals.is_empty() {
+            WITH_SHARED
+        } else if self.blobs.is_some() {
+            WITH_BLOBS
+        } else {
+            DOCUMENTS_ONLY
+        }
+    }
+
     /// The next part after the header.
     fn part(&mut self) -> io::Result<Part> {
         if let Some(blobs) = &mut self.blobs
             && let Some(part) = blobs.next()?
         {
             return Ok(part);
+        }
+        if let Some(group) = self.equals.pop() {
+            return Ok(Part::Shared(Shared::read(group)));
         }
         if self.documents.len() > 0 {
             return Ok(Part::Documents(frames::group(&mut self.documents)));
@@ -123,9 +159,8 @@ impl Iterator for Backup {
         let written = match self.next {
             Next::Header => {
                 self.next = Next::Parts;
-                let format = if self.blobs.is_some() { WITH_BLOBS } else { DOCUMENTS_ONLY };
                 bytes.extend_from_slice(MAGIC);
-                bytes.extend_from_slice(&format.to_le_bytes());
+                bytes.extend_from_slice(&self.format().to_le_bytes());
                 frames::write(&mut bytes, &self.header)
             }
             Next::Parts => self.part().and_then(|part| frames::write(&mut bytes, &part)),

@@ -1,11 +1,12 @@
 //! Iteration over documents in the order of their keys, either the current ones or a frozen copy.
 
+use std::collections::HashSet;
 use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use super::page::Page;
-use super::shelved::Shelved;
+use super::shelved::{Equals, Shelved};
 use super::{Documents, KeyedDocument};
 
 /// A position among the documents.
@@ -80,6 +81,8 @@ impl Iterator for Cursor<'_> {
 pub(crate) struct Listing {
     pages: std::vec::IntoIter<Page>,
     shelved: Shelved,
+    /// The keys that `take_equals` has removed.
+    taken: HashSet<Arc<str>>,
     page: Arc<[KeyedDocument]>,
     at: usize,
     left: usize,
@@ -87,7 +90,18 @@ pub(crate) struct Listing {
 
 impl Listing {
     pub(super) fn new(pages: Vec<Page>, shelved: Shelved, len: usize) -> Self {
-        Self { pages: pages.into_iter(), shelved, page: Arc::default(), at: 0, left: len }
+        let taken = HashSet::new();
+        Self { pages: pages.into_iter(), shelved, taken, page: Arc::default(), at: 0, left: len }
+    }
+
+    /// Removes and returns the shelved documents that share their value with another one. Call it
+    /// once, before the iteration starts.
+    pub(crate) fn take_equals(&mut self) -> Vec<Equals> {
+        let equals = self.shelved.equals();
+        let documents = equals.iter().flat_map(|group| &group.documents);
+        self.taken = documents.map(|(key, _)| Arc::clone(key)).collect();
+        self.left -= self.taken.len();
+        equals
     }
 }
 
@@ -95,14 +109,18 @@ impl Iterator for Listing {
     type Item = KeyedDocument;
 
     fn next(&mut self) -> Option<KeyedDocument> {
-        while self.at == self.page.len() {
-            self.page = self.pages.next()?.all(Page::packed);
-            self.at = 0;
+        loop {
+            let Some((key, document)) = self.page.get(self.at) else {
+                self.page = self.pages.next()?.all(Page::packed);
+                self.at = 0;
+                continue;
+            };
+            self.at += 1;
+            if !self.taken.contains(key) {
+                self.left -= 1;
+                return Some((Arc::clone(key), self.shelved.restore(key, document.clone())));
+            }
         }
-        self.at += 1;
-        self.left -= 1;
-        let (key, document) = &self.page[self.at - 1];
-        Some((Arc::clone(key), self.shelved.restore(key, document.clone())))
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {

@@ -11,7 +11,7 @@ mod page;
 mod run;
 mod shelved;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -26,6 +26,7 @@ pub(crate) use builder::Builder;
 pub(crate) use cursor::{Cursor, Listing};
 use page::{Page, divide, size};
 use shelved::Shelved;
+pub(crate) use shelved::{Equals, MAX_EQUALS};
 
 use crate::Index;
 use crate::shelf::Shelf;
@@ -94,6 +95,11 @@ impl Documents {
         self.memory + self.shelved.memory()
     }
 
+    /// Approximate size of the shelved values that repeat another one, in bytes.
+    pub(crate) fn copied(&self) -> u64 {
+        self.shelved.copied()
+    }
+
     /// The number of documents.
     pub(crate) fn len(&self) -> usize {
         self.len
@@ -129,6 +135,12 @@ impl Documents {
         let prefix = prefix.to_owned();
         let cursor = Cursor::at(self, Bound::Included(&prefix));
         cursor.take_while(move |(key, _)| key.starts_with(&prefix))
+    }
+
+    /// All keys in order. No value is read from the shelf.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = Arc<str>> + use<'_> {
+        let keys = |page| Vec::from_iter(self.all(page).iter().map(|(key, _)| Arc::clone(key)));
+        self.pages.values().flat_map(keys)
     }
 
     /// The keys that start with a prefix, each with the size of its value in memory.

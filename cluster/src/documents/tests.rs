@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 
-use super::{Builder, Cursor, Document, Documents, KeyedDocument, page};
+use super::{Builder, Cursor, Document, Documents, KeyedDocument, MAX_EQUALS, page};
 use crate::disk::memory::Platter;
 use crate::shelf::Shelf;
 
@@ -30,11 +30,27 @@ fn is_shelved(key: &str) -> bool {
     key.starts_with("b/a") || key.starts_with("b/c")
 }
 
+fn shelving() -> Documents {
+    let disk = Arc::new(Platter::new(1, Duration::ZERO..Duration::ZERO).using());
+    Documents::new(Some(Shelf::new(disk, |_| true, 0)))
+}
+
+/// Nine shelved documents of 10,000 bytes, with four different values.
+pub(crate) fn with_equal_values() -> Documents {
+    let mut documents = shelving();
+    for (revision, byte) in (1..).zip(*b"abcabdaba") {
+        let document = Document { revision, value: vec![byte; 10_000].into() };
+        documents.insert(&format!("key/{revision}").into(), document);
+    }
+    documents
+}
+
 /// Compares the documents with the model through every way of reading them.
 fn compare(documents: &Documents, model: &BTreeMap<Arc<str>, Document>) {
     let expected: Vec<KeyedDocument> =
         model.iter().map(|(key, document)| (Arc::clone(key), document.clone())).collect();
     assert_eq!(documents.len(), model.len());
+    assert!(documents.keys().eq(model.keys().cloned()));
     let frozen = documents.freeze();
     assert_eq!(frozen.len(), model.len());
     assert!(frozen.eq(expected.iter().cloned()));
@@ -110,6 +126,34 @@ proptest! {
         compare(&documents, &BTreeMap::new());
         prop_assert!(documents.pages.is_empty() && documents.memory() == 0);
     }
+}
+
+#[test]
+fn copies_are_counted_through_writes_and_removals() {
+    let mut documents = with_equal_values();
+    assert_eq!(documents.copied(), 50_000);
+    for (key, value, expected) in [
+        ("key/1", None, 40_000),
+        ("key/3", None, 40_000),
+        ("key/6", Some(vec![b'a'; 10_000]), 50_000),
+        ("key/6", Some(vec![b'a'; 10_000]), 50_000),
+        ("key/2", Some(vec![b'b']), 40_000),
+    ] {
+        documents.set(&key.into(), value.map(|it| Document { revision: 10, value: it.into() }));
+        assert_eq!(documents.copied(), expected, "{key}");
+    }
+}
+
+#[test]
+fn groups_of_equal_documents_have_a_bounded_size() {
+    let mut documents = shelving();
+    for number in 0..=2 * MAX_EQUALS {
+        let document = Document { revision: 1, value: vec![0; 300].into() };
+        documents.insert(&number.to_string().into(), document);
+    }
+    let mut listing = documents.freeze();
+    let sizes: Vec<_> = listing.take_equals().iter().map(|it| it.documents.len()).collect();
+    assert_eq!((sizes, listing.len(), listing.count()), (vec![MAX_EQUALS; 2], 1, 1));
 }
 
 #[test]

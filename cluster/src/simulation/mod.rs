@@ -37,7 +37,7 @@ use rand::{Rng, SeedableRng};
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
-use crate::level::LEVEL;
+use crate::level::{LEVEL, SHARED_VALUES};
 use crate::membership;
 use crate::metrics::Role;
 use crate::network::MembershipChange;
@@ -485,6 +485,38 @@ fn a_level_that_the_application_needs_waits_for_all_nodes_and_keeps_earlier_ones
         Ok(())
     };
     in_counted_time(1, needed).expect("it goes well");
+}
+
+#[test]
+fn the_level_of_shared_values_is_recorded_for_many_copies_while_all_members_confirm_it() {
+    let recorded = async {
+        let world = World::new(1, 3, false);
+        world.found().await?;
+        let node = world.node(0).ok_or("it runs")?;
+        let level_after = async |copies: std::ops::Range<u32>| {
+            for number in copies {
+                let put = Transaction::new().put(format!("shelved/{number}"), vec![0; 1 << 20]);
+                node.transact(put).await.expect("committed");
+            }
+            tokio::time::sleep(Duration::from_secs(10)).await;
+            node.inner.state.read().level()
+        };
+        assert_eq!(level_after(0..8).await, 0, "seven copies are too few");
+        world.stop(2).await;
+        assert_eq!(level_after(8..9).await, 0, "the stopped node may be downgraded");
+        for (level, copy, expected) in
+            [(SHARED_VALUES - 1, 9, 0), (SHARED_VALUES, 10, SHARED_VALUES)]
+        {
+            world.set_level(2, level);
+            world.switch_on(2);
+            world.wait("the node again", || world.node(2).is_some()).await?;
+            assert_eq!(level_after(0..0).await, 0, "an upgrade alone records nothing");
+            assert_eq!(level_after(copy..copy + 1).await, expected);
+            world.stop(2).await;
+        }
+        Ok(())
+    };
+    in_counted_time(1, recorded).expect("it goes well");
 }
 
 /// Only holds where tokio's random numbers can be seeded.

@@ -289,7 +289,12 @@ impl World {
                     // Small enough for most stores to be rewritten at some start.
                     growth: Growth { least: 10_000, factor: 4 },
                     level,
-                    tuning: Tuning { may_bootstrap, bootstrap_wait, ..Tuning::default() },
+                    tuning: Tuning {
+                        may_bootstrap,
+                        bootstrap_wait,
+                        on_disk: Some(|key| key.starts_with("shelved/")),
+                        ..Tuning::default()
+                    },
                 };
                 match start::begin(config.clone(), platform, Handle::current()).await {
                     Ok(cluster) => {

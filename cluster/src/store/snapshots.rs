@@ -4,7 +4,9 @@
 //! ```text
 //! magic, format                      8 bytes
 //! meta                               a frame
-//! documents, proposals, nodes        frames of about 256 KiB
+//! documents                          frames of about 256 KiB
+//! documents with equal values        from format 3: a frame for each value
+//! proposals, nodes                   frames of about 256 KiB
 //! end: how many documents            a frame
 //! ```
 //! The leader sends this file unchanged to other members.
@@ -18,9 +20,9 @@ use tokio::sync::watch;
 
 use crate::NodeId;
 use crate::disk::{self, Disk, File, damaged};
-use crate::documents::{self, Document};
-use crate::frames::{self, FRAME_SIZE, FrameError, Frames, Stored};
-use crate::level::{self, Level};
+use crate::documents;
+use crate::frames::{self, FRAME_SIZE, FrameError, Frames, Shared, Stored};
+use crate::level::{self, Level, SHARED_VALUES};
 use crate::raft::{LogId, Outcome, SnapshotMeta};
 use crate::shelf::Shelf;
 use crate::state::{Frozen, Place, State};
@@ -40,6 +42,7 @@ enum Part {
     Recent(Vec<(Place, u128, Outcome)>),
     Nodes(Vec<(NodeId, u128)>),
     End { documents: u64 },
+    Shared(Shared),
 }
 
 /// Writes a complete snapshot.
@@ -50,8 +53,12 @@ pub(crate) fn write(file: &mut File, meta: &SnapshotMeta, frozen: Frozen) -> io:
     frames::write(&mut out, meta)?;
     let count = frozen.documents.len() as u64;
     let mut documents = frozen.documents;
+    let equals = if frozen.level >= SHARED_VALUES { documents.take_equals() } else { Vec::new() };
     while documents.len() > 0 {
         frames::write(&mut out, &Part::Documents(frames::group(&mut documents)))?;
+    }
+    for group in equals {
+        frames::write(&mut out, &Part::Shared(Shared::read(group)))?;
     }
     for group in frozen.recent.chunks(FRAME_SIZE / 64) {
         frames::write(&mut out, &Part::Recent(group.to_vec()))?;
@@ -105,9 +112,10 @@ pub(crate) fn read(
     let documents = loop {
         match input.next().map_err(unreadable)? {
             Part::Documents(stored) => {
-                for Stored { key, revision, value } in stored {
-                    documents.push((key, Document { revision, value: value.into() }));
-                }
+                stored.into_iter().for_each(|it| documents.push(it.into_document()));
+            }
+            Part::Shared(shared) => {
+                shared.into_documents().into_iter().for_each(|it| documents.push(it));
             }
             Part::Recent(recent) => {
                 for (place, id, outcome) in recent {
@@ -272,6 +280,7 @@ mod tests {
 
     use super::*;
     use crate::disk::memory::Platter;
+    use crate::documents::tests::with_equal_values;
     use crate::level::LEVEL;
     use crate::raft::Command;
     use crate::transaction::Transaction;
@@ -312,6 +321,25 @@ mod tests {
         let (mut read, mut original) = (read.freeze(), state().freeze());
         (read.applied, original.applied) = (0, 0);
         assert_eq!(read, original);
+    }
+
+    #[test]
+    fn equal_values_are_stored_once_from_their_level_on() {
+        let disk = Arc::new(Platter::new(1, Duration::ZERO..Duration::ZERO).using());
+        for (level, copies) in [(0, 9), (SHARED_VALUES - 1, 9), (SHARED_VALUES, 4)] {
+            let mut state = State::default();
+            state.restore_documents(with_equal_values());
+            state.restore_level(level);
+            let mut file = disk.create("any").expect("begun");
+            write(&mut file, &SnapshotMeta::default(), state.freeze()).expect("written");
+            assert_eq!(file.stream_position().expect("a size") / 10_000, copies, "{level}");
+            for shelf in [None, Some(Shelf::new(disk.clone(), |_| true, 0))] {
+                let (_, read) = read(&mut file, LEVEL, shelf).expect("whole");
+                assert_eq!(read.freeze(), state.freeze());
+            }
+            let is_readable_before = read(&mut file, SHARED_VALUES - 1, None).is_ok();
+            assert_eq!(is_readable_before, level < SHARED_VALUES);
+        }
     }
 
     #[test]

@@ -413,7 +413,7 @@ def test_the_status_shows_the_progress_of_an_upgrade(tmp_path, binary, release):
         assert 0 < new["memoryBytes"] < new["memoryLimitBytes"]
         assert 0 < new["diskFreeBytes"] <= new["diskBytes"] and new["uptimeSeconds"] < 600
         assert release in node.command("cluster", "status").stdout
-        assert f"{new['release']} 2" in words(Visitor(node).as_root().page("/nodes"))
+        assert f"{new['release']} 3" in words(Visitor(node).as_root().page("/nodes"))
         lower = lambda: node.command("upgrade", "api", api.id, "--to", "0.2", "--yes")
         assert "Node 2 runs a release before 0.4.0" in lower().stderr
 
