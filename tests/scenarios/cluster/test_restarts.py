@@ -19,7 +19,7 @@ from plans import COMPONENTS, KEYED, day, make_key, make_plan
 from pools import Callers, connect, forwarding, proxy, served_by, started_targets
 from proxies import running_nginx
 from sockets import ME, Socket, http_proxy, make, management
-from targets import Target, failing, holding, ok
+from targets import Target, holding, ok
 from workload import Threads
 
 PLAIN = {"/": {"POST": (mock(response="here"), {})}}
@@ -142,8 +142,9 @@ def test_a_control_plane_call_in_progress_is_completed(node):
 
 def test_a_starting_node_avoids_a_target_whose_first_check_has_failed(tmp_path):
     with nodes(tmp_path, 1) as (node,), started_targets() as start:
-        good, bad = start(ok, failing)
-        # The good target does not respond to its check, but serves requests.
+        # Both serve requests. Otherwise, passive ejection would hide the check's effect.
+        good, bad = start(ok, ok)
+        # The good target does not respond to its check.
         port = free_port()
         silent, checked = socket.create_server((good.host, port)), Target(bad.host, port)
         checked.health = 503
