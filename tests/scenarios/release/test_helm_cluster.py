@@ -13,7 +13,7 @@ from websockets.exceptions import ConnectionClosed
 import sockets
 from charts import CHART, RELEASED_CHARTS, needs_helm
 from conftest import BINARY, eventually, fetch, serve
-from kubernetes_cluster import CommandFailed, Release, Traffic
+from kubernetes_cluster import SMALL, CommandFailed, Release, Traffic
 from kubernetes_machine import IPV4, IPV6, IS_FETCHED, machine
 from releases import PREVIOUS, PREVIOUS_VERSION, SECOND, needs_previous, needs_second
 
@@ -196,43 +196,61 @@ class TestThreeVoters:
             assert release.settled(3) == release.cluster
         assert release.uids() == before, "the voters that stay are not restarted"
 
-
-class TestTrials:
-    """Each scenario has a release of its own, in a cluster without IPv4."""
-
-    addresses = IPV6
-
-    def test_a_trial_rotates_its_secret_and_grows_to_three_voters_with_any_user(self, kubernetes):
-        # What OpenShift assigns to a pod that names no user.
-        user = {"runAsUser": 1000660000, "runAsGroup": 0, "fsGroup": 1000660000}
-        with new_release(kubernetes, "trial", TRIAL | {"podSecurityContext": user}) as release:
-            release.upgrade()
-            cluster, traffic = release.settled(1), Traffic(release)
-            new = release.secret("turnpike") | {"cluster-secret": "n" * 43}
-            literals = [f"--from-literal={name}={text}" for name, text in new.items()]
-            release.kubectl("create", "secret", "generic", "new", *literals)
-            release.upgrade({"nextSecret": "new"})
-            release.settled(1)
-            release.upgrade({"secret": "new"})
-            release.settled(1)
-            before = release.uids()
-            with traffic:
-                learners = DEPLOYMENT | {"timeoutSeconds": 10}
-                release.upgrade({"secret": "new", "voters": {"replicas": 3}, "learners": learners})
-                assert release.settled(3, learners=1) == cluster
-            assert before.items() <= release.uids().items()
-            for name in release.pods():
-                assert fetch(f"http://{release.pod(name).address('metrics')}/metrics").status == 200
-
     def test_an_upgrade_from_an_earlier_chart_reports_what_it_changes(self, kubernetes):
-        with new_release(kubernetes, "earlier", TRIAL) as release:
-            # The chart of 0.2.0 has no IPv6, so today's chart runs that release's image.
-            release.upgrade({"image": {"tag": "0.2.0"}})
-            cluster = release.settled(1)
+        """It has a release of its own, here because the chart of 0.2.0 needs IPv4."""
+        with new_release(kubernetes, "earlier", {}) as release:
+            # That chart's default tag is 0.1.0.
+            pinned = {"image": {"tag": "0.2.0"}}
+            release.upgrade(pinned, chart=RELEASED_CHARTS["0.2.0"])
+            cluster = release.settled(3)
+            # First only the chart, as with a values file that pins the image.
+            release.values["backup"] = {"schedule": "0 3 1 1 *", "claim": "backups"}
+            release.upgrade(pinned)
+            assert release.settled(3) == cluster
+            assert len(back_up(release, "before")) == 1
             # The API is never called. Later releases do not connect to its backend.
             backend = {"type": "http_proxy", "httpMethod": "GET", "uri": "http://169.254.10.10"}
             serve(release.service(), {"/a": {"GET": (backend, {})}})
             with pytest.raises(CommandFailed, match="acceptFindings=true"):
                 release.upgrade()
             release.upgrade({"upgradeCheck": {"acceptFindings": True}})
-            assert release.settled(1) == cluster
+            assert release.settled(3) == cluster
+            assert len(back_up(release, "after")) == 2
+
+
+class TestTrials:
+    """Each scenario has a release of its own, in a cluster without IPv4."""
+
+    addresses = IPV6
+
+    def test_a_trial_grows_to_three_voters_with_any_user(self, kubernetes):
+        # What OpenShift assigns to a pod that names no user.
+        user = {"runAsUser": 1000660000, "runAsGroup": 0, "fsGroup": 1000660000}
+        with new_release(kubernetes, "trial", TRIAL | {"podSecurityContext": user}) as release:
+            release.upgrade()
+            cluster, traffic = release.settled(1), Traffic(release)
+            before = release.uids()
+            with traffic:
+                learners = DEPLOYMENT | {"timeoutSeconds": 10}
+                release.upgrade({"voters": {"replicas": 3}, "learners": learners})
+                assert release.settled(3, learners=1) == cluster
+            assert before.items() <= release.uids().items()
+            for name in release.pods():
+                assert fetch(f"http://{release.pod(name).address('metrics')}/metrics").status == 200
+
+    def test_a_new_installation_rotates_its_secret_and_no_call_fails(self, kubernetes):
+        values = {"service": TRIAL["service"], "learners": SMALL | DEPLOYMENT}
+        with new_release(kubernetes, "rotated", values) as release:
+            release.upgrade()
+            cluster = release.settled(3, learners=1)
+            key = release.service().client().create_api_key(name="before")
+            new = release.secret("turnpike") | {"cluster-secret": "n" * 43}
+            literals = [f"--from-literal={name}={text}" for name, text in new.items()]
+            release.kubectl("create", "secret", "generic", "new", *literals)
+            with Traffic(release):
+                for step in ("nextSecret", "secret"):
+                    release.upgrade({step: "new"})
+                    assert release.settled(3, learners=1) == cluster
+            for name in release.pods():
+                read = release.pod(name).client().get_api_key(apiKey=key["id"], includeValue=True)
+                assert read["value"] == key["value"]
