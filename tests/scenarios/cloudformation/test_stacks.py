@@ -18,6 +18,7 @@ from stacks import (
     stored,
     upload,
 )
+from stored_files import contents
 
 # Does what its properties say.
 PROVIDER = """
@@ -391,8 +392,8 @@ def test_a_secret_parameter_is_shown_and_written_nowhere(node: Node, stack: Stac
         stack.call("get_template"),
         client_of(node, "cloudtrail").lookup_events(),
     ]
-    files = [file for file in node.data.parent.rglob("*") if file.is_file()]
-    assert not [file for file in files if secret.encode() in file.read_bytes()]
+    files = contents(node.data.parent)
+    assert not [file for file in files if secret.encode() in files[file]]
     stack.update(of(B=quoting) | declared, "UPDATE_ROLLBACK_COMPLETE", Parameters=again)
     assert "****" in stack.failures()["B"] and secret not in str([shown, stack.events()])
     assert values(node, stack) == {"a": secret}

@@ -14,6 +14,7 @@ from identities import ACCOUNT, statement, user
 from migrations import SOURCE_ACCOUNT, TIMEOUT, invocation, migrate
 from source_accounts import CERTIFICATE, DOMAIN, differences, fill, read_everything, read_operations
 from source_relay import FAULTS, UNKNOWN_MEMBER, Interrupter, Relay
+from stored_files import contents
 
 POLICY = pathlib.Path(__file__).resolve().parents[3] / "docs/policies/migration-source.json"
 FUNCTIONS = {"TURNPIKE_FUNCTIONS": "on"}
@@ -116,9 +117,9 @@ def test_key_values_reach_no_output_log_audit_event_or_temporary_file(source, mo
 
     table = migrate(source.admin, target, "--dry-run", "--output", "table")
     texts = [result.stdout, result.stderr, table.stdout, table.stderr, eventually(trail)]
-    files = [it for it in directory.rglob("*") if it.is_file() and target.data not in it.parents]
+    files = {it: data for it, data in contents(directory).items() if target.data not in it.parents}
     assert pathlib.Path(f"{target.data}.log") in files
-    texts += [file.read_text(errors="replace") for file in files]
+    texts += [data.decode(errors="replace") for data in files.values()]
     assert not [secret for secret in (*source.values, SECRET) if secret in "".join(texts)]
 
 

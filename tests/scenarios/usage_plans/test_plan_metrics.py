@@ -8,6 +8,7 @@ import re
 from conftest import eventually, fetch, nodes, replace
 from networks import healed
 from plans import Load, ask, day, keyed_api, make_key, make_plan, used
+from stored_files import contents
 
 TRACED = {"RUST_LOG": "turnpike=trace,turnpike_cluster=debug,info"}
 
@@ -41,8 +42,7 @@ def told_nowhere(cluster, *values):
         for value in values:
             assert value not in text
             assert value not in pathlib.Path(f"{node.data}.log").read_text(errors="replace")
-            kept = [file for file in node.data.rglob("*") if file.is_file()]
-            assert kept and not any(value.encode() in file.read_bytes() for file in kept)
+            assert not any(value.encode() in data for data in contents(node.data).values())
 
 
 def test_requests_of_a_plan_are_counted_and_what_a_quota_has_come_to_is_told_once(tmp_path):
