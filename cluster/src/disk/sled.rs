@@ -35,6 +35,7 @@ pub(super) struct Sled {
 
 impl Sled {
     pub(super) fn open(path: &Path) -> io::Result<Self> {
+        discard_unfinished_files(path)?;
         let config =
             sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(None);
         let begun = Instant::now();
@@ -78,6 +79,23 @@ impl Drop for Sled {
         // Nobody was told that it is durable.
         let _ = self.write_noted(|_| true);
     }
+}
+
+/// Removes the files that a crash has left while sled opened the store. sled would report them as
+/// corruption, although it can write them again:
+/// - Its settings, if the database does not exist yet. They take two writes.
+/// - An index of the database that still has its temporary name. sled reads the newest index under
+///   any name, but it keeps the previous one until the rename.
+fn discard_unfinished_files(path: &Path) -> io::Result<()> {
+    let has_database = path.join("db").try_exists()?;
+    for entry in fs::read_dir(path)? {
+        let file = entry?.path();
+        let is_temporary = file.extension().is_some_and(|it| it == "generating");
+        if is_temporary || (file.ends_with("conf") && !has_database) {
+            fs::remove_file(file)?;
+        }
+    }
+    Ok(())
 }
 
 /// Waits until sled has released a store whose handles are dropped, and makes its last writes

@@ -4,13 +4,17 @@ there by half.
 TURNPIKE_CRASH_ROUNDS says how many rounds of each kind are run; without it a few.
 """
 
+import contextlib
+import itertools
 import os
 import random
+import signal
 import subprocess
 import time
 
 import pytest
 
+from clocks import library
 from conftest import BINARY, Node, build, eventually, fetch, nodes
 from workload import UNCERTAIN, Workload, leader_of
 
@@ -129,6 +133,49 @@ def test_a_start_that_is_cut_off_is_taken_up_again(tmp_path):
         for node in (first, second):
             if node.process and node.process.poll() is None:
                 node.kill()
+
+
+def recovers_from_crash(directory, crash, members, earlier_runs):
+    """Starts a node that kills itself, and restarts it. False if it was ready before the kill."""
+    directory.mkdir()
+    with contextlib.ExitStack() as stack:
+
+        def start(node):
+            stack.callback(node.start().kill)
+            return node.wait_ready()
+
+        node = Node(directory, 1)
+        if members == [1, 2]:
+            node = Node(directory, 2, join=start(node).address("cluster"))
+        apis = set()
+        for _ in range(earlier_runs):
+            apis.add(start(node).client().create_rest_api(name="before")["id"])
+            node.kill()
+        node.inside = ["env", *crash]
+        with contextlib.suppress(AssertionError):
+            start(node)
+            return False
+        assert node.process.wait(10) == -signal.SIGKILL, node.tail()
+        node.inside = []
+        client = start(node).client()
+        apis.add(client.create_rest_api(name="after")["id"])
+        assert {it["id"] for it in client.get_rest_apis()["items"]} == apis
+        assert sorted(it["id"] for it in node.status()["members"]) == members
+        return True
+
+
+STARTS = {"bootstrap": ([1], 0), "join": ([1, 2], 0), "restart": ([1], 2)}
+
+
+@pytest.mark.parametrize("kind", STARTS)
+@pytest.mark.parametrize("options", [[], ["CRASH_TORN=1"]], ids=["between writes", "torn write"])
+def test_a_start_survives_a_crash_at_each_write(tmp_path, kind, options):
+    preload = f"LD_PRELOAD={library(tmp_path, 'crash')}"
+    for step in itertools.count(1):
+        crash = [preload, *options, f"CRASH_AT={step}"]
+        if not recovers_from_crash(tmp_path / str(step), crash, *STARTS[kind]):
+            break
+    assert step > 5, "the library missed the node's writes"
 
 
 def test_a_node_that_was_removed_ends_and_stays_out(cluster):

@@ -11,12 +11,12 @@ import botocore.auth
 import pytest
 
 
-def library(directory):
-    """A library that makes the clock wrong for whoever preloads it."""
+def library(directory, name="clock"):
+    """Compiles a library to preload; by default, the one that makes the clock wrong."""
     compiler = shutil.which("cc")
     if not compiler:
         pytest.skip("there is no C compiler")
-    source, made = pathlib.Path(__file__).with_name("clock.c"), directory / "clock.so"
+    source, made = pathlib.Path(__file__).with_name(f"{name}.c"), directory / f"{name}.so"
     subprocess.run([compiler, "-shared", "-fPIC", "-o", made, source], check=True)
     return made
 
