@@ -233,7 +233,10 @@ impl Files {
             // The database file is written in place, possibly within the resolution of its time
             // stamp, so it is always synced.
             if path.ends_with("db") || known != Some(&state) {
-                File::open(&path)?.sync_data()?;
+                match File::open(&path) {
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                    opened => opened?.sync_data()?,
+                }
             }
             if known.is_none() {
                 entries_changed = true;
