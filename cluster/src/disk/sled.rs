@@ -255,6 +255,20 @@ mod tests {
     use super::*;
 
     #[test]
+    fn damage_to_a_finished_file_is_still_reported() {
+        for name in ["conf", "snap.0000000000000001"] {
+            let directory = tempfile::tempdir().expect("a directory");
+            let path = directory.path();
+            drop(Sled::open(path).expect("opened"));
+            close(path).expect("closed");
+            fs::write(path.join("snap.0000000000000002.generating"), "").expect("written");
+            fs::write(path.join(name), "not what sled wrote").expect("written");
+            let error = Sled::open(path).err().expect(name);
+            assert_eq!(error.kind(), io::ErrorKind::InvalidData, "{name}: {error}");
+        }
+    }
+
+    #[test]
     fn sled_gets_a_noted_value_at_a_sync_and_at_the_end() {
         let directory = tempfile::tempdir().expect("a directory");
         let engine = Sled::open(directory.path()).expect("opened");

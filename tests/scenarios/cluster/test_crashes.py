@@ -135,8 +135,9 @@ def test_a_start_that_is_cut_off_is_taken_up_again(tmp_path):
                 node.kill()
 
 
-def recovers_from_crash(directory, crash, members, earlier_runs):
-    """Starts a node that kills itself, and restarts it. False if it was ready before the kill."""
+def crash_and_recover(directory, crash, members, earlier_runs):
+    """Starts a node that kills itself, and restarts it. Returns the sizes of the store's files
+    after the kill, or None if the node was ready first."""
     directory.mkdir()
     with contextlib.ExitStack() as stack:
 
@@ -154,14 +155,15 @@ def recovers_from_crash(directory, crash, members, earlier_runs):
         node.inside = ["env", *crash]
         with contextlib.suppress(AssertionError):
             start(node)
-            return False
+            return None
         assert node.process.wait(10) == -signal.SIGKILL, node.tail()
+        sizes = {it.name: it.stat().st_size for it in node.data.glob("store/*")}
         node.inside = []
         client = start(node).client()
         apis.add(client.create_rest_api(name="after")["id"])
         assert {it["id"] for it in client.get_rest_apis()["items"]} == apis
         assert sorted(it["id"] for it in node.status()["members"]) == members
-        return True
+        return sizes
 
 
 STARTS = {"bootstrap": ([1], 0), "join": ([1, 2], 0), "restart": ([1], 2)}
@@ -171,11 +173,14 @@ STARTS = {"bootstrap": ([1], 0), "join": ([1, 2], 0), "restart": ([1], 2)}
 @pytest.mark.parametrize("options", [[], ["CRASH_TORN=1"]], ids=["between writes", "torn write"])
 def test_a_start_survives_a_crash_at_each_write(tmp_path, kind, options):
     preload = f"LD_PRELOAD={library(tmp_path, 'crash')}"
+    unfinished = set()
     for step in itertools.count(1):
         crash = [preload, *options, f"CRASH_AT={step}"]
-        if not recovers_from_crash(tmp_path / str(step), crash, *STARTS[kind]):
+        sizes = crash_and_recover(tmp_path / str(step), crash, *STARTS[kind])
+        if sizes is None:
             break
-    assert step > 5, "the library missed the node's writes"
+        unfinished |= {sizes[it] for it in sizes if it.endswith(("conf", ".generating"))}
+    assert len(unfinished) >= 3, "no crash interrupted the writing of sled's settings or index"
 
 
 def test_a_node_that_was_removed_ends_and_stays_out(cluster):

@@ -1,4 +1,4 @@
-/* Preloaded, kills a process just before its Nth write, sync or rename of a file, where N is CRASH_AT. With CRASH_TORN,
+/* Preloaded, kills a process just before its Nth change of a file or fsync, where N is CRASH_AT. With CRASH_TORN,
    only writes count, and the first half of the last one reaches the file. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -41,6 +41,16 @@ ssize_t pwrite64(int file, const void *bytes, size_t size, off64_t offset) {
 int fsync(int file) {
     step();
     return REAL(fsync)(file);
+}
+
+int ftruncate64(int file, off64_t size) {
+    step();
+    return REAL(ftruncate64)(file, size);
+}
+
+int unlink(const char *path) {
+    step();
+    return REAL(unlink)(path);
 }
 
 int rename(const char *from, const char *to) {
