@@ -68,10 +68,18 @@ async fn refresh(pool: &Pool, was_failing: &mut bool) -> Duration {
                 continue;
             }
         };
-        interval = interval.min(found.ttl);
         let mut members = pool.members.lock();
         let Some(known) = members.names.get_mut(&host) else { continue };
-        if std::mem::replace(known, found).addresses != known.addresses {
+        let before = known.addresses.clone();
+        if found.addresses.is_empty() && !before.is_empty() && known.doubted_since.is_none() {
+            tracing::warn!(
+                host,
+                "a backend's name has no address; its last known addresses stay in use for a while"
+            );
+        }
+        known.update(found);
+        interval = interval.min(known.ttl);
+        if known.addresses != before {
             tracing::debug!(host, addresses = ?known.addresses, "the addresses of a backend have changed");
             pool.publish(&mut members);
             if !members.targets.is_empty() {

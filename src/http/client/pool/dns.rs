@@ -15,7 +15,7 @@ use hickory_resolver::proto::op::Query;
 use hickory_resolver::proto::rr::{Name, RecordType};
 use hickory_resolver::{Hosts, TokioResolver, system_conf};
 use parking_lot::Mutex;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Timeouts of a query to one server. All servers are asked with the first, then with the second.
 const TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
@@ -23,6 +23,11 @@ const TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)]
 const RESOLUTION_DELAY: Duration = Duration::from_millis(50);
 /// Lifetime of a result that has no TTL: from the hosts file, from the system, or empty.
 const DEFAULT_TTL: Duration = Duration::from_secs(3);
+/// Time for which a name must be missing before it loses its addresses. A name server that has
+/// just restarted may deny every name.
+const MISSING_PATIENCE: Duration = Duration::from_secs(30);
+/// Time for which an answer must lack some addresses before they are dropped: until the next lookup.
+const SHRINKING_PATIENCE: Duration = Duration::from_millis(500);
 /// Maximum number of addresses of one name.
 const MAX_ADDRESSES: usize = 1024;
 /// The files whose changes are followed.
@@ -35,6 +40,8 @@ pub(super) struct Found {
     pub(super) ttl: Duration,
     /// The fully qualified name that has them, if they come from DNS.
     name: Option<Name>,
+    /// The start of the answers that would take addresses away, while they are not believed.
+    pub(super) doubted_since: Option<Instant>,
 }
 
 impl Found {
@@ -42,7 +49,27 @@ impl Found {
         let mut addresses: Vec<_> = addresses.into_iter().take(MAX_ADDRESSES).collect();
         addresses.sort_unstable();
         addresses.dedup();
-        Self { addresses, ttl, name: None }
+        Self { addresses, ttl, name: None, doubted_since: None }
+    }
+
+    /// Takes a new answer. One that only takes addresses away must persist first.
+    pub(super) fn update(&mut self, answer: Self) {
+        // If a name is missing, a later search domain may supply the addresses of another service.
+        let is_other = self.name.as_ref().zip(answer.name.as_ref()).is_some_and(|(a, b)| a != b);
+        let patience = if answer.addresses == self.addresses {
+            Duration::ZERO
+        } else if answer.addresses.is_empty() || is_other {
+            MISSING_PATIENCE
+        } else if answer.addresses.iter().all(|it| self.addresses.binary_search(it).is_ok()) {
+            SHRINKING_PATIENCE
+        } else {
+            Duration::ZERO
+        };
+        if self.doubted_since.get_or_insert_with(Instant::now).elapsed() >= patience {
+            *self = answer;
+        } else {
+            self.ttl = Duration::ZERO;
+        }
     }
 
     fn of(lookup: &Lookup) -> Self {
@@ -217,6 +244,30 @@ fn candidates(name: &Name, search: &[Name], ndots: usize) -> Vec<Name> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_answer_that_takes_addresses_away_must_persist() {
+        let answer = |name: &str, hosts: &[u8]| Found {
+            name: Name::from_ascii(name).ok().filter(|_| !hosts.is_empty()),
+            ..Found::new(hosts.iter().map(|host| IpAddr::from([127, 0, 0, *host])), DEFAULT_TTL)
+        };
+        for (case, new, expected_seconds) in [
+            ("a new address", answer("a.shop", &[1, 2, 3]), 0),
+            ("a move", answer("a.shop", &[3]), 0),
+            ("fewer addresses", answer("a.shop", &[1]), 1),
+            ("a missing name", answer("a.shop", &[]), 30),
+            ("another search domain", answer("a.other", &[3]), 30),
+        ] {
+            let mut known = answer("a.shop", &[1, 2]);
+            let started = Instant::now();
+            known.update(new.clone());
+            while known.addresses != new.addresses {
+                tokio::time::advance(Duration::from_secs(1)).await;
+                known.update(new.clone());
+            }
+            assert_eq!(started.elapsed().as_secs(), expected_seconds, "{case}");
+        }
+    }
 
     #[test]
     fn search_domains_are_tried_in_the_order_of_the_system() {
