@@ -26,7 +26,7 @@ pub fn target_group(name: &str) -> Key<TargetGroup> {
     Key::new(format!("{}{}", target_groups().as_str(), part(&name.to_ascii_lowercase())))
 }
 
-/// Returns `true` if `key` is the key of a load balancer or a target group.
+/// Returns `true` if `key` is the key of a load balancer or a target group, or of their tags.
 pub fn is_of_balancers(key: &str) -> bool {
-    key.starts_with(BALANCING)
+    key.starts_with(BALANCING) || key.starts_with("balancertags/")
 }

@@ -8,6 +8,7 @@ mod condition;
 mod load_balancer;
 mod names;
 mod pattern;
+mod pool_settings;
 mod status;
 mod target_group;
 
@@ -18,6 +19,7 @@ pub use load_balancer::{
 };
 pub use names::{DNS_SUFFIX, ResourceKind, ResourceName, dns_name, name_in_host};
 pub use pattern::Pattern;
+pub use pool_settings::{POOL_TAG_PREFIX, PoolSettings};
 pub use status::{TargetReason, TargetState, TargetStatus};
 pub use target_group::{
     Algorithm, HealthCheck, Matcher, Protocol, Target, TargetGroup, TargetType, attribute,

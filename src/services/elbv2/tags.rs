@@ -13,7 +13,9 @@ use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::query::Form;
 use turnpike_control::wire::typed::tag_list;
+use turnpike_model::balancer::{POOL_TAG_PREFIX, PoolSettings};
 use turnpike_model::rest::Strings;
+use turnpike_upgrade::members::require_upgraded;
 
 /// The tags that a call adds, and the keys that it removes.
 pub(super) fn changes(form: &Form) -> Result<(Strings, Vec<String>), Error> {
@@ -44,6 +46,17 @@ pub(super) fn discard(arns: impl IntoIterator<Item = String>) -> Edit {
 }
 
 impl Target<'_> {
+    /// Rejects a call whose tags have invalid pool settings, or settings that a node would ignore.
+    pub(super) async fn check_pool_settings(&self) -> Result<(), Error> {
+        let (added, _) = changes(self.form)?;
+        PoolSettings::of_tags(&added).map_err(Error::validation)?;
+        let Some(key) = added.keys().find(|key| key.starts_with(POOL_TAG_PREFIX)) else {
+            return Ok(());
+        };
+        let upgraded = require_upgraded(self.catalog.cluster(), &format!("the tag {key}")).await;
+        upgraded.map_err(|message| told("InvalidConfigurationRequest", message))
+    }
+
     /// The tags of a resource; none if it does not exist.
     pub(super) fn tags_of(&self, arn: &str) -> Result<Strings, Error> {
         Ok(self.get(&keys::balancer_tags(arn))?.map(|found| found.value).unwrap_or_default())
@@ -74,6 +87,7 @@ impl Target<'_> {
 
     /// `AddTags` and `RemoveTags`.
     pub(super) async fn change_tags(&self) -> Output {
+        self.check_pool_settings().await?;
         let (added, removed) = changes(self.form)?;
         let arns = BTreeSet::from_iter(self.form.strings("ResourceArns", limits::RESOURCES)?);
         let retag = |arn: &String| {
@@ -85,6 +99,7 @@ impl Target<'_> {
                 tags.extend(added.clone());
             });
             check_count(&own.map_err(Error::validation)?)?;
+            PoolSettings::of_tags(&tags).map_err(Error::validation)?;
             Ok(match found {
                 Some(found) => edit.update(&key, &found, &tags),
                 None => edit.create(&key, &tags),

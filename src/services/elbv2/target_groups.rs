@@ -23,6 +23,7 @@ impl Target<'_> {
     /// A repeated call with the same settings returns the existing group.
     pub(super) async fn create_target_group(&self) -> Output {
         let new = self.read_group()?;
+        self.check_pool_settings().await?;
         let key = keys::target_group(&new.name);
         self.change(|| {
             let Some(old) = self.get(&key)?.map(|found| found.value) else {

@@ -89,9 +89,9 @@ async fn watch(checker: Rc<Checker>, group: Arc<Group>, target: Arc<Target>) {
             let (pool, address) = (&group.pool.name, target.address);
             match &result {
                 _ if target.is_standby() => {}
-                Ok(()) => tracing::info!(pool, target = %address, "a target is healthy"),
+                Ok(()) => tracing::info!(pool, %address, "a target is healthy"),
                 Err((_, why)) => {
-                    tracing::warn!(pool, target = %address, why, "a target is unhealthy")
+                    tracing::warn!(pool, %address, why, "a target is unhealthy")
                 }
             }
             group.pool.checked(&target, verdict);

@@ -3,14 +3,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use turnpike_http::client::pool::{self, Endpoint, Health, Policy, Pool, Pools};
+use turnpike_http::client::pool::{self, Endpoint, Health, Policy, Pool, Pools, Rules};
 use turnpike_model::balancer::{
-    Algorithm, Protocol, Target, TargetGroup, TargetReason, TargetState, TargetStatus,
+    Algorithm, PoolSettings, Protocol, Target, TargetGroup, TargetReason, TargetState, TargetStatus,
 };
 
 /// A target group on this node.
@@ -51,7 +52,7 @@ impl Group {
     }
 
     /// Applies the document's targets and settings.
-    pub(super) fn update(&self, document: TargetGroup) {
+    pub(super) fn update(&self, document: TargetGroup, settings: PoolSettings) {
         let registered = document.targets.iter().filter(|it| it.draining_since.is_none());
         let endpoints: Vec<_> = registered.map(endpoint).collect();
         let percentage = document.minimum_healthy_percentage().unwrap_or_default() as usize;
@@ -63,6 +64,7 @@ impl Group {
             },
             slow_start: document.slow_start().unwrap_or_default(),
             is_checked: true,
+            rules: rules(settings),
             min_healthy: (document.minimum_healthy_count() as usize)
                 .max((percentage * endpoints.len()).div_ceil(100)),
         };
@@ -124,6 +126,18 @@ impl Group {
                 (TargetState::Initial, Some((TargetReason::InitialHealthChecking, text)))
             }
         }
+    }
+}
+
+fn rules(settings: PoolSettings) -> Rules {
+    let default = Rules::default();
+    let seconds = |count: u32| Duration::from_secs(count.into());
+    Rules {
+        retries: settings.retries.unwrap_or(default.retries),
+        hedge_after: settings.hedge_seconds.filter(|count| *count > 0).map(seconds),
+        max_failures: settings.eject_failures.unwrap_or(default.max_failures),
+        ejection: settings.eject_seconds.map_or(default.ejection, seconds),
+        max_ejected_percent: settings.max_ejected_percent.unwrap_or(default.max_ejected_percent),
     }
 }
 

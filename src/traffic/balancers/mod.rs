@@ -18,7 +18,7 @@ use route::Balancer;
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_http::client::Origin;
 use turnpike_http::client::pool::Pools;
-use turnpike_model::balancer::TargetStatus;
+use turnpike_model::balancer::{PoolSettings, TargetGroup, TargetStatus};
 use turnpike_observe::clock::Clock;
 
 pub(crate) use route::LocalRoute;
@@ -94,7 +94,7 @@ impl Balancers {
             let mut used = balancers.iter().flat_map(|stored| stored.value.group_arns());
             group.set_in_use(used.any(|arn| arn == document.arn));
             groups.insert(document.arn.clone(), Arc::clone(&group));
-            group.update(document);
+            self.update(&group, document);
         }
         let mut table = Table::default();
         for stored in balancers {
@@ -112,6 +112,19 @@ impl Balancers {
         Ok(())
     }
 
+    /// Gives a group its document, and the settings in its tags.
+    fn update(&self, group: &Group, document: TargetGroup) {
+        let key = keys::balancer_tags(&document.arn);
+        let tags = self.0.catalog.read(|it| it.get(&key)).map_err(|error| error.to_string());
+        let tags = tags.map(|found| found.map(|it| it.value).unwrap_or_default());
+        // An earlier release has stored tags without checking them.
+        let settings = tags.and_then(|tags| PoolSettings::of_tags(&tags)).unwrap_or_else(|error| {
+            tracing::warn!(pool = document.name, error, "a pool keeps its default settings");
+            PoolSettings::default()
+        });
+        group.update(document, settings);
+    }
+
     /// Updates a group that is known already, which is what registering a target does. Returns
     /// whether the key is of such a group.
     fn update_group(&self, key: &str) -> bool {
@@ -119,7 +132,7 @@ impl Balancers {
         let groups = self.0.groups.lock();
         let stored = self.0.catalog.read(|documents| documents.get(&keys::target_group(name)));
         let Ok(Some(stored)) = stored else { return false };
-        groups.get(&stored.value.arn).map(|group| group.update(stored.value)).is_some()
+        groups.get(&stored.value.arn).map(|group| self.update(group, stored.value)).is_some()
     }
 }
 

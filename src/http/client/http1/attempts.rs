@@ -1,10 +1,12 @@
 //! The attempts of one call: which target each goes to, and when there is another.
 //!
 //! Any call moves on to the next target while nothing of it was sent. Only one that is idempotent,
-//! and whose body is in memory, is sent a second time.
+//! and whose body is in memory, is sent a second time, and by default only when its first attempt
+//! is over.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::future::poll_fn;
+use std::io::ErrorKind;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::Poll;
@@ -16,7 +18,7 @@ use futures_util::{FutureExt, StreamExt};
 use http::Method;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::connection::{CONNECT_TIMEOUT, Connection};
+use super::connection::{CONNECT_TIMEOUT, Connection, MAX_COPIED};
 use super::lane::{Lane, Lease, Slot};
 use super::response::{self, Terms};
 use super::waiting::Waiting;
@@ -24,9 +26,6 @@ use super::{Answer, Call, Client, Error, Exchange, SLOW, TICK};
 use crate::Body;
 use crate::client::pool::Failure;
 
-/// Maximum number of times that a request is sent: it may be the request itself that crashes the
-/// endpoint (RFC 9110, 9.2.2).
-const MAX_SENDS: u8 = 2;
 /// Maximum number of targets that are tried for one connection.
 const MAX_CONNECTS: usize = 8;
 /// Time after which the next target is tried as well, if one has not accepted the connection (RFC
@@ -34,9 +33,8 @@ const MAX_CONNECTS: usize = 8;
 const CONNECT_DELAY: Duration = Duration::from_millis(250);
 /// The same once it has accepted, for the TLS handshake.
 const HANDSHAKE_DELAY: Duration = Duration::from_secs(1);
-/// Maximum time for which a safe request waits for a target that responds to nobody, before it is
-/// also sent to another.
-const MAX_SILENCE: Duration = Duration::from_secs(5);
+/// Time without an acknowledged packet after which the machine of a target counts as dead.
+const DEAD_AFTER: Duration = Duration::from_secs(3);
 
 /// One call, while it has no response.
 pub(super) struct Attempts<'a> {
@@ -65,7 +63,11 @@ struct Rare {
     /// The caller's body, until it is being sent.
     body: Cell<Option<Body>>,
     /// Number of times that the request was sent again.
-    resent: Cell<u8>,
+    resent: Cell<u32>,
+    /// Whether the pool knows that the request waits for a silent target.
+    is_stalled: Cell<bool>,
+    /// Whether a second attempt was started beside the first.
+    is_hedged: Cell<bool>,
     /// The target that the second attempt waits for.
     awaited: Cell<Option<Awaited>>,
     tried: RefCell<Vec<Rc<Slot>>>,
@@ -93,7 +95,7 @@ impl Progress {
 impl Attempts<'_> {
     /// Makes attempts one after the other. `side` is 1 for those that run beside a silent one.
     pub(super) async fn run(&self, side: usize) -> Result<Answer, Error> {
-        let mut chosen = if side == 0 { self.lane.choose(self.started, &[]) } else { None };
+        let mut chosen = if side == 0 { self.choose(self.started, &[]) } else { None };
         let is_repeatable = is_repeatable(self.call);
         loop {
             let idle = chosen.as_ref().and_then(|slot| match is_repeatable {
@@ -102,10 +104,12 @@ impl Attempts<'_> {
             });
             let is_reused = idle.is_some();
             let (lease, mut connection) = match (chosen.take(), idle) {
-                (Some(slot), Some(connection)) => (Lease::new(slot), connection),
+                (Some(slot), Some(connection)) => {
+                    (Lease::new(slot, self.exchange.is_copy), connection)
+                }
                 (chosen, _) => Box::pin(self.connect(chosen, side)).await?,
             };
-            self.wait_for(&lease.0, side);
+            self.wait_for(&lease.slot, side);
             connection.start(self.call, self.progress.rare.get().and_then(|rare| rare.body.take()));
             if !is_repeatable {
                 // The server could close the connection between its check and the end of a long turn.
@@ -116,9 +120,18 @@ impl Attempts<'_> {
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };
-            if !self.goes_on_after(&error, is_reused, side) {
+            if !Box::pin(self.goes_on_after(&error, is_reused, side)).await {
                 return Err(error);
             }
+        }
+    }
+
+    #[inline]
+    fn choose(&self, now: Instant, tried: &[Rc<Slot>]) -> Option<Rc<Slot>> {
+        if self.exchange.is_copy {
+            self.lane.choose_for_copy(tried)
+        } else {
+            self.lane.choose(now, tried)
         }
     }
 
@@ -128,23 +141,44 @@ impl Attempts<'_> {
     }
 
     /// Records a failed exchange, and decides whether the request is sent again.
-    #[cold]
-    fn goes_on_after(&self, error: &Error, is_reused: bool, side: usize) -> bool {
+    async fn goes_on_after(&self, error: &Error, is_reused: bool, side: usize) -> bool {
         let Some((slot, _)) = self.progress.awaited(side).take() else { return false };
         if matches!(error, Error::RequestBody(_)) {
             return false;
         }
-        self.failed(&slot, Some(Failure::Request), &error.with_cause());
+        let is_dead = matches!(error, Error::Network(cause) if matches!(
+            cause.kind(),
+            ErrorKind::TimedOut | ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable
+        ));
+        let failure =
+            if is_dead { Failure::Unreachable } else { Failure::Request(self.call.kind()) };
+        self.failed(&slot, Some(failure), &error.with_cause());
+        if is_dead {
+            slot.idle.clear();
+        }
         let has_other = self.has_other_than(&slot);
         if has_other {
             self.progress.rare().last_resort.set(is_reused.then(|| Rc::clone(&slot)));
-            self.progress.rare().tried.borrow_mut().push(slot);
+            self.progress.rare().tried.borrow_mut().push(Rc::clone(&slot));
         }
         // An only target may have closed an idle connection before it read the request.
         matches!(error, Error::Network(_))
-            && (has_other || is_reused)
+            && (has_other && !self.exchange.is_copy || is_reused)
             && is_repeatable(self.call)
+            && (is_dead || !self.may_be_running(&slot).await)
             && self.resend()
+    }
+
+    /// Whether a request whose connection has broken may still run. If a live server drops a slow
+    /// request, the usual cause is a timeout, which often does not stop the handler.
+    async fn may_be_running(&self, slot: &Slot) -> bool {
+        if self.started.elapsed() < SLOW {
+            return false;
+        }
+        // A process that is exiting may close its listener last.
+        sleep(CONNECT_DELAY).await;
+        let way = (slot.target.address, self.lane.tunnel.as_ref());
+        self.client.open(way, self.call, || {}).await.is_ok()
     }
 
     fn has_other_than(&self, slot: &Rc<Slot>) -> bool {
@@ -152,14 +186,15 @@ impl Attempts<'_> {
     }
 
     fn resend(&self) -> bool {
-        let is_granted =
-            self.progress.rare().resent.get() + 1 < MAX_SENDS && self.lane.spend_retry();
-        self.progress.rare().resent.update(|count| count + u8::from(is_granted));
+        let resent = &self.progress.rare().resent;
+        let is_granted = resent.get() < self.lane.rules.get().retries
+            && (self.exchange.is_copy || self.lane.spend_retry());
+        resent.update(|count| count + u32::from(is_granted));
         is_granted
     }
 
     fn failed(&self, slot: &Slot, failure: Option<Failure>, why: &str) {
-        if let Some(failure) = failure {
+        if let Some(failure) = failure.filter(|_| !self.exchange.is_copy) {
             slot.failed(failure);
         }
         self.exchange.failures.update(|count| count.saturating_add(1));
@@ -173,7 +208,7 @@ impl Attempts<'_> {
         side: usize,
     ) -> Result<(Lease, Box<Connection>), Error> {
         let tried = &self.progress.rare().tried;
-        let untried = || self.lane.choose(Instant::now(), &tried.borrow());
+        let untried = || self.choose(Instant::now(), &tried.borrow());
         let next = || untried().or_else(|| self.progress.rare().last_resort.take());
         let mut error = Error::NoTarget(self.lane.pool.name.clone());
         first = first.or_else(next);
@@ -204,10 +239,11 @@ impl Attempts<'_> {
                 },
                 () = sleep_until(next_at.get()) => continue,
             };
-            let at = pending.iter().position(|slot| Rc::ptr_eq(slot, &lease.0)).unwrap_or_default();
+            let at =
+                pending.iter().position(|slot| Rc::ptr_eq(slot, &lease.slot)).unwrap_or_default();
             match result {
                 Ok(connection) => {
-                    self.connected(&lease.0, &pending[..at], &failed);
+                    self.connected(&lease.slot, &pending[..at], &failed);
                     tried
                         .borrow_mut()
                         .retain(|it| !pending[at..].iter().any(|kept| Rc::ptr_eq(it, kept)));
@@ -236,10 +272,10 @@ impl Attempts<'_> {
         slot: Rc<Slot>,
         next_at: &Cell<Instant>,
     ) -> (Lease, Result<Box<Connection>, Error>) {
-        let lease = Lease::new(slot);
+        let lease = Lease::new(slot, self.exchange.is_copy);
         let delay = HANDSHAKE_DELAY.min(self.call.timeout / 4);
         let accepted = || next_at.set(Instant::now() + delay);
-        let way = (lease.0.target.address, self.lane.tunnel.as_ref());
+        let way = (lease.slot.target.address, self.lane.tunnel.as_ref());
         let result = self.client.open(way, self.call, accepted).await;
         (lease, result)
     }
@@ -277,23 +313,23 @@ impl Attempts<'_> {
     ) -> Result<Answer, Error> {
         let mut running: [Option<LocalBoxFuture<'_, _>>; 2] = [Some(first.boxed_local()), None];
         let mut heard = self.started;
+        self.watch_machine();
         loop {
             let spent = self.started.elapsed().saturating_sub(Waiting::of(&self.exchange.waiting));
             let Some(left) = self.call.timeout.checked_sub(spent).filter(|it| !it.is_zero()) else {
-                let is_silent = self.silent(&mut heard).is_some();
-                self.abandon(
-                    "the response timed out",
-                    if is_silent { Failure::Unreachable } else { Failure::Request },
-                );
+                self.abandon("the response timed out");
                 return Err(Error::Timeout(self.call.timeout));
             };
             let silent = self.silent(&mut heard).filter(|(slot, _)| self.has_other_than(slot));
+            if let Some((slot, _)) = &silent {
+                let is_first = !self.progress.rare().is_stalled.replace(true);
+                self.lane.pool.stalled(&slot.target, is_first.then(|| self.call.kind()));
+            }
             if self.exchange.has_caller_left() {
                 // That is no failure: impatient callers must not eject a target that is merely slow.
-                silent.inspect(|(slot, _)| slot.target.avoid(Instant::now() + MAX_SILENCE));
                 return Err(Error::CallerLeft);
             }
-            if silent.is_some_and(|(slot, silence)| self.hedges(slot, silence, spent)) {
+            if silent.is_some_and(|(slot, silence)| self.hedges(slot, silence)) {
                 running[1] = Some(self.run(1).boxed_local());
             }
             let next = poll_fn(|task| {
@@ -314,7 +350,7 @@ impl Attempts<'_> {
             // A quick error from the second target must not replace a slow success.
             let is_good = result.as_ref().is_ok_and(|it| side == 0 || !it.status.is_server_error());
             if is_good && side == 1 {
-                self.abandon("another target responded first", Failure::Unreachable);
+                self.abandon("another target responded first");
             }
             if is_good || running[1 - side].is_none() {
                 return result;
@@ -322,16 +358,31 @@ impl Attempts<'_> {
         }
     }
 
-    /// Keeps new requests away from a silent target. Returns whether this one is now sent to another
-    /// target as well.
-    fn hedges(&self, slot: Rc<Slot>, silence: Duration, spent: Duration) -> bool {
-        let now = Instant::now();
-        slot.target.avoid(now);
-        let is_due =
-            silence >= MAX_SILENCE || spent >= self.call.timeout / 2 || !slot.target.is_up(now);
-        let is_safe = matches!(self.call.method, Method::GET | Method::HEAD | Method::OPTIONS);
-        let hedges = is_due && is_safe && is_repeatable(self.call) && self.resend();
+    /// Lets the connection of a safe request fail early if its machine is dead, provided that
+    /// another target can take over.
+    fn watch_machine(&self) {
+        let awaited = self.progress.awaited(0).take();
+        let has_other = awaited.as_ref().is_some_and(|(slot, _)| self.has_other_than(slot));
+        self.progress.awaited(0).set(awaited);
+        // The kernel would also give up on a live server that is slow to read a long body.
+        let is_short = self.call.body.length().is_some_and(|it| it <= MAX_COPIED as u64);
+        if has_other && is_short && self.is_safe() && self.lane.rules.get().retries > 0 {
+            self.exchange.dead_after.set(Some(DEAD_AFTER.min(self.call.timeout / 3)));
+        }
+    }
+
+    fn is_safe(&self) -> bool {
+        matches!(self.call.method, Method::GET | Method::HEAD | Method::OPTIONS)
+            && is_repeatable(self.call)
+    }
+
+    /// Whether a request that waits for a silent target is now sent to another target as well.
+    fn hedges(&self, slot: Rc<Slot>, silence: Duration) -> bool {
+        let is_due = self.lane.rules.get().hedge_after.is_some_and(|limit| silence >= limit);
+        let is_hedged = &self.progress.rare().is_hedged;
+        let hedges = is_due && !is_hedged.get() && self.is_safe() && self.resend();
         if hedges {
+            is_hedged.set(true);
             self.progress.rare().tried.borrow_mut().push(slot);
         }
         hedges
@@ -346,7 +397,8 @@ impl Attempts<'_> {
         }
         self.wait_for(&awaited.0, 0);
         let silence = heard.elapsed();
-        (silence >= SLOW.min(self.call.timeout / 4)).then_some((awaited.0, silence))
+        let is_long = silence >= SLOW.min(self.call.timeout / 4);
+        (is_long && !self.exchange.is_copy).then_some((awaited.0, silence))
     }
 
     fn is_silent(&self, (slot, latest): &Awaited) -> bool {
@@ -354,9 +406,9 @@ impl Attempts<'_> {
     }
 
     /// Ends the attempts that still wait.
-    fn abandon(&self, why: &str, failure: Failure) {
+    fn abandon(&self, why: &str) {
         for (slot, _) in [0, 1].into_iter().filter_map(|side| self.progress.awaited(side).take()) {
-            self.failed(&slot, Some(failure), why);
+            self.failed(&slot, Some(Failure::Request(self.call.kind())), why);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! A connection to an endpoint, plain or TLS, with the bytes that were read from it and not yet
 //! used.
 
+use std::cell::Cell;
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
@@ -13,6 +14,7 @@ use bytes::Bytes;
 use rustix::net::RecvFlags;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
+use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -26,6 +28,8 @@ use crate::splice::{Link, Sink};
 
 /// Timeout for connecting to an endpoint.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Interval at which the kernel probes the machine of a target that is slow to respond.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum length of a request body that is copied behind its head, in bytes: one buffer costs the
 /// kernel less than two.
 pub(super) const MAX_COPIED: usize = 4 * 1024;
@@ -37,6 +41,8 @@ pub(super) struct Connection {
     pub(super) buffer: ReadBuffer,
     /// Whether the whole request was sent. Otherwise the connection can't be reused.
     in_step: bool,
+    /// Whether the kernel probes the other machine.
+    is_probing: bool,
     /// The rest of the request, which is sent whenever the response is read.
     upload: Option<Box<Upload>>,
 }
@@ -54,7 +60,13 @@ impl Connection {
     /// A connection on which nothing was said yet. It is boxed, because it is handed on often.
     pub(super) fn new(stream: Stream) -> Box<Self> {
         let stream = Batched::new(stream);
-        Box::new(Self { stream, buffer: ReadBuffer::default(), in_step: true, upload: None })
+        Box::new(Self {
+            stream,
+            buffer: ReadBuffer::default(),
+            in_step: true,
+            is_probing: false,
+            upload: None,
+        })
     }
 
     /// Opens a connection to an address, which is the proxy's if there is a tunnel. It has the
@@ -152,7 +164,12 @@ impl Connection {
     }
 
     /// Reads the head of a response. Informational ones such as `100 Continue` are skipped.
-    pub(super) async fn read_head(&mut self) -> Result<wire::Head, Error> {
+    /// Once `dead_after` is set, the connection fails if the other machine acknowledges no packet
+    /// for that long.
+    pub(super) async fn read_head(
+        &mut self,
+        dead_after: &Cell<Option<Duration>>,
+    ) -> Result<wire::Head, Error> {
         let too_long = || Error::Malformed("the headers are too long");
         poll_fn(|task| self.stream.poll_answer(task)).await;
         loop {
@@ -164,16 +181,43 @@ impl Connection {
                 }
                 before = self.buffer.len();
                 if !head.status.is_informational() {
+                    if self.is_probing {
+                        self.probe(None);
+                    }
                     return Ok(head);
                 }
             }
             if self.buffer.len() > MAX_HEAD {
                 return Err(too_long());
             }
-            if poll_fn(|task| self.poll_read(HEAD_READ, task)).await? == 0 {
+            let reading = poll_fn(|task| {
+                if dead_after.get().is_some() && !self.is_probing {
+                    self.probe(dead_after.get());
+                }
+                self.poll_read(HEAD_READ, task)
+            });
+            if reading.await? == 0 {
                 return Err(Error::Network(io::ErrorKind::UnexpectedEof.into()));
             }
         }
+    }
+
+    /// Starts or stops the kernel's probes. They tell a dead machine from a slow program, whose
+    /// kernel still responds.
+    #[cold]
+    fn probe(&mut self, dead_after: Option<Duration>) {
+        self.is_probing = dead_after.is_some();
+        let probes = TcpKeepalive::new().with_time(PROBE_INTERVAL).with_interval(PROBE_INTERVAL);
+        let set = |socket: SockRef<'_>| {
+            socket.set_tcp_user_timeout(dead_after)?;
+            if self.is_probing {
+                socket.set_tcp_keepalive(&probes)
+            } else {
+                socket.set_keepalive(false)
+            }
+        };
+        // Without the options, the call still ends at its timeout.
+        let _ = self.stream.inspect(|stream| stream.socket().map(SockRef::from).map(set));
     }
 
     /// Reads this number of bytes, which must be small.

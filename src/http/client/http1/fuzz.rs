@@ -284,7 +284,7 @@ async fn outcome(method: &Method, pieces: Pieces) -> Outcome {
     let lane = Lanes::new(Pools::new(Default::default()), false).of(call, None);
     let slot = lane.choose(started, &[]).expect("a target");
     let (connection, lease) =
-        (Connection::new(Stream::Memory(pieces)), Lease::new(Rc::clone(&slot)));
+        (Connection::new(Stream::Memory(pieces)), Lease::new(Rc::clone(&slot), false));
     let terms = Terms { call, exchange: &Exchange::default(), started };
     let Ok(answer) = receive(connection, lease, terms).await else { return REFUSED };
     let (mut body, mut is_whole) = (Vec::new(), true);

@@ -89,6 +89,11 @@ impl IdleConnections {
         }
     }
 
+    /// Closes all connections.
+    pub(super) fn clear(&self) {
+        self.connections.borrow_mut().clear();
+    }
+
     /// Closes the connections that are too old, or that the server has closed. Returns whether any
     /// are left.
     pub(super) fn sweep(&self, now: Instant) -> bool {

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::idle::IdleConnections;
 use super::{Call, EndpointTls, Origin};
 use crate::client::Tunnel;
-use crate::client::pool::{Algorithm, Failure, Pool, Pools, Rank, Target};
+use crate::client::pool::{Algorithm, Failure, Pool, Pools, Rank, RequestKind, Rules, Target};
 
 /// Retries that each request adds to the budget.
 const RETRY_SHARE: f64 = 0.2;
@@ -85,6 +85,7 @@ pub(super) struct Lane {
     version: Cell<u64>,
     slots: RefCell<Vec<Rc<Slot>>>,
     algorithm: Cell<Algorithm>,
+    pub(super) rules: Cell<Rules>,
     /// The position in `slots` that was chosen last.
     cursor: Cell<usize>,
     /// Number of requests since the budget was last updated.
@@ -103,7 +104,11 @@ pub(super) struct Slot {
 }
 
 /// An attempt that counts as in flight until this is dropped.
-pub(super) struct Lease(pub(super) Rc<Slot>);
+pub(super) struct Lease {
+    pub(super) slot: Rc<Slot>,
+    /// A mirrored request affects neither the target's health nor the pool's limit.
+    is_copy: bool,
+}
 
 impl Lanes {
     pub(super) fn new(pools: Pools, follows_proxy: bool) -> Self {
@@ -140,6 +145,7 @@ impl Lanes {
             version: Cell::new(0),
             slots: RefCell::default(),
             algorithm: Cell::default(),
+            rules: Cell::default(),
             cursor: Cell::new(0),
             requests: Cell::new(0),
             budget: Cell::new((RETRY_RESERVE, Instant::now())),
@@ -176,6 +182,17 @@ impl Lane {
             return Some(Rc::clone(slot));
         }
         self.compare(&slots, next, now, tried)
+    }
+
+    /// Chooses the target for a mirrored request. It takes no turn, because callers would otherwise
+    /// get only every other target.
+    pub(super) fn choose_for_copy(&self, tried: &[Rc<Slot>]) -> Option<Rc<Slot>> {
+        self.update();
+        let start = rand::random_range(0..self.slots.borrow().len().max(1));
+        let cursor = self.cursor.replace(start);
+        let chosen = self.choose(Instant::now(), tried);
+        self.cursor.set(cursor);
+        chosen
     }
 
     fn compare(
@@ -245,7 +262,7 @@ impl Lane {
     /// Connections to targets that have gone are closed with their slots, after their last request.
     #[cold]
     fn reload(&self) {
-        let (version, targets, algorithm) = self.pool.current();
+        let (version, targets, policy) = self.pool.current();
         let mut known: Map<_, _> =
             self.slots.take().into_iter().map(|slot| (Arc::as_ptr(&slot.target), slot)).collect();
         let slot = |target: Arc<Target>| {
@@ -258,7 +275,8 @@ impl Lane {
         self.cursor.set(rand::random_range(0..=targets.len().saturating_sub(1)));
         self.slots.replace(targets.into_iter().map(slot).collect());
         self.version.set(version);
-        self.algorithm.set(algorithm);
+        self.algorithm.set(policy.algorithm);
+        self.rules.set(policy.rules);
     }
 }
 
@@ -271,18 +289,35 @@ impl Slot {
 
 impl Lease {
     #[inline]
-    pub(super) fn new(slot: Rc<Slot>) -> Self {
+    pub(super) fn new(slot: Rc<Slot>, is_copy: bool) -> Self {
         slot.target.start_attempt();
-        slot.pool.in_flight.add(1);
-        Self(slot)
+        if !is_copy {
+            slot.pool.in_flight.add(1);
+        }
+        Self { slot, is_copy }
+    }
+
+    /// Tells the pool how the attempt has ended.
+    #[inline(always)]
+    pub(super) fn report(&self, is_success: bool, kind: impl FnOnce() -> RequestKind) {
+        if self.is_copy {
+            return;
+        }
+        if is_success {
+            self.slot.pool.succeeded(&self.slot.target, kind);
+        } else {
+            self.slot.failed(Failure::Request(kind()));
+        }
     }
 }
 
 impl Drop for Lease {
     #[inline]
     fn drop(&mut self) {
-        self.0.target.end_attempt();
-        self.0.pool.in_flight.add(-1);
+        self.slot.target.end_attempt();
+        if !self.is_copy {
+            self.slot.pool.in_flight.add(-1);
+        }
     }
 }
 
@@ -318,7 +353,7 @@ mod tests {
             assert_eq!(shares(&lane, &slots), [0, 0, 0]);
             slots[1].failed(Failure::Unreachable);
             assert_eq!(shares(&lane, &[]), [30, 0, 30]);
-            let _busy = Lease::new(Rc::clone(&slots[0]));
+            let _busy = Lease::new(Rc::clone(&slots[0]), false);
             let expected =
                 if algorithm == Algorithm::RoundRobin { [30, 0, 30] } else { [0, 0, 60] };
             assert_eq!(shares(&lane, &[]), expected);

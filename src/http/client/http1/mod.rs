@@ -31,7 +31,7 @@ use http::{Method, StatusCode};
 use rustls::ClientConfig;
 use tokio::time::Instant;
 
-use super::pool::{Pool, Pools};
+use super::pool::{Pool, Pools, RequestKind};
 use super::{Denied, EndpointTls, Origin, Tunnel};
 use crate::event_loop::{LazyTimer, end_of_turn};
 use crate::{Body, BodyError, Headers, Presence};
@@ -81,6 +81,11 @@ pub struct Call {
 }
 
 impl Call {
+    #[cold]
+    fn kind(&self) -> RequestKind {
+        RequestKind::of(&self.method, &self.target)
+    }
+
     /// The URI of the call, for logs.
     pub fn uri(&self) -> String {
         let scheme = if self.origin.secure { "https" } else { "http" };
@@ -100,6 +105,11 @@ pub struct Exchange {
     pub caller: Option<Weak<dyn Presence>>,
     /// If set, it gets the target and the result of each attempt.
     pub attempts: Option<RefCell<Vec<(SocketAddr, String)>>>,
+    /// Whether the call is a mirrored request, which must not affect how callers are served.
+    pub is_copy: bool,
+    /// Set for a slow call that can be sent again: the time without any packet after which its
+    /// target's machine counts as dead.
+    dead_after: Cell<Option<Duration>>,
     consumes_body: bool,
     local_pool: Option<Local<Pool>>,
     failures: Cell<u8>,
@@ -300,7 +310,7 @@ impl Client {
             lane.pool.rejected.fetch_add(1, Relaxed);
             return Err(Error::Overloaded(lane.pool.name.clone(), self.max_requests));
         }
-        lane.requests.update(|count| count + 1);
+        lane.requests.update(|count| count + u64::from(!exchange.is_copy));
         let progress = Progress::default();
         if let Some(body) = exchange.take_body(call) {
             progress.keep(body);
@@ -338,7 +348,7 @@ impl Client {
                 return Ok(None);
             }
             connection.start(call, None);
-            let head = connection.read_head().await?;
+            let head = connection.read_head(&Cell::default()).await?;
             // A server logs an error if the connection is reset before it has sent its body.
             if let Ok(framing) = body::Framing::of(&call.method, &head) {
                 let skipping = body::Reading::new(connection, framing).skip(response::READ_AT_ONCE);

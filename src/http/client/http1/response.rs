@@ -15,7 +15,7 @@ use super::lane::Lease;
 use super::waiting::Waiting;
 use super::wire::Head;
 use super::{Answer, Call, Error, Exchange};
-use crate::client::pool::Failure;
+use crate::client::pool::RequestKind;
 use crate::{Body, BodyError, ByteStream, Headers, Known};
 
 /// Maximum length of a response body that is read before the response is returned, in bytes. So its
@@ -42,14 +42,11 @@ struct Ending {
 impl Ending {
     /// Frees the connection of a response that is complete, and returns the time.
     #[inline(always)]
-    fn complete(self, connection: Box<Connection>) -> Instant {
-        let (slot, now) = (&self.lease.0, Instant::now());
-        match self.status.is_server_error() {
-            true => slot.failed(Failure::Request),
-            false => slot.target.succeeded(),
-        }
+    fn complete(self, connection: Box<Connection>, kind: impl FnOnce() -> RequestKind) -> Instant {
+        let now = Instant::now();
+        self.lease.report(!self.status.is_server_error(), kind);
         if self.keep_alive && connection.is_in_step() {
-            slot.idle.put(connection, now, self.announced);
+            self.lease.slot.idle.put(connection, now, self.announced);
         }
         now
     }
@@ -62,8 +59,8 @@ pub(super) async fn receive(
     lease: Lease,
     terms: Terms<'_>,
 ) -> Result<Answer, Error> {
-    let head = connection.read_head().await?;
-    let (target, framing) = (&lease.0.target, Framing::of(&terms.call.method, &head)?);
+    let head = connection.read_head(&terms.exchange.dead_after).await?;
+    let (target, framing) = (&lease.slot.target, Framing::of(&terms.call.method, &head)?);
     target.responded(Instant::now());
     terms.exchange.note(target.address, || format!("status {}", head.status.as_u16()));
     let announced = head.idle_timeout();
@@ -79,7 +76,7 @@ pub(super) async fn receive(
             return Ok(Answer { status, headers, body });
         }
     };
-    terms.exchange.ended.set(Some(ending.complete(connection)));
+    terms.exchange.ended.set(Some(ending.complete(connection, || terms.call.kind())));
     Ok(Answer { status, headers, body })
 }
 
@@ -105,7 +102,7 @@ async fn long_body(
     let (mut reading, mut start) = (Reading::new(connection, framing), BytesMut::new());
     while is_whole && length.is_none() && start.len() as u64 <= READ_AT_ONCE {
         let Some(piece) = reading.next().await? else {
-            exchange.ended.set(Some(ending.complete(reading.connection)));
+            exchange.ended.set(Some(ending.complete(reading.connection, || call.kind())));
             return Ok(Body::Whole(start.freeze()));
         };
         start.extend_from_slice(&piece);
@@ -114,7 +111,7 @@ async fn long_body(
     let spent = started.elapsed().saturating_sub(Waiting::of(&waiting));
     let time = if is_whole { call.timeout.saturating_sub(spent) } else { call.timeout };
     let link = reading.link.clone();
-    let rest = Rest { reading, ending, time, is_whole, waiting };
+    let rest = Rest { reading, ending, kind: call.kind(), time, is_whole, waiting };
     let rest = try_unfold(Some(rest), |rest| async {
         let Some(rest) = rest else { return Ok(None) };
         rest.next().await
@@ -129,6 +126,7 @@ async fn long_body(
 struct Rest {
     reading: Reading,
     ending: Ending,
+    kind: RequestKind,
     /// The time that the endpoint has for the next piece.
     time: Duration,
     /// Whether `time` is for all pieces together. The time that their reader takes does not count.
@@ -156,12 +154,12 @@ impl Rest {
             Ok(Some(piece)) if !self.reading.is_at_end() => Ok(Some((piece, Some(self)))),
             // A reader that knows the length may not ask again after the last piece.
             Ok(last) => {
-                self.ending.complete(self.reading.connection);
+                self.ending.complete(self.reading.connection, || self.kind);
                 Ok(last.map(|piece| (piece, None)))
             }
             Err(Error::RequestBody(error)) => Err(error),
             Err(error) => {
-                self.ending.lease.0.failed(Failure::Request);
+                self.ending.lease.report(false, || self.kind);
                 Err(match error {
                     Error::Timeout(_) => BodyError::Stalled,
                     error => BodyError::Broken(error.with_cause()),

@@ -6,8 +6,11 @@
 
 mod discovery;
 mod dns;
+mod evidence;
 mod in_flight;
+mod passive;
 mod registry;
+mod rules;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -15,21 +18,28 @@ mod tests;
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Release};
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+pub(super) use evidence::RequestKind;
 use in_flight::InFlight;
 pub use registry::{Pools, Settings};
+pub use rules::Rules;
 pub(super) use target::{Failure, Rank};
 pub use target::{Health, Target};
 
 /// Maximum number of former targets that are kept only until their counts are taken.
 const MAX_UNREPORTED: usize = 256;
+/// Time for which an address that DNS has dropped keeps its health, in case it returns. Some name
+/// servers return another subset of the addresses each time.
+const REMEMBERED: Duration = Duration::from_secs(120);
+/// Maximum number of such addresses.
+const MAX_REMEMBERED: usize = 256;
 
 /// A host name or an IP address, with a port.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -52,6 +62,8 @@ pub struct Policy {
     pub is_checked: bool,
     /// With fewer healthy targets than this, unhealthy ones get requests too.
     pub min_healthy: usize,
+    /// The rules for retries and ejection.
+    pub rules: Rules,
 }
 
 /// How a target is chosen among the targets with the best rank.
@@ -79,6 +91,8 @@ pub struct Pool {
     /// Signals the end of a lookup.
     resolved: Notify,
     pub(super) in_flight: InFlight,
+    /// The number of successes that are still to be sampled since the latest fault.
+    wanted_samples: AtomicUsize,
     /// Number of requests that were sent a second time, since its reader has last reset it.
     pub retries: AtomicU64,
     /// The same for requests that were rejected because too many were in flight.
@@ -96,6 +110,8 @@ struct Members {
     targets: Vec<Arc<Target>>,
     /// Former targets that may have requests in flight.
     draining: Vec<Arc<Target>>,
+    /// The addresses that DNS has dropped, and when.
+    dropped: Vec<(Arc<Target>, Instant)>,
 }
 
 impl Pool {
@@ -160,10 +176,10 @@ impl Pool {
         self.version.load(Acquire)
     }
 
-    /// The targets and the algorithm, with their version.
-    pub(super) fn current(&self) -> (u64, Vec<Arc<Target>>, Algorithm) {
+    /// The targets and the policy, with their version.
+    pub(super) fn current(&self) -> (u64, Vec<Arc<Target>>, Policy) {
         let members = self.members.lock();
-        (self.version(), members.targets.clone(), members.policy.algorithm)
+        (self.version(), members.targets.clone(), members.policy)
     }
 
     /// Looks the host names up now, and waits for the result. Returns `false` if there are none.
@@ -178,29 +194,6 @@ impl Pool {
             resolved.await;
         }
         has_names
-    }
-
-    /// Records a failed attempt, and ejects a target that keeps failing. At most half of the
-    /// targets are ejected, and none while all fail.
-    pub(super) fn failed(&self, target: &Target, failure: Failure) {
-        if failure == Failure::Unreachable {
-            // The backend may have moved before its record has expired.
-            self.wanted.notify_one();
-        }
-        let now = Instant::now();
-        if !target.failed(failure, now) {
-            return;
-        }
-        let members = self.members.lock();
-        let peers = || members.targets.iter().filter(|it| !it.is_standby());
-        let ejected = peers().filter(|it| it.is_ejected(now)).count();
-        if !peers().any(|it| it.is_up(now) && !it.is_failing(now)) {
-            // Those in service are no better than the ejected ones, which may have recovered.
-            peers().for_each(|it| it.readmit(now));
-        } else if ejected < peers().count() / 2 {
-            let seconds = target.eject(now).as_secs();
-            tracing::warn!(pool = self.name, target = %target.address, seconds, "ejected a target after consecutive failures");
-        }
     }
 
     /// Prefers the address family of a target that has accepted a connection, for its endpoint.
@@ -218,6 +211,7 @@ impl Pool {
             .map(|target| ((target.endpoint.clone(), target.address.ip()), target))
             .collect();
         let (is_checked, is_first) = (members.policy.is_checked, former.is_empty());
+        members.dropped.retain(|(_, since)| since.elapsed() < REMEMBERED);
         for endpoint in &members.endpoints {
             let literal = endpoint.host.parse().ok().map(|address: IpAddr| vec![address]);
             let resolved = members.names.get(&endpoint.host).map(|found| &found.addresses);
@@ -227,13 +221,16 @@ impl Pool {
             let in_use = addresses.iter().find(|it| kept(it).is_some_and(|it| !it.is_standby()));
             let uses_v4 = in_use.map_or(addresses.iter().any(IpAddr::is_ipv4), IpAddr::is_ipv4);
             for address in addresses {
-                let target = former.remove(&(endpoint.clone(), *address)).unwrap_or_else(|| {
-                    Arc::new(Target::new(
-                        endpoint,
-                        SocketAddr::new(*address, endpoint.port),
-                        is_first,
-                    ))
+                let known = former.remove(&(endpoint.clone(), *address)).or_else(|| {
+                    let is_it =
+                        |it: &Target| it.endpoint == *endpoint && it.address.ip() == *address;
+                    let at = members.dropped.iter().position(|(target, _)| is_it(target))?;
+                    members.draining.retain(|target| !is_it(target));
+                    Some(members.dropped.swap_remove(at).0)
                 });
+                let address = SocketAddr::new(*address, endpoint.port);
+                let target =
+                    known.unwrap_or_else(|| Arc::new(Target::new(endpoint, address, is_first)));
                 target.set_standby(address.is_ipv4() != uses_v4);
                 if !is_checked {
                     target.set_health(Health::Healthy, Duration::ZERO);
@@ -242,6 +239,9 @@ impl Pool {
             }
         }
         members.forget_drained();
+        members.dropped.extend(former.values().map(|it| (Arc::clone(it), Instant::now())));
+        members.dropped.retain(|(target, _)| members.endpoints.contains(&target.endpoint));
+        members.dropped.truncate(MAX_REMEMBERED);
         members.draining.extend(former.into_values());
         members.apply_min_healthy();
         self.version.fetch_add(1, Release);

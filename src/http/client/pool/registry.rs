@@ -88,6 +88,7 @@ impl Pools {
             wanted: Arc::default(),
             resolved: tokio::sync::Notify::new(),
             in_flight: InFlight::default(),
+            wanted_samples: 0.into(),
             retries: 0.into(),
             rejected: 0.into(),
         });

@@ -9,14 +9,15 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::Endpoint;
+use super::evidence::{Event, RequestKind, Samples};
+use super::rules::Rules;
 use turnpike_observe::per_thread::Striped;
 
-/// Number of consecutive failures after which a target is ejected.
-pub(super) const MAX_FAILURES: u32 = 5;
-/// Duration of a first ejection. Each further one lasts that much longer.
-pub(super) const EJECTION: Duration = Duration::from_secs(30);
-/// Maximum duration of an ejection. A target that stays in service that long starts over.
-const MAX_EJECTION: Duration = Duration::from_secs(300);
+/// Ejections grow to this multiple of the first one. A target that stays in service that long
+/// starts over.
+const MAX_GROWTH: u32 = 10;
+/// Time after its last unanswered request for which a silent target gets one request at a time.
+const RESTRICTION: Duration = Duration::from_secs(10);
 /// Time after its last failure for which a target counts as failing.
 const FAILING: Duration = Duration::from_secs(60);
 /// Time for which an unreachable target is tried last. It doubles with each failure.
@@ -70,7 +71,7 @@ pub enum Health {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::client) enum Rank {
     Good,
-    /// Passed over this time, because of its slow start.
+    /// Passed over this time, because of its slow start or its latest result.
     Warming,
     /// Has recently failed to connect, or responds to nobody.
     Avoided,
@@ -84,10 +85,10 @@ pub(in crate::client) enum Rank {
 /// How an attempt has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::client) enum Failure {
-    /// The target accepts no connection, or responds to nobody.
+    /// The target accepts no connection, or its machine acknowledges no packet.
     Unreachable,
     /// This request got a 5xx status, or no complete response.
-    Request,
+    Request(RequestKind),
 }
 
 #[derive(Default)]
@@ -100,7 +101,17 @@ struct State {
     /// Whether it came with its pool's first targets, and has had no verdict yet.
     is_first: bool,
     failures_in_a_row: u32,
-    failed_at: Option<Instant>,
+    /// The time of the latest failure that is the target's own fault.
+    blamed_at: Option<Instant>,
+    /// Whether the target has had a fault since its last success.
+    is_suspected: bool,
+    /// Whether the target gives up every other turn, at random. Otherwise, a caller who alternates
+    /// between requests could send all the failing ones to the same target.
+    skips_turns: bool,
+    samples: Samples,
+    restricted_until: Option<Instant>,
+    /// The number of times in a row that the target was avoided.
+    avoidances: u32,
     avoided_until: Option<Instant>,
     /// The end of the last ejection, and the number of ejections in a row.
     ejected: Option<(Instant, u32)>,
@@ -113,7 +124,25 @@ impl State {
         self.ejected.is_some_and(|(until, _)| now < until)
     }
 
-    fn rank(&mut self, now: Instant) -> Rank {
+    fn is_avoided(&self, now: Instant) -> bool {
+        self.avoided_until.is_some_and(|until| now < until)
+    }
+
+    fn is_restricted(&self, now: Instant) -> bool {
+        self.restricted_until.is_some_and(|until| now < until)
+    }
+
+    fn forget_faults(&mut self) {
+        self.failures_in_a_row = 0;
+        self.blamed_at = None;
+        self.is_suspected = false;
+        self.skips_turns = false;
+        self.restricted_until = None;
+        self.avoidances = 0;
+        self.avoided_until = None;
+    }
+
+    fn rank(&mut self, now: Instant, is_busy: bool) -> Rank {
         self.warming.take_if(|(since, window)| *since + *window <= now);
         let share = |(since, window): (Instant, Duration)| {
             (now - since).div_duration_f64(window).max(LEAST_SHARE)
@@ -124,7 +153,8 @@ impl State {
             Health::Unknown if !self.ignores_health => Rank::Unchecked,
             _ if self.is_ejected(now) => Rank::Ejected,
             _ if self.is_standby => Rank::Standby,
-            _ if self.avoided_until.is_some_and(|until| now < until) => Rank::Avoided,
+            _ if self.is_avoided(now) || is_busy && self.is_restricted(now) => Rank::Avoided,
+            _ if self.skips_turns && rand::random() => Rank::Warming,
             _ if self.warming.is_some_and(|it| rand::random::<f64>() > share(it)) => Rank::Warming,
             _ => Rank::Good,
         }
@@ -206,11 +236,22 @@ impl Target {
         state.health != Health::Unhealthy && !state.is_ejected(now)
     }
 
-    /// Whether it has lately failed often enough to be ejected, even if its pool cannot spare it.
+    /// Whether the target keeps failing by its own fault, even if its pool cannot spare it.
     pub fn is_failing(&self, now: Instant) -> bool {
-        let state = self.state.lock();
-        let is_recent = state.failed_at.is_some_and(|time| now < time + FAILING);
-        is_recent && state.failures_in_a_row >= MAX_FAILURES
+        self.state.lock().blamed_at.is_some_and(|time| now < time + FAILING)
+    }
+
+    /// Whether the target gets one request at a time, because it responds to nobody.
+    pub(super) fn is_restricted(&self, now: Instant) -> bool {
+        self.state.lock().is_restricted(now)
+    }
+
+    pub(super) fn failures_in_a_row(&self) -> u32 {
+        self.state.lock().failures_in_a_row
+    }
+
+    pub(super) fn samples(&self) -> Samples {
+        self.state.lock().samples.clone()
     }
 
     /// Whether it is healthy, and not in a slow start.
@@ -244,46 +285,76 @@ impl Target {
     #[cold]
     fn rank_by_state(&self, now: Instant) -> Rank {
         let mut state = self.state.lock();
-        let rank = state.rank(now);
-        let is_plain = rank == Rank::Good && state.failures_in_a_row == 0;
+        let rank = state.rank(now, self.in_flight() > 0);
+        let is_plain = rank == Rank::Good && !state.is_suspected;
         self.is_plain.store(is_plain && state.warming.is_none(), Relaxed);
         rank
     }
 
     /// Records a response that is not a failure.
-    #[inline]
-    pub(in crate::client) fn succeeded(&self) {
-        if !self.is_plain.load(Relaxed) {
-            self.change(|state| (state.failures_in_a_row, state.avoided_until) = (0, None));
-        }
+    #[cold]
+    pub(super) fn succeeded(&self, kind: RequestKind) {
+        let mut state = self.state.lock();
+        state.forget_faults();
+        state.samples.add(kind, Event::Success);
     }
 
-    /// Tries it last until a moment after `time`, or until it responds. That is no failure.
-    pub(in crate::client) fn avoid(&self, time: Instant) {
-        self.change(|state| state.avoided_until = state.avoided_until.max(Some(time + AVOIDANCE)));
+    /// Records a request that waits while the target responds to nobody. That is no failure.
+    pub(super) fn add_stall(&self, kind: RequestKind) {
+        self.change(|state| {
+            state.is_suspected = true;
+            state.samples.add(kind, Event::Stall);
+        });
     }
 
-    /// Records a failure. Returns whether the target should be ejected.
-    pub(super) fn failed(&self, failure: Failure, now: Instant) -> bool {
+    /// Gives the target one request at a time, until it responds.
+    pub(super) fn restrict(&self, now: Instant) {
+        self.change(|state| {
+            state.restricted_until = state.is_suspected.then_some(now + RESTRICTION);
+        });
+    }
+
+    /// Forgets the failures to connect, which all targets of the pool have had.
+    pub(super) fn stop_avoiding(&self) {
+        self.change(|state| {
+            state.avoided_until = None;
+            state.avoidances = 0;
+            state.samples = Samples::default();
+        });
+    }
+
+    pub(super) fn blame(&self, now: Instant) {
+        self.change(|state| state.blamed_at = Some(now));
+    }
+
+    /// Records a failure. Returns whether the target has failed often enough to be ejected.
+    pub(super) fn failed(&self, failure: Failure, rules: &Rules, now: Instant) -> bool {
         self.failures.fetch_add(1, Relaxed);
         self.change(|state| {
-            if failure == Failure::Unreachable {
-                let doublings = state.failures_in_a_row.min(MAX_DOUBLINGS);
-                state.avoided_until = Some(now + AVOIDANCE * (1 << doublings));
+            match failure {
+                Failure::Request(kind) => state.samples.add(kind, Event::Failure),
+                // Connections that fail together are a single signal.
+                Failure::Unreachable if state.is_avoided(now) => {}
+                Failure::Unreachable => {
+                    state.samples.add(RequestKind::ANY, Event::Failure);
+                    state.avoided_until = Some(now + AVOIDANCE * (1 << state.avoidances));
+                    state.avoidances = (state.avoidances + 1).min(MAX_DOUBLINGS);
+                }
             }
-            state.failed_at = Some(now);
+            state.is_suspected = true;
+            state.skips_turns = rules.max_ejected_percent > 0 && failure != Failure::Unreachable;
             state.failures_in_a_row = state.failures_in_a_row.saturating_add(1);
-            state.failures_in_a_row >= MAX_FAILURES && !state.is_ejected(now)
+            state.failures_in_a_row >= rules.max_failures
         })
     }
 
-    /// Takes it out of service, and returns for how long.
-    pub(super) fn eject(&self, now: Instant) -> Duration {
+    /// Takes the target out of service for a multiple of `first`, and returns for how long.
+    pub(super) fn eject(&self, first: Duration, now: Instant) -> Duration {
         self.ejections.fetch_add(1, Relaxed);
         self.change(|state| {
-            let recent = state.ejected.filter(|(until, _)| now < *until + MAX_EJECTION);
-            let count = recent.map_or(1, |(_, count)| count.saturating_add(1));
-            let duration = EJECTION.saturating_mul(count).min(MAX_EJECTION);
+            let recent = state.ejected.filter(|(until, _)| now < *until + first * MAX_GROWTH);
+            let count = recent.map_or(1, |(_, count)| (count + 1).min(MAX_GROWTH));
+            let duration = first * count;
             state.ejected = Some((now + duration, count));
             duration
         })
@@ -301,7 +372,9 @@ impl Target {
         self.change(|state| {
             let warms = !std::mem::take(&mut state.is_first) && !slow_start.is_zero();
             if std::mem::replace(&mut state.health, health) != health && health == Health::Healthy {
-                (state.failures_in_a_row, state.avoided_until, state.ejected) = (0, None, None);
+                state.forget_faults();
+                state.samples = Samples::default();
+                state.ejected = None;
                 state.warming = warms.then(|| (Instant::now(), slow_start));
             }
         });

@@ -2,8 +2,11 @@
 
 use tokio::time::advance;
 
-use super::target::{AVOIDANCE, EJECTION, MAX_FAILURES};
+use super::target::AVOIDANCE;
 use super::*;
+
+const MAX_FAILURES: u32 = 5;
+const EJECTION: Duration = Duration::from_secs(30);
 
 fn endpoints(hosts: impl IntoIterator<Item = u8>) -> Vec<Endpoint> {
     hosts.into_iter().map(|it| Endpoint { host: format!("127.0.0.{it}"), port: 80 }).collect()
@@ -15,19 +18,97 @@ fn pool(size: u8, policy: Policy) -> Arc<Pool> {
     pool
 }
 
+/// The rank of each target, apart from the turns that a target gives up at random.
 fn ranks(pool: &Pool) -> Vec<Rank> {
-    pool.targets().iter().map(|target| target.rank(Instant::now())).collect()
+    let ranks = pool.targets().into_iter().map(|target| target.rank(Instant::now()));
+    ranks.map(|rank| if rank == Rank::Warming { Rank::Good } else { rank }).collect()
 }
 
+fn kind() -> RequestKind {
+    RequestKind::of(&http::Method::GET, "/a")
+}
+
+/// Lets a target fail, while all targets that have not failed serve the same request.
 fn fail(pool: &Pool, target: &Target, times: u32) {
-    (0..times).for_each(|_| pool.failed(target, Failure::Request));
+    for _ in 0..times {
+        pool.failed(target, Failure::Request(kind()));
+        serve_by_others(pool, target);
+    }
+}
+
+fn serve_by_others(pool: &Pool, target: &Target) {
+    for peer in pool.targets() {
+        if peer.failures_in_a_row() == 0 && peer.address != target.address {
+            pool.succeeded(&peer, kind);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn connections_that_fail_together_eject_nothing() {
+    let pool = pool(2, Policy::default());
+    let target = &pool.targets()[0];
+    for seconds in [1, 2, 4, 8] {
+        (0..100).for_each(|_| pool.failed(target, Failure::Unreachable));
+        serve_by_others(&pool, target);
+        assert_eq!(ranks(&pool), [Rank::Avoided, Rank::Good]);
+        advance(AVOIDANCE * seconds).await;
+        assert_eq!(ranks(&pool), [Rank::Good; 2]);
+    }
+    pool.failed(target, Failure::Unreachable);
+    assert_eq!(ranks(&pool), [Rank::Ejected, Rank::Good]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_targets_share_the_requests_after_an_outage_of_the_network() {
+    let pool = pool(3, Policy::default());
+    let targets = pool.targets();
+    targets.iter().cycle().take(30).for_each(|it| pool.failed(it, Failure::Unreachable));
+    (0..3).for_each(|_| pool.succeeded(&targets[0], kind));
+    pool.failed(&targets[1], Failure::Unreachable);
+    advance(AVOIDANCE).await;
+    assert_eq!(ranks(&pool), [Rank::Good; 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_target_gets_one_request_at_a_time_if_its_peers_respond() {
+    let pool = pool(2, Policy::default());
+    let target = &pool.targets()[0];
+    target.start_attempt();
+    (0..10).for_each(|_| pool.stalled(target, Some(kind())));
+    assert_eq!(ranks(&pool), [Rank::Good; 2]);
+    (0..2).for_each(|_| serve_by_others(&pool, target));
+    pool.stalled(target, None);
+    assert_eq!(ranks(&pool), [Rank::Avoided, Rank::Good]);
+    target.end_attempt();
+    assert_eq!(ranks(&pool), [Rank::Good; 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_address_that_returns_to_dns_keeps_its_health() {
+    let pool = pool(0, Policy::default());
+    let resolve = |hosts: &[u8]| {
+        let mut members = pool.members.lock();
+        members.endpoints = vec![Endpoint { host: "name".to_owned(), port: 80 }];
+        members.names.entry("name".to_owned()).or_default().addresses =
+            hosts.iter().map(|host| IpAddr::from([127, 0, 0, *host])).collect();
+        pool.publish(&mut members);
+    };
+    resolve(&[1, 2]);
+    fail(&pool, &pool.targets()[0], MAX_FAILURES);
+    resolve(&[2, 3]);
+    resolve(&[1, 3]);
+    assert_eq!(ranks(&pool), [Rank::Ejected, Rank::Good]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn at_most_half_of_a_pool_is_ejected() {
     for (size, expected) in [(1, 0), (2, 1), (3, 1), (4, 2), (9, 4)] {
         let pool = pool(size, Policy::default());
-        pool.targets()[1..].iter().for_each(|target| fail(&pool, target, 3 * MAX_FAILURES));
+        for target in &pool.targets()[1..] {
+            fail(&pool, target, 3 * MAX_FAILURES);
+            advance(AVOIDANCE).await;
+        }
         let ejected = ranks(&pool).into_iter().filter(|rank| *rank == Rank::Ejected).count();
         assert_eq!(ejected, expected, "of {size}");
     }
@@ -37,10 +118,13 @@ async fn at_most_half_of_a_pool_is_ejected() {
 async fn an_ejected_target_returns_when_all_others_fail() {
     let pool = pool(2, Policy::default());
     let targets = pool.targets();
-    targets.iter().for_each(|target| fail(&pool, target, 2 * MAX_FAILURES));
+    for target in &targets {
+        fail(&pool, target, 2 * MAX_FAILURES);
+        advance(AVOIDANCE).await;
+    }
     assert_eq!(ranks(&pool), [Rank::Good; 2]);
-    targets[0].succeeded();
-    fail(&pool, &targets[1], 1);
+    pool.succeeded(&targets[0], kind);
+    fail(&pool, &targets[1], 2);
     assert_eq!(ranks(&pool), [Rank::Good, Rank::Ejected]);
     advance(2 * EJECTION).await;
     assert!(!targets[1].is_failing(Instant::now()), "nothing calls it any more");
@@ -51,7 +135,7 @@ async fn only_consecutive_failures_eject_and_each_ejection_lasts_longer() {
     let pool = pool(2, Policy::default());
     let target = &pool.targets()[0];
     fail(&pool, target, MAX_FAILURES - 1);
-    target.succeeded();
+    pool.succeeded(target, kind);
     fail(&pool, target, MAX_FAILURES - 1);
     assert_eq!(ranks(&pool)[0], Rank::Good);
     for count in 1..4 {
@@ -91,7 +175,8 @@ async fn a_slow_start_raises_the_share_of_a_new_target() {
     pool.set(endpoints(1..=3), policy);
     pool.targets().iter().for_each(|target| pool.checked(target, Health::Healthy));
     for expected in [500..1500, 4000..6000, 10_000..10_001] {
-        let chosen = (0..10_000).filter(|_| ranks(&pool) == [Rank::Good; 3]).count();
+        let are_good = || pool.targets().iter().all(|it| it.rank(Instant::now()) == Rank::Good);
+        let chosen = (0..10_000).filter(|_| are_good()).count();
         assert!(expected.contains(&chosen), "{chosen} is not in {expected:?}");
         advance(window / 2).await;
     }
