@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use turnpike_cluster::{Cluster, Message, NodeId};
 
-use turnpike_control::wire::Answer;
 use turnpike_model::balancer::{TargetReason, TargetState, TargetStatus};
 use turnpike_traffic::balancers::Balancers;
 
@@ -42,7 +41,7 @@ pub(super) async fn health(
     cluster: &Cluster,
     balancers: &Balancers,
     group: Option<String>,
-) -> Answer {
+) -> Value {
     let report = async |node: NodeId| {
         if node == cluster.id() {
             return (node, Some(statuses(balancers, group.as_deref())));
@@ -50,7 +49,7 @@ pub(super) async fn health(
         let reply = cluster.send(node, GetStatuses(group.clone()), RESPONSE_TIMEOUT).await;
         (node, reply.ok().and_then(|reply| serde_json::from_str(&reply).ok()))
     };
-    Answer::json(200, summary(&join_all(cluster.member_ids().into_iter().map(report)).await))
+    summary(&join_all(cluster.member_ids().into_iter().map(report)).await)
 }
 
 fn statuses(balancers: &Balancers, group: Option<&str>) -> Vec<TargetStatus> {

@@ -1,13 +1,13 @@
 //! `turnpike backends add`: creates the missing parts of a pool, and registers targets.
 
-use anyhow::{bail, ensure};
+use anyhow::{Context, bail, ensure};
 use clap::{Args, ValueEnum, value_parser};
 use serde_json::{Value, json};
 
 use super::api::{Api, Outcome, items, text};
 use super::target::{Target, addresses};
 use crate::cli::output;
-use turnpike_model::balancer::attribute;
+use turnpike_model::balancer::{PoolSettings, attribute};
 use turnpike_model::json::{members, without_nulls};
 
 /// The interval of a new pool's health checks, in seconds.
@@ -39,6 +39,22 @@ pub(super) struct Options {
     /// Time that a drained or removed target has to finish its requests [default: 300].
     #[arg(long, value_name = "SECONDS")]
     drain_seconds: Option<u32>,
+    /// How often an idempotent request is sent again after its connection broke: 0 to 3 [default: 1].
+    #[arg(long, value_name = "COUNT")]
+    retries: Option<u32>,
+    /// Also send a GET to another target if its own has responded to nobody for this long, or 0 to
+    /// disable. The request may then run twice [default: 0].
+    #[arg(long, value_name = "SECONDS")]
+    hedge_seconds: Option<u32>,
+    /// Consecutive failures that eject a target whose peers succeed: 3 to 20 [default: 5].
+    #[arg(long, value_name = "COUNT")]
+    eject_failures: Option<u32>,
+    /// Duration of a target's first ejection [default: 30].
+    #[arg(long, value_name = "SECONDS")]
+    eject_seconds: Option<u32>,
+    /// Share of the targets that can be ejected at a time, or 0 to disable ejection [default: 50].
+    #[arg(long, value_name = "PERCENT")]
+    max_ejected_percent: Option<u32>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -66,6 +82,22 @@ impl Options {
             "HealthCheckIntervalSeconds": self.health_interval,
             "HealthCheckTimeoutSeconds": self.health_interval.map(|it| it.min(TIMEOUT)),
         }))
+    }
+
+    fn tags(&self) -> anyhow::Result<Vec<Value>> {
+        let Self {
+            retries, hedge_seconds, eject_failures, eject_seconds, max_ejected_percent, ..
+        } = *self;
+        let settings = PoolSettings {
+            retries,
+            hedge_seconds,
+            eject_failures,
+            eject_seconds,
+            max_ejected_percent,
+        };
+        let tags = settings.tags();
+        PoolSettings::of_tags(&tags).map_err(anyhow::Error::msg)?;
+        Ok(tags.iter().map(|(key, value)| json!({"Key": key, "Value": value})).collect())
     }
 
     fn attributes(&self) -> Vec<Value> {
@@ -169,6 +201,7 @@ async fn configure(
 ) -> anyhow::Result<()> {
     let (arn, attributes) = (&group["TargetGroupArn"], options.attributes());
     let check = options.health_check(group);
+    let tags = options.tags()?;
     let mut former = Vec::new();
     if !attributes.is_empty() {
         let all = api.call("DescribeTargetGroupAttributes", json!({"TargetGroupArn": arn})).await?;
@@ -178,7 +211,12 @@ async fn configure(
     let applied = async {
         set_options(api, arn, check.clone(), attributes).await?;
         let targets: Value = targets.iter().map(Target::description).collect();
-        api.call("RegisterTargets", json!({"TargetGroupArn": arn, "Targets": targets})).await
+        api.call("RegisterTargets", json!({"TargetGroupArn": arn, "Targets": targets})).await?;
+        if !tags.is_empty() {
+            let tagged = api.call("AddTags", json!({"ResourceArns": [arn], "Tags": tags})).await;
+            tagged.context("can't apply the settings for retries and ejection")?;
+        }
+        anyhow::Ok(())
     };
     let Err(error) = applied.await else { return Ok(()) };
     let check = members(&check).map(|(name, _)| (name.to_owned(), group[name].clone())).collect();

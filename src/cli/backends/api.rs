@@ -98,6 +98,14 @@ impl Api {
         let query = name.map(|name| format!("?group={name}")).unwrap_or_default();
         self.node.call("GET", &format!("/_turnpike/backends{query}"), None).await
     }
+
+    /// The deployed stages that call a pool, as `API/STAGE`.
+    pub(super) async fn stages_of(&self, name: &str) -> anyhow::Result<Vec<String>> {
+        let target = format!("/_turnpike/backends?group={name}&stages=true");
+        let found = self.node.call("GET", &target, None).await?;
+        let stages = found["stages"].as_array().context("the node runs an earlier release")?;
+        Ok(stages.iter().map(|stage| text(stage).to_owned()).collect())
+    }
 }
 
 /// The message for a pool that does not exist.

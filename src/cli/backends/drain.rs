@@ -7,8 +7,10 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::api::{Api, Outcome, items, node_list};
+use super::consent::Consent;
 use super::target::{Target, addresses};
 use crate::cli::output::Progress;
+use turnpike_model::json::without_nulls;
 
 /// The interval between checks of the progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -20,9 +22,16 @@ const MAX_LAG: Duration = Duration::from_secs(60);
 const MAX_WAIT: Duration = Duration::from_secs(3660);
 
 /// Deregisters targets, or none if one of them is not in the pool.
-pub(super) async fn run(api: &Api, name: &str, targets: &[Target], wait: bool) -> Outcome {
+pub(super) async fn run(
+    api: &Api,
+    name: &str,
+    targets: &[Target],
+    wait: bool,
+    consent: &Consent,
+) -> Outcome {
     let arn = &api.pool(name).await?["TargetGroupArn"];
-    let found = api.call("DescribeTargetHealth", json!({"TargetGroupArn": arn})).await?;
+    let input = json!({"TargetGroupArn": arn, "Include": ["AnomalyDetection"]});
+    let found = api.call("DescribeTargetHealth", input).await?;
     let registered = |target: &Target| {
         let mut all = items(&found["TargetHealthDescriptions"]).iter().map(|it| &it["Target"]);
         all.find(|it| target.is(&it["Id"], &it["Port"])).with_context(|| {
@@ -32,6 +41,10 @@ pub(super) async fn run(api: &Api, name: &str, targets: &[Target], wait: bool) -
         })
     };
     let descriptions = targets.iter().map(registered).collect::<Result<Vec<_>, _>>()?;
+    let warning = are_last(items(&found["TargetHealthDescriptions"]), targets).then(|| {
+        format!("this leaves pool {name} without a healthy target, so its requests may fail")
+    });
+    consent.ask(warning.as_deref())?;
     api.call("DeregisterTargets", json!({"TargetGroupArn": arn, "Targets": descriptions})).await?;
     let listed = addresses(targets).join(", ");
     let unconfirmed =
@@ -46,7 +59,21 @@ pub(super) async fn run(api: &Api, name: &str, targets: &[Target], wait: bool) -
             format!("deregistered {listed} from pool {name}; requests in flight may still finish")
         }
     };
-    Ok((json!({"name": name, "deregistered": addresses(targets), "drained": is_idle}), text))
+    let result = json!({
+        "name": name, "deregistered": addresses(targets), "drained": is_idle, "warning": warning,
+    });
+    Ok((without_nulls(result), text))
+}
+
+/// Whether one of `targets` may be serving requests, and no other target is known to be healthy.
+fn are_last(descriptions: &[Value], targets: &[Target]) -> bool {
+    let (leaving, staying): (Vec<_>, Vec<_>) = descriptions.iter().partition(|it| {
+        targets.iter().any(|target| target.is(&it["Target"]["Id"], &it["Target"]["Port"]))
+    });
+    let is = |it: &Value, state: &str| it["TargetHealth"]["State"] == state;
+    let is_ejected = |it: &Value| it["AnomalyDetection"]["Result"] == "anomalous";
+    leaving.iter().any(|it| !is(it, "draining") && !is(it, "unused"))
+        && !staying.iter().any(|it| is(it, "healthy") && !is_ejected(it))
 }
 
 /// Returns `false` if the pool's drain time ends first: nodes then stop reporting the targets.

@@ -4,6 +4,7 @@
 
 mod add;
 mod api;
+mod consent;
 mod drain;
 mod list;
 mod remove;
@@ -14,6 +15,7 @@ use clap::{Args, Subcommand};
 use super::endpoint::Admin;
 use super::output::Output;
 use api::Api;
+use consent::Consent;
 use target::Target;
 
 /// Maximum length of the name of a target group or a load balancer.
@@ -62,6 +64,8 @@ enum Command {
         /// Do not wait for requests in flight.
         #[arg(long)]
         no_wait: bool,
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Remove targets without waiting for their requests, or delete a whole pool.
     Remove {
@@ -71,6 +75,8 @@ enum Command {
         /// The targets, as HOST:PORT [default: delete the pool with its load balancer].
         #[arg(value_name = "TARGET")]
         targets: Vec<Target>,
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -80,13 +86,15 @@ impl Arguments {
         let (json, text) = match &self.command {
             Command::Add { name, targets, options } => add::run(&api, name, targets, options).await,
             Command::List { name } => list::run(&api, name.as_deref()).await,
-            Command::Drain { name, targets, no_wait } => {
-                drain::run(&api, name, targets, !no_wait).await
+            Command::Drain { name, targets, no_wait, consent } => {
+                drain::run(&api, name, targets, !no_wait, consent).await
             }
-            Command::Remove { name, targets } if targets.is_empty() => {
-                remove::run(&api, name).await
+            Command::Remove { name, targets, consent } if targets.is_empty() => {
+                remove::run(&api, name, consent).await
             }
-            Command::Remove { name, targets } => drain::run(&api, name, targets, false).await,
+            Command::Remove { name, targets, consent } => {
+                drain::run(&api, name, targets, false, consent).await
+            }
         }?;
         self.output.print(&json, text)
     }

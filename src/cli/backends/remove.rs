@@ -4,9 +4,13 @@ use anyhow::{bail, ensure};
 use serde_json::{Value, json};
 
 use super::api::{Api, Outcome, items, no_pool, text};
+use super::consent::Consent;
+
+/// Maximum number of stages that a warning names.
+const MAX_NAMED: usize = 5;
 
 /// Deletes nothing if the pool or its load balancer is shared with other resources.
-pub(super) async fn run(api: &Api, name: &str) -> Outcome {
+pub(super) async fn run(api: &Api, name: &str, consent: &Consent) -> Outcome {
     let group = api.named("TargetGroups", name).await?;
     let balancer = api.named("LoadBalancers", name).await?;
     let own = balancer.as_ref().map(|balancer| &balancer["LoadBalancerArn"]);
@@ -32,10 +36,28 @@ pub(super) async fn run(api: &Api, name: &str) -> Outcome {
                 "load balancer {name} also forwards to pool {other}; remove that pool from its listeners and rules first"
             );
         }
+        consent.ask(use_of(api, name).await.as_deref())?;
         api.call("DeleteLoadBalancer", input).await?;
     }
     if let Some(group) = group {
         api.call("DeleteTargetGroup", json!({"TargetGroupArn": group["TargetGroupArn"]})).await?;
     }
     Ok((json!({"name": name, "deleted": true}), format!("deleted pool {name}")))
+}
+
+/// A warning, unless the pool is known to be unused.
+async fn use_of(api: &Api, name: &str) -> Option<String> {
+    let mut stages = match api.stages_of(name).await {
+        Ok(stages) if stages.is_empty() => return None,
+        Ok(stages) => stages,
+        Err(error) => return Some(format!("can't check whether pool {name} is in use: {error:#}")),
+    };
+    if stages.len() > MAX_NAMED {
+        let more = stages.split_off(MAX_NAMED).len();
+        stages.push(format!("and {more} more"));
+    }
+    Some(format!(
+        "pool {name} is in use; requests will fail on these stages: {}",
+        stages.join(", ")
+    ))
 }

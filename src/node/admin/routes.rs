@@ -136,8 +136,13 @@ pub(super) const ROUTES: &[Route] = &[
         Buffered(|it| Box::pin(async { wafv2::status(&it.shared.control.catalog).await }))),
     Signed(Get, "/_turnpike/backends", Service("elasticloadbalancing:DescribeTargetHealth"),
         Buffered(|it| Box::pin(async {
-            let Shared { cluster, reach, .. } = it.shared.get_ref();
-            Ok(backends::health(cluster, &reach.balancers, it.call.parameter("group")).await)
+            let Shared { cluster, reach, directory, .. } = it.shared.get_ref();
+            let group = it.call.parameter("group");
+            let mut health = backends::health(cluster, &reach.balancers, group.clone()).await;
+            if let Some(group) = group.filter(|_| it.call.parameter("stages").is_some()) {
+                health["stages"] = directory.users_of_pool(&reach.balancers, &group).into();
+            }
+            Ok(Answer::json(200, health))
         }))),
     // Each search needs `logs:FilterLogEvents` on its group.
     Signed(Get, "/_turnpike/logs", Delegated, Feed(logs::feed)),

@@ -18,7 +18,7 @@ use route::Balancer;
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_http::client::Origin;
 use turnpike_http::client::pool::Pools;
-use turnpike_model::balancer::{PoolSettings, TargetGroup, TargetStatus};
+use turnpike_model::balancer::{PoolSettings, ResourceName, TargetGroup, TargetStatus};
 use turnpike_observe::clock::Clock;
 
 pub(crate) use route::LocalRoute;
@@ -71,6 +71,21 @@ impl Balancers {
     pub fn statuses(&self) -> Vec<TargetStatus> {
         let now = i64::try_from(self.0.clock.since_epoch().as_millis()).unwrap_or(i64::MAX);
         self.groups().iter().flat_map(|group| group.statuses(now)).collect()
+    }
+
+    /// The host names, ARNs and VPC links of the load balancers that forward to a target group.
+    pub(crate) fn names_for(&self, group: &str) -> Vec<String> {
+        let is_it = |arn: &str| {
+            ResourceName::parse(arn).is_some_and(|it| it.name.eq_ignore_ascii_case(group))
+        };
+        let mut names = Vec::new();
+        for (name, balancer) in &self.0.table.load().balancers {
+            if balancer.document.group_arns().any(is_it) {
+                names.push(name.clone());
+                names.extend(balancer.document.listeners.iter().map(|it| it.arn.clone()));
+            }
+        }
+        names
     }
 
     fn groups(&self) -> Vec<Arc<Group>> {

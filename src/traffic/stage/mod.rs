@@ -12,6 +12,7 @@ mod directory;
 mod domain_names;
 mod measurement;
 mod path_start;
+mod pool_users;
 mod private_access;
 mod router;
 mod routing_rules;

@@ -48,6 +48,18 @@ impl<T> Default for Node<T> {
 }
 
 impl<T> Router<T> {
+    /// All methods, in no particular order.
+    pub(super) fn methods(&self) -> Vec<&T> {
+        let mut all = Vec::new();
+        let mut nodes = vec![&self.root];
+        while let Some(node) = nodes.pop() {
+            let greedy = node.greedy.iter().flat_map(|it| &it.1);
+            all.extend(node.methods.iter().chain(greedy).map(|(_, method)| method));
+            nodes.extend(node.literals.values().chain(node.variable.iter().map(|it| &it.1)));
+        }
+        all
+    }
+
     /// Adds a method of a resource with a path such as `/pets/{petId}`.
     pub fn insert(&mut self, path: &str, verb: Verb, method: T) {
         let mut node = &mut self.root;

@@ -144,6 +144,13 @@ impl Deployed {
         Some(method)
     }
 
+    /// All methods or routes.
+    pub(in crate::stage) fn methods(&self) -> impl Iterator<Item = &Arc<CompiledMethod>> {
+        let of_http = self.http.iter().flat_map(|api| api.methods());
+        let of_sockets = self.routes.iter().flat_map(Routes::methods);
+        self.router.methods().into_iter().chain(of_http).chain(of_sockets)
+    }
+
     /// What HTTP and WebSocket APIs have in common.
     pub(super) fn without_routes(
         deployment: &DeploymentId,

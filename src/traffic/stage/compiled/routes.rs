@@ -56,6 +56,11 @@ pub struct MessageModels {
 }
 
 impl Routes {
+    /// The methods of all routes.
+    pub(super) fn methods(&self) -> impl Iterator<Item = &Arc<CompiledMethod>> {
+        self.by_key.values().map(|route| &route.method)
+    }
+
     /// The route for the start or the end of a connection.
     pub fn of_connection(&self, key: &str) -> Option<&Arc<CompiledRoute>> {
         self.by_key.get(key)

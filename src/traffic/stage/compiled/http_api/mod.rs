@@ -61,6 +61,11 @@ impl HttpApi {
         (api, Guards::new(&all))
     }
 
+    /// All routes.
+    pub(super) fn methods(&self) -> impl Iterator<Item = &Arc<CompiledMethod>> {
+        self.full.methods().into_iter().chain(self.greedy.methods()).chain(&self.default)
+    }
+
     /// Finds the route for a verb and a [normalized](path::normalized) path.
     pub fn find(&self, path: &str, verb: &str) -> Option<Found<'_, Arc<CompiledMethod>>> {
         let found =
