@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use divan::{Bencher, black_box};
+use turnpike_observe::served::Served;
 use turnpike_observe::side_figures::SideRecorder;
 
 fn main() {
@@ -15,15 +16,17 @@ fn main() {
 fn record(bencher: Bencher<'_, '_>) {
     let recorder = SideRecorder::default();
     let latency = Duration::from_micros(20_500);
-    bencher.bench(|| recorder.record(black_box(200), false, 0, black_box(latency)));
+    let served = Served { status: 200, latency: Some(latency), ..Served::default() };
+    bencher.bench(|| recorder.record(black_box(served)));
 }
 
 /// A request that has failed in every way.
 #[divan::bench]
 fn record_failure(bencher: Bencher<'_, '_>) {
     let recorder = SideRecorder::default();
-    let latency = Duration::from_micros(20_500);
-    bencher.bench(|| recorder.record(black_box(502), true, 0xff, black_box(latency)));
+    let served =
+        Served { status: 502, integration_failed: true, counted: 0xff, ..Served::default() };
+    bencher.bench(|| recorder.record(black_box(served)));
 }
 
 /// What is read for each exchange between nodes.

@@ -48,7 +48,7 @@ enum Command {
         #[arg(long)]
         once: bool,
     },
-    /// Pause a rollout, keeping the canary's current share of traffic.
+    /// Pause a rollout, keeping the canary's share of traffic. A worse canary is still rolled back.
     Pause(Stage),
     /// Resume a paused rollout.
     Resume(Stage),
@@ -128,6 +128,10 @@ struct Start {
     /// +50%.
     #[arg(long, value_name = "MARGIN")]
     max_slowdown: Option<String>,
+    /// Allowed growth of any other class of outcomes, such as redirects or empty responses, in
+    /// percentage points, or `off` [default: +10%].
+    #[arg(long, value_name = "MARGIN")]
+    max_outcome_shift: Option<String>,
     /// Allowed increase in median latency, as a percentage of the base's latency.
     #[arg(long, value_name = "MARGIN")]
     max_p50: Option<String>,
@@ -146,8 +150,7 @@ struct Start {
     /// is empty, -, 0 or false.
     #[arg(long, value_name = "VARIABLE:MARGIN")]
     watch: Vec<String>,
-    /// Minimum number of requests that the canary must serve before its share increases [default:
-    /// 200].
+    /// Successful responses that the canary's integrations must return in each step [default: 200].
     #[arg(long, value_name = "N")]
     min_requests: Option<u64>,
     /// Action to take if the canary performs worse than the base [default: rollback].
@@ -249,6 +252,7 @@ impl Start {
             "maxClientErrorRate": self.max_client_error_rate,
             "maxIntegrationErrorRate": self.max_integration_error_rate,
             "maxSlowdown": self.max_slowdown,
+            "maxOutcomeShift": self.max_outcome_shift,
             "dryRun": self.dry_run.then_some(true),
             "maxP50": self.max_p50,
             "maxP90": self.max_p90,

@@ -64,7 +64,12 @@ impl Traffic for Stages {
             base: measured.base,
             canary: measured.canary,
         };
-        Some(Report { stage, routes: measured.routes, route_count: measured.route_count })
+        Some(Report {
+            stage,
+            routes: measured.routes,
+            route_count: measured.route_count,
+            open: measured.open,
+        })
     }
 
     fn has_traffic(&self, stage: (&ApiId, &StageName), route: (Verb, &str), now: Duration) -> bool {

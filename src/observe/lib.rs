@@ -1,10 +1,12 @@
 //! Observability: the clock, every metric, the execution log, access logs, and traces of requests.
 
 pub mod access_log;
+pub mod cache_sample;
 pub mod clock;
 pub mod connection_metrics;
 pub mod execution_log;
 pub mod failures;
+pub mod json_only;
 pub mod latencies;
 pub mod log_event;
 pub mod map_order;
@@ -20,6 +22,7 @@ pub mod request_traces;
 pub mod route_figures;
 pub mod route_metrics;
 pub mod samples;
+pub mod served;
 pub mod side_figures;
 pub mod spans;
 pub mod trace_context;

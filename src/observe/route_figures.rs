@@ -6,19 +6,21 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::json_only;
 use crate::mirror_figures::{MirrorFigures, Occurrences};
+pub use crate::served::Served;
 use crate::side_figures::SideFigures;
 
-/// Maximum number of routes of a stage that a node measures separately. A route takes at most 7 KB
-/// for its two histograms.
+/// Maximum number of routes of a stage that a node measures separately. A route takes at most 24 KB
+/// for its seven histograms.
 pub const MAX_MEASURED_ROUTES: usize = 2000;
 /// Maximum number of routes in a message between nodes, and in a stored rollout. The busiest routes
 /// are kept, which includes every route with at least half a percent of the requests.
 pub const MAX_REPORTED_ROUTES: usize = 200;
 /// The name under which the routes beyond either limit are measured together.
 pub const OTHER_ROUTES: &str = "(other routes)";
-/// The name for requests that match no route of either deployment.
-pub const NO_ROUTE: &str = "(no route)";
+/// A period ends after this time and this number of canary requests. The latest two are recent.
+const PERIOD: (Duration, u64) = (Duration::from_secs(30), 50);
 
 /// Measurements by the name of their route, such as `GET /pets/{id}`.
 pub type ByRoute = BTreeMap<String, RouteFigures>;
@@ -37,12 +39,33 @@ pub struct RouteFigures {
     pub falls_to: Option<String>,
     /// The results of a mirror step.
     pub mirror: MirrorFigures,
+    /// The measurements of periods other than the whole step.
+    #[serde(default, with = "json_only")]
+    pub periods: Periods,
+}
+
+/// A route's measurements of periods other than the whole step.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Periods {
+    /// The base and the canary in the latest part of a long step. In the whole step, hours of good
+    /// responses would hide a new fault.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recent: Option<Box<[RouteSide; 2]>>,
+    /// The base in all earlier steps, for a step at 100 percent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub earlier_base: Option<Box<RouteSide>>,
+    /// The number of requests that have not ended.
+    #[serde(default)]
+    pub open: u64,
+    /// The start and the measurements of the current period.
+    #[serde(skip)]
+    current: Option<Box<(Duration, [RouteSide; 2])>>,
 }
 
 /// The responses of one side on one route.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RouteSide {
-    /// The counts. Latencies are recorded only for [comparable](Served::latency) responses.
+    /// The counts and the latencies.
     pub figures: SideFigures,
     /// Responses with the status 401 or 403.
     pub denied: u64,
@@ -50,37 +73,10 @@ pub struct RouteSide {
     pub lost: u64,
 }
 
-/// The result of one request.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Served {
-    /// The response's status.
-    pub status: u16,
-    /// Whether the base has a route for the request, and the side that served it has none.
-    pub is_lost: bool,
-    /// Whether the integration failed.
-    pub integration_failed: bool,
-    /// Bit `i` is set if the request failed according to the plan's `i`-th watched variable.
-    pub counted: u8,
-    /// The latency, unless the response is an error or came from the cache. Both are fast, and
-    /// would make the other side look slow.
-    pub latency: Option<Duration>,
-}
-
 impl RouteSide {
     /// Records a request.
     pub fn record(&mut self, served: Served) {
-        let figures = &mut self.figures;
-        figures.requests += 1;
-        // A gateway response can give a missing route any status.
-        figures.client_errors += u64::from(served.is_lost || (400..500).contains(&served.status));
-        figures.server_errors += u64::from(served.status >= 500);
-        figures.integration_errors += u64::from(served.integration_failed);
-        for (bit, count) in figures.counted.iter_mut().enumerate() {
-            *count += u64::from(served.counted >> bit & 1);
-        }
-        if let Some(latency) = served.latency {
-            figures.latencies.add(latency, 1);
-        }
+        self.figures.record(served);
         self.denied += u64::from(!served.is_lost && matches!(served.status, 401 | 403));
         self.lost += u64::from(served.is_lost);
     }
@@ -93,11 +89,58 @@ impl RouteSide {
 }
 
 impl RouteFigures {
+    /// Records a caller's request. `now` counts from the start of the step.
+    pub fn record(&mut self, is_canary: bool, served: Served, now: Duration) {
+        let Periods { recent, current, .. } = &mut self.periods;
+        let (since, canary) = current
+            .as_deref()
+            .map_or((Duration::ZERO, &self.canary), |(since, [_, canary])| (*since, canary));
+        if now >= since + PERIOD.0 && canary.figures.requests >= PERIOD.1 {
+            let ended = current.replace(Box::new((now, Default::default())));
+            *recent = ended.map(|period| Box::new(period.1));
+        }
+        for sides in recent.as_deref_mut().into_iter().chain(current.as_mut().map(|it| &mut it.1)) {
+            sides[usize::from(is_canary)].record(served);
+        }
+        let side = if is_canary { &mut self.canary } else { &mut self.base };
+        side.record(served);
+    }
+
+    /// The figures with which the route starts the next step.
+    pub fn for_next_step(&self) -> Self {
+        let mut earlier = self.periods.earlier_base.clone().unwrap_or_default();
+        // A mirror step measures only some kinds of the base's responses.
+        if self.mirror.started == 0 {
+            earlier.merge(&self.base);
+        }
+        let periods = Periods { earlier_base: Some(earlier), ..Periods::default() };
+        Self { periods, ..Self::default() }
+    }
+
+    /// The same route with other measurements.
+    pub fn with_sides(&self, [base, canary]: [RouteSide; 2]) -> Self {
+        Self {
+            base,
+            canary,
+            is_new: self.is_new,
+            falls_to: self.falls_to.clone(),
+            ..Self::default()
+        }
+    }
+
     /// Adds the measurements of another node or step.
     pub fn merge(&mut self, other: &Self) {
         self.base.merge(&other.base);
         self.canary.merge(&other.canary);
         self.mirror.merge(&other.mirror);
+        if let Some(more) = other.periods.recent.as_deref() {
+            let recent = self.periods.recent.get_or_insert_default();
+            recent.iter_mut().zip(more).for_each(|(side, more)| side.merge(more));
+        }
+        if let Some(more) = &other.periods.earlier_base {
+            self.periods.earlier_base.get_or_insert_default().merge(more);
+        }
+        self.periods.open += other.periods.open;
         self.is_new |= other.is_new;
         if self.falls_to.is_none() {
             self.falls_to.clone_from(&other.falls_to);

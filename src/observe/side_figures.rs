@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::json_only;
 use crate::latencies::{BUCKETS, Latencies, bucket};
+use crate::served::{Class, Classes, Served};
 
 /// Maximum number of fields that an operator has counted.
 pub const MAX_COUNTED: usize = 8;
@@ -25,11 +27,62 @@ pub struct SideFigures {
     pub integration_errors: u64,
     /// For each of the operator's fields, the requests that have failed by it.
     pub counted: [u64; MAX_COUNTED],
-    /// How long the requests took.
+    /// The [comparable](Served::latency) latencies.
     pub latencies: Latencies,
+    /// The requests by class. Nodes of releases before 0.4.0 do not classify theirs.
+    #[serde(default, with = "json_only")]
+    pub classes: Classes,
+}
+
+/// The canary's requests that have not ended yet.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct OpenRequests {
+    /// Their number.
+    pub count: u64,
+    /// The age of the oldest one.
+    pub oldest: Duration,
+    /// The number of the canary's requests that were measured since the oldest one started.
+    pub measured_since: u64,
 }
 
 impl SideFigures {
+    /// Records a request.
+    pub fn record(&mut self, served: Served) {
+        let class = served.class();
+        self.requests += 1;
+        self.classes.0[class as usize] += 1;
+        self.client_errors += u64::from(served.is_lost || (400..500).contains(&served.status));
+        self.server_errors += u64::from(class == Class::ServerError);
+        self.integration_errors += u64::from(served.integration_failed);
+        for (bit, count) in self.counted.iter_mut().enumerate() {
+            *count += u64::from(served.counted >> bit & 1);
+        }
+        if let Some(latency) = served.latency {
+            self.latencies.add(latency, 1);
+        }
+    }
+
+    /// Adds requests that are assumed to succeed, with a response of no particular kind.
+    pub fn assume_successes(&mut self, count: u64) {
+        self.requests += count;
+        self.classes.0[Class::NotModified as usize] += count;
+    }
+
+    /// The number of requests that the gateway has not answered by itself.
+    pub fn admitted(&self) -> u64 {
+        self.requests.saturating_sub(self.classes.sum(&Class::OF_GATEWAY))
+    }
+
+    /// The number of 5xx responses and of errors that a mapping hides.
+    pub fn failures(&self) -> u64 {
+        self.server_errors + self.classes.sum(&[Class::HiddenError])
+    }
+
+    /// The number of 4xx responses from integrations.
+    pub fn admitted_client_errors(&self) -> u64 {
+        self.client_errors.saturating_sub(self.classes.sum(&[Class::Rejected]))
+    }
+
     /// Adds the figures of another node. The order of merging makes no difference.
     pub fn merge(&mut self, other: &Self) {
         let add = |sum: &mut u64, more: u64| *sum = sum.saturating_add(more);
@@ -38,6 +91,9 @@ impl SideFigures {
         add(&mut self.server_errors, other.server_errors);
         add(&mut self.integration_errors, other.integration_errors);
         for (sum, more) in self.counted.iter_mut().zip(other.counted) {
+            add(sum, more);
+        }
+        for (sum, more) in self.classes.0.iter_mut().zip(other.classes.0) {
             add(sum, more);
         }
         self.latencies.merge(&other.latencies);
@@ -56,8 +112,7 @@ const STRIPES: usize = 8;
 /// fetch them in pairs.
 #[repr(align(128))]
 struct Stripe {
-    client_errors: AtomicU64,
-    server_errors: AtomicU64,
+    classes: [AtomicU64; Class::COUNT],
     integration_errors: AtomicU64,
     counted: [AtomicU64; MAX_COUNTED],
     latencies: [AtomicU64; BUCKETS],
@@ -66,8 +121,7 @@ struct Stripe {
 impl Default for Stripe {
     fn default() -> Self {
         Self {
-            client_errors: AtomicU64::default(),
-            server_errors: AtomicU64::default(),
+            classes: Default::default(),
             integration_errors: AtomicU64::default(),
             counted: Default::default(),
             latencies: [const { AtomicU64::new(0) }; BUCKETS],
@@ -82,20 +136,17 @@ impl Default for SideRecorder {
 }
 
 impl SideRecorder {
-    /// Records a request that was answered. Bit `i` of `counted` says that it has failed by the
-    /// operator's `i`-th field.
-    pub fn record(&self, status: u16, integration_failed: bool, counted: u8, latency: Duration) {
+    /// Records a request that was answered.
+    pub fn record(&self, served: Served) {
         let stripe = &self.stripes[stripe()];
-        increment(&stripe.latencies[bucket(latency)]);
-        match status {
-            400..500 => increment(&stripe.client_errors),
-            500.. => increment(&stripe.server_errors),
-            _ => {}
+        increment(&stripe.classes[served.class() as usize]);
+        if let Some(latency) = served.latency {
+            increment(&stripe.latencies[bucket(latency)]);
         }
-        if integration_failed {
+        if served.integration_failed {
             increment(&stripe.integration_errors);
         }
-        let mut left = counted;
+        let mut left = served.counted;
         while left != 0 {
             increment(&stripe.counted[left.trailing_zeros() as usize]);
             left &= left - 1;
@@ -107,8 +158,9 @@ impl SideRecorder {
         let mut figures = SideFigures::default();
         let mut latencies = vec![0; BUCKETS];
         for stripe in self.stripes.iter() {
-            figures.client_errors += read(&stripe.client_errors);
-            figures.server_errors += read(&stripe.server_errors);
+            for (sum, counter) in figures.classes.0.iter_mut().zip(&stripe.classes) {
+                *sum += read(counter);
+            }
             figures.integration_errors += read(&stripe.integration_errors);
             for (sum, counter) in figures.counted.iter_mut().zip(&stripe.counted) {
                 *sum += read(counter);
@@ -118,8 +170,9 @@ impl SideRecorder {
             }
         }
         figures.latencies = Latencies::of_buckets(latencies);
-        // Each request has a latency: that saves a counter.
-        figures.requests = figures.latencies.total();
+        figures.requests = figures.classes.total();
+        figures.client_errors = figures.classes.client_errors();
+        figures.server_errors = figures.classes.sum(&[Class::ServerError]);
         figures
     }
 }
@@ -145,15 +198,19 @@ fn stripe() -> usize {
 mod tests {
     use super::*;
 
+    fn served(status: u16, integration_failed: bool, counted: u8, latency: Duration) -> Served {
+        Served { status, integration_failed, counted, latency: Some(latency), ..Served::default() }
+    }
+
     #[test]
     fn requests_of_all_threads_are_counted() {
         let recorder = SideRecorder::default();
         std::thread::scope(|scope| {
             for _ in 0..2 * STRIPES {
                 scope.spawn(|| {
-                    recorder.record(200, false, 0, Duration::from_millis(2));
-                    recorder.record(404, false, 0b1000_0001, Duration::from_millis(3));
-                    recorder.record(504, true, 0b1, Duration::from_secs(29));
+                    recorder.record(served(200, false, 0, Duration::from_millis(2)));
+                    recorder.record(served(404, false, 0b1000_0001, Duration::from_millis(3)));
+                    recorder.record(served(504, true, 0b1, Duration::from_secs(29)));
                 });
             }
         });
@@ -169,6 +226,7 @@ mod tests {
             integration_errors: threads,
             counted: [2 * threads, 0, 0, 0, 0, 0, 0, threads],
             latencies,
+            classes: Classes([0, 0, 1, 0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0].map(|it| it * threads)),
         };
         assert_eq!(recorder.read(), expected);
     }
@@ -186,7 +244,12 @@ mod tests {
             let spread = f64::from(at % 97) / 97.0;
             let millis = 20.0 * 2_f64.powf(6.0 * (spread - 0.5) + 8.0 * rare.powi(50));
             let status = if at % 100 == 0 { 502 } else { 200 };
-            recorder.record(status, at % 100 == 0, 0b11, Duration::from_secs_f64(millis / 1e3));
+            recorder.record(served(
+                status,
+                at % 100 == 0,
+                0b11,
+                Duration::from_secs_f64(millis / 1e3),
+            ));
         }
         let size = bincode::serialize(&recorder.read()).expect("a message").len();
         assert!(size <= MAX_SIZE, "{size} bytes");

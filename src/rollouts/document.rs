@@ -133,6 +133,8 @@ mod tests {
         for tag in [
             "",
             "mirror=5m mirror-sample=2.5 mirror-methods=post mirror-headers=ETag mirror-ignore=a.b/c",
+            "max-outcome-shift=off",
+            "max-outcome-shift=25",
             "steps=0.5/7 hold=1h max-p99=20 watch=context.a:1.5 watch=context.b min-requests=9",
             "max-client-error-rate=100 max-slowdown=off on-failure=pause interval=3s",
         ] {

@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use turnpike_cluster::{Cluster, Message, NodeId, SendError};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Verb;
+use turnpike_observe::json_only;
 use turnpike_observe::route_figures::{ByRoute, keep_busiest};
-use turnpike_observe::side_figures::SideFigures;
+use turnpike_observe::side_figures::{OpenRequests, SideFigures};
 
 use crate::error::Error;
 use crate::judgement::Gathered;
@@ -45,6 +46,9 @@ pub struct Report {
     pub routes: ByRoute,
     /// The number of routes of the larger deployment.
     pub route_count: usize,
+    /// The canary's requests that have not ended.
+    #[serde(default, with = "json_only")]
+    pub open: OpenRequests,
 }
 
 /// The data plane of this node, as rollouts see it.
@@ -77,6 +81,15 @@ struct AskReport(AskFigures);
 impl Message for AskReport {
     const NAME: &'static str = "rollout/report";
     type Reply = (Option<Report>, Vec<Point>);
+}
+
+/// Requests the reply of [`AskReport`] in JSON, which has the fields that 0.3.0 does not know.
+#[derive(Serialize, Deserialize)]
+struct AskJson(AskFigures);
+
+impl Message for AskJson {
+    const NAME: &'static str = "rollout/report/2";
+    type Reply = String;
 }
 
 /// Asks which of these routes have traffic. The reply lists their indexes.
@@ -113,9 +126,14 @@ impl Exchange {
             async move { report.map(|report| report.stage) }
         });
         let (traffic, points) = (Arc::clone(&count), Arc::clone(&timelines));
-        cluster.receive(move |_, AskReport(AskFigures { api, stage })| {
+        let report = move |AskFigures { api, stage }| {
             let (api, stage) = (ApiId::new(api), StageName::new(stage));
-            std::future::ready((traffic.report(&api, &stage), points.points(&api, &stage)))
+            (traffic.report(&api, &stage), points.points(&api, &stage))
+        };
+        let binary = report.clone();
+        cluster.receive(move |_, AskReport(ask)| std::future::ready(binary(ask)));
+        cluster.receive(move |_, AskJson(ask)| {
+            std::future::ready(serde_json::to_string(&report(ask)).unwrap_or_default())
         });
         let traffic = Arc::clone(&count);
         cluster.receive(move |_, ask: AskTraffic| std::future::ready(used(&*traffic, &ask)));
@@ -164,6 +182,11 @@ impl Exchange {
             return Ok((self.count.report(api, stage), self.timelines.points(api, stage)));
         }
         let ask = || AskFigures { api: api.to_string(), stage: stage.to_string() };
+        match self.cluster.send(node, AskJson(ask()), TIMEOUT).await {
+            Err(error) if error.is_unknown_message() => {}
+            // A node whose reply is unreadable counts as silent, and holds the step.
+            reply => return Ok(serde_json::from_str(&reply?).unwrap_or_default()),
+        }
         match self.cluster.send(node, AskReport(ask()), TIMEOUT).await {
             Err(error) if error.is_unknown_message() && is_mirroring => Ok((None, Vec::new())),
             Err(error) if error.is_unknown_message() => {
@@ -212,7 +235,7 @@ fn used(traffic: &dyn Traffic, ask: &AskTraffic) -> Vec<usize> {
     (0..ask.routes.len()).filter(is_used).collect()
 }
 
-fn add(gathered: &mut Gathered, Report { stage, routes, route_count }: &Report) {
+fn add(gathered: &mut Gathered, Report { stage, routes, route_count, open }: &Report) {
     // A node that has just started again has forgotten when the measurement began.
     gathered.held = gathered.held.max(Duration::from_millis(stage.milliseconds));
     let Step { base, canary, .. } = &mut gathered.figures;
@@ -222,5 +245,8 @@ fn add(gathered: &mut Gathered, Report { stage, routes, route_count }: &Report) 
         gathered.routes.entry(name.clone()).or_default().merge(figures);
     }
     gathered.routes = keep_busiest(std::mem::take(&mut gathered.routes));
+    gathered.open.count += open.count;
+    gathered.open.oldest = gathered.open.oldest.max(open.oldest);
+    gathered.open.measured_since += open.measured_since;
     gathered.route_count = gathered.route_count.max(*route_count);
 }

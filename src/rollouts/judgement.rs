@@ -1,19 +1,22 @@
 //! Turns the measurements of all nodes into a verdict on the current step, with its reason.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use turnpike_cluster::NodeId;
 use turnpike_observe::route_figures::ByRoute;
+use turnpike_observe::side_figures::OpenRequests;
 
 use crate::rollout::Rollout;
 use crate::statistics::{
     self, Assessment, Check, Decision as Judgement, EarlierSteps, MirrorReport, Step, Verdict,
 };
 use crate::timeline::Point;
+use crate::{periods, requirements};
 
 /// A suspicion can extend a step to this multiple of its planned duration and requests.
 const MAX_EXTENSION: u32 = 3;
-/// The number of comparisons that a mirror step needs, unless `min-requests` is lower.
+/// The number of successful copies that a mirror step needs, unless `min-requests` is lower.
 const MIN_MIRRORED: u64 = 20;
 /// The time for which a mirror step waits at least for a route whose first copy is not finished. It
 /// covers the timeouts of a copy and of its first repetition.
@@ -37,6 +40,8 @@ pub(crate) struct Gathered {
     pub(crate) routes: ByRoute,
     /// The number of routes of the larger deployment.
     pub(crate) route_count: usize,
+    /// The canary's requests that have not ended.
+    pub(crate) open: OpenRequests,
     /// The points of the timeline that are not stored yet.
     pub(crate) points: Vec<Point>,
 }
@@ -62,26 +67,114 @@ pub(crate) fn judge(rollout: &Rollout, gathered: &Gathered) -> Judged {
 }
 
 fn of_share(rollout: &Rollout, gathered: &Gathered) -> Judged {
-    let (plan, mut steps) = (&rollout.plan, rollout.measured.clone());
-    steps.push(gathered.figures.clone());
-    let routes = rollout.routes.judge(&plan.checks(), &gathered.routes, gathered.route_count);
-    let judgement = statistics::decide(&plan.criteria, &steps).with_routes(routes);
-    let reason = match judgement.reasons().join("; ") {
-        none if none.is_empty() => {
-            format!("after {} requests to the canary", gathered.figures.canary.requests)
+    let (criteria, canary) = (&rollout.plan.criteria, &gathered.figures.canary);
+    let is_alone = rollout.percent() >= 100.0;
+    let mut routes = Cow::Borrowed(&gathered.routes);
+    if is_alone {
+        routes = Cow::Owned(periods::with_earlier_base(&routes));
+    }
+    let mut judgement = compare(rollout, gathered, &routes);
+    let mut reason = judgement.reasons().join("; ");
+    if is_alone && !reason.is_empty() {
+        reason += "; the base's figures are from earlier steps";
+    }
+    if judgement.verdict != Verdict::Worse
+        && let Some(judged) = without_base(rollout, gathered, &routes)
+    {
+        return judged;
+    }
+    let missing = requirements::missing_successes(criteria, canary, criteria.min_requests);
+    if missing.is_some() {
+        judgement.verdict = judgement.verdict.max(Verdict::NotEnoughYet);
+    }
+    let obstacle = match judgement.verdict {
+        Verdict::Worse => None,
+        Verdict::NotWorse => obstacle(rollout, gathered, &routes, &judgement),
+        Verdict::NotEnoughYet if reason.is_empty() => {
+            missing.or_else(|| Some("waiting for requests to the base".to_owned()))
         }
-        reasons => reasons,
+        Verdict::NotEnoughYet => missing.or_else(|| Some(reason.clone())),
     };
-    // Before the last step, a larger share settles a suspicion sooner than waiting does.
-    // A step at 100 percent compares nothing, so it does not count.
-    let next = plan.step_after(rollout.percent());
-    let is_last = rollout.percent() < 100.0 && next.is_none_or(|next| next >= 100.0);
+    if reason.is_empty() {
+        reason = format!("after {} successful responses of the canary", criteria.successes(canary));
+    }
+    Judged { obstacle, judgement, reason, mirror: None }
+}
+
+fn compare(rollout: &Rollout, gathered: &Gathered, routes: &ByRoute) -> Judgement {
+    let (plan, count) = (&rollout.plan, gathered.route_count);
+    let (judgement, mut findings) = if rollout.percent() >= 100.0 {
+        periods::against_past(plan, routes, count)
+    } else {
+        let mut steps = rollout.measured.clone();
+        steps.push(gathered.figures.clone());
+        let mut findings = rollout.routes.judge(&plan.checks(), routes, count);
+        findings.extend(rollout.shifts.judge(plan.shifts(), routes, count));
+        (statistics::decide(&plan.criteria, &steps), findings)
+    };
+    if findings.iter().all(|it| it.verdict != Verdict::Worse) {
+        findings.extend(periods::recent_faults(plan, routes, count));
+    }
+    judgement.with_routes(findings)
+}
+
+/// Condemns a failing canary although the base has no requests, as at 100 percent or with few
+/// sticky callers.
+fn without_base(rollout: &Rollout, gathered: &Gathered, routes: &ByRoute) -> Option<Judged> {
+    if gathered.figures.base.requests > 0 {
+        return None;
+    }
+    let criteria = &rollout.plan.criteria;
+    let routes = periods::with_open_requests(routes);
+    let unmeasured = || routes.iter().filter(|(_, it)| it.base.figures.requests == 0);
+    let of_route = unmeasured().find_map(|(name, route)| {
+        // Strangers can cause 4xx responses on any unused route, so only a lost one counts.
+        let lost = ("lost route", route.canary.lost);
+        let (cause, reason) = periods::without_base(criteria, &route.canary.figures, lost)?;
+        Some((Some(name.clone()), (cause, format!("{name}: {reason}"))))
+    });
+    let mut canary = gathered.figures.canary.clone();
+    canary.assume_successes(gathered.open.count);
+    let of_stage =
+        periods::without_base(criteria, &canary, ("4xx responses", canary.client_errors));
+    let of_stage = of_stage.filter(|_| unmeasured().count() == routes.len()).map(|it| (None, it));
+    let (route, (cause, reason)) = of_route.or(of_stage)?;
+    let judgement =
+        Judgement { route, cause: Some(cause.to_owned()), ..Judgement::of(Verdict::Worse) };
+    Some(Judged { judgement, reason, obstacle: None, mirror: None })
+}
+
+/// What a step waits for although the canary is not worse and has enough successes.
+fn obstacle(
+    rollout: &Rollout,
+    gathered: &Gathered,
+    routes: &ByRoute,
+    judgement: &Judgement,
+) -> Option<String> {
+    let (criteria, canary) = (&rollout.plan.criteria, &gathered.figures.canary);
+    // Before the last step, a larger share settles a suspicion sooner than waiting does. A step at
+    // 100 percent has wider tolerances, so the one before it counts as last too.
+    let is_last = rollout.plan.step_after(rollout.percent()).is_none_or(|next| next >= 100.0);
     // With little traffic, the number of requests determines the length of a step.
-    let most_requests = plan.criteria.min_requests.saturating_mul(MAX_EXTENSION.into());
-    let has_few_requests = gathered.figures.canary.requests < most_requests;
-    let may_wait = is_last && (has_few_requests || gathered.held < rollout.hold() * MAX_EXTENSION);
-    let suspect = judgement.routes.iter().find(|route| may_wait && route.is_suspicious());
-    Judged { obstacle: suspect.map(ToString::to_string), judgement, reason, mirror: None }
+    let has_few_requests =
+        canary.requests < criteria.min_requests.saturating_mul(MAX_EXTENSION.into());
+    let may_extend = has_few_requests || gathered.held < rollout.hold() * MAX_EXTENSION;
+    let suspect = judgement
+        .routes
+        .iter()
+        .find(|route| is_last && (route.is_typical() || may_extend && route.is_suspicious()))
+        .map(|route| format!("{route}; waiting for more requests on this route"));
+    let untested = |period: &ByRoute| {
+        let unserved = requirements::route_without_success(criteria, period).filter(|_| is_last);
+        requirements::outage(criteria, period, routes).or(unserved)
+    };
+    suspect.or_else(|| untested(routes)).or_else(|| untested(&periods::recent(routes))).or_else(
+        || {
+            let spare_time = gathered.held.checked_sub(rollout.hold())?;
+            let spare_successes = criteria.successes(canary).saturating_sub(criteria.min_requests);
+            requirements::open_requests(gathered.open, (spare_time, spare_successes))
+        },
+    )
 }
 
 fn of_mirror(rollout: &Rollout, gathered: &Gathered) -> Judged {
@@ -91,7 +184,8 @@ fn of_mirror(rollout: &Rollout, gathered: &Gathered) -> Judged {
     let mut slow = EarlierSteps::default().judge(&checks, routes, gathered.route_count);
     slow.retain(|route| route.canary - route.base >= MIN_MIRRORED_SLOWDOWN);
     let needed = plan.criteria.min_requests.min(MIN_MIRRORED);
-    let verdict = if report.compared < needed { Verdict::NotEnoughYet } else { Verdict::NotWorse };
+    let missing = requirements::missing_successes(&plan.criteria, &gathered.figures.canary, needed);
+    let verdict = if missing.is_some() { Verdict::NotEnoughYet } else { Verdict::NotWorse };
     let mut judgement = Judgement::of(verdict).with_routes(slow);
     let with = |result| report.differences.iter().filter(move |it| it.result == result);
     if let Some(worst) = with(Assessment::Worse).next() {
@@ -103,9 +197,8 @@ fn of_mirror(rollout: &Rollout, gathered: &Gathered) -> Judged {
         Verdict::Worse => worse.chain(judgement.reasons()).collect::<Vec<_>>().join("; "),
         Verdict::NotWorse => format!("no regression in {} mirrored requests", report.compared),
         Verdict::NotEnoughYet => format!(
-            "the mirror step needs {needed} compared requests, and has {}; send requests, or skip \
-             the step with `turnpike canary set`",
-            report.compared
+            "{}; send requests, or skip the mirror step with `turnpike canary set`",
+            missing.unwrap_or_default()
         ),
     };
     let limit = rollout.hold() * MAX_EXTENSION;
@@ -118,7 +211,14 @@ fn of_mirror(rollout: &Rollout, gathered: &Gathered) -> Judged {
         may_wait && route.mirror.compared == 0 && route.mirror.started + route.mirror.dropped > 0
     });
     let unchecked = unchecked.map(|(name, _)| format!("{name} has not been compared yet"));
-    Judged { judgement, reason, obstacle: suspect.or(unchecked), mirror: Some(report) }
+    let outage = requirements::outage(&plan.criteria, routes, routes);
+    let lacking = (judgement.verdict == Verdict::NotEnoughYet).then(|| reason.clone());
+    Judged {
+        judgement,
+        reason,
+        obstacle: suspect.or(lacking).or(unchecked).or(outage),
+        mirror: Some(report),
+    }
 }
 
 /// Why a share is held though its time is over, if the reason is nodes that don't answer.
@@ -145,9 +245,9 @@ mod tests {
     #[test]
     fn a_suspected_route_extends_the_last_step_that_compares() {
         let mut route = RouteFigures::default();
-        for _ in 0..12 {
+        for status in [401, 200, 200].repeat(12) {
             route.base.record(Served { status: 200, ..Served::default() });
-            route.canary.record(Served { status: 401, ..Served::default() });
+            route.canary.record(Served { status, ..Served::default() });
         }
         for (steps, seconds, requests, expected) in [
             ("50", 120, 1000, true),
@@ -161,6 +261,7 @@ mod tests {
             let routes = ByRoute::from([("GET /rare".to_owned(), route.clone())]);
             let held = Duration::from_secs(seconds);
             let mut gathered = Gathered { routes, held, ..Gathered::default() };
+            gathered.figures.base.requests = requests;
             gathered.figures.canary.requests = requests;
             let is_held = judge(&rollout, &gathered).obstacle.is_some();
             assert_eq!(is_held, expected, "{steps} {seconds} {requests}");
@@ -174,7 +275,7 @@ mod tests {
         let mut rollout = Rollout { plan, ..rollout(canary("2", 0.0, 1)) };
         rollout.canary.trial.get_or_insert_default().mirror = rollout.plan.mirror.clone();
         for (kind, [count, noise, compared], others, expected) in [
-            (Kind::FieldRemoved, [0, 0, 5], 5, (NotEnoughYet, false)),
+            (Kind::FieldRemoved, [0, 0, 5], 5, (NotEnoughYet, true)),
             (Kind::FieldRemoved, [19, 0, 20], 0, (Worse, false)),
             (Kind::FieldRemoved, [1, 0, 1], 500, (NotWorse, true)),
             (Kind::FieldRemoved, [1, 0, 3], 500, (NotWorse, false)),
@@ -190,7 +291,9 @@ mod tests {
                 (1, compared, others);
             let routes = ByRoute::from([("GET /rare".into(), rare), ("GET /busy".into(), busy)]);
             let held = Duration::from_secs(60);
-            let judged = judge(&rollout, &Gathered { routes, held, ..Gathered::default() });
+            let mut gathered = Gathered { routes, held, ..Gathered::default() };
+            gathered.figures.canary.requests = compared + others;
+            let judged = judge(&rollout, &gathered);
             let found = (judged.judgement.verdict, judged.obstacle.is_some());
             assert_eq!(found, expected, "{kind:?} {count} {noise} {compared}");
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::mirror_settings;
-use crate::statistics::{Check, Criteria, WIDE_TOLERANCE};
+use crate::statistics::{Check, Criteria, Shifts, WIDE_TOLERANCE};
 use turnpike_model::duration;
 use turnpike_model::rest::Mirror;
 use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
@@ -26,6 +26,9 @@ const UNLIMITED: f64 = 100.0;
 /// The setting for the latency of successful responses, and its default in percent.
 const SLOWDOWN: &str = "max-slowdown";
 const DEFAULT_SLOWDOWN: f64 = 50.0;
+
+/// The setting for the distribution of outcomes.
+const SHIFT: &str = "max-outcome-shift";
 
 /// How a canary is rolled out.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -49,6 +52,9 @@ pub struct Plan {
     /// Tolerated increase in the median latency of each route's successful responses, in percent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_slowdown: Option<f64>,
+    /// Tolerated growth of any class of outcomes in percentage points, unless it is the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_outcome_shift: Option<f64>,
     /// The mirror step that precedes the first share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirror: Option<Box<Mirror>>,
@@ -71,8 +77,8 @@ pub enum PlanError {
     #[error(
         "unknown rollout setting {0}; the settings are steps, hold, interval, max-error-rate, \
          max-client-error-rate, max-integration-error-rate, max-p50, max-p90, max-p95, max-p99, \
-         max-slowdown, watch, min-requests, on-failure, webhook, mirror, mirror-sample, \
-         mirror-methods, mirror-headers and mirror-ignore"
+         max-slowdown, max-outcome-shift, watch, min-requests, on-failure, webhook, mirror, \
+         mirror-sample, mirror-methods, mirror-headers and mirror-ignore"
     )]
     Unknown(String),
     /// A setting has a value that it can't have.
@@ -104,6 +110,7 @@ impl Default for Plan {
             on_failure: OnFailure::Rollback,
             webhook: None,
             max_slowdown: None,
+            max_outcome_shift: None,
             mirror: None,
         }
     }
@@ -173,6 +180,27 @@ impl Plan {
         Check::all(&self.criteria, self.max_slowdown)
     }
 
+    /// The comparisons of classes of outcomes.
+    pub(crate) fn shifts(&self) -> Shifts<'_> {
+        let tolerance = self.max_outcome_shift.unwrap_or(WIDE_TOLERANCE);
+        Shifts { criteria: &self.criteria, slowdown: self.max_slowdown, tolerance }
+    }
+
+    /// The plan with wide tolerances, for comparisons that ordinary variation could otherwise decide.
+    pub(crate) fn widened(&self) -> Self {
+        Self {
+            criteria: self.criteria.widened(WIDE_TOLERANCE, DEFAULT_SLOWDOWN),
+            max_slowdown: self.max_slowdown.map(|it| it.max(DEFAULT_SLOWDOWN)),
+            max_outcome_shift: self.max_outcome_shift.filter(|it| *it > WIDE_TOLERANCE),
+            ..self.clone()
+        }
+    }
+
+    /// A setting of the plan that releases before 0.4.0 would ignore.
+    pub fn newest_setting(&self) -> Option<&'static str> {
+        self.max_outcome_shift.map(|_| SHIFT)
+    }
+
     /// Interval between comparisons: a short step is looked at when it ends.
     pub(crate) fn interval(&self) -> Duration {
         let mirror = self.mirror.as_ref().map_or(u64::MAX, |mirror| mirror.seconds);
@@ -199,6 +227,8 @@ impl Plan {
             "max-integration-error-rate" => criteria.max_integration_error_rate = tolerance()?,
             SLOWDOWN if value == OFF => self.max_slowdown = None,
             SLOWDOWN => self.max_slowdown = tolerance()?,
+            SHIFT if value == OFF => self.max_outcome_shift = Some(UNLIMITED),
+            SHIFT => self.max_outcome_shift = tolerance()?.filter(|it| *it != WIDE_TOLERANCE),
             "max-p50" => criteria.p50 = tolerance()?,
             "max-p90" => criteria.p90 = tolerance()?,
             "max-p95" => criteria.p95 = tolerance()?,

@@ -9,7 +9,7 @@ use turnpike_model::rest::{Canary, Mirror};
 use turnpike_observe::route_figures::ByRoute;
 
 use crate::plan::Plan;
-use crate::statistics::{Decision as Judgement, EarlierSteps, MirrorReport, Step};
+use crate::statistics::{Decision as Judgement, EarlierShifts, EarlierSteps, MirrorReport, Step};
 use crate::timeline::{self, Point};
 use crate::warnings::Warning;
 
@@ -55,6 +55,9 @@ pub struct Rollout {
     /// The evidence of earlier shares for each route. Dropped when the rollout is over.
     #[serde(default, skip_serializing_if = "EarlierSteps::is_empty")]
     pub routes: EarlierSteps,
+    /// The evidence of earlier shares for each class of outcomes. Dropped when the rollout is over.
+    #[serde(default, skip_serializing_if = "EarlierShifts::is_empty")]
+    pub shifts: EarlierShifts,
     /// The problems that were found before the start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Warning>,
@@ -72,6 +75,10 @@ pub struct Standing {
     pub rollouts: StageRollouts,
     /// The present comparison, if a rollout is under way.
     pub now: Option<Present>,
+    /// The stage's own deployment.
+    pub deployment: Option<DeploymentId>,
+    /// The stage's canary, also if it is a manual one or waits for its rollout.
+    pub canary: Option<Canary>,
 }
 
 /// What nodes have counted since the canary has its present share.
@@ -84,7 +91,9 @@ pub struct Present {
     pub figures: Step,
     /// The measurements of each route.
     pub routes: ByRoute,
-    /// Why the next step can't come, apart from the verdict and the step's duration.
+    /// The number of successful responses from the canary's integrations.
+    pub successes: u64,
+    /// What the step is waiting for, apart from its duration.
     pub held_by: Option<String>,
 }
 
@@ -94,7 +103,7 @@ pub struct Present {
 pub enum State {
     /// The canary's share grows step by step.
     Running,
-    /// The canary keeps its share until somebody decides.
+    /// The canary's share does not grow. A worse canary is still rolled back.
     Paused,
     /// The stage serves the canary's deployment.
     Promoted,

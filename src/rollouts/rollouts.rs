@@ -18,7 +18,7 @@ use crate::error::Error;
 use crate::exchange::{Count, Exchange};
 use crate::judgement::{Judged, judge};
 use crate::plan::Plan;
-use crate::rollout::{self, Present, Rollout, StageRollouts, Standing, State};
+use crate::rollout::{self, Present, Rollout, StageRollouts, Standing};
 use crate::stage::{Change, Stage};
 use crate::telemetry;
 use crate::turn::{self, Order, Turn};
@@ -144,13 +144,16 @@ impl Rollouts {
     ) -> BoxFuture<'a, Result<Standing, Error>> {
         Box::pin(async move {
             let seen = self.look(api, stage)?;
-            if seen.stage.is_none() {
-                return Err(Error::NoStage);
-            }
+            let found = seen.stage.as_ref().ok_or(Error::NoStage)?;
+            let deployment = found.deployment().cloned();
+            let canary = found.canary().cloned();
             let mut rollouts = seen.rollouts();
-            let Some(open) = rollouts.open() else { return Ok(Standing { rollouts, now: None }) };
+            let Some(open) = rollouts.open() else {
+                return Ok(Standing { rollouts, now: None, deployment, canary });
+            };
             let gathered = self.inner.exchange.gather(api, stage, open).await;
             let Judged { judgement, obstacle, mirror, .. } = judge(open, &gathered);
+            let successes = open.plan.criteria.successes(&gathered.figures.canary);
             if let Some(open) = rollouts.rollouts.last_mut().filter(|_| mirror.is_some()) {
                 open.mirror = mirror;
             }
@@ -158,11 +161,12 @@ impl Rollouts {
             let now = Present {
                 judgement,
                 held: gathered.held,
+                successes,
                 held_by: obstacle,
                 figures: gathered.figures,
                 routes: gathered.routes,
             };
-            Ok(Standing { rollouts, now: Some(now) })
+            Ok(Standing { rollouts, now: Some(now), deployment, canary })
         })
     }
 
@@ -245,7 +249,7 @@ impl Rollouts {
             }
         }
         match rollouts.latest() {
-            Some(latest) if latest.state == State::Running => {
+            Some(latest) if latest.state.is_open() => {
                 // The webhook may still lack the end of the rollout before.
                 let (decided, _) =
                     join(self.compare((api, stage), &seen, latest), self.tell(api, stage)).await;
@@ -262,18 +266,19 @@ impl Rollouts {
         }
     }
 
-    /// Compares both sides of a running rollout, and stores what follows.
+    /// Compares both sides of a running or paused rollout, and stores what follows.
     async fn compare(
         &self,
         (api, stage): (&ApiId, &StageName),
         seen: &Seen,
         rollout: &Rollout,
     ) -> Result<(), turnpike_catalog::Error> {
-        let (exchange, now) = (&self.inner.exchange, self.now());
+        let exchange = &self.inner.exchange;
         let gathered = exchange.gather(api, stage, rollout).await;
         let totals = (rollout.measurement(), gathered.held, gathered.figures.clone());
-        exchange.timelines.add((api, stage), totals, now);
-        if let Some(mut decided) = turn::decide(&seen.rollouts(), &gathered, self.now()) {
+        let decided = turn::decide(&seen.rollouts(), &gathered, self.now());
+        exchange.timelines.add((api, stage), totals, self.now(), decided.is_some());
+        if let Some(mut decided) = decided {
             decided.rollouts.add_points(&gathered.points);
             decided.rollouts.add_points(&exchange.timelines.points(api, stage));
             self.commit((api, stage), seen, decided).await?;

@@ -42,7 +42,8 @@ impl Rollouts {
                 }
                 check_releases(self.catalog().cluster()).await?;
             }
-            let warnings = self.warnings((api, stage), found, &deployment).await?;
+            let mut warnings = self.warnings((api, stage), found, &deployment).await?;
+            warnings.extend(Warning::of_plan(&plan));
             let wish = Wish { deployment, variables, plan, by, warnings: warnings.clone() };
             if is_dry_run {
                 turn::begin(found, &seen.rollouts(), wish, 0)?;

@@ -45,6 +45,7 @@ pub(crate) fn rollout(canary: Canary) -> Rollout {
         decisions: Vec::new(),
         is_to_be_told: false,
         routes: Default::default(),
+        shifts: Default::default(),
         warnings: Vec::new(),
         timeline: Vec::new(),
         mirror: None,

@@ -91,7 +91,13 @@ struct Recent {
 
 impl Timelines {
     /// Adds a point for what a measurement has counted since the previous call.
-    pub(crate) fn add(&self, place: (&ApiId, &StageName), now: (u64, Duration, Step), at: u64) {
+    pub(crate) fn add(
+        &self,
+        place: (&ApiId, &StageName),
+        now: (u64, Duration, Step),
+        at: u64,
+        is_decisive: bool,
+    ) {
         let mut all = self.0.lock();
         let recent = all.entry((place.0.clone(), place.1.clone())).or_default();
         let (measurement, age, step) = &now;
@@ -100,7 +106,7 @@ impl Timelines {
         }
         let (length, before) = (age.saturating_sub(recent.last.1), &recent.last.2);
         // A comparison follows each decision at once, before there is anything to show.
-        if length < Duration::from_millis(500) {
+        if length < Duration::from_millis(500) && !is_decisive {
             return;
         }
         let point = Point {

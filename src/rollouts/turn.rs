@@ -13,7 +13,7 @@ use crate::judgement::{Gathered, Judged, judge};
 use crate::plan::{OnFailure, Plan};
 use crate::rollout::{Action, Decision, Rollout, StageRollouts, State};
 use crate::stage::{Change, Stage};
-use crate::statistics::{Decision as Judgement, EarlierSteps, Verdict};
+use crate::statistics::{Decision as Judgement, EarlierShifts, EarlierSteps, Verdict};
 use crate::warnings::Warning;
 
 /// Time for which a webhook is tried again that does not answer.
@@ -77,12 +77,14 @@ pub(crate) fn begin(
             deployment,
             percent_traffic: 0.0,
             stage_variable_overrides: None,
-            use_stage_cache: false,
+            use_stage_cache: true,
             trial: None,
         },
         Some(canary) if canary.deployment == deployment => canary.clone(),
         Some(canary) => return Err(Error::OtherCanary(canary.deployment.clone())),
     };
+    // Without the cache, the canary's share would multiply the load on the backends.
+    canary.use_stage_cache |= stage.waits_for_rollout();
     if !variables.is_empty() {
         canary.stage_variable_overrides.get_or_insert_default().extend(variables);
     }
@@ -100,6 +102,7 @@ pub(crate) fn begin(
         decisions: Vec::new(),
         is_to_be_told: false,
         routes: EarlierSteps::default(),
+        shifts: EarlierShifts::default(),
         warnings,
         timeline: Vec::new(),
         mirror: None,
@@ -128,6 +131,7 @@ pub(crate) fn begin_by_tag(
                     "the mirror step was skipped: WebSocket APIs can't be mirrored".to_owned();
                 warnings.push(Warning { route: None, kind: "no-mirror".to_owned(), message });
             }
+            warnings.extend(Warning::of_plan(&plan));
             let (deployment, variables) = (canary.deployment.clone(), Strings::new());
             let by = format!("by the stage's tag {ROLLOUT_TAG}");
             begin(stage, rollouts, Wish { deployment, variables, plan, by, warnings }, now).ok()
@@ -228,9 +232,9 @@ pub(crate) fn obey(
     Ok(Turn { rollouts: rollouts.with_latest(rollout), change })
 }
 
-/// Decides about a running rollout; none if it goes on as it is.
+/// Decides about a running or paused rollout; none if it goes on as it is.
 pub(crate) fn decide(rollouts: &StageRollouts, gathered: &Gathered, now: u64) -> Option<Turn> {
-    let mut rollout = rollouts.open().filter(|open| open.state == State::Running)?.clone();
+    let mut rollout = rollouts.open()?.clone();
     let Judged { judgement, reason, obstacle, mirror } = judge(&rollout, gathered);
     let is_over = gathered.held >= rollout.hold();
     rollout.mirror = mirror.or(rollout.mirror);
@@ -238,6 +242,7 @@ pub(crate) fn decide(rollouts: &StageRollouts, gathered: &Gathered, now: u64) ->
         Verdict::Worse if rollout.plan.on_failure == OnFailure::Rollback => {
             Some(roll_back(&mut rollout, reason, Some(judgement), now))
         }
+        _ if rollout.state == State::Paused => return None,
         Verdict::Worse => {
             rollout.state = State::Paused;
             note(&mut rollout, Action::Paused, reason, Some(judgement), now);
@@ -250,6 +255,7 @@ pub(crate) fn decide(rollouts: &StageRollouts, gathered: &Gathered, now: u64) ->
                 if rollout.mirroring().is_none() {
                     rollout.measured.push(gathered.figures.clone());
                     rollout.routes.add(&rollout.plan.checks(), &gathered.routes);
+                    rollout.shifts.add(rollout.plan.shifts(), &gathered.routes);
                 }
                 share(&mut rollout, next, now);
                 note(&mut rollout, Action::Raised, reason, Some(judgement), now);
@@ -294,6 +300,7 @@ fn finish(rollout: &mut Rollout, state: State) {
     // The decisions have what people want to know of them.
     rollout.measured.clear();
     rollout.routes = EarlierSteps::default();
+    rollout.shifts = EarlierShifts::default();
 }
 
 /// Gives the canary a share, and has nodes count anew.

@@ -17,7 +17,7 @@ pub fn shown(standing: &Standing) -> Value {
     let mut rollouts = standing.rollouts.rollouts.iter().rev().map(rollout);
     let latest = rollouts.next();
     let now = standing.now.as_ref().map(|now| {
-        let mut routes: Vec<_> = now.routes.iter().collect();
+        let mut routes: Vec<_> = now.routes.iter().filter(|(_, it)| it.requests() > 0).collect();
         routes.sort_by_key(|(_, figures)| Reverse(figures.requests()));
         let routes = routes.into_iter().take(MAX_ROUTES).map(|(name, route)| {
             let (base, canary) = (side(&route.base.figures), side(&route.canary.figures));
@@ -25,6 +25,7 @@ pub fn shown(standing: &Standing) -> Value {
         });
         json!({
             "heldSeconds": now.held.as_secs(),
+            "successes": now.successes,
             "heldBy": now.held_by,
             "base": side(&now.figures.base),
             "canary": side(&now.figures.canary),
@@ -32,12 +33,20 @@ pub fn shown(standing: &Standing) -> Value {
             "routes": routes.collect::<Vec<_>>(),
         })
     });
-    json!({ "rollout": latest, "now": now, "earlier": rollouts.collect::<Vec<_>>() })
+    let canary = standing.canary.as_ref();
+    let stage = json!({
+        "deploymentId": standing.deployment,
+        "canaryDeploymentId": canary.map(|it| &it.deployment),
+        "percentTraffic": canary.map(|it| it.percent_traffic),
+        "awaitsRollout": canary.and_then(|it| it.trial.as_ref()).is_some_and(|it| it.measurement == 0),
+    });
+    json!({ "rollout": latest, "now": now, "earlier": rollouts.collect::<Vec<_>>(), "stage": stage })
 }
 
-/// What was counted of one side; latencies in milliseconds.
+/// What was counted of one side; latencies in milliseconds, if any was measured.
 fn side(figures: &SideFigures) -> Value {
-    let latency = |q| figures.latencies.quantile(q).as_secs_f64() * 1e3;
+    let latencies = Some(&figures.latencies).filter(|it| it.total() > 0);
+    let latency = |q| latencies.map(|it| it.quantile(q).as_secs_f64() * 1e3);
     json!({
         "requests": figures.requests,
         "serverErrors": figures.server_errors,
@@ -80,6 +89,7 @@ pub(crate) fn plan(plan: &Plan) -> Value {
         "maxClientErrorRate": or_off(criteria.max_client_error_rate),
         "maxIntegrationErrorRate": margin(criteria.max_integration_error_rate),
         "maxSlowdown": or_off(plan.max_slowdown),
+        "maxOutcomeShift": or_off(Some(plan.shifts().tolerance).filter(|it| *it < 100.0)),
         "maxP50": margin(criteria.p50),
         "maxP90": margin(criteria.p90),
         "maxP95": margin(criteria.p95),
@@ -131,9 +141,10 @@ fn finding(finding: &Finding) -> Value {
 }
 
 fn route_finding(finding: &RouteFinding) -> Value {
+    let setting = finding.criterion.map_or("maxSlowdown", setting);
     json!({
         "route": finding.route,
-        "setting": finding.criterion.map_or("maxSlowdown", setting),
+        "setting": if finding.is_shift { "maxOutcomeShift" } else { setting },
         "cause": finding.cause,
         "unit": if finding.is_latency() { "ms" } else { "%" },
         "result": result(finding.verdict),

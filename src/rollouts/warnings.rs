@@ -8,6 +8,8 @@ use turnpike_model::http::{self, RouteKey};
 use turnpike_model::id::{ApiId, DeploymentId};
 use turnpike_model::rest::{self, AuthorizationType, PathPart, Verb};
 
+use crate::plan::Plan;
+
 /// Maximum number of warnings of a rollout.
 pub(crate) const MAX_WARNINGS: usize = 50;
 
@@ -20,6 +22,20 @@ pub struct Warning {
     pub kind: String,
     /// The problem, as a sentence.
     pub message: String,
+}
+
+impl Warning {
+    /// The warning about a plan in which the base is never measured.
+    pub(crate) fn of_plan(plan: &Plan) -> Option<Self> {
+        (plan.steps == [100.0]).then(|| Self {
+            route: None,
+            kind: "no-comparison".to_owned(),
+            message:
+                "the plan starts at 100 percent, so only the canary's errors can be judged; add \
+                      a smaller step to compare the canary with the base"
+                    .to_owned(),
+        })
+    }
 }
 
 /// A route of a deployment, as far as it decides who may call it.

@@ -29,7 +29,7 @@ pub struct Criteria {
     pub p95: Option<f64>,
     /// Tolerated excess of the latency's 99th percentile, in percent of the base's.
     pub p99: Option<f64>,
-    /// Requests that the canary has to answer in a step before its share can grow.
+    /// Successful responses that the canary needs in a step before its share can grow.
     pub min_requests: u64,
 }
 
@@ -92,6 +92,30 @@ pub(crate) const WIDE_TOLERANCE: f64 = 10.0;
 const WIDE_EVIDENCE: f64 = 1000.0;
 
 impl Criteria {
+    /// The same criteria with at least these tolerances, in percentage points and in percent.
+    pub(crate) fn widened(&self, rates: f64, latencies: f64) -> Self {
+        let rate = |tolerance: Option<f64>| tolerance.map(|it| it.max(rates));
+        let latency = |tolerance: Option<f64>| tolerance.map(|it| it.max(latencies));
+        Self {
+            max_error_rate: rate(self.max_error_rate),
+            max_client_error_rate: rate(self.max_client_error_rate),
+            max_integration_error_rate: rate(self.max_integration_error_rate),
+            max_counted: self.max_counted.map(rate),
+            p50: latency(self.p50),
+            p90: latency(self.p90),
+            p95: latency(self.p95),
+            p99: latency(self.p99),
+            min_requests: self.min_requests,
+        }
+    }
+
+    /// The number of successful responses from a side's integrations. A plan that does not compare
+    /// 4xx responses accepts them as successes.
+    pub(crate) fn successes(&self, side: &SideFigures) -> u64 {
+        let rejected = self.max_client_error_rate.map_or(0, |_| side.admitted_client_errors());
+        side.admitted().saturating_sub(side.failures() + rejected)
+    }
+
     /// The criteria that are set, each with its tolerance.
     pub(super) fn chosen(&self) -> impl Iterator<Item = (Criterion, f64)> {
         let rates = [
@@ -160,8 +184,19 @@ impl Criterion {
         if let Some(q) = self.quantile() {
             return slower_than(base, canary, q, |quantile| quantile);
         }
-        let side = |side: &SideFigures| Side::rate(side.requests, self.errors(side));
-        Sample { base: side(base), canary: side(canary) }
+        let requests = |side: &SideFigures| match self {
+            // Rejected requests cannot fail, and would dilute the rate.
+            Self::ErrorRate | Self::IntegrationErrorRate => side.admitted(),
+            // During an outage, requests that would get 4xx fail too.
+            Self::ClientErrorRate => side.requests.saturating_sub(side.server_errors),
+            _ => side.requests,
+        };
+        // The base rejects all requests for a new route, but it still fails none of them.
+        let of_base = if base.admitted() == 0 { base.requests } else { requests(base) };
+        Sample {
+            base: Side::rate(of_base, self.errors(base)),
+            canary: Side::rate(requests(canary), self.errors(canary)),
+        }
     }
 
     /// The requests that have failed by a criterion that compares rates.

@@ -5,6 +5,7 @@ mod criteria;
 mod evidence;
 mod mirror;
 mod routes;
+mod shifts;
 #[cfg(test)]
 mod simulation;
 #[cfg(test)]
@@ -23,6 +24,8 @@ use evidence::Evidence;
 pub use mirror::{Assessment, MirrorFinding, MirrorReport};
 pub(crate) use routes::Check;
 pub use routes::{ALL_ROUTES, EarlierSteps, RouteFinding};
+pub use shifts::EarlierShifts;
+pub(crate) use shifts::Shifts;
 pub use verdict::Verdict;
 
 /// One step of a rollout so far: the figures of both sides, summed over all nodes.
@@ -41,7 +44,7 @@ pub struct Step {
 pub struct Decision {
     /// Worse if it is worse by any criterion; not worse if it is by none and all have enough.
     pub verdict: Verdict,
-    /// One for each criterion.
+    /// One for each criterion that was measured in the current step.
     pub findings: Vec<Finding>,
     /// The comparisons of single routes that are above their tolerance, worst first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -65,7 +68,7 @@ impl Decision {
 
     /// Adds the findings of routes. A single worse route makes the canary worse.
     pub(crate) fn with_routes(mut self, routes: Vec<RouteFinding>) -> Self {
-        self.routes = routes;
+        self.routes = routes::worst_first(routes);
         let main = self.blamed().first().map(|it| (it.route.clone(), it.cause.clone()));
         (self.route, self.cause) = main.unzip();
         if self.route.is_some() {
@@ -82,10 +85,14 @@ impl Decision {
         let worse = self.routes.iter().filter(|it| it.verdict == Verdict::Worse);
         let (overall, mut blamed): (Vec<_>, Vec<_>) = worse.partition(|it| it.route == ALL_ROUTES);
         let is_proven = |route: &&RouteFinding| match route.criterion {
+            _ if route.is_shift => {
+                route.route != ALL_ROUTES
+                    && overall.iter().any(|it| it.cause == route.cause || route.falls_to.is_some())
+            }
             Some(of) => {
                 self.findings.iter().any(|it| it.criterion == of && it.verdict == Verdict::Worse)
             }
-            None => !overall.is_empty() && route.route != ALL_ROUTES,
+            None => overall.iter().any(|it| !it.is_shift) && route.route != ALL_ROUTES,
         };
         if blamed.is_empty() {
             blamed.extend(self.routes.iter().find(is_proven));
@@ -128,7 +135,7 @@ pub struct Finding {
 /// Decides on the figures of all steps so far, the current one last. The order of the steps
 /// matters, and the figures of a step may grow between two calls.
 pub fn decide(criteria: &Criteria, steps: &[Step]) -> Decision {
-    let findings: Vec<Finding> = criteria
+    let mut findings: Vec<Finding> = criteria
         .chosen()
         .map(|(criterion, tolerance)| {
             let needed = criteria.evidence_needed(criterion);
@@ -139,6 +146,10 @@ pub fn decide(criteria: &Criteria, steps: &[Step]) -> Decision {
     let without_criteria =
         if requests >= criteria.min_requests { Verdict::NotWorse } else { Verdict::NotEnoughYet };
     let verdict = findings.iter().map(|finding| finding.verdict).max().unwrap_or(without_criteria);
+    findings.retain(|finding| {
+        let current = steps.last().map(|step| finding.criterion.sample(&step.base, &step.canary));
+        finding.verdict == Verdict::Worse || !Comparison::of(current.as_slice()).is_empty()
+    });
     Decision { findings, ..Decision::of(verdict) }
 }
 
@@ -149,23 +160,21 @@ fn find(
     min_requests: u64,
     steps: &[Step],
 ) -> Finding {
-    // With all requests at the canary there is nothing to compare.
-    let compared = steps.iter().filter(|step| step.share < 100.0);
     let samples: Vec<Sample> =
-        compared.map(|step| criterion.sample(&step.base, &step.canary)).collect();
-    let is_alone = steps.last().is_some_and(|step| step.share >= 100.0);
+        steps.iter().map(|step| criterion.sample(&step.base, &step.canary)).collect();
     let tolerated = |base: f64| criterion.tolerated(base, tolerance);
     let Evidence { odds, since } = Evidence::of(&samples, tolerated);
     let requests = steps.last().map_or(0, |step| step.canary.requests);
     let is_within = |samples: &[Sample]| {
         let compared = Comparison::of(samples);
         if compared.is_empty() {
-            return is_alone;
+            // A base that only fails has no latencies, and must not hold back its repair.
+            return steps.last().is_some_and(|step| step.base.requests > 0);
         }
         compared.canary() <= tolerated(compared.base())
             || requests >= min_requests.saturating_mul(PATIENCE) && compared.is_chance()
     };
-    let current = if is_alone { samples.len() } else { samples.len().saturating_sub(1) };
+    let current = samples.len().saturating_sub(1);
     let verdict = if odds >= evidence_needed {
         Verdict::Worse
     } else if requests >= min_requests && is_within(&samples[current..]) && is_within(&samples) {
@@ -173,7 +182,9 @@ fn find(
     } else {
         Verdict::NotEnoughYet
     };
-    let shown = Comparison::of(&samples[since.unwrap_or(0)..]);
+    let shown = Comparison::of(
+        &samples[since.filter(|_| verdict != Verdict::NotWorse).unwrap_or(current)..],
+    );
     Finding {
         criterion,
         verdict,

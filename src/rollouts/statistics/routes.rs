@@ -19,7 +19,7 @@ use super::verdict::{Verdict, formatted};
 /// The name of the comparison of latencies over all routes.
 pub const ALL_ROUTES: &str = "(all routes)";
 /// The evidence that a single test would need. The tests of routes share it.
-const EVIDENCE: f64 = 2000.0;
+pub(super) const EVIDENCE: f64 = 2000.0;
 /// The evidence above which a route delays the canary's promotion.
 const SUSPICIOUS: f64 = 100.0;
 /// The number of rejected requests that prove a lost route. Chance plays no part in routing, but a
@@ -31,6 +31,8 @@ const MIN_SLOWDOWN: f64 = 2.0;
 const MIN_LATENCIES: u64 = 10;
 /// Maximum number of findings in a decision.
 const MAX_FINDINGS: usize = 10;
+/// A fault is typical of a route from this excess in percentage points, and this number of requests.
+const TYPICAL: (f64, u64) = (50.0, 2);
 
 /// One comparison that is made for each route, with its tolerance.
 #[derive(Clone, Copy, Debug)]
@@ -48,6 +50,10 @@ pub struct RouteFinding {
     pub route: String,
     /// The criterion; none for a slowdown.
     pub criterion: Option<Criterion>,
+    /// Whether a class of outcomes was compared. `criterion` then only tells earlier releases that
+    /// the values are rates.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_shift: bool,
     /// The kind of fault, such as `lost route`.
     pub cause: String,
     /// The canary's route that receives this route's requests.
@@ -153,6 +159,7 @@ impl EarlierSteps {
         for (name, figures) in step {
             let earlier = self.routes.entry(name.clone()).or_default();
             earlier.figures.merge(figures);
+            earlier.figures.periods = Default::default();
             earlier.figures.base.figures.latencies = Default::default();
             earlier.figures.canary.figures.latencies = Default::default();
             earlier.tallies.resize(checks.len(), Tally::default());
@@ -170,7 +177,7 @@ impl EarlierSteps {
     }
 
     /// Compares each route in the current step and the earlier ones. `route_count` is the number of
-    /// routes of the larger deployment. Returns the worst findings first.
+    /// routes of the larger deployment.
     pub(crate) fn judge(
         &self,
         checks: &[Check],
@@ -202,8 +209,6 @@ impl EarlierSteps {
             let route = (ALL_ROUTES, [&no_figures, &all]);
             findings.extend(self.find(*check, (self.slowdown, slowdown), route, EVIDENCE));
         }
-        findings.sort_by(|a, b| b.verdict.cmp(&a.verdict).then(b.evidence.total_cmp(&a.evidence)));
-        findings.truncate(MAX_FINDINGS);
         findings
     }
 
@@ -227,6 +232,7 @@ impl EarlierSteps {
         (evidence > 1.0).then(|| RouteFinding {
             route: route.to_owned(),
             criterion: check.criterion(),
+            is_shift: false,
             cause: check.cause(&figures),
             verdict: if is_proven { Verdict::Worse } else { Verdict::NotEnoughYet },
             base: compared.base(),
@@ -240,7 +246,24 @@ impl EarlierSteps {
     }
 }
 
+/// Keeps the findings with the most evidence, and as many typical faults.
+pub(super) fn worst_first(mut findings: Vec<RouteFinding>) -> Vec<RouteFinding> {
+    // A proven fault usually shifts the route's outcomes too, which says nothing new.
+    let proven = findings.iter().filter(|it| !it.is_shift && it.verdict == Verdict::Worse);
+    let proven: Vec<_> = proven.map(|it| it.route.clone()).collect();
+    findings.retain(|it| !it.is_shift || !proven.contains(&it.route));
+    findings.sort_by(|a, b| b.verdict.cmp(&a.verdict).then(b.evidence.total_cmp(&a.evidence)));
+    let rest = findings.split_off(MAX_FINDINGS.min(findings.len()));
+    findings.extend(rest.into_iter().filter(RouteFinding::is_typical).take(MAX_FINDINGS));
+    findings
+}
+
 impl RouteFinding {
+    /// Whether most of the route's responses have the fault, however few they are.
+    pub(crate) fn is_typical(&self) -> bool {
+        !self.is_latency() && self.canary - self.base >= TYPICAL.0 && self.requests >= TYPICAL.1
+    }
+
     /// Whether the values are latencies instead of rates.
     pub fn is_latency(&self) -> bool {
         self.criterion.is_none_or(|criterion| criterion.quantile().is_some())
@@ -257,7 +280,9 @@ impl fmt::Display for RouteFinding {
         write!(f, "{}: {}", self.route, self.cause)?;
         if let Some(other) = &self.falls_to {
             let criterion = self.criterion.unwrap_or(Criterion::P50);
-            write!(f, " (its requests go to {other}), {criterion}")?;
+            let compared =
+                if self.is_shift { "other outcomes".to_owned() } else { criterion.to_string() };
+            write!(f, " (its requests go to {other}), {compared}")?;
         }
         let [canary, base, tolerated] =
             [self.canary, self.base, self.tolerated].map(|it| formatted(it, self.is_latency()));

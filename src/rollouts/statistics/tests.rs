@@ -35,9 +35,7 @@ fn verdicts_follow_from_the_figures() {
             vec![good.clone(), good.clone(), step(25.0, (750, 7), (250, 25))],
             Verdict::Worse,
         ),
-        ("a new step", vec![good.clone(), step(5.0, (95, 0), (5, 0))], Verdict::NotEnoughYet),
-        ("no base left", vec![good, step(100.0, (3, 0), (500, 5))], Verdict::NotWorse),
-        ("never a base", vec![step(100.0, (0, 0), (500, 5))], Verdict::NotWorse),
+        ("a new step", vec![good, step(5.0, (95, 0), (5, 0))], Verdict::NotEnoughYet),
         ("no base yet", vec![step(50.0, (0, 0), (500, 5))], Verdict::NotEnoughYet),
         ("errors without requests", vec![step(1.0, (0, 9), (0, 9))], Verdict::NotEnoughYet),
     ] {

@@ -56,12 +56,16 @@ pub(super) fn check_of_stage(tags: &Strings) -> Result<(), Error> {
     }
 }
 
-/// Rejects a tag with settings of release 0.3.0 while a node runs an earlier release. As the leader, that node
+/// Rejects a tag with settings that the release of some node lacks. As the leader, that node
 /// could not parse the plan, and would serve new deployments without a rollout.
 pub(crate) async fn check_releases(catalog: &Catalog, tags: &Strings) -> Result<(), Error> {
     let Some(Ok(plan)) = tags.get(ROLLOUT_TAG).map(|plan| Plan::of_tag(plan)) else {
         return Ok(());
     };
+    let is_named = |name: &&str| tags[ROLLOUT_TAG].contains(&format!("{name}="));
+    if let Some(setting) = ["max-outcome-shift", "mirror-values"].into_iter().find(is_named) {
+        require_upgraded(catalog.cluster(), setting).await.map_err(Error::conflict)?;
+    }
     let is_new = plan.mirror.is_some() || tags[ROLLOUT_TAG].contains("max-slowdown=");
     match is_new {
         true => turnpike_rollouts::check_releases(catalog.cluster()).await.map_err(|error| {

@@ -7,11 +7,13 @@ use http::{HeaderValue, Method, StatusCode};
 
 use super::access::{policy, resource_policy};
 use super::failures::broken;
+use super::monitoring::access_log::Ending;
+use super::monitoring::trial;
 use super::state::{Accepted, Context, Outcome, Routed};
 use super::transform::sources::Sources;
 use crate::authorizer::decide;
 use crate::message::{Details, Refusal};
-use crate::stage::{CachePolicy, CachedResponse, Lookup, MAX_CACHED_BODY};
+use crate::stage::{CachePolicy, CachedResponse, Lookup, MAX_CACHED_BODY, Side};
 use turnpike_http::{Body, FieldValue, Known, MAX_UNCOUNTED, Reply, memory};
 use turnpike_mapping::parameters::Source;
 use turnpike_model::rest::{GatewayResponseType, UnauthorizedCacheControl};
@@ -42,6 +44,7 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
     };
     let context = outcome.context();
     let Some(key) = key(policy, context) else { return Ok(Found::Nothing(accepted, None)) };
+    let (key, is_sampled) = in_rollout(key, context);
     let mut is_ignored = false;
     if wants_fresh(context) {
         match policy.unauthorized.filter(|_| !may_invalidate(&accepted.routed, context)) {
@@ -59,7 +62,14 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
             Some(UnauthorizedCacheControl::SucceedWithoutResponseHeader) => {}
         }
     }
-    let looked = policy.cache.look_up(key).await;
+    let looked = if is_sampled {
+        if let Some((compared, entry)) = context.compared.as_ref().zip(policy.cache.get(&key)) {
+            compared.bypassed.get_or_init(|| entry);
+        }
+        Lookup::Miss(policy.cache.reserve(key))
+    } else {
+        policy.cache.look_up(key).await
+    };
     if is_ignored {
         outcome.warning = Some(IGNORED);
     }
@@ -68,18 +78,56 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
             policy.hits.increment(1);
             outcome.was_cached = Some(true);
             outcome.decided("cache", |_| "hit: the endpoint was not called".to_owned());
-            Ok(Found::Answer(Reply {
-                status: entry.status,
-                headers: entry.headers.clone(),
-                body: Body::Whole(entry.body.clone()),
-            }))
+            Ok(Found::Answer(reply_of(&entry)))
         }
         Lookup::Miss(reservation) => {
             policy.misses.increment(1);
             outcome.was_cached = Some(false);
-            outcome.decided("cache", |_| "miss".to_owned());
-            Ok(Found::Nothing(accepted, Some(reservation)))
+            let decision =
+                if is_sampled { "bypassed: a rollout measures the request" } else { "miss" };
+            outcome.decided("cache", |_| decision.to_owned());
+            // A bypassed entry stays as it is, because an error could replace it.
+            let compared = outcome.context().compared.as_ref();
+            let has_entry = compared.is_some_and(|it| it.bypassed.get().is_some());
+            Ok(Found::Nothing(accepted, (!has_entry).then_some(reservation)))
         }
+    }
+}
+
+fn reply_of(entry: &CachedResponse) -> Reply {
+    Reply {
+        status: entry.status,
+        headers: entry.headers.clone(),
+        body: Body::Whole(entry.body.clone()),
+    }
+}
+
+/// Returns a request's key during a rollout, and whether the rollout measures the request.
+fn in_rollout(key: Arc<str>, context: &Context) -> (Arc<str>, bool) {
+    let Some((compared, (trial, side))) = context.compared.as_ref().zip(trial::measuring(context))
+    else {
+        return (key, false);
+    };
+    // The responses of a canary that was rolled back must not reappear in the next attempt.
+    let key = if side == Side::Canary { format!("{}\n{key}", trial.number()).into() } else { key };
+    (key, compared.sample(trial, side, true).for_route)
+}
+
+/// If a request has failed only because a rollout made it bypass the cache, the failure counts for
+/// the rollout, and the caller gets the cached response.
+#[inline(never)]
+pub(super) fn fall_back(result: &mut Result<Reply, Refusal>, outcome: &mut Outcome) {
+    let Some(entry) = outcome.context().compared.as_ref().and_then(|it| it.bypassed.get()) else {
+        return;
+    };
+    let status = result.as_ref().map_or_else(|refusal| refusal.status, |reply| reply.status);
+    if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS {
+        let cached = reply_of(entry);
+        trial::record_early(
+            outcome,
+            &Ending { status, length: None, refusal: result.as_ref().err() },
+        );
+        *result = Ok(cached);
     }
 }
 
@@ -128,6 +176,12 @@ pub(super) async fn keep(
         outcome.context().method().and_then(|method| method.staged.cache.as_ref());
     let Some(policy) = policy else { return Ok(()) };
     if outcome.context().kind.is_http() && !is_reusable(reply, policy) {
+        return Ok(());
+    }
+    // A rollout does not see hits, so it would not notice that callers keep getting the failure.
+    if reply.status.is_server_error()
+        && matches!(trial::measuring(outcome.context()), Some((_, Side::Canary)))
+    {
         return Ok(());
     }
     // Without room to gather it, the response is streamed.

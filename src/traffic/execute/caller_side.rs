@@ -5,6 +5,7 @@
 
 use super::Backends;
 use super::endpoint::check_entrance;
+use super::monitoring::trial;
 use super::state::{Located, Outcome, Routed};
 use super::{access, route};
 use crate::message::Refusal;
@@ -33,6 +34,7 @@ pub(super) async fn choose(
 
 fn on_side(located: Located, side: Side, outcome: &mut Outcome) -> Result<Located, Refusal> {
     outcome.context_mut().changed_side(side);
+    trial::open(&located.stage, side, outcome);
     outcome.decided("canary", |_| match side {
         Side::Base => "the caller is served by the base deployment".to_owned(),
         Side::Canary => "the caller is served by the canary".to_owned(),

@@ -63,6 +63,7 @@ use access::{api_key, quota, throttle, token_holder};
 use backends::Backends;
 use cache::Found;
 use monitoring::access_log::Ending;
+use monitoring::trial;
 use state::{Admitted, Located, Outcome};
 use transform::compression;
 use turnpike_http::{Body, Known, Presence, Reply};
@@ -226,7 +227,13 @@ impl Execute {
         };
         let keyed = throttle::pass(keyed, outcome).await?;
         let admitted = quota::spend(keyed, keys, outcome).await?;
-        let mut reply = perform(admitted, &self.backends, outcome).await?;
+        let mut reply = {
+            let mut result = perform(admitted, &self.backends, outcome).await;
+            if outcome.was_cached.is_some() {
+                cache::fall_back(&mut result, outcome);
+            }
+            result?
+        };
         compression::deflate(&mut reply, outcome.context()).await?;
         Ok(reply)
     }
@@ -248,6 +255,7 @@ impl Execute {
 fn mark(reply: &mut Reply, outcome: &Outcome) {
     cors::mark(reply, outcome.context());
     outcome.mark(reply);
+    trial::observe(reply, outcome);
     mirror::observe(reply, outcome);
 }
 

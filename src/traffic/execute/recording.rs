@@ -4,6 +4,7 @@
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::Stream;
@@ -15,8 +16,10 @@ use super::monitoring::access_log::Ending;
 use super::monitoring::monitor::Monitor;
 use super::monitoring::{diagnosis, samples, trial};
 use super::state::Outcome;
-use crate::message::Refusal;
 use turnpike_http::{Body, BodyError, ByteStream, Reply, observe_lengths};
+
+/// A stream that still delivers data after this time counts for a rollout, because it may never end.
+const LONG_STREAM: Duration = Duration::from_secs(30);
 
 /// Records the outcome of a request.
 #[inline(always)]
@@ -27,13 +30,7 @@ pub(super) fn record(monitor: &Monitor, outcome: &mut Outcome, ending: &Ending<'
         diagnosis::count_unrouted(outcome.context(), ending);
     }
     samples::request(outcome, ending, latency);
-    // Callers who give up must not hide a canary that hangs.
-    let has_left = ending.status.as_u16() == Refusal::CALLER_LEFT;
-    trial::record(
-        outcome,
-        ending,
-        if has_left { StatusCode::GATEWAY_TIMEOUT } else { ending.status },
-    );
+    trial::record(outcome, ending, ending.status);
     monitor.end(outcome, ending, ending.status);
 }
 
@@ -59,6 +56,16 @@ struct Recorded {
 }
 
 impl Recorded {
+    fn measure_if_long(&mut self) {
+        if let Some(outcome) = &mut self.outcome
+            && outcome.context().compared.as_ref().is_some_and(|it| !it.is_measured.get())
+            && outcome.started.elapsed() >= LONG_STREAM
+        {
+            let ending = Ending { status: self.status, length: Some(self.sent), refusal: None };
+            trial::record_early(outcome, &ending);
+        }
+    }
+
     /// A response that has failed counts with the status that the failure has before a response
     /// begins.
     fn end(&mut self, failure: Option<BodyError>) {
@@ -89,6 +96,7 @@ impl Stream for Recorded {
                 if Some(this.sent) == this.length {
                     this.end(None);
                 }
+                this.measure_if_long();
             }
             Some(Err(error)) => this.end(Some(error.clone())),
             None => this.end(None),

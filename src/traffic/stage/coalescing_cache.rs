@@ -186,7 +186,8 @@ impl<V: Weighed> CoalescingCache<V> {
         }
     }
 
-    fn get(&self, key: &str) -> Option<Arc<V>> {
+    /// Looks a value up without waiting.
+    pub(crate) fn get(&self, key: &str) -> Option<Arc<V>> {
         let entry = self.entries.get(key)?;
         if entry.expires > Instant::now() {
             return Some(Arc::clone(&entry.value));

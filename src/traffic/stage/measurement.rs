@@ -1,7 +1,7 @@
 //! Counts what both sides of a stage answer, while a rollout decides between them.
 
-use std::collections::HashMap;
-use std::sync::atomic::AtomicU32;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -12,10 +12,14 @@ use tokio::time::Instant;
 use super::canary::Side;
 use turnpike_model::rest::{Mirror, Trial};
 use turnpike_observe::access_log;
+use turnpike_observe::cache_sample::{CacheSample, Pace};
 use turnpike_observe::route_figures::{
     ByRoute, MAX_MEASURED_ROUTES, OTHER_ROUTES, RouteFigures, Served, keep_busiest,
 };
-use turnpike_observe::side_figures::{MAX_COUNTED, SideFigures, SideRecorder};
+use turnpike_observe::side_figures::{MAX_COUNTED, OpenRequests, SideFigures, SideRecorder};
+
+/// Maximum time for which a request holds a step. It is above the longest timeout of integrations.
+const MAX_OPEN: Duration = Duration::from_secs(16 * 60);
 
 /// The figures of a measurement on this node.
 #[derive(Clone, Debug)]
@@ -32,6 +36,8 @@ pub struct Measured {
     pub routes: ByRoute,
     /// The number of routes of the larger deployment.
     pub route_count: usize,
+    /// The canary's requests that have not ended.
+    pub open: OpenRequests,
 }
 
 /// This node's measurements of one route. It is created by the route's first request.
@@ -39,10 +45,13 @@ pub struct Measured {
 pub struct RouteRecorder {
     /// The measurements, which a request locks for a few additions.
     pub figures: Mutex<RouteFigures>,
+    /// The number of callers' requests in progress.
+    pub(crate) open: AtomicU64,
     /// The number of mirrored requests in progress.
     pub copies: AtomicU32,
     /// The base's latest response to a mirrored request that can't be repeated.
     pub previous: Mutex<Option<Arc<MirroredResponse>>>,
+    sample: Mutex<CacheSample>,
 }
 
 /// The parts of a response that a mirror step compares.
@@ -67,22 +76,65 @@ pub(super) struct Measurement {
     base: SideRecorder,
     canary: SideRecorder,
     routes: Mutex<HashMap<String, Arc<RouteRecorder>>>,
+    sample: Mutex<CacheSample>,
+    /// The number of requests in `canary`.
+    measured: AtomicU64,
+    /// The canary's open requests in the order of their start, each with its start and the value of
+    /// `measured` then.
+    open: Mutex<BTreeMap<u64, (Instant, u64)>>,
+}
+
+/// A request of the canary. Its step waits for it until this is dropped.
+pub(crate) struct OpenRequest(Arc<Measurement>, u64);
+
+impl Drop for OpenRequest {
+    fn drop(&mut self) {
+        self.0.open.lock().remove(&self.1);
+    }
+}
+
+/// The measurements in which a request counts.
+#[derive(Clone, Copy)]
+pub(crate) struct Sampled {
+    pub(crate) for_stage: bool,
+    pub(crate) for_route: bool,
 }
 
 impl Measurement {
     /// The counters of a trial: those of `had` if its number is the same. None as long as nothing
     /// is measured.
     pub(super) fn of(trial: Option<&Trial>, had: Option<Arc<Self>>) -> Option<Arc<Self>> {
-        let number = trial.map(|trial| trial.measurement).filter(|number| *number != 0)?;
-        let same = had.filter(|had| had.number == number);
-        let new = || Self {
+        let number = trial.map(|trial| trial.measurement).filter(|number| *number != 0);
+        if had.as_ref().map(|had| had.number) == number {
+            return had;
+        }
+        let number = number?;
+        let routes = had.map(|had| had.routes.lock().clone()).unwrap_or_default();
+        let routes = routes.into_iter().map(|(name, route)| {
+            let figures = Mutex::new(route.figures.lock().for_next_step());
+            (name, Arc::new(RouteRecorder { figures, ..RouteRecorder::default() }))
+        });
+        Some(Arc::new(Self {
             number,
             began: Instant::now(),
             base: SideRecorder::default(),
             canary: SideRecorder::default(),
-            routes: Mutex::default(),
-        };
-        Some(same.unwrap_or_else(|| Arc::new(new())))
+            routes: Mutex::new(routes.collect()),
+            sample: Mutex::default(),
+            measured: AtomicU64::default(),
+            open: Mutex::default(),
+        }))
+    }
+
+    fn open_requests(&self) -> OpenRequests {
+        let open = self.open.lock();
+        let mut waited = open.values().skip_while(|(started, _)| started.elapsed() > MAX_OPEN);
+        let Some((started, measured)) = waited.next() else { return OpenRequests::default() };
+        OpenRequests {
+            count: 1 + waited.count() as u64,
+            oldest: started.elapsed(),
+            measured_since: self.measured.load(Relaxed) - measured,
+        }
     }
 }
 
@@ -93,7 +145,11 @@ pub struct CompiledTrial {
     /// The settings of the mirror step, while that step is in progress.
     pub mirror: Option<Arc<Mirror>>,
     measurement: Arc<Measurement>,
-    /// The recorder of each route of the base, then of the canary, then of unmatched requests.
+    /// Whether any method of either side is cached.
+    pub(super) has_cache: bool,
+    /// Whether the canary gets all requests.
+    pub(super) is_alone: bool,
+    /// The recorder of each route of the base, then of the canary.
     slots: Box<[OnceLock<Arc<RouteRecorder>>]>,
     route_count: usize,
 }
@@ -107,7 +163,9 @@ impl CompiledTrial {
             failure_fields: fields.map(name).collect(),
             mirror: trial.mirror.clone().map(Arc::from),
             measurement,
-            slots: (0..=sizes[0] + sizes[1]).map(|_| OnceLock::new()).collect(),
+            has_cache: false,
+            is_alone: false,
+            slots: (0..sizes[0] + sizes[1]).map(|_| OnceLock::new()).collect(),
             route_count: sizes[0].max(sizes[1]),
         }
     }
@@ -131,28 +189,68 @@ impl CompiledTrial {
         }))
     }
 
-    /// Records a request that was answered. Bit `i` of `counted` says that it has failed by the
-    /// `i`-th field.
-    pub fn record(
+    /// The number of the measurement, which changes with each step.
+    pub(crate) fn number(&self) -> u64 {
+        self.measurement.number
+    }
+
+    /// Notes the start of a request that the canary serves.
+    pub(crate) fn open(&self) -> OpenRequest {
+        let mut open = self.measurement.open.lock();
+        let key = open.last_key_value().map_or(0, |(last, _)| last + 1);
+        open.insert(key, (Instant::now(), self.measurement.measured.load(Relaxed)));
+        OpenRequest(Arc::clone(&self.measurement), key)
+    }
+
+    /// Decides where a request counts. `cached` is its route, if that is cached on either side.
+    /// The stage's sample also covers the other routes, so that both sides have the same mix.
+    pub(crate) fn sample(
         &self,
         side: Side,
-        status: u16,
-        integration_failed: bool,
-        counted: u8,
-        latency: Duration,
-    ) {
-        let recorder = match side {
-            Side::Base => &self.measurement.base,
-            Side::Canary => &self.measurement.canary,
+        cached: Option<&RouteRecorder>,
+        is_admitted: bool,
+    ) -> Sampled {
+        let adds_load = is_admitted && cached.is_some();
+        let takes = |sample: &Mutex<CacheSample>, pace| match side {
+            Side::Base => sample.lock().takes_base(),
+            Side::Canary => {
+                sample.lock().takes_canary(pace, adds_load, self.measurement.began.elapsed())
+            }
         };
-        recorder.record(status, integration_failed, counted, latency);
+        let for_stage = !self.has_cache || takes(&self.measurement.sample, Pace::STAGE);
+        let for_route = for_stage || cached.is_none_or(|route| takes(&route.sample, Pace::ROUTE));
+        Sampled { for_stage, for_route }
+    }
+
+    /// Records a request for the whole stage.
+    pub fn record(&self, side: Side, served: Served) {
+        match side {
+            Side::Base => self.measurement.base.record(served),
+            Side::Canary => {
+                self.measurement.measured.fetch_add(1, Relaxed);
+                self.measurement.canary.record(served);
+            }
+        }
+    }
+
+    /// Records a request for its route.
+    pub(crate) fn record_route(&self, route: &RouteRecorder, side: Side, served: Served) {
+        let now = self.measurement.began.elapsed();
+        route.figures.lock().record(side == Side::Canary, served, now);
     }
 
     /// What has been recorded so far.
     pub fn read(&self) -> Measured {
-        let Measurement { number, began, base, canary, routes } = &*self.measurement;
+        let Measurement { number, began, base, canary, routes, .. } = &*self.measurement;
+        // Read first, because a request that ends meanwhile must not be missing from both.
+        let open = self.measurement.open_requests();
         let routes = routes.lock().clone();
-        let routes = routes.into_iter().map(|(name, route)| (name, route.figures.lock().clone()));
+        let routes = routes.into_iter().filter_map(|(name, route)| {
+            let mut figures = route.figures.lock().clone();
+            figures.periods.open = route.open.load(Relaxed);
+            figures.periods.earlier_base.take_if(|_| !self.is_alone);
+            (figures != RouteFigures::default()).then_some((name, figures))
+        });
         Measured {
             measurement: *number,
             age: began.elapsed(),
@@ -160,6 +258,7 @@ impl CompiledTrial {
             canary: canary.read(),
             routes: keep_busiest(routes.collect()),
             route_count: self.route_count,
+            open,
         }
     }
 }

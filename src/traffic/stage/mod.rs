@@ -46,6 +46,7 @@ pub use compiled::{
 pub use directory::Directory;
 pub use domain_names::{BasePaths, Destination, DomainNames};
 pub use measurement::{CompiledTrial, Measured, MirroredResponse, RouteRecorder};
+pub(crate) use measurement::{OpenRequest, Sampled};
 pub use path_start::first_segment;
 pub use private_access::PrivateAccess;
 pub use router::{Found, PathParameters, Router};

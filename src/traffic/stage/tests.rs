@@ -359,7 +359,7 @@ fn a_measurement_outlives_changes_of_the_stage_until_the_next_one_begins() {
         let canary = Canary { trial: Some(trial(measurement)), ..canary(percent) };
         let compiled = stages.compile(&Stage { canary: Some(canary), ..stage() });
         if let Some(trial) = compiled.trial() {
-            trial.record(Side::Canary, 200, false, 0, Duration::from_millis(1));
+            trial.record(Side::Canary, Default::default());
         }
         slot.store(Some(Arc::new(compiled)));
         let measured = directory.measured(&api, &name);

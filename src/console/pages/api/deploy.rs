@@ -125,7 +125,7 @@ fn mirror() -> impl Iterator<Item = Field> {
     [duration].into_iter().chain(options.map(|field| field.folded("Mirror options")))
 }
 
-fn criteria() -> [Field; 9] {
+fn criteria() -> [Field; 10] {
     let percentile =
         |name, label| Line.of(name, label).hint("Such as +20%. Default: not compared.");
     [
@@ -137,6 +137,9 @@ fn criteria() -> [Field; 9] {
         Line.of("maxSlowdown", "Allowed slowdown").hint(
             "The median latency of successful responses, or “off”. Default: +50%, unless you set \
              a percentile below.",
+        ),
+        Line.of("maxOutcomeShift", "Allowed growth of other outcomes").hint(
+            "Such as redirects or empty responses. In percentage points, or “off”. Default: +10%.",
         ),
         Line.of("maxIntegrationErrorRate", "Allowed increase in failed integrations")
             .hint("In percentage points. Default: not compared."),
@@ -152,7 +155,7 @@ fn criteria() -> [Field; 9] {
 
 fn rules() -> [Field; 4] {
     [
-        Number.of("minRequests", "Minimum canary requests per step").hint("Default: 200."),
+        Number.of("minRequests", "Successful canary responses per step").hint("Default: 200."),
         Line.of("interval", "Interval between comparisons").hint("Default: 10s."),
         Choice.of("onFailure", "If the canary is worse").among("=Roll back|pause=Pause"),
         Line.of("webhook", "Webhook URL").hint("The result of the rollout is posted to this URL."),

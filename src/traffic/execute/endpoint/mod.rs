@@ -77,6 +77,7 @@ pub(super) fn locate(
         remove_forged(&mut request);
     }
     if stage.canary.is_some() {
+        trial::open(&stage, side, outcome);
         trial::attribute_request(&stage, &request, &path, outcome);
     }
     if let Err(refusal) = check_entrance(&stage, side, form, outcome) {

@@ -42,6 +42,7 @@ pub(super) async fn call(
         }
     }
     exchange.consume_body();
+    exchange.is_copy = outcome.is_copy;
     exchange.caller = outcome.caller.take();
     exchange.attempts = outcome.is_traced().then(RefCell::default);
     let result = backends.integrations.exchange(call, &mut exchange, started).await;

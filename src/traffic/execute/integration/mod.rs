@@ -32,6 +32,7 @@ pub(super) async fn call(
     outcome: &mut Outcome,
 ) -> Result<Answered, Refusal> {
     let Prepared { routed, call, overrides } = prepared;
+    outcome.is_integrated = true;
     if !routed.method.response_variables.is_empty() {
         outcome.keep_details();
     }

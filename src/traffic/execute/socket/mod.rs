@@ -19,7 +19,7 @@ use tokio::time::Instant;
 pub use handshake::Connected;
 pub use message::{Answered, Message};
 
-use super::monitoring::log_lines;
+use super::monitoring::{log_lines, trial};
 use super::state::{Accepted, Context, Mapped, Outcome, Routed, SocketEvent};
 use super::{Backends, Execute, integration, integration_request, integration_response};
 use crate::message::{Refusal, Request};
@@ -53,6 +53,7 @@ impl Execute {
         let (stage, side) =
             found.ok_or_else(|| Refusal::forbidden("the stage no longer exists"))?;
         outcome.context_mut().located(&stage, side, None);
+        trial::open(&stage, side, outcome);
         self.monitor.begin(outcome);
         Ok((stage, side))
     }

@@ -20,7 +20,7 @@ use crate::authorizer::{Authorized, Denied};
 use crate::execute::headers::spelled_trace_id;
 use crate::integration::lambda::FUNCTION_ERROR;
 use crate::message::{Peer, Refusal, Request};
-use crate::stage::{CompiledAuthorizer, CompiledRoute};
+use crate::stage::{CompiledAuthorizer, CompiledRoute, OpenRequest};
 use turnpike_http::client::http1;
 use turnpike_http::{FieldValue, Headers, Known, Presence, Reply};
 use turnpike_model::rest::GatewayResponseType;
@@ -47,6 +47,12 @@ pub(crate) struct Outcome {
     pub(crate) caller: Option<Weak<dyn Presence>>,
     /// Number of attempts that failed before the one that decided the request.
     pub(crate) retried: u8,
+    /// Whether the integration was called, even if it is a mock.
+    pub(crate) is_integrated: bool,
+    /// Whether the request is a mirror step's copy.
+    pub(crate) is_copy: bool,
+    /// Makes the current step of a rollout wait for the request.
+    pub(crate) open: Option<Box<OpenRequest>>,
     /// X-Ray trace ID, for integrations whose responses carry it.
     pub(crate) trace_id: Option<String>,
     /// Duration of the integration's call, if it was called.
@@ -96,6 +102,9 @@ impl Outcome {
             latency: None,
             caller: None,
             retried: 0,
+            is_integrated: false,
+            is_copy: false,
+            open: None,
             trace_id: None,
             integration_latency: None,
             integration_status: None,

@@ -253,7 +253,13 @@ impl CompiledStage {
         let canary = settings.zip(canary).map(|(canary, deployed)| {
             let trial = trial.zip(measurement);
             let sizes = [base.size, deployed.size];
-            let trial = trial.map(|(trial, counters)| CompiledTrial::new(trial, counters, sizes));
+            let trial = trial.map(|(trial, counters)| {
+                let mut trial = CompiledTrial::new(trial, counters, sizes);
+                let mut methods = base.methods().chain(deployed.methods());
+                trial.has_cache = methods.any(|method| method.staged.cache.is_some());
+                trial.is_alone = canary.percent_traffic >= 100.0;
+                trial
+            });
             CompiledCanary::new(canary, deployed, (api, name), tags, trial)
         });
         let access_log = AccessLog::compile(access_log);

@@ -157,7 +157,7 @@ fn measure(side: &Value, member: &str) -> String {
     let (value, requests) = (side.number(member), side.number("requests"));
     match member {
         "requests" => text::figure(value),
-        _ if requests == 0.0 => String::new(),
+        _ if requests == 0.0 || side[member].is_null() => String::new(),
         "serverErrors" | "clientErrors" => text::figure(100.0 * value / requests),
         _ => text::figure(value),
     }

@@ -119,10 +119,10 @@ fn progress(rollout: &Value, now: &Value) -> Markup {
     let (plan, is_mirroring) = (&rollout["plan"], rollout["isMirroring"] == true);
     let mirror = turnpike_model::duration::seconds(plan.str("mirror")).filter(|_| is_mirroring);
     let duration = mirror.map_or(plan.number("holdSeconds"), |seconds| seconds as f64);
-    let requests = if is_mirroring { "Mirrored requests" } else { "Canary requests at this step" };
+    let requests = if is_mirroring { "Successful copies" } else { "Successful canary responses" };
     let bars = [
         ("Time at this step", now.number("heldSeconds"), duration, " s"),
-        (requests, now.number("canary/requests"), plan.number("minRequests"), ""),
+        (requests, now.number("successes"), plan.number("minRequests"), ""),
     ];
     html! {
         div.minimums { @for (label, value, minimum, unit) in bars {
@@ -137,15 +137,16 @@ fn progress(rollout: &Value, now: &Value) -> Markup {
 
 /// The settings of a rollout's plan that have a value.
 pub(super) fn plan(plan: &Value) -> Markup {
-    const SETTINGS: [(&str, &str); 20] = [
+    const SETTINGS: [(&str, &str); 21] = [
         ("Steps (%)", "steps"),
         ("Step duration", "hold"),
-        ("Minimum requests per step", "minRequests"),
+        ("Successful responses per step", "minRequests"),
         ("Comparison interval", "interval"),
         ("If the canary is worse", "onFailure"),
         ("Tolerance for 5xx", "maxErrorRate"),
         ("Tolerance for 4xx", "maxClientErrorRate"),
         ("Tolerated slowdown", "maxSlowdown"),
+        ("Tolerance for other outcomes", "maxOutcomeShift"),
         ("Tolerance for failed integrations", "maxIntegrationErrorRate"),
         ("Tolerance for the median", "maxP50"),
         ("Tolerance for p90", "maxP90"),
