@@ -86,7 +86,8 @@ struct Start {
     /// responses are compared. A worse canary is stopped before any caller reaches it.
     #[arg(long, value_name = "DURATION")]
     mirror: Option<String>,
-    /// Share of requests to mirror, after the first 100 of each route on each node [default: 10].
+    /// Share of requests to mirror. With rare routes and repetitions, copies add at most twice this
+    /// share to the backends' load [default: 10].
     #[arg(long, value_name = "PERCENT", requires = "mirror")]
     mirror_sample: Option<String>,
     /// Methods to mirror in addition to GET and HEAD. Their side effects happen twice.
@@ -95,6 +96,9 @@ struct Start {
     /// Response headers to compare in addition to Content-Type.
     #[arg(long, value_name = "NAME,...", requires = "mirror")]
     mirror_headers: Option<String>,
+    /// Also compare the values in response bodies, except those that vary in the base.
+    #[arg(long, requires = "mirror")]
+    mirror_values: bool,
     /// JSON fields to exclude from the comparison, such as meta.debug.
     #[arg(long, value_name = "PATH,...", requires = "mirror")]
     mirror_ignore: Option<String>,
@@ -244,6 +248,7 @@ impl Start {
             "mirrorSample": self.mirror_sample,
             "mirrorMethods": self.mirror_methods,
             "mirrorHeaders": self.mirror_headers,
+            "mirrorValues": self.mirror_values.then_some(true),
             "mirrorIgnore": self.mirror_ignore,
             "steps": self.steps,
             "hold": self.hold,

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 /// Maximum number of differences that are kept for a route.
 pub const MAX_DIFFERENCES: usize = 16;
 
-/// The ways in which the canary's response can differ from the base's, most severe first.
+/// The ways in which the canary's response can differ from the base's. The discriminants order them
+/// by severity. Messages use the order of the declarations, so a new kind comes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Kind {
     /// The canary has no route for the request.
@@ -22,13 +23,15 @@ pub enum Kind {
     /// A compared header has another value.
     HeaderChanged,
     /// The canary's status differs, but is not worse.
-    OtherStatus,
+    OtherStatus = 7,
     /// A JSON array has no elements.
     ArrayEmptied,
     /// A JSON field is new.
     FieldAdded,
     /// A compared header is new.
     HeaderAdded,
+    /// A JSON field, or a body that is not JSON, has another value.
+    ValueChanged = 6,
 }
 
 impl Kind {

@@ -28,7 +28,10 @@ pub fn read_start(
     let mut settings = Vec::new();
     for (name, value) in document {
         match (name.as_str(), value) {
-            (_, Value::Null) | ("hasWebhook", Value::Bool(false)) => {}
+            (_, Value::Null) | ("hasWebhook" | "mirrorValues", Value::Bool(false)) => {}
+            ("mirrorValues", Value::Bool(true)) => {
+                settings.push((in_kebab_case(name), value.to_string()))
+            }
             _ if READ_ONLY.iter().any(|(it, with)| it == name && document.contains_key(*with)) => {}
             ("hasWebhook", _) if document.get("webhook").is_some_and(Value::is_string) => {}
             ("hasWebhook", _) => return Err(Error::Missing("webhook")),
@@ -134,7 +137,7 @@ mod tests {
             "",
             "mirror=5m mirror-sample=2.5 mirror-methods=post mirror-headers=ETag mirror-ignore=a.b/c",
             "max-outcome-shift=off",
-            "max-outcome-shift=25",
+            "max-outcome-shift=25 mirror=1m mirror-values=true",
             "steps=0.5/7 hold=1h max-p99=20 watch=context.a:1.5 watch=context.b min-requests=9",
             "max-client-error-rate=100 max-slowdown=off on-failure=pause interval=3s",
         ] {

@@ -23,6 +23,10 @@ pub(crate) fn set(
         "mirror-methods" => extend(&mut mirror.methods, value, method),
         "mirror-headers" => extend(&mut mirror.headers, value, header),
         "mirror-ignore" => extend(&mut mirror.ignored, value, field),
+        "mirror-values" => value
+            .parse()
+            .map(|it| mirror.compares_values = it)
+            .map_err(|_| "expected true or false"),
         _ => return None,
     })
 }

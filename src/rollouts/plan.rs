@@ -78,7 +78,7 @@ pub enum PlanError {
         "unknown rollout setting {0}; the settings are steps, hold, interval, max-error-rate, \
          max-client-error-rate, max-integration-error-rate, max-p50, max-p90, max-p95, max-p99, \
          max-slowdown, max-outcome-shift, watch, min-requests, on-failure, webhook, mirror, \
-         mirror-sample, mirror-methods, mirror-headers and mirror-ignore"
+         mirror-sample, mirror-methods, mirror-headers, mirror-values and mirror-ignore"
     )]
     Unknown(String),
     /// A setting has a value that it can't have.
@@ -198,7 +198,8 @@ impl Plan {
 
     /// A setting of the plan that releases before 0.4.0 would ignore.
     pub fn newest_setting(&self) -> Option<&'static str> {
-        self.max_outcome_shift.map(|_| SHIFT)
+        let values = self.mirror.as_ref().filter(|it| it.compares_values).map(|_| "mirror-values");
+        self.max_outcome_shift.map(|_| SHIFT).or(values)
     }
 
     /// Interval between comparisons: a short step is looked at when it ends.

@@ -103,6 +103,7 @@ pub(crate) fn plan(plan: &Plan) -> Value {
         "mirrorMethods": mirror.map(|it| &it.methods),
         "mirrorHeaders": mirror.map(|it| &it.headers),
         "mirrorIgnore": mirror.map(|it| &it.ignored),
+        "mirrorValues": mirror.and_then(|it| it.compares_values.then_some(true)),
         "hasWebhook": plan.webhook.is_some(),
         "holdSeconds": plan.hold_seconds,
         "intervalSeconds": plan.interval_seconds,

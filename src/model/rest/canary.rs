@@ -51,6 +51,9 @@ pub struct Mirror {
     pub headers: Vec<String>,
     /// The paths of JSON fields that are not compared, such as `meta.debug`.
     pub ignored: Vec<String>,
+    /// Whether the values in bodies are compared, and not only their structure.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub compares_values: bool,
 }
 
 impl Default for Mirror {
@@ -61,6 +64,7 @@ impl Default for Mirror {
             methods: vec!["GET".to_owned(), "HEAD".to_owned()],
             headers: vec!["content-type".to_owned()],
             ignored: Vec::new(),
+            compares_values: false,
         }
     }
 }

@@ -84,7 +84,8 @@ impl MirrorReport {
             report.dropped += mirror.dropped;
             report.bodies_skipped += mirror.bodies_skipped;
             let seen = mirror.differences.iter().filter(|it| it.count > 0);
-            report.differences.extend(seen.map(|it| find(criteria, name, it, mirror.compared)));
+            let seen = seen.map(|it| with_related_noise(it, &mirror.differences));
+            report.differences.extend(seen.map(|it| find(criteria, name, &it, mirror.compared)));
         }
         report.differences.sort_by_key(|it| {
             (it.result, !it.is_typical(), std::cmp::Reverse(it.count.saturating_sub(it.noise)))
@@ -104,6 +105,18 @@ impl MirrorFinding {
     pub(crate) fn is_suspicious(&self) -> bool {
         evidence(self.count, self.noise) >= SUSPICIOUS
     }
+}
+
+/// An error is noise if the base has it too, even if the sides' successes differ, as 200 and 201 do.
+fn with_related_noise(seen: &Occurrences, all: &[Occurrences]) -> Occurrences {
+    let own = &seen.difference;
+    if own.kind != Kind::WorseStatus {
+        return seen.clone();
+    }
+    let related = all
+        .iter()
+        .filter(|it| it.difference.kind == own.kind && it.difference.canary == own.canary);
+    Occurrences { noise: related.map(|it| it.noise).sum(), ..seen.clone() }
 }
 
 fn evidence(count: u64, noise: u64) -> f64 {
@@ -157,6 +170,7 @@ fn describe(difference: &Difference) -> (&'static str, &'static str, String) {
         (Kind::WorseStatus, [b'4', ..]) => ("status", "4xx responses"),
         (Kind::WorseStatus | Kind::OtherStatus, _) => ("status", "changed status"),
         (Kind::TypeChanged, _) => ("type-changed", "changed type"),
+        (Kind::ValueChanged, _) => ("value-changed", "changed value"),
         (Kind::FieldRemoved, _) => ("field-removed", "removed field"),
         (Kind::FieldAdded, _) => ("field-added", "added field"),
         (Kind::ArrayEmptied, _) => ("array-emptied", "empty array"),

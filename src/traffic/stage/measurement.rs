@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::canary::Side;
+use super::copy_budget::CopyBudget;
 use turnpike_model::rest::{Mirror, Trial};
 use turnpike_observe::access_log;
 use turnpike_observe::cache_sample::{CacheSample, Pace};
@@ -77,6 +78,7 @@ pub(super) struct Measurement {
     canary: SideRecorder,
     routes: Mutex<HashMap<String, Arc<RouteRecorder>>>,
     sample: Mutex<CacheSample>,
+    copies: Arc<CopyBudget>,
     /// The number of requests in `canary`.
     measured: AtomicU64,
     /// The canary's open requests in the order of their start, each with its start and the value of
@@ -108,6 +110,7 @@ impl Measurement {
         if had.as_ref().map(|had| had.number) == number {
             return had;
         }
+        had.iter().for_each(|had| had.copies.close());
         let number = number?;
         let routes = had.map(|had| had.routes.lock().clone()).unwrap_or_default();
         let routes = routes.into_iter().map(|(name, route)| {
@@ -121,6 +124,7 @@ impl Measurement {
             canary: SideRecorder::default(),
             routes: Mutex::new(routes.collect()),
             sample: Mutex::default(),
+            copies: Arc::default(),
             measured: AtomicU64::default(),
             open: Mutex::default(),
         }))
@@ -192,6 +196,11 @@ impl CompiledTrial {
     /// The number of the measurement, which changes with each step.
     pub(crate) fn number(&self) -> u64 {
         self.measurement.number
+    }
+
+    /// The budget of the mirror step.
+    pub(crate) fn copies(&self) -> &Arc<CopyBudget> {
+        &self.measurement.copies
     }
 
     /// Notes the start of a request that the canary serves.

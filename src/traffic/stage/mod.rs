@@ -7,6 +7,7 @@ mod cache;
 mod canary;
 mod coalescing_cache;
 mod compiled;
+mod copy_budget;
 mod counted;
 mod directory;
 mod domain_names;
@@ -43,6 +44,7 @@ pub use compiled::{
     Required, Rights, Routes, Selector, SideMetrics, StageSettings, TargetKind, TemplateChoice,
     Unmappable, accepted, media_type, review_methods, review_routes,
 };
+pub(crate) use copy_budget::CopyBudget;
 pub use directory::Directory;
 pub use domain_names::{BasePaths, Destination, DomainNames};
 pub use measurement::{CompiledTrial, Measured, MirroredResponse, RouteRecorder};

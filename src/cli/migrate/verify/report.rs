@@ -74,6 +74,7 @@ fn describe(difference: &Difference) -> String {
         }
         Kind::TypeChanged => format!("{subject} is {new} instead of {old}"),
         Kind::FieldRemoved => format!("the field {subject} is missing"),
+        Kind::ValueChanged => format!("{subject} has another value"),
         Kind::FieldAdded => format!("the field {subject} is new"),
         Kind::ArrayEmptied => format!("the array {subject} is empty"),
         Kind::HeaderRemoved => format!("the header {subject} is missing"),

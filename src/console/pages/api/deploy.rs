@@ -119,6 +119,9 @@ fn mirror() -> impl Iterator<Item = Field> {
             .hint("GET and HEAD are always mirrored. The backend receives each request twice."),
         Line.of("mirrorHeaders", "Additional headers to compare")
             .hint("Content-Type is always compared. Separate names with commas."),
+        Choice
+            .of("mirrorValues", "Compare")
+            .among("=The structure of bodies|true=Also their values"),
         Line.of("mirrorIgnore", "JSON fields to ignore")
             .hint("Such as meta.debug. Separate fields with commas."),
     ];

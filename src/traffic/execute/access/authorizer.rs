@@ -110,7 +110,9 @@ async fn permit(
     let Some((cache, ttl)) = &authorizer.cache else {
         return Box::pin(invoke(step, &identity, backends, outcome)).await;
     };
-    match cache.look_up(cache_key("", identity.values())).await {
+    // The function may treat a mirrored request differently, so callers never get that result.
+    let scope = if outcome.is_copy { "mirror" } else { "" };
+    match cache.look_up(cache_key(scope, identity.values())).await {
         Lookup::Hit(permission) => {
             outcome.decided("authorizer", |_| {
                 "cached result; the function was not invoked".to_owned()

@@ -35,6 +35,12 @@ pub(crate) async fn identify(
             Some(_) => format!("the token's claim {name} must be {}", HolderValue::USABLE),
         })
     })?;
+    // A mirrored request must not enroll its caller in a usage plan.
+    if outcome.is_copy
+        && matches!(key_cache.access(value.stored(), &stage.api, &stage.name), Ok(None))
+    {
+        return Ok(Keyed { admitted, key: None });
+    }
     let holder = Holder { value: &value, api: &stage.api, stage: &stage.name };
     let key = key_cache.access_of_holder(holder).await.map_err(|error| match error {
         NotEnrolled::Busy | NotEnrolled::Catalog(_) => too_many(error.to_string().into()),

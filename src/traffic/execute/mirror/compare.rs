@@ -12,7 +12,7 @@ use crate::stage::MirroredResponse;
 use turnpike_http::{Headers, Known};
 use turnpike_model::rest::Mirror;
 use turnpike_observe::mirror_figures::{Difference, Kind, MAX_DIFFERENCES, MirrorFigures};
-use turnpike_observe::route_figures::Served;
+use turnpike_observe::served::{Class, Served};
 
 /// Keeps the parts of a response that are compared.
 pub fn response(
@@ -58,7 +58,7 @@ fn content(response: &MirroredResponse) -> Option<Content> {
     let mut plain = Vec::new();
     match decoder.take(MAX_BODY as u64 + 1).read_to_end(&mut plain) {
         Ok(length) => (length <= MAX_BODY).then(|| Content::of(&plain)),
-        Err(_) => Some(Content::Other),
+        Err(_) => Some(Content::Other(0)),
     }
 }
 
@@ -86,16 +86,26 @@ impl Round {
         let compare = |a: &Decoded<'_>, b: &Decoded<'_>| differences(settings, is_safe, a, b);
         let before = before.filter(|before| before.served.status == base.0.served.status);
         let mut noise = BTreeSet::new();
-        if let Some(before) = before.map(|before| (before, content(before))) {
-            noise.extend(compare(&before, &base).into_iter().chain(compare(&base, &before)));
+        let before = before.map(|before| (before, content(before)));
+        if let Some(before) = &before {
+            noise.extend(compare(before, &base).into_iter().chain(compare(&base, before)));
         }
         let mut found = compare(&base, &canary);
-        found.retain(|it| !noise.iter().any(|noisy| noisy.subject == it.subject));
+        // A field whose value varies can still be removed, or change its type.
+        let hides = |noisy: &Difference, it: &Difference| {
+            noisy.subject == it.subject
+                && (noisy.kind != Kind::ValueChanged || it.kind == noisy.kind)
+        };
+        found.retain(|it| !noise.iter().any(|noisy| hides(noisy, it)));
+        if !is_safe && before.is_none_or(|(_, content)| content.is_none()) {
+            // Nothing shows which values vary anyway, such as the ID of a new resource.
+            found.retain(|it| it.kind != Kind::ValueChanged);
+        }
         // If both sides are alike, a difference is as likely in one direction as in the other. A
-        // changed header has no direction.
-        noise.extend(
-            compare(&canary, &base).into_iter().filter(|it| it.kind != Kind::HeaderChanged),
-        );
+        // changed value has no direction.
+        let has_direction =
+            |it: &Difference| !matches!(it.kind, Kind::HeaderChanged | Kind::ValueChanged);
+        noise.extend(compare(&canary, &base).into_iter().filter(has_direction));
         noise.retain(|it| it.kind.is_regression());
         Self { found, noise, is_body_skipped: base.1.is_none() || canary.1.is_none() }
     }
@@ -115,9 +125,9 @@ impl Round {
         self.found.iter().any(|it| it.kind.is_regression())
     }
 
-    /// Keeps only the differences that are shown without being judged.
-    pub(super) fn forget_regressions(&mut self) {
-        self.found.retain(|it| !it.kind.is_regression());
+    /// Keeps only the differences that are shown without being judged, and the `proven` ones.
+    pub(super) fn forget_regressions(&mut self, proven: &[Difference]) {
+        self.found.retain(|it| !it.kind.is_regression() || proven.contains(it));
         self.noise.clear();
     }
 
@@ -140,7 +150,12 @@ fn differences(
 ) -> BTreeSet<Difference> {
     let mut found = BTreeSet::new();
     let (old, new) = (base.served.status, canary.served.status);
-    if old != new {
+    if canary.served.class() == Class::HiddenError
+        && Class::SUCCESSES.contains(&base.served.class())
+    {
+        let (base, canary) = (old.to_string(), "a hidden integration error".to_owned());
+        found.insert(Difference { kind: Kind::WorseStatus, subject: String::new(), base, canary });
+    } else if old != new {
         let is_worse = is_worse(old, new, is_safe || canary.is_rejected);
         let kind = if is_worse { Kind::WorseStatus } else { Kind::OtherStatus };
         let (base, canary) = (old.to_string(), new.to_string());
@@ -161,7 +176,7 @@ fn differences(
         found.insert(Difference { kind, subject: name.clone(), base, canary });
     }
     if let (Some(base), Some(canary)) = (base_content, canary_content) {
-        found.extend(structure::differences(base, canary, &settings.ignored));
+        found.extend(structure::differences(base, canary, settings));
     }
     found
 }
@@ -234,6 +249,28 @@ mod tests {
         let round = |before| Round::of(&settings(), true, Some(before), &base, &canary);
         assert_eq!(kinds(&round(&base)), [Kind::FieldRemoved, Kind::HeaderChanged]);
         assert_eq!(kinds(&round(&before)), []);
+    }
+
+    #[test]
+    fn values_are_compared_on_request_unless_they_vary_or_are_ignored() {
+        let settings =
+            Mirror { compares_values: true, ignored: vec!["build".into()], ..settings() };
+        let before = reply(200, &[], br#"{"time":1,"price":12,"build":1,"tags":["a","b"]}"#);
+        let base = reply(200, &[], br#"{"time":2,"price":12,"build":1,"tags":["a","b"]}"#);
+        for (canary, expected) in [
+            (r#"{"time":3,"price":12.0,"build":2,"tags":["b","a"]}"#, ""),
+            (r#"{"time":3,"price":0,"build":1,"tags":["a","b"]}"#, "ValueChanged $.price"),
+            (r#"{"time":3,"price":12,"build":1,"tags":[]}"#, "ValueChanged $.tags"),
+            (r#"{"price":12,"build":1,"tags":["a","b"]}"#, "FieldRemoved $.time"),
+        ] {
+            let response = reply(200, &[], canary.as_bytes());
+            let round = Round::of(&settings, true, Some(&before), &base, &response);
+            let found = round.found.first().map(|it| format!("{:?} {}", it.kind, it.subject));
+            assert_eq!(found.unwrap_or_default(), expected, "{canary}");
+        }
+        let [old, new] = [b"12", b"13"].map(|text| reply(200, &[], text));
+        assert!(Round::of(&settings, true, Some(&old), &old, &new).has_regression());
+        assert!(!Round::of(&settings, false, None, &old, &new).has_regression());
     }
 
     #[test]

@@ -5,6 +5,7 @@
 //! response looks worse and the method is safe, the request is repeated on both sides in random
 //! order. Only these repetitions count as evidence: they show which fields vary anyway, and they
 //! prove a fault on a route that has had a single request. Other methods are never repeated.
+//! Copies and repetitions are paid from one [`CopyBudget`].
 
 mod capture;
 pub mod compare;
@@ -13,6 +14,7 @@ mod replay;
 mod structure;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use http::Method;
 use tokio::sync::oneshot;
@@ -21,7 +23,7 @@ use tokio::task::spawn_blocking;
 use super::monitoring::trial;
 use super::state::{Compared, Located, Outcome, Responded, Waiting};
 use crate::message::Refusal;
-use crate::stage::{MirroredResponse, RouteRecorder, Side};
+use crate::stage::{CopyBudget, MirroredResponse, RouteRecorder, Side};
 use compare::Round;
 use load::Slot;
 use replay::Original;
@@ -32,8 +34,9 @@ use turnpike_observe::route_figures::Served;
 
 pub(super) use replay::Worker;
 
-/// Until a node has compared this many responses of a route, it mirrors all the route's requests.
-const FIRST_PER_ROUTE: u64 = 100;
+/// Until a node has this many successful copies of a route, it mirrors as many of the route's
+/// requests as the budget allows.
+const FIRST_PER_ROUTE: u64 = 24;
 /// Maximum number of repetitions of one request. It suffices to prove a fault.
 const MAX_REPETITIONS: u32 = 24;
 /// Once a node has compared this many responses of a route, it repeats a request only once.
@@ -51,6 +54,7 @@ pub(super) struct Job {
     route: Arc<RouteRecorder>,
     response: oneshot::Receiver<Responded>,
     slot: Slot,
+    budget: Arc<CopyBudget>,
 }
 
 /// Decides whether a request is mirrored, and keeps what its copy needs.
@@ -67,18 +71,39 @@ pub(super) fn select(located: &mut Located, outcome: &Outcome) -> Option<Job> {
     if !settings.methods.iter().any(|method| method == verb) {
         return None;
     }
-    let is_first = route.figures.lock().mirror.compared < FIRST_PER_ROUTE;
-    if !is_first && rand::random::<f64>() * 100.0 >= settings.sample {
+    let budget = Arc::clone(located.stage.trial()?.copies());
+    let is_first = is_new(route);
+    // One waiting copy per route suffices, and leaves slots for the other routes.
+    let is_queued = budget.is_empty() && route.copies.load(Relaxed) > 0;
+    if (!is_first || is_queued) && rand::random::<f64>() * 100.0 >= settings.sample {
         return None;
     }
-    let Some(slot) = Slot::take(route, is_first) else {
+    let Some(slot) = (!is_queued).then(|| Slot::take(route, is_first)).flatten() else {
         route.figures.lock().mirror.dropped += 1;
         return None;
     };
     let (sender, response) = oneshot::channel();
     compared.mirror.set(Some(Waiting::Copy(sender)));
     let original = Original::of(located, outcome.context());
-    Some(Job { original, settings, route: Arc::clone(route), response, slot })
+    Some(Job { original, settings, route: Arc::clone(route), response, slot, budget })
+}
+
+/// Whether a route has had too few copies for a verdict.
+fn is_new(route: &RouteRecorder) -> bool {
+    let figures = route.figures.lock();
+    figures.canary.figures.latencies.total() < FIRST_PER_ROUTE
+        && figures.mirror.compared < REPEAT_UNTIL
+}
+
+/// Adds a request to the budget if it has put load on an integration. Cache hits count only for a
+/// route's first copies, without which the step could not end on a cached stage.
+fn earn(compared: &Compared, outcome: &Outcome) {
+    if let Some(trial) = outcome.context().stage().and_then(|stage| stage.trial())
+        && let Some(settings) = &trial.mirror
+        && (outcome.is_integrated || outcome.was_cached == Some(true) && is_new(&compared.route))
+    {
+        trial.copies().earn(settings.sample);
+    }
 }
 
 /// Cancels the copy of a request that the base's own checks have rejected. The response's status
@@ -102,6 +127,7 @@ pub(super) fn observe(reply: &mut Reply, outcome: &Outcome) {
 
 #[cold]
 fn pass_on(compared: &Compared, reply: &mut Reply, outcome: &Outcome) {
+    earn(compared, outcome);
     match (compared.mirror.take(), reply.status.as_u16()) {
         // A caller whom the base has rejected must not reach a backend through the canary.
         (None, _) | (_, 401 | 403 | 429 | 499) | (Some(Waiting::LostRoute), 400..) => {}
@@ -130,7 +156,7 @@ impl Job {
         let Responded { served, headers, body } = responded;
         let body = capture::finished(body).await;
         let base = Arc::new(compare::response(&self.settings, served, &headers, body));
-        if !self.original.has_body().await || !self.slot.may_run(worker.backends).await {
+        if !self.original.has_body().await || !self.may_send(1, worker).await {
             self.route.figures.lock().mirror.dropped += 1;
             return;
         }
@@ -143,10 +169,15 @@ impl Job {
             .map(|it| Served { latency: it.latency.filter(|_| is_comparable), ..it });
         let mut repeated = None;
         if self.original.is_safe {
-            if needs_plain || first.has_regression() {
+            let proven = self.proven_in(&first);
+            if proven.is_empty() && (needs_plain || first.has_regression()) {
+                if !self.budget.spend(2).await {
+                    self.route.figures.lock().mirror.dropped += 1;
+                    return;
+                }
                 repeated = Some(self.repeat(base, worker, needs_plain).await);
             }
-            first.forget_regressions();
+            first.forget_regressions(&proven);
         }
         {
             // Until here, the route counts as unchecked.
@@ -157,17 +188,43 @@ impl Job {
             repeated.iter().for_each(|(round, _)| round.record(&mut figures.mirror));
         }
         for _ in 1..MAX_REPETITIONS {
-            let Some((_, before)) = repeated.filter(|(round, _)| round.has_regression()) else {
+            let Some((round, before)) = repeated.filter(|(round, _)| round.has_regression()) else {
                 return;
             };
             let is_wanted = self.route.figures.lock().mirror.compared < REPEAT_UNTIL;
-            if !is_wanted || !self.slot.may_run(worker.backends).await {
+            if !is_wanted || !self.proven_in(&round).is_empty() || !self.may_send(2, worker).await {
                 return;
             }
             let next = self.repeat(before, worker, needs_plain).await;
             next.0.record(&mut self.route.figures.lock().mirror);
             repeated = Some(next);
         }
+    }
+
+    /// Waits until the budget and the worker's load allow more copies.
+    async fn may_send(&self, count: u32, worker: Worker<'_>) -> bool {
+        // A late copy with side effects could undo a caller's next request.
+        let is_paid = if self.original.is_safe {
+            self.budget.spend(count).await
+        } else {
+            self.budget.try_spend()
+        };
+        is_paid && self.slot.may_run(worker.backends).await
+    }
+
+    /// The regressions of a round that the route's figures already prove, and that need no repetition.
+    fn proven_in(&self, round: &Round) -> Vec<Difference> {
+        let figures = self.route.figures.lock();
+        let is_known = |found: &Difference| {
+            let known = figures.mirror.differences.iter().find(|it| it.difference == *found);
+            known.is_some_and(|it| it.noise == 0 && it.count >= u64::from(MAX_REPETITIONS))
+        };
+        round
+            .differences()
+            .iter()
+            .filter(|it| it.kind.is_regression() && is_known(it))
+            .cloned()
+            .collect()
     }
 
     /// For a request that can't be repeated, returns the base's previous response on the route, and

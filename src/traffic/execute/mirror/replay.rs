@@ -1,7 +1,7 @@
 //! Runs a copy of a request through the phases of one side.
 //!
 //! A copy is authorized, validated and mapped like a caller's request. It skips throttling, quotas
-//! and the response cache, and it is not recorded in metrics, logs or traces.
+//! and the response cache, and it is not recorded in metrics, logs, traces or the health of pools.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -104,6 +104,7 @@ impl Original {
         let located = Located { request, stage, side, path, form: self.form };
         let mut outcome = Outcome::of(self.context.clone(), Instant::now());
         outcome.context_mut().changed_side(side);
+        outcome.is_copy = true;
         let result = timeout(TIMEOUT, run(located, worker, &mut outcome)).await;
         let (mut reply, is_rejected) = match result.unwrap_or_else(|_| Err(Refusal::timeout())) {
             Ok(reply) => (reply, false),

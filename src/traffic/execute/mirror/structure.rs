@@ -1,4 +1,5 @@
-//! Compares the structure of two JSON documents: their fields and types, but not their values.
+//! Compares the structure of two JSON documents: their fields and types, and optionally their
+//! values.
 //!
 //! The elements of an array are compared together, as `[]`. So are the members of an object whose
 //! keys look like data, as `*`. Such keys may be secret, and never appear in a difference.
@@ -7,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
+use turnpike_model::rest::Mirror;
 use turnpike_observe::mirror_figures::{Difference, Kind, MAX_DIFFERENCES};
 
 /// Maximum length of a field's path. It also limits the depth of the comparison.
@@ -17,6 +19,8 @@ const MAX_NAME: usize = 32;
 const MAX_FIELDS: usize = 100;
 /// An object with this many members is a map if all of them are objects with the same keys.
 const MIN_ENTRIES: usize = 3;
+/// Maximum number of differences if values are compared. Many of them may be noise, such as times.
+const MAX_WITH_VALUES: usize = 256;
 /// Stands for keys that are data.
 const ANY_KEY: &str = "*";
 
@@ -24,16 +28,18 @@ const ANY_KEY: &str = "*";
 pub(super) enum Content {
     Json(Value),
     Empty,
-    Other,
+    /// Has a hash of the body.
+    Other(u64),
 }
 
 impl Content {
     /// Parses a body, whatever type it declares.
     pub(super) fn of(body: &[u8]) -> Self {
+        let other = || Self::Other(rapidhash::v3::rapidhash_v3(body));
         match body.trim_ascii_start().first() {
             None => Self::Empty,
-            Some(b'{' | b'[') => serde_json::from_slice(body).map_or(Self::Other, Self::Json),
-            Some(_) => Self::Other,
+            Some(b'{' | b'[') => serde_json::from_slice(body).map_or_else(|_| other(), Self::Json),
+            Some(_) => other(),
         }
     }
 
@@ -41,18 +47,22 @@ impl Content {
         match self {
             Self::Json(value) => type_of(value),
             Self::Empty => "an empty body",
-            Self::Other => "not JSON",
+            Self::Other(_) => "not JSON",
         }
     }
 }
 
-/// Returns the most severe differences. `ignored` lists paths such as `items.price`.
-pub(super) fn differences(base: &Content, canary: &Content, ignored: &[String]) -> Vec<Difference> {
-    let mut walk = Walk { ignored, found: BTreeSet::new() };
+/// Returns the most severe differences.
+pub(super) fn differences(base: &Content, canary: &Content, settings: &Mirror) -> Vec<Difference> {
+    let mut walk = Walk { settings, found: BTreeSet::new() };
     match (base, canary) {
         (Content::Json(base), Content::Json(canary)) => walk.values("$", &[base], &[canary]),
-        (Content::Json(_), _) | (Content::Other, Content::Empty) => {
+        (Content::Json(_), _) | (Content::Other(_), Content::Empty) => {
             walk.add(Kind::TypeChanged, "$", base.name(), canary.name());
+        }
+        (Content::Other(old), Content::Other(new)) if old == new => {}
+        (Content::Other(_), _) if settings.compares_values => {
+            walk.add(Kind::ValueChanged, "$", "", "")
         }
         _ => {}
     }
@@ -62,7 +72,7 @@ pub(super) fn differences(base: &Content, canary: &Content, ignored: &[String]) 
 type Object = Map<String, Value>;
 
 struct Walk<'a> {
-    ignored: &'a [String],
+    settings: &'a Mirror,
     found: BTreeSet<Difference>,
 }
 
@@ -73,14 +83,15 @@ impl Walk<'_> {
         }
         let (subject, base, canary) = (path.to_owned(), base.to_owned(), canary.to_owned());
         self.found.insert(Difference { kind, subject, base, canary });
-        if self.found.len() > MAX_DIFFERENCES {
+        let limit = if self.settings.compares_values { MAX_WITH_VALUES } else { MAX_DIFFERENCES };
+        if self.found.len() > limit {
             self.found.pop_last();
         }
     }
 
     fn is_skipped(&self, path: &str) -> bool {
         let names = || path.split(['$', '.', '[', ']', '*']).filter(|name| !name.is_empty());
-        path.len() > MAX_PATH || self.ignored.iter().any(|it| it.split('.').eq(names()))
+        path.len() > MAX_PATH || self.settings.ignored.iter().any(|it| it.split('.').eq(names()))
     }
 
     /// Compares all values that each side has at one path.
@@ -91,6 +102,9 @@ impl Walk<'_> {
         let [old, new] = [base, canary].map(|all| {
             all.iter().filter(|it| !it.is_null()).map(|it| type_of(it)).collect::<BTreeSet<_>>()
         });
+        if self.settings.compares_values && contents(base) != contents(canary) {
+            self.add(Kind::ValueChanged, path, "", "");
+        }
         // A null in the base reveals nothing about the type.
         let Some(usual) = old.first() else { return };
         let is_nulled = new.is_empty() && !base.iter().any(|it| it.is_null());
@@ -136,6 +150,20 @@ impl Walk<'_> {
             self.add(Kind::FieldAdded, &child(name), "", "");
         }
     }
+}
+
+/// The scalars and the lengths of the arrays among some values, in no particular order.
+fn contents(values: &[&Value]) -> Vec<String> {
+    let text = |value: &&Value| match value {
+        Value::Object(_) => None,
+        Value::Array(elements) => Some(format!("[{}]", elements.len())),
+        // Serializers differ in whether they write 1 or 1.0.
+        Value::Number(number) if number.is_f64() => number.as_f64().map(|it| it.to_string()),
+        scalar => Some(scalar.to_string()),
+    };
+    let mut all: Vec<_> = values.iter().filter_map(text).collect();
+    all.sort_unstable();
+    all
 }
 
 fn is_map(object: &Object) -> bool {
@@ -202,7 +230,8 @@ mod tests {
             ("text", "other", ""),
         ] {
             let [old, new] = [base, canary].map(|text| Content::of(text.as_bytes()));
-            let found = differences(&old, &new, &["meta.debug".to_owned()]);
+            let settings = Mirror { ignored: vec!["meta.debug".to_owned()], ..Mirror::default() };
+            let found = differences(&old, &new, &settings);
             let found: Vec<_> =
                 found.iter().map(|it| format!("{:?} {}", it.kind, it.subject)).collect();
             assert_eq!(found.join(", "), expected, "{base} {canary}");

@@ -137,7 +137,7 @@ fn progress(rollout: &Value, now: &Value) -> Markup {
 
 /// The settings of a rollout's plan that have a value.
 pub(super) fn plan(plan: &Value) -> Markup {
-    const SETTINGS: [(&str, &str); 21] = [
+    const SETTINGS: [(&str, &str); 22] = [
         ("Steps (%)", "steps"),
         ("Step duration", "hold"),
         ("Successful responses per step", "minRequests"),
@@ -158,6 +158,7 @@ pub(super) fn plan(plan: &Value) -> Markup {
         ("Mirrored requests (%)", "mirrorSample"),
         ("Mirrored methods", "mirrorMethods"),
         ("Compared headers", "mirrorHeaders"),
+        ("Values are compared", "mirrorValues"),
         ("Ignored JSON fields", "mirrorIgnore"),
     ];
     let all = SETTINGS.iter().map(|(label, name)| (*label, plan.text(name)));
