@@ -2,21 +2,19 @@
 //! not worse than the old one.
 
 use std::io::{self, IsTerminal};
-use std::time::Duration;
 
+use anyhow::Context;
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
-use super::apis::find_any;
+use super::apis::{ApiType, find_any};
 use super::endpoint::Admin;
 use super::feed::Feed;
 use super::output::{self, Output};
 use super::remote::{Remote, encoded};
+use super::rollout_wait::{self, Fate, POLL, Wait};
 use super::{block_on, canary_view};
-use turnpike_model::json::without_nulls;
-
-/// Pause between two polls of a node that offers no feed.
-const POLL: Duration = Duration::from_secs(2);
+use turnpike_model::json::{text, without_nulls};
 
 /// Roll out a deployment in steps, and roll it back if it performs worse.
 #[derive(Args)]
@@ -45,8 +43,10 @@ enum Command {
         #[command(flatten)]
         stage: Stage,
         /// Print the status once and exit.
-        #[arg(long)]
+        #[arg(long, conflicts_with = "wait")]
         once: bool,
+        #[command(flatten)]
+        wait: Wait,
     },
     /// Pause a rollout, keeping the canary's share of traffic. A worse canary is still rolled back.
     Pause(Stage),
@@ -77,9 +77,9 @@ struct Stage {
 struct Start {
     #[command(flatten)]
     stage: Stage,
-    /// ID of the deployment to roll out.
+    /// ID of the deployment to roll out [default: a new deployment of the API as it is now].
     #[arg(long, value_name = "ID")]
-    deployment: String,
+    deployment: Option<String>,
     /// Start with a step at 0% of this minimum duration, such as 5m.
     ///
     /// The base serves all callers. Copies of their requests run through the canary, and the
@@ -167,8 +167,10 @@ struct Start {
     #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
     variable: Vec<(String, String)>,
     /// Check the plan and print the warnings, without starting the rollout.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "wait")]
     dry_run: bool,
+    #[command(flatten)]
+    wait: Wait,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -191,8 +193,11 @@ pub(super) fn run(arguments: Arguments) -> anyhow::Result<()> {
 async fn carry_out(Arguments { command, admin, output }: Arguments) -> anyhow::Result<()> {
     let remote = admin.remote()?;
     let (stage, action, document) = match &command {
-        Command::Start(start) => (&start.stage, "", start.document()),
-        Command::Status { stage, once } => return watch(&remote, stage, *once, output).await,
+        Command::Start(start) => return start.run(&remote, output).await,
+        Command::Status { stage, wait, .. } if wait.wait => {
+            return conclude(&remote, &place(&remote, stage).await?, None, wait, output).await;
+        }
+        Command::Status { stage, once, .. } => return watch(&remote, stage, *once, output).await,
         Command::Pause(stage) => (stage, "/pause", json!({})),
         Command::Resume(stage) => (stage, "/resume", json!({})),
         Command::Set { stage, percent } => (stage, "/set", json!({ "percentTraffic": percent })),
@@ -200,12 +205,28 @@ async fn carry_out(Arguments { command, admin, output }: Arguments) -> anyhow::R
         Command::Rollback(stage) => (stage, "/rollback", json!({})),
     };
     let place = place(&remote, stage).await?;
-    let response = remote.call("POST", &format!("{place}{action}"), Some(document)).await?;
-    if matches!(&command, Command::Start(start) if start.dry_run) {
-        let warnings = canary_view::warnings(&response);
-        return output.print(&response, warnings + "the rollout can start; nothing was changed");
-    }
+    remote.call("POST", &format!("{place}{action}"), Some(document)).await?;
     show(&remote.call("GET", &place, None).await?, output)
+}
+
+/// Shows the rollout of a deployment, or the latest one. With `--wait`, shows its result.
+async fn conclude(
+    remote: &Remote,
+    place: &str,
+    deployment: Option<&str>,
+    wait: &Wait,
+    output: Output,
+) -> anyhow::Result<()> {
+    let mut standing = remote.call("GET", place, None).await?;
+    let stage = &standing["stage"];
+    let waiting = stage["canaryDeploymentId"].as_str().filter(|_| stage["awaitsRollout"] == true);
+    // The first deployment of a stage has no rollout.
+    let latest = standing["rollout"]["deploymentId"].as_str().or(stage["deploymentId"].as_str());
+    let deployment =
+        deployment.or(waiting).or(latest).context("the stage has no rollout")?.to_owned();
+    wait.follow(remote, (place, &deployment), &mut standing).await?;
+    show(&standing, output)?;
+    if wait.wait { Fate::of(&standing, &deployment).require_live() } else { Ok(()) }
 }
 
 /// Shows a rollout; on a terminal until it is over.
@@ -230,20 +251,55 @@ fn show(standing: &Value, output: Output) -> anyhow::Result<()> {
 }
 
 async fn place(remote: &Remote, Stage { api, stage }: &Stage) -> anyhow::Result<String> {
-    let api = find_any(remote, api).await?;
-    Ok(format!("/_turnpike/rollouts/{}/{}", encoded(&api), encoded(stage)))
+    Ok(rollout_wait::path(&find_any(remote, api).await?, stage))
+}
+
+/// Creates a deployment that no stage serves. Returns its ID and its path.
+async fn deploy_draft(remote: &Remote, api: &str) -> anyhow::Result<(String, String)> {
+    let is_rest = ApiType::Rest.named(remote, api).await? == [api];
+    // WebSocket APIs have the same paths as HTTP APIs.
+    let (kind, member) =
+        if is_rest { (ApiType::Rest, "id") } else { (ApiType::Http, "deploymentId") };
+    let path = format!("{}/deployments", kind.path(api));
+    let created = remote.call("POST", &path, Some(json!({}))).await;
+    let id = text(&created.context("can't create a deployment")?[member]).to_owned();
+    let path = format!("{path}/{}", encoded(&id));
+    Ok((id, path))
 }
 
 impl Start {
+    async fn run(&self, remote: &Remote, output: Output) -> anyhow::Result<()> {
+        let api = find_any(remote, &self.stage.api).await?;
+        let place = rollout_wait::path(&api, &self.stage.stage);
+        let (deployment, created) = match &self.deployment {
+            Some(id) => (id.clone(), None),
+            None => deploy_draft(remote, &api).await.map(|(id, path)| (id, Some(path)))?,
+        };
+        let response = remote.call("POST", &place, Some(self.document(&deployment))).await;
+        if let Some(path) = created.filter(|_| self.dry_run || response.is_err())
+            && let Err(error) = remote.call("DELETE", &path, None).await
+        {
+            output::mention(format!("warning: can't delete deployment {deployment}: {error:#}"));
+        }
+        let response = response?;
+        let warnings = canary_view::warnings(&response);
+        if self.dry_run {
+            return output
+                .print(&response, warnings + "the rollout can start; nothing was changed");
+        }
+        warnings.lines().filter(|_| self.wait.wait).for_each(output::mention);
+        conclude(remote, &place, Some(&deployment), &self.wait, output).await
+    }
+
     /// The document that begins the rollout. Nodes have the defaults, and check the values.
-    fn document(&self) -> Value {
+    fn document(&self, deployment: &str) -> Value {
         let variables: Value = self.variable.iter().cloned().collect();
         let on_failure = self.on_failure.map(|it| match it {
             OnFailure::Rollback => "rollback",
             OnFailure::Pause => "pause",
         });
         without_nulls(json!({
-            "deploymentId": self.deployment,
+            "deploymentId": deployment,
             "mirror": self.mirror,
             "mirrorSample": self.mirror_sample,
             "mirrorMethods": self.mirror_methods,

@@ -36,6 +36,11 @@ impl Feed {
         Self { socket: None, last_handshake: None, interval, is_failing: None }
     }
 
+    /// A feed of a route that has already responded, so that even the first poll may fail.
+    pub(super) fn after_response(interval: Duration) -> Self {
+        Self { is_failing: Some(false), ..Self::new(interval) }
+    }
+
     /// The next message of the feed at `target`. `None` means that it is time to poll, which also
     /// reports why a feed was rejected or closed.
     pub(super) async fn next<T: DeserializeOwned>(

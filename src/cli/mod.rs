@@ -48,6 +48,7 @@ mod portal;
 mod ports;
 mod quickstart;
 mod remote;
+mod rollout_wait;
 mod secret_rotation;
 mod secrets;
 mod serve;

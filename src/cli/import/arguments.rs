@@ -9,6 +9,7 @@ use super::usage_plan::Quota;
 use crate::cli::apis::ApiType;
 use crate::cli::endpoint::Admin;
 use crate::cli::output::Output;
+use crate::cli::rollout_wait::Wait;
 use turnpike_model::http::DEFAULT;
 
 /// Create or update an API from an OpenAPI document.
@@ -27,6 +28,8 @@ pub(in crate::cli) struct Arguments {
     /// Deploy the API to this stage, and print its URL.
     #[arg(long, value_name = "NAME", value_parser = stage)]
     pub(super) stage: Option<String>,
+    #[command(flatten)]
+    pub(super) wait: Wait,
     /// Reject requests that lack a required parameter or whose JSON body is invalid.
     #[arg(long)]
     pub(super) validate: bool,

@@ -1,6 +1,7 @@
 //! `turnpike import`: creates or updates an API from an OpenAPI document, after showing the changes.
 
 mod arguments;
+mod next_steps;
 mod protection;
 mod publish;
 mod source;
@@ -58,9 +59,12 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     check_access(&remote, &arguments, (kind, known.as_deref()), &operations).await?;
     let (planned, api) = apply(&remote, &arguments, import, repairs).await?;
     let mut published = None;
+    // The output comes first even after a rollback, because a new API key is printed only once.
+    let mut waited = Ok(());
     if let Some(stage) = &arguments.stage {
         let key = arguments.requires_key().then_some(arguments.quota.as_ref());
-        published = Some(publish::publish(&remote, (kind, &api), stage, key).await?);
+        let created = published.insert(publish::publish(&remote, (kind, &api), stage, key).await?);
+        waited = created.wait(&remote, &arguments.wait).await;
     }
     if arguments.output != Output::Table {
         let mut result = json!({
@@ -68,7 +72,8 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             "repairs": repairs, "withoutIntegration": unproxied,
         });
         published.inspect(|published| published.extend(&mut result));
-        return Ok(output::json(&result)?);
+        output::json(&result)?;
+        return waited;
     }
     let (id, is_changed) = (kind.id(&api), !items(&planned["changes"]).is_empty());
     let mut lines =
@@ -79,13 +84,11 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         lines.push("these methods have no integration:".to_owned());
         lines.extend(unproxied.iter().map(|method| format!("  {method}")));
         lines.push("to proxy and deploy them, import again with --backend URL --stage NAME".into());
-    } else if is_changed && kind == ApiType::Http && known.is_some() {
-        lines.push("auto-deploy stages now serve the updated API; redeploy the others".into());
     } else if is_changed {
-        lines.extend(kind.first_steps(&remote, id).await.lines().map(str::to_owned));
+        lines.extend(next_steps::of(&remote, kind, id, known.is_some()).await);
     }
     output::say(output::lines(lines));
-    Ok(())
+    waited
 }
 
 /// Chooses the API's type, and adapts the document to it.

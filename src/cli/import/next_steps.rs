@@ -1,0 +1,44 @@
+//! The advice after an import without `--stage`.
+
+use serde_json::Value;
+
+use crate::cli::apis::ApiType;
+use crate::cli::remote::Remote;
+use turnpike_model::json::{items, text};
+use turnpike_model::rest::ROLLOUT_TAG;
+
+/// Says how the changed API reaches its callers. `existed` is set if the import has updated it.
+pub(super) async fn of(remote: &Remote, kind: ApiType, id: &str, existed: bool) -> Vec<String> {
+    let mut found = Ok(Value::Null);
+    if existed {
+        found = remote.call("GET", &format!("{}/stages", kind.path(id)), None).await;
+    }
+    let Ok(found) = found else {
+        return vec!["to deploy it, import again with --stage NAME".to_owned()];
+    };
+    let stages = items(&found[if kind == ApiType::Rest { "item" } else { "items" }]);
+    if stages.is_empty() {
+        return kind.first_steps(remote, id).await.lines().map(str::to_owned).collect();
+    }
+    let line = |stage: &Value| {
+        let name = text(&stage["stageName"]).replace('$', "\\$");
+        match (stage["autoDeploy"] == true, kind) {
+            (false, ApiType::Rest) => format!(
+                "deploy it:  aws apigateway create-deployment --rest-api-id {id} --stage-name {name}"
+            ),
+            (false, ApiType::Http) => format!(
+                "deploy it:  aws apigatewayv2 create-deployment --api-id {id} --stage-name {name}"
+            ),
+            (true, _) if stage["tags"][ROLLOUT_TAG].is_null() => {
+                format!(
+                    "the auto-deploy stage {} now serves the updated API",
+                    text(&stage["stageName"])
+                )
+            }
+            (true, _) => {
+                format!("a rollout starts; follow it:  turnpike canary status {id} {name} --wait")
+            }
+        }
+    };
+    stages.iter().map(line).collect()
+}
