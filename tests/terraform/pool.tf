@@ -27,7 +27,7 @@ resource "aws_lb_target_group" "shop" {
   deregistration_delay          = var.changed ? 0 : 10
   slow_start                    = var.changed ? 0 : 30
   load_balancing_algorithm_type = var.changed ? "least_outstanding_requests" : "round_robin"
-  tags                          = var.changed ? { team = "blue" } : { draft = "yes" }
+  tags                          = var.changed ? { team = "blue", "turnpike:pool:retries" = "2" } : { draft = "yes" }
   health_check {
     path     = var.changed ? "/up" : "/"
     matcher  = "200-299"

@@ -20,7 +20,7 @@ from workload import Threads, leader_of
 # The criteria keep their defaults. Only the pace differs.
 QUICK = {"steps": [50], "hold": "1h", "interval": "1s"}
 # On a busy test machine, latencies reflect the load rather than the deployment.
-MIRROR = {"mirror": "1h", "interval": "1s", "maxSlowdown": "off"}
+MIRROR = {"mirror": "1h", "mirrorSample": 100, "interval": "1s", "maxSlowdown": "off"}
 SECRET = "ann@example.com"
 Arrival = collections.namedtuple("Arrival", "mode method path marker body")
 
@@ -257,8 +257,9 @@ def test_a_mirror_step_stops_a_canary_that_is_broken_on_a_rare_route(stage, faul
     stage.break_rare(fault)
     stage.start(fault, **MIRROR, mirrorHeaders="Cache-Control")
 
-    # One request suffices, unless a busy machine makes the node drop its copy.
+    # The other route pays for the repetitions.
     def is_over(rollout):
+        assert {stage.call("/order", method="POST").status for _ in range(20)} == {200}
         assert stage.call("/rare").headers["X-Mode"] == "base"
         return rollout["state"] != "running"
 
@@ -271,7 +272,7 @@ def test_a_mirror_step_stops_a_canary_that_is_broken_on_a_rare_route(stage, faul
 
 def test_a_mirror_step_stops_a_slow_canary(stage, shop):
     shop.latency = 0.3
-    stage.start("slow", mirror="1h", interval="1s")
+    stage.start("slow", mirror="1h", mirrorSample=100, interval="1s")
     with Callers(stage, ["/busy"]) as callers:
         assert verdict(stage.ends()) == ("rolled-back", "GET /busy", "median latency")
     assert callers.seen == {(200, "base")}
@@ -351,7 +352,7 @@ def test_callers_never_reach_a_tagged_canary_although_the_leader_dies(tmp_path, 
     with nodes(tmp_path, 3) as cluster:
         stage = Stage(cluster, shop)
         tags = {
-            "canary-rollout": "mirror=1h interval=1s max-slowdown=off",
+            "canary-rollout": "mirror=1h mirror-sample=100 interval=1s max-slowdown=off",
             "canary-sticky": "source-ip",
         }
         stage.client.tag_resource(resourceArn=stage.arn, tags=tags)
@@ -416,3 +417,15 @@ def test_with_a_node_of_0_2_0_routes_are_judged_but_not_mirrored(tmp_path, shop)
             assert stage.ends()["state"] == "rolled-back"
         # The earlier release can read what this one has stored.
         assert stage.canary("status", node=2)["rollout"]["state"] == "rolled-back"
+
+
+@needs_previous
+@pytest.mark.parametrize("earlier", [1, 2])
+def test_a_rollout_is_decided_with_a_node_of_the_previous_release(tmp_path, shop, earlier):
+    place = lambda number: {"binary": PREVIOUS if number == earlier else BINARY}
+    with nodes(tmp_path, 2, place) as cluster:
+        stage = Stage(cluster, shop)
+        with Callers(stage, ["/busy"]):
+            for fault, state in ("500", "rolled-back"), ("same", "promoted"):
+                stage.start(fault, steps=[30, 60], hold="1s", minRequests=30, maxSlowdown="off")
+                assert [stage.ends(node=node)["state"] for node in (0, 1)] == [state] * 2

@@ -60,6 +60,8 @@ class Exchange(http.server.BaseHTTPRequestHandler):
 
     def respond(self):
         if self.server.is_black_hole:
+            # This connection was still waiting to be accepted.
+            self.server.black_hole()
             return hanging(self)
         if self.path == "/health":
             self.server.checks += 1

@@ -1,5 +1,6 @@
 //! Thousands of rollouts, which have to end as `docs/canaries.md` promises.
 
+mod matrix;
 mod routes;
 mod world;
 

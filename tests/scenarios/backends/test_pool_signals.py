@@ -1,0 +1,250 @@
+"""Signals that must not take a target out of use or repeat a request, and a pool's settings."""
+
+import concurrent.futures
+import contextlib
+import json
+import os
+import pathlib
+import pty
+import subprocess
+import time
+import uuid
+
+import pytest
+
+from conftest import BINARY, eventually, fetch, free_port, nodes, refused
+from declared_pools import Group
+from dns_server import DnsServer
+from pools import Callers, connect, metric, named, node_with, proxy, served_by, started_targets
+from releases import PREVIOUS, needs_previous
+from server_processes import FAULTS, running
+from targets import dropping, failing, hanging, holding, ok
+from telemetry import api_of
+
+
+@pytest.fixture(scope="module")
+def dns():
+    with DnsServer() as server:
+        yield server
+
+
+@pytest.fixture(scope="module")
+def node(dns, tmp_path_factory):
+    settings = {"dns_server": dns.address, "log_format": "json"}
+    with node_with(tmp_path_factory.mktemp("signals"), **settings) as started:
+        yield started
+
+
+@pytest.fixture
+def start():
+    with started_targets() as function:
+        yield function
+
+
+def declared(node, targets, *options, kind="REST"):
+    """Creates a pool with the CLI. Returns its name, and a function from paths to URLs."""
+    name = "p" + uuid.uuid4().hex[:10]
+    addresses = [f"{it.host}:{it.port}" for it in targets]
+    done = node.command("backends", "add", name, *addresses, *options)
+    assert done.returncode == 0, done.stderr
+    healthy = lambda: node.command("backends", "list", name).stdout.count(" healthy ")
+    eventually(lambda: healthy() == len(targets), pause=0.2)
+    return name, proxy(node, f"{name}.elb.turnpike.internal", kind)
+
+
+def arrivals(targets):
+    return sum(len(target.requests) for target in targets)
+
+
+def buggy(exchange):
+    (failing if exchange.path == "/bug" else ok)(exchange)
+
+
+@pytest.mark.parametrize(("seconds", "then", "status"), [(6, ok, 200), (1.5, dropping, 504)])
+def test_a_request_that_may_be_running_is_not_sent_again(node, dns, start, seconds, then, status):
+    # The backend's latency is the input of the scenario, not a wait for a result.
+    targets = start(*[lambda it: time.sleep(seconds) or then(it)] * 2)
+    assert fetch(proxy(node, named(dns, targets))("/a")).status == status
+    assert arrivals(targets) == 1
+
+
+def test_a_slow_request_is_sent_again_when_its_target_exits(node, dns, start):
+    def exit_once(exchange):
+        if arrivals(targets) > 1:
+            return ok(exchange)
+        time.sleep(1.5)
+        exchange.server.stop()
+
+    targets = start(exit_once, exit_once)
+    assert fetch(proxy(node, named(dns, targets))("/a")).status == 200
+
+
+@pytest.mark.parametrize("paths", [["/bug"], ["/bug", "/a"], ["/bug", "/a", "/a", "/a"]])
+def test_a_buggy_route_ejects_no_target(node, dns, start, paths):
+    pool = named(dns, start(*[buggy] * 4))
+    connection, prefix = connect(proxy(node, pool)(""))
+    with contextlib.closing(connection):
+        for path in paths * 40:
+            connection.request("GET", prefix + path)
+            connection.getresponse().read()
+    assert metric(node, "backend_ejections_total", pool=pool) == 0
+    assert metric(node, "backend_up", pool=pool) == 4
+
+
+def test_a_broken_target_is_ejected_despite_a_buggy_route_and_the_log_names_it(node, dns, start):
+    broken, *_ = targets = start(failing, buggy, buggy)
+    pool = named(dns, targets)
+    url = proxy(node, pool)
+    with Callers(url("/bug"), ["GET"]), Callers(url("/a"), ["GET"] * 2):
+        eventually(lambda: metric(node, "backend_ejections_total", pool=pool), pause=0.2)
+    log = pathlib.Path(f"{node.data}.log")
+    lines = lambda: [it for it in log.read_text().splitlines() if "ejected" in it and pool in it]
+    assert {json.loads(line)["address"] for line in eventually(lines)} == {broken.address}
+
+
+def test_callers_who_hang_up_take_no_target_out_of_use(node, dns, start):
+    targets = start(*[lambda it: (hanging if it.path == "/slow" else ok)(it)] * 4)
+    pool = named(dns, targets)
+    url = proxy(node, pool)
+    with contextlib.ExitStack() as stack:
+        for _ in range(16):
+            connection, path = connect(url("/slow"))
+            stack.enter_context(contextlib.closing(connection)).request("GET", path)
+        eventually(lambda: arrivals(targets) == 16)
+    eventually(lambda: metric(node, "backend_in_flight", pool=pool) == 0, pause=0.2)
+    assert len(served_by(url("/a"), 16)) == 4
+
+
+def test_a_frozen_target_gets_one_request_at_a_time(node, dns, start):
+    frozen, *_ = targets = start(holding, ok, ok)
+    url = proxy(node, named(dns, targets))("/held")
+    with concurrent.futures.ThreadPoolExecutor(100) as threads:
+        counts = []
+
+        def is_spared():
+            threads.submit(fetch, url, timeout=90)
+            counts.append((arrivals(targets), len(frozen.requests)))
+            return any(
+                counts[-1][0] >= total + 20 and counts[-1][1] == own for total, own in counts
+            )
+
+        try:
+            eventually(is_spared, within=20, pause=0.05)
+        finally:
+            frozen.released.set()
+    eventually(lambda: frozen.host in served_by(url, 3))
+
+
+def test_a_name_that_is_missing_for_a_moment_keeps_its_addresses(node, dns, start):
+    pool = named(dns, start(ok))
+    name = pool.partition(":")[0]
+    with Callers(proxy(node, pool)("/a"), ["GET"], pause=0.1) as callers:
+        callers.wait_for(1)
+        del dns.records[name]
+        before = dns.queries[name]
+        eventually(lambda: dns.queries[name] > before + 1, what="two negative answers")
+        callers.wait_for(5)
+    assert not callers.failures()
+
+
+@pytest.mark.parametrize("retries", [0, 3])
+def test_the_number_of_retries_is_a_setting(node, start, retries):
+    targets = start(*[dropping] * 5)
+    _, url = declared(node, targets, "--retries", retries)
+    assert fetch(url("/a")).status == 504 and arrivals(targets) == retries + 1
+
+
+def test_with_hedging_no_get_fails_when_a_target_is_stopped(node):
+    with running(["target"] * 3, free_port()) as targets:
+        _, url = declared(node, targets, "--hedge-seconds", 1)
+        with Callers(url("/a")) as callers:
+            callers.wait_for(20, targets[0].host)
+            targets[0].process.send_signal(FAULTS["stopped"])
+            callers.wait_for(120)
+    assert not callers.failures()
+
+
+def test_ejection_follows_the_settings_of_its_pool(node, start):
+    broken, _ = targets = start(failing, ok)
+    name, url = declared(node, targets, "--max-ejected-percent", 0)
+    assert served_by(url("/a"), 40)[500] > 10
+    assert metric(node, "backend_ejections_total", pool=name) == 0
+    elb = node.client("elbv2")
+    arn = elb.describe_target_groups(Names=[name])["TargetGroups"][0]["TargetGroupArn"]
+    elb.remove_tags(ResourceArns=[arn], TagKeys=["turnpike:pool:max-ejected-percent"])
+    assert served_by(url("/a"), 40)[500] == 1
+    _, url = declared(node, targets, "--eject-failures", 12)
+    assert served_by(url("/a"), 100)[500] == 12
+    name, url = declared(node, targets, "--eject-seconds", 1)
+    eventually(
+        lambda: served_by(url("/a"), 10) and metric(node, "backend_ejections_total", pool=name)
+    )
+    broken.behaviour = ok
+    eventually(lambda: broken.host in served_by(url("/a"), 2), within=25)
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        {"retries": "9"},
+        {"retry": "1"},
+        {"eject-seconds": "30s"},
+        {"retries": "0", "hedge-seconds": "2"},
+    ],
+)
+def test_invalid_settings_are_rejected(node, settings):
+    elb = node.client("elbv2")
+    tags = [{"Key": f"turnpike:pool:{key}", "Value": value} for key, value in settings.items()]
+    refused(lambda: Group(elb, [], Tags=tags), "ValidationError", 400)
+    arn = Group(elb, []).arn
+    refused(
+        lambda: [elb.add_tags(ResourceArns=[arn], Tags=[it]) for it in tags], "ValidationError", 400
+    )
+
+
+@needs_previous
+def test_settings_are_rejected_while_a_node_would_ignore_them(tmp_path):
+    place = lambda number: {"binary": PREVIOUS if number == 2 else BINARY}
+    with nodes(tmp_path, 2, place) as (new, _):
+        api = api_of(proxy(new, "127.0.0.1:1")("/a"))
+        for words in [
+            ["backends", "add", "mixed", f"127.0.0.1:{free_port()}", "--retries", "0"],
+            ["canary", "start", api, "prod", "--max-outcome-shift", "off"],
+            ["canary", "start", api, "prod", "--mirror", "1m", "--mirror-values"],
+        ]:
+            assert "runs a release before 0.4.0" in new.command(*words).stderr, words
+
+
+def in_terminal(node, answer, *words):
+    """Runs `turnpike backends` in a terminal. Returns its exit status, and whether it has asked."""
+    screen, terminal = pty.openpty()
+    with open(screen, "r+b", buffering=0) as shown, os.fdopen(terminal) as tty:
+        shown.write(answer)
+        environment = {**node.environment, "TURNPIKE_ADMIN_URL": node.admin}
+        streams = {"stdin": tty, "stdout": tty, "stderr": tty}
+        status = subprocess.call(
+            [BINARY, "backends", *words], env=environment, timeout=60, **streams
+        )
+        return status, b"Continue?" in shown.read(4096)
+
+
+@pytest.mark.parametrize("kind", ["REST", "HTTP"])
+def test_leaving_callers_without_a_target_needs_confirmation(node, start, kind):
+    first, second = targets = start(ok, ok)
+    name, url = declared(node, targets, kind=kind)
+    assert in_terminal(node, b"n\n", "drain", name, first.address) == (0, False)
+    for words in (
+        ["drain", name, second.address],
+        ["remove", name, second.address],
+        ["remove", name],
+    ):
+        assert in_terminal(node, b"n\n", *words) == (1, True)
+    assert fetch(url("/a")).status == 200
+    for answer, words, has_asked in (b"y\n", [], True), (b"n\n", ["--yes"], False):
+        assert in_terminal(node, answer, "drain", name, second.address, *words) == (0, has_asked)
+        node.command("backends", "add", name, second.address).check_returncode()
+    done = node.command("backends", "drain", name, second.address)
+    assert done.returncode == 0 and "without a healthy target" in done.stderr
+    done = node.command("backends", "remove", name, "--output", "json")
+    assert done.returncode == 0 and f"warning: pool {name} is in use" in done.stderr
+    assert f"{api_of(url('/a'))}/prod" in json.loads(done.stdout)["warning"]
