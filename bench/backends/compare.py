@@ -1,21 +1,21 @@
-"""Counts the requests that Turnpike, HAProxy and Envoy lose when backends fail or restart."""
+"""Counts the requests that Turnpike and its peers lose or repeat when backends fail or restart."""
 
 import argparse
 import collections
 import concurrent.futures
 import contextlib
-import dataclasses
-import http.client
 import itertools
 import pathlib
 import tempfile
 import time
 from collections.abc import Callable, Iterator
 
+import signals
+from calls import Result, send
 from conftest import eventually, free_port
 from dns_server import DnsServer
 from gateways import Declared, Envoy, Gateway, HaProxy, Named
-from pools import connect, node_with
+from pools import node_with
 from server_processes import FAULTS, KEEP_ALIVE, Server, running
 
 COLUMNS = ["Turnpike, target group", "Turnpike, host name", "HAProxy", "Envoy"]
@@ -25,26 +25,6 @@ DRAINING = 3
 RECOVERY = 3
 #: The most requests in flight for each gateway.
 MAX_CALLERS = 512
-
-
-@dataclasses.dataclass
-class Result:
-    method: str
-    #: The target that responded with 200, if any.
-    host: str | None
-    started: float
-    seconds: float
-
-
-def send(url: str, method: str) -> Result:
-    started, host = time.monotonic(), None
-    connection, path = connect(url)
-    with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
-        connection.request(method, path, b"x" * 100 if method == "POST" else None)
-        response = connection.getresponse()
-        body = response.read().decode()
-        host = body if response.status == 200 else None
-    return Result(method, host, started, time.monotonic() - started)
 
 
 def under_load(
@@ -73,8 +53,8 @@ def arena(kind: str, peers: pathlib.Path) -> Iterator[tuple[list[Server], list[G
         dns = stack.enter_context(DnsServer())
         node = stack.enter_context(node_with(directory, dns_server=dns.address))
         gateways: list[Gateway] = [Declared(node, targets), Named(node, dns, targets)]
-        for peer in HaProxy(directory, targets), Envoy(directory, targets):
-            gateways.append(stack.enter_context(peer.running(peers)))
+        gateways.append(stack.enter_context(HaProxy(directory, targets).running(peers)))
+        gateways.append(stack.enter_context(Envoy(directory, targets).running(peers)))
         for gateway in gateways:
             eventually(lambda: send(gateway.url, "GET").host, what=gateway.url, pause=0.2)
         yield targets, gateways
@@ -166,7 +146,7 @@ def print_table(title: str, head: list[str], rows: Iterator[list[str]]) -> None:
 
 
 def main() -> None:
-    jobs = ["faults", "restarts", "dns"]
+    jobs = ["signals", "faults", "restarts", "dns"]
     parser = argparse.ArgumentParser(prog="bench/backends/run", description=__doc__)
     parser.add_argument("--jobs", nargs="+", choices=jobs, default=jobs)
     parser.add_argument("--rate", type=int, default=100, help="requests per second and gateway")
@@ -175,6 +155,10 @@ def main() -> None:
     options = parser.parse_args()
     if options.rate < 1 or options.seconds < DRAINING:
         parser.error(f"--rate must be at least 1, and --seconds at least {DRAINING}")
+    if "signals" in options.jobs:
+        rows = (signals.row(case, options.peers) for case in signals.CASES)
+        title = "With default settings: failed GETs; repeated GETs; targets in use afterward"
+        print_table(title, ["four targets", *signals.COLUMNS], rows)
     if "faults" in options.jobs:
         rows = (fault_row(fault, options) for fault in [*FAULTS, "deregistered"])
         title = "Failed GETs; attempts per request; requests that took more than 1 s"

@@ -59,7 +59,7 @@ class Declared:
         return metric(self.node, "backend_attempts_total", pool=self.group.name)
 
 
-class Peer(Gateway):
+class Peer:
     """Another proxy, configured by a file in this directory."""
 
     program: str
@@ -100,6 +100,14 @@ class HaProxy(Peer):
         rows = csv.DictReader(self.command("show stat"))
         (row,) = (row for row in rows if row["svname"] == "BACKEND")
         return requests + int(row["wretr"]) + int(row["wredis"])
+
+
+class DefaultHaProxy(HaProxy):
+    config = "haproxy-default.cfg"
+
+
+class Nginx(Peer):
+    program, config, arguments = "nginx", "nginx.conf", ("-p", ".", "-e", "stderr", "-c")
 
 
 class Envoy(Peer):
