@@ -168,6 +168,7 @@ mod tests {
             reason: None,
             description: None,
             ejected,
+            failing: false,
             in_flight,
         };
         let (healthy, unhealthy) = (TargetState::Healthy, TargetState::Unhealthy);

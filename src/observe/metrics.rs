@@ -61,7 +61,7 @@ metrics! {
         "Requests in flight from this node to a target.";
     BACKEND_UP: Gauge "turnpike_backend_up", TARGET_LABELS,
         "Whether this node considers a target up (1) or down (0). A target is down if it is \
-         unhealthy, is ejected, or keeps failing, unless its peers fail the same requests.";
+         unhealthy, is ejected, or keeps failing. Failures that its peers share must last a minute.";
     BACKEND_RETRIES: Counter "turnpike_backend_retries_total", &["pool"],
         "Requests to a pool that were retried.";
     BACKEND_REJECTED: Counter "turnpike_backend_rejected_total", &["pool"],

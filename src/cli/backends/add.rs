@@ -1,6 +1,6 @@
 //! `turnpike backends add`: creates the missing parts of a pool, and registers targets.
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{bail, ensure};
 use clap::{Args, ValueEnum, value_parser};
 use serde_json::{Value, json};
 
@@ -84,7 +84,7 @@ impl Options {
         }))
     }
 
-    fn tags(&self) -> anyhow::Result<Vec<Value>> {
+    fn tags(&self) -> Vec<Value> {
         let Self {
             retries, hedge_seconds, eject_failures, eject_seconds, max_ejected_percent, ..
         } = *self;
@@ -95,9 +95,7 @@ impl Options {
             eject_seconds,
             max_ejected_percent,
         };
-        let tags = settings.tags();
-        PoolSettings::of_tags(&tags).map_err(anyhow::Error::msg)?;
-        Ok(tags.iter().map(|(key, value)| json!({"Key": key, "Value": value})).collect())
+        settings.tags().iter().map(|(key, value)| json!({"Key": key, "Value": value})).collect()
     }
 
     fn attributes(&self) -> Vec<Value> {
@@ -201,7 +199,6 @@ async fn configure(
 ) -> anyhow::Result<()> {
     let (arn, attributes) = (&group["TargetGroupArn"], options.attributes());
     let check = options.health_check(group);
-    let tags = options.tags()?;
     let mut former = Vec::new();
     if !attributes.is_empty() {
         let all = api.call("DescribeTargetGroupAttributes", json!({"TargetGroupArn": arn})).await?;
@@ -210,13 +207,7 @@ async fn configure(
     }
     let applied = async {
         set_options(api, arn, check.clone(), attributes).await?;
-        let targets: Value = targets.iter().map(Target::description).collect();
-        api.call("RegisterTargets", json!({"TargetGroupArn": arn, "Targets": targets})).await?;
-        if !tags.is_empty() {
-            let tagged = api.call("AddTags", json!({"ResourceArns": [arn], "Tags": tags})).await;
-            tagged.context("can't apply the settings for retries and ejection")?;
-        }
-        anyhow::Ok(())
+        register(api, arn, targets, &options.tags()).await
     };
     let Err(error) = applied.await else { return Ok(()) };
     let check = members(&check).map(|(name, _)| (name.to_owned(), group[name].clone())).collect();
@@ -224,6 +215,36 @@ async fn configure(
         Ok(()) => Err(error),
         Err(_) => Err(error.context("some options may have been applied")),
     }
+}
+
+/// Sets the tags and registers the targets. If a target is rejected, the tags are restored.
+async fn register(
+    api: &Api,
+    arn: &Value,
+    targets: &[Target],
+    tags: &[Value],
+) -> anyhow::Result<()> {
+    let add = async |tags: &[Value]| {
+        api.call("AddTags", json!({"ResourceArns": [arn], "Tags": tags})).await
+    };
+    let keys: Vec<_> = tags.iter().map(|tag| &tag["Key"]).collect();
+    let mut former = Vec::new();
+    if !tags.is_empty() {
+        let all = api.call("DescribeTags", json!({"ResourceArns": [arn]})).await?;
+        let all = items(&all["TagDescriptions"][0]["Tags"]).iter();
+        former.extend(all.filter(|tag| keys.contains(&&tag["Key"])).cloned());
+        add(tags).await?;
+    }
+    let targets: Value = targets.iter().map(Target::description).collect();
+    let result =
+        api.call("RegisterTargets", json!({"TargetGroupArn": arn, "Targets": targets})).await;
+    if result.is_err() && !tags.is_empty() {
+        api.call("RemoveTags", json!({"ResourceArns": [arn], "TagKeys": keys})).await?;
+        if !former.is_empty() {
+            add(&former).await?;
+        }
+    }
+    result.map(drop)
 }
 
 async fn set_options(

@@ -10,7 +10,6 @@ use super::api::{Api, Outcome, items, node_list};
 use super::consent::Consent;
 use super::target::{Target, addresses};
 use crate::cli::output::Progress;
-use turnpike_model::json::without_nulls;
 
 /// The interval between checks of the progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -59,10 +58,7 @@ pub(super) async fn run(
             format!("deregistered {listed} from pool {name}; requests in flight may still finish")
         }
     };
-    let result = json!({
-        "name": name, "deregistered": addresses(targets), "drained": is_idle, "warning": warning,
-    });
-    Ok((without_nulls(result), text))
+    Ok((json!({"name": name, "deregistered": addresses(targets), "drained": is_idle}), text))
 }
 
 /// Whether one of `targets` may be serving requests, and no other target is known to be healthy.
@@ -71,9 +67,9 @@ fn are_last(descriptions: &[Value], targets: &[Target]) -> bool {
         targets.iter().any(|target| target.is(&it["Target"]["Id"], &it["Target"]["Port"]))
     });
     let is = |it: &Value, state: &str| it["TargetHealth"]["State"] == state;
-    let is_ejected = |it: &Value| it["AnomalyDetection"]["Result"] == "anomalous";
+    let is_failing = |it: &Value| it["AnomalyDetection"]["Result"] == "anomalous";
     leaving.iter().any(|it| !is(it, "draining") && !is(it, "unused"))
-        && !staying.iter().any(|it| is(it, "healthy") && !is_ejected(it))
+        && !staying.iter().any(|it| is(it, "healthy") && !is_failing(it))
 }
 
 /// Returns `false` if the pool's drain time ends first: nodes then stop reporting the targets.

@@ -58,6 +58,9 @@ pub struct TargetStatus {
     pub description: Option<String>,
     /// Whether the target is ejected after consecutive failed requests.
     pub ejected: bool,
+    /// Whether its latest attempts have failed by its own fault, even if it is not ejected.
+    #[serde(default)]
+    pub failing: bool,
     /// The number of requests in flight.
     pub in_flight: u64,
 }

@@ -13,7 +13,7 @@ use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::query::Form;
 use turnpike_control::wire::typed::tag_list;
-use turnpike_model::balancer::{POOL_TAG_PREFIX, PoolSettings};
+use turnpike_model::balancer::{POOL_TAG_PREFIX, PoolSettings, ResourceKind, ResourceName};
 use turnpike_model::rest::Strings;
 use turnpike_upgrade::members::require_upgraded;
 
@@ -40,6 +40,17 @@ fn check_count(tags: &Strings) -> Result<(), Error> {
     }
 }
 
+/// Rejects pool settings on a resource where they would have no effect.
+fn check_place(arn: &str, added: &Strings) -> Result<(), Error> {
+    let is_group = ResourceName::parse(arn).is_some_and(|it| it.kind == ResourceKind::TargetGroup);
+    let misplaced = added.keys().find(|key| !is_group && key.starts_with(POOL_TAG_PREFIX));
+    misplaced.map_or(Ok(()), |key| {
+        Err(Error::validation(format!(
+            "The tag {key} has no effect here. Set it on the target group."
+        )))
+    })
+}
+
 /// The edit that removes the tags of deleted resources.
 pub(super) fn discard(arns: impl IntoIterator<Item = String>) -> Edit {
     arns.into_iter().map(|arn| Edit::new().discard(&keys::balancer_tags(&arn))).collect()
@@ -64,7 +75,9 @@ impl Target<'_> {
 
     /// The edit that gives a new resource the call's tags.
     pub(super) fn tag_new(&self, arn: &str) -> Result<Edit, Error> {
-        Ok(match system_tags::added_to(changes(self.form)?.0) {
+        let (added, _) = changes(self.form)?;
+        check_place(arn, &added)?;
+        Ok(match system_tags::added_to(added) {
             tags if tags.is_empty() => Edit::new(),
             tags => Edit::new().put(&keys::balancer_tags(arn), &tags),
         })
@@ -92,6 +105,7 @@ impl Target<'_> {
         let arns = BTreeSet::from_iter(self.form.strings("ResourceArns", limits::RESOURCES)?);
         let retag = |arn: &String| {
             let (edit, key) = (self.rely_on(arn)?, keys::balancer_tags(arn));
+            check_place(arn, &added)?;
             let found = self.get(&key)?;
             let mut tags = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
             let own = system_tags::change(&mut tags, |tags| {

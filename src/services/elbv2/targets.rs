@@ -59,8 +59,9 @@ impl Target<'_> {
             let found = existing.iter().find(|it| is_same(it, asked));
             // A host name has a status for each address, and is as healthy as the best of them.
             let own = statuses.iter().filter(|it| it.port == asked.port && it.id == asked.id);
-            let status = own.min_by_key(|status| (status.state, status.ejected));
-            let result = if status.is_some_and(|it| it.ejected) { "anomalous" } else { "normal" };
+            let status = own.min_by_key(|status| (status.state, status.ejected, status.failing));
+            let is_anomalous = status.is_some_and(|it| it.ejected || it.failing);
+            let result = if is_anomalous { "anomalous" } else { "normal" };
             let zone = found.and_then(|it| it.zone.as_ref());
             json!({
                 "Target": {"Id": asked.id, "Port": asked.port, "AvailabilityZone": zone},

@@ -88,6 +88,7 @@ impl Group {
                 reason: problem.as_ref().map(|(reason, _)| *reason),
                 description: problem.map(|(_, description)| description),
                 ejected: false,
+                failing: false,
                 in_flight: 0,
             };
             let fixed = |state, reason, text: &str| status(state, Some((reason, text.to_owned())));
@@ -106,7 +107,8 @@ impl Group {
                 all.extend(addresses.iter().filter(|it| !it.is_standby()).map(|it| {
                     let (state, problem) = self.state_of(it);
                     let (ejected, in_flight) = (it.is_ejected(Instant::now()), it.in_flight());
-                    TargetStatus { ejected, in_flight, ..status(state, problem) }
+                    let failing = it.is_doubtful(Instant::now());
+                    TargetStatus { ejected, failing, in_flight, ..status(state, problem) }
                 }));
             } else {
                 let text = "The host name has not resolved to an address";

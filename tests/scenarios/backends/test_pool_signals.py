@@ -13,7 +13,7 @@ import uuid
 import pytest
 
 from conftest import BINARY, eventually, fetch, free_port, nodes, refused
-from declared_pools import Group
+from declared_pools import Balancer, Group
 from dns_server import DnsServer
 from pools import Callers, connect, metric, named, node_with, proxy, served_by, started_targets
 from releases import PREVIOUS, needs_previous
@@ -68,12 +68,13 @@ def test_a_request_that_may_be_running_is_not_sent_again(node, dns, start, secon
     assert arrivals(targets) == 1
 
 
-def test_a_slow_request_is_sent_again_when_its_target_exits(node, dns, start):
+@pytest.mark.parametrize("end", [lambda it: it.server.stop(), lambda it: it.reset()])
+def test_a_slow_get_is_sent_again_when_its_target_or_its_worker_exits(node, dns, start, end):
     def exit_once(exchange):
         if arrivals(targets) > 1:
             return ok(exchange)
         time.sleep(1.5)
-        exchange.server.stop()
+        end(exchange)
 
     targets = start(exit_once, exit_once)
     assert fetch(proxy(node, named(dns, targets))("/a")).status == 200
@@ -115,7 +116,7 @@ def test_callers_who_hang_up_take_no_target_out_of_use(node, dns, start):
     assert len(served_by(url("/a"), 16)) == 4
 
 
-def test_a_frozen_target_gets_one_request_at_a_time(node, dns, start):
+def test_a_frozen_target_gets_few_requests(node, dns, start):
     frozen, *_ = targets = start(holding, ok, ok)
     url = proxy(node, named(dns, targets))("/held")
     with concurrent.futures.ThreadPoolExecutor(100) as threads:
@@ -125,7 +126,7 @@ def test_a_frozen_target_gets_one_request_at_a_time(node, dns, start):
             threads.submit(fetch, url, timeout=90)
             counts.append((arrivals(targets), len(frozen.requests)))
             return any(
-                counts[-1][0] >= total + 20 and counts[-1][1] == own for total, own in counts
+                counts[-1][0] >= total + 20 and counts[-1][1] <= own + 2 for total, own in counts
             )
 
         try:
@@ -202,6 +203,33 @@ def test_invalid_settings_are_rejected(node, settings):
     )
 
 
+def test_a_rejected_change_leaves_the_settings_and_the_targets(node, start):
+    first, second = start(ok, ok)
+    name, _ = declared(node, [first], "--hedge-seconds", 2)
+    for words in (
+        [second.address, "--retries", 0],
+        ["0.0.0.0:1", "--hedge-seconds", 3, "--retries", 2],
+    ):
+        assert node.command("backends", "add", name, *words).returncode == 1
+    assert second.address not in node.command("backends", "list", name).stdout
+    elb = node.client("elbv2")
+    arn = elb.describe_target_groups(Names=[name])["TargetGroups"][0]["TargetGroupArn"]
+    tags = elb.describe_tags(ResourceArns=[arn])["TagDescriptions"][0]["Tags"]
+    assert tags == [{"Key": "turnpike:pool:hedge-seconds", "Value": "2"}]
+    balancer = Balancer(elb, Group(elb, []).forward).arn
+    refused(lambda: elb.add_tags(ResourceArns=[balancer], Tags=tags), "ValidationError", 400)
+
+
+def test_a_target_that_has_just_died_does_not_count_as_healthy(node, start):
+    alive, dead = targets = start(ok, ok)
+    name, url = declared(node, targets, "--health-interval", 300)
+    dead.stop()
+    assert served_by(url("/a"), 4) == {alive.host: 4}
+    assert (
+        "without a healthy target" in node.command("backends", "drain", name, alive.address).stderr
+    )
+
+
 @needs_previous
 def test_settings_are_rejected_while_a_node_would_ignore_them(tmp_path):
     place = lambda number: {"binary": PREVIOUS if number == 2 else BINARY}
@@ -245,6 +273,6 @@ def test_leaving_callers_without_a_target_needs_confirmation(node, start, kind):
         node.command("backends", "add", name, second.address).check_returncode()
     done = node.command("backends", "drain", name, second.address)
     assert done.returncode == 0 and "without a healthy target" in done.stderr
-    done = node.command("backends", "remove", name, "--output", "json")
+    done = node.command("backends", "remove", name)
     assert done.returncode == 0 and f"warning: pool {name} is in use" in done.stderr
-    assert f"{api_of(url('/a'))}/prod" in json.loads(done.stdout)["warning"]
+    assert f"{api_of(url('/a'))}/prod" in done.stderr

@@ -18,7 +18,7 @@ use futures_util::{FutureExt, StreamExt};
 use http::Method;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::connection::{CONNECT_TIMEOUT, Connection, MAX_COPIED};
+use super::connection::{CONNECT_TIMEOUT, Connection};
 use super::lane::{Lane, Lease, Slot};
 use super::response::{self, Terms};
 use super::waiting::Waiting;
@@ -35,6 +35,8 @@ const CONNECT_DELAY: Duration = Duration::from_millis(250);
 const HANDSHAKE_DELAY: Duration = Duration::from_secs(1);
 /// Time without an acknowledged packet after which the machine of a target counts as dead.
 const DEAD_AFTER: Duration = Duration::from_secs(3);
+/// Maximum length of a body that the other kernel accepts even if its program does not read.
+const MAX_WATCHED_BODY: u64 = 32 * 1024;
 
 /// One call, while it has no response.
 pub(super) struct Attempts<'a> {
@@ -96,7 +98,7 @@ impl Attempts<'_> {
     /// Makes attempts one after the other. `side` is 1 for those that run beside a silent one.
     pub(super) async fn run(&self, side: usize) -> Result<Answer, Error> {
         let mut chosen = if side == 0 { self.choose(self.started, &[]) } else { None };
-        let is_repeatable = is_repeatable(self.call);
+        let is_repeatable = is_repeatable(self.call) && self.lane.rules.get().retries > 0;
         loop {
             let idle = chosen.as_ref().and_then(|slot| match is_repeatable {
                 true => slot.idle.take(self.started),
@@ -165,14 +167,17 @@ impl Attempts<'_> {
         matches!(error, Error::Network(_))
             && (has_other && !self.exchange.is_copy || is_reused)
             && is_repeatable(self.call)
-            && (is_dead || !self.may_be_running(&slot).await)
+            && (is_dead || !self.may_be_running(&slot, error).await)
             && self.resend()
     }
 
     /// Whether a request whose connection has broken may still run. If a live server drops a slow
     /// request, the usual cause is a timeout, which often does not stop the handler.
-    async fn may_be_running(&self, slot: &Slot) -> bool {
-        if self.started.elapsed() < SLOW {
+    async fn may_be_running(&self, slot: &Slot, error: &Error) -> bool {
+        // A kernel resets a connection whose process has died without reading the request.
+        let is_unread =
+            matches!(error, Error::Network(it) if it.kind() == ErrorKind::ConnectionReset);
+        if self.started.elapsed() < SLOW || is_unread && self.is_safe() {
             return false;
         }
         // A process that is exiting may close its listener last.
@@ -365,7 +370,7 @@ impl Attempts<'_> {
         let has_other = awaited.as_ref().is_some_and(|(slot, _)| self.has_other_than(slot));
         self.progress.awaited(0).set(awaited);
         // The kernel would also give up on a live server that is slow to read a long body.
-        let is_short = self.call.body.length().is_some_and(|it| it <= MAX_COPIED as u64);
+        let is_short = self.call.body.length().is_some_and(|it| it <= MAX_WATCHED_BODY);
         if has_other && is_short && self.is_safe() && self.lane.rules.get().retries > 0 {
             self.exchange.dead_after.set(Some(DEAD_AFTER.min(self.call.timeout / 3)));
         }

@@ -316,7 +316,7 @@ impl Client {
             progress.keep(body);
         }
         let slow = started
-            + if call.timeout.as_secs() >= 2 * SLOW.as_secs() { SLOW } else { call.timeout / 2 };
+            + if call.timeout.as_secs() >= 2 * SLOW.as_secs() { SLOW } else { call.timeout / 4 };
         let attempts = Attempts { client: self, lane: &lane, call, exchange, started, progress };
         let mut first = pin!(attempts.run(0));
         let mut timer = self.timers.borrow_mut().pop().unwrap_or_default();

@@ -5,40 +5,54 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, Hash, Hasher};
+use std::time::Duration;
 
+use foldhash::HashMap;
 use foldhash::fast::FixedState;
 use http::Method;
 use tokio::time::Instant;
 
 /// Maximum number of samples that a target keeps.
 const MAX_SAMPLES: usize = 64;
-/// A target must have at least this many times the faults of each working peer.
-const FACTOR: usize = 3;
-/// This many kinds of failed request that no peer has received weigh as much as one failure.
-const UNMATCHED: usize = 3;
+/// The peers' results count from this long before a target's first fault.
+const HISTORY: Duration = Duration::from_secs(60);
+/// A fault weighs fully if the peers have it at most this often. A streak of the default length then
+/// happens by chance once in a million times. More common faults need a longer streak.
+const RARE: f64 = 0.06;
+/// The weight of a failed request if no peer has received a similar one.
+const UNMATCHED: f64 = 0.34;
 /// The number of successes that the peers need together.
 const MIN_SUCCESSES: usize = 2;
 
-/// Identifies requests that probably run the same code.
+/// Identifies a request, and the requests that probably run the same code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::client) struct RequestKind(u64);
+pub(in crate::client) struct RequestKind {
+    /// A hash of the method, the path and the query.
+    exact: u64,
+    /// The same without IDs and query values.
+    shape: u64,
+}
 
 impl RequestKind {
     /// Stands for all requests, because a failure to connect does not depend on the request.
-    pub(super) const ANY: Self = Self(0);
+    pub(super) const ANY: Self = Self { exact: 0, shape: 0 };
 
-    /// Combines the method, the path and the names in the query. Segments with a digit count as IDs.
     pub(in crate::client) fn of(method: &Method, target: &str) -> Self {
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let names = query.split('&').map(|pair| pair.split_once('=').map_or(pair, |it| it.0));
         let mut hasher = FixedState::default().build_hasher();
         method.hash(&mut hasher);
         for part in path.split('/').chain(names) {
-            let is_id = part.bytes().any(|byte| byte.is_ascii_digit());
-            (!is_id).then_some(part).hash(&mut hasher);
+            (!is_id(part)).then_some(part).hash(&mut hasher);
         }
-        Self(hasher.finish())
+        Self { exact: FixedState::default().hash_one((method, target)), shape: hasher.finish() }
     }
+}
+
+/// Whether a segment has digits, and is not a name such as `v2`.
+fn is_id(segment: &str) -> bool {
+    let digits = segment.bytes().filter(u8::is_ascii_digit).count();
+    digits > 1 || segment.starts_with(|first: char| first.is_ascii_digit())
 }
 
 /// The result of an attempt, as far as it is known.
@@ -69,31 +83,53 @@ impl Samples {
         let (Some((_, latest, _)), Some((since, ..))) = (faults.first(), faults.last()) else {
             return false;
         };
-        let count = |peer: &Self, kind, event| peer.count(*since, kind, event);
-        let successes =
-            |kind| peers.iter().map(|peer| count(peer, kind, Event::Success)).sum::<usize>();
-        if faults.len() < needed || successes(RequestKind::ANY) < MIN_SUCCESSES {
+        let successes = |peer: &Self| {
+            peer.0.iter().filter(|(at, _, event)| at >= since && *event == Event::Success).count()
+        };
+        if faults.len() < needed || peers.iter().map(successes).sum::<usize>() < MIN_SUCCESSES {
             return false;
         }
         // A peer without any success may be broken too, so its faults excuse nothing.
-        let working: Vec<_> =
-            peers.iter().filter(|peer| count(peer, RequestKind::ANY, Event::Success) > 0).collect();
-        let is_shared = |kind, own| working.iter().any(|it| count(it, kind, fault) * FACTOR > own);
-        let is_alone = !is_shared(RequestKind::ANY, faults.len());
-        let mut by_kind = BTreeMap::<_, usize>::new();
-        faults.iter().for_each(|(_, kind, _)| *by_kind.entry(*kind).or_default() += 1);
-        let weight = |kind: &RequestKind| match by_kind[kind] {
-            own if *kind != RequestKind::ANY && is_shared(*kind, own) => 0,
-            own if successes(*kind) > 0 => own * UNMATCHED,
-            _ => usize::from(is_alone),
+        let working = peers.iter().filter(|peer| successes(peer) > 0);
+        let mut all = Counts::default();
+        let mut by_hash = HashMap::<u64, Counts>::default();
+        for (at, kind, event) in working.flat_map(|peer| &peer.0) {
+            if *at + HISTORY >= *since && (*event == fault || *event == Event::Success) {
+                all.add(*event);
+                by_hash.entry(kind.exact).or_default().add(*event);
+                by_hash.entry(kind.shape).or_default().add(*event);
+            }
+        }
+        let mut own = BTreeMap::<_, f64>::new();
+        faults.iter().for_each(|(_, kind, _)| *own.entry(*kind).or_default() += 1.0);
+        // Unless a peer has had the very same request, its repetitions add nothing.
+        let weight = |kind: &RequestKind| match (by_hash.get(&kind.exact), by_hash.get(&kind.shape))
+        {
+            _ if *kind == RequestKind::ANY => own[kind],
+            (Some(same), _) => own[kind] * same.weight(),
+            (None, Some(similar)) => similar.weight(),
+            (None, None) => UNMATCHED * all.weight(),
         };
-        weight(latest) > 0 && by_kind.keys().map(weight).sum::<usize>() >= needed * UNMATCHED
+        weight(latest) > 0.0 && own.keys().map(weight).sum::<f64>() >= needed as f64
+    }
+}
+
+/// The peers' results for some requests.
+#[derive(Default)]
+struct Counts {
+    faults: f64,
+    total: f64,
+}
+
+impl Counts {
+    fn add(&mut self, event: Event) {
+        self.faults += f64::from(event != Event::Success);
+        self.total += 1.0;
     }
 
-    fn count(&self, since: Instant, wanted: RequestKind, event: Event) -> usize {
-        let recent = self.0.iter().rev().take_while(|(at, ..)| *at >= since);
-        let of_event = recent.filter(|(.., it)| *it == event);
-        of_event.filter(|(_, kind, _)| wanted == RequestKind::ANY || *kind == wanted).count()
+    /// How much a target's fault on these requests says about the target, from 0 to 1.
+    fn weight(&self) -> f64 {
+        (self.faults / self.total).log(RARE).min(1.0)
     }
 }
 
@@ -116,7 +152,8 @@ mod tests {
         for (case, own, peers, expected) in [
             ("a broken target", "AAAAA", ["aaaa", "aaaa"], true),
             ("two broken targets", "AAAAA", ["AAAA", "aaaa"], true),
-            ("peers with an occasional failure", "AAAAA", ["aAaa", "aaaA"], true),
+            ("noisy peers", "AAAAAAAAAAA", ["aAaa", "aaaA"], true),
+            ("a short streak among noisy peers", "AAAAAAAA", ["aAaa", "aaaA"], false),
             ("a broken target and a buggy route", "ABABABABA", ["aBaBaB", "BaBaBa"], true),
             ("paths that never repeat", "ABCDEFGHIJKLMNO", ["pqrs", "tuvw"], true),
             ("too few failures", "AAAA", ["aaaa", "aaaa"], false),
@@ -139,12 +176,27 @@ mod tests {
         }
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn one_failing_id_is_no_evidence_but_several_are() {
+        let of = |ids: [u8; 5], event| {
+            let mut samples = Samples::default();
+            ids.iter().for_each(|id| {
+                samples.add(RequestKind::of(&Method::GET, &format!("/items/{id}")), event)
+            });
+            samples
+        };
+        let peers = [of([7; 5], Event::Success)];
+        assert!(!of([13; 5], Event::Failure).is_worse(&peers, Event::Failure, 5));
+        assert!(of([1, 2, 3, 4, 5], Event::Failure).is_worse(&peers, Event::Failure, 5));
+    }
+
     #[test]
-    fn ids_and_query_values_do_not_change_the_kind() {
-        let kind = |target| RequestKind::of(&Method::GET, target);
+    fn ids_and_query_values_do_not_change_the_shape() {
+        let kind = |target| RequestKind::of(&Method::GET, target).shape;
+        assert_ne!(kind("/v1/pets"), kind("/v2/pets"));
         assert_eq!(kind("/pets/17?sort=name"), kind("/pets/4f2a?sort=age"));
         assert_ne!(kind("/pets/17"), kind("/pets/17?debug"));
         assert_ne!(kind("/pets/17"), kind("/orders/17"));
-        assert_ne!(kind("/pets"), RequestKind::of(&Method::POST, "/pets"));
+        assert_ne!(kind("/pets"), RequestKind::of(&Method::POST, "/pets").shape);
     }
 }

@@ -14,7 +14,7 @@ const MAX_PEERS: usize = 16;
 /// The number of successes per target that are sampled after a fault. Without faults, a request
 /// takes no lock.
 const SAMPLES_PER_FAULT: usize = 4;
-/// The number of unanswered requests after which a silent target gets one request at a time.
+/// The number of unanswered requests after which a silent target is restricted.
 const MIN_STALLS: usize = 3;
 
 impl Pool {

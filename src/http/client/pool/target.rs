@@ -16,9 +16,11 @@ use turnpike_observe::per_thread::Striped;
 /// Ejections grow to this multiple of the first one. A target that stays in service that long
 /// starts over.
 const MAX_GROWTH: u32 = 10;
-/// Time after its last unanswered request for which a silent target gets one request at a time.
+/// Time after its last unanswered request for which a silent target is restricted.
 const RESTRICTION: Duration = Duration::from_secs(10);
-/// Time after its last failure for which a target counts as failing.
+/// A restricted target that is busy gets one request in this many seconds, to show that it works.
+const TRIAL_SECONDS: u64 = 2;
+/// A target counts as failing if it has had only failures for this long, and for this long afterward.
 const FAILING: Duration = Duration::from_secs(60);
 /// Time for which an unreachable target is tried last. It doubles with each failure.
 pub(super) const AVOIDANCE: Duration = Duration::from_secs(1);
@@ -101,7 +103,7 @@ struct State {
     /// Whether it came with its pool's first targets, and has had no verdict yet.
     is_first: bool,
     failures_in_a_row: u32,
-    /// The time of the latest failure that is the target's own fault.
+    /// The time of the latest failure that one buggy route does not explain.
     blamed_at: Option<Instant>,
     /// Whether the target has had a fault since its last success.
     is_suspected: bool,
@@ -109,7 +111,10 @@ struct State {
     /// between requests could send all the failing ones to the same target.
     skips_turns: bool,
     samples: Samples,
+    failing_since: Option<Instant>,
     restricted_until: Option<Instant>,
+    /// The start of the restriction, and the number of started attempts then.
+    restricted_from: Option<(Instant, u64)>,
     /// The number of times in a row that the target was avoided.
     avoidances: u32,
     avoided_until: Option<Instant>,
@@ -135,6 +140,7 @@ impl State {
     fn forget_faults(&mut self) {
         self.failures_in_a_row = 0;
         self.blamed_at = None;
+        self.failing_since = None;
         self.is_suspected = false;
         self.skips_turns = false;
         self.restricted_until = None;
@@ -236,14 +242,20 @@ impl Target {
         state.health != Health::Unhealthy && !state.is_ejected(now)
     }
 
-    /// Whether the target keeps failing by its own fault, even if its pool cannot spare it.
+    /// Whether the target keeps failing, even if its pool cannot spare it.
     pub fn is_failing(&self, now: Instant) -> bool {
         self.state.lock().blamed_at.is_some_and(|time| now < time + FAILING)
     }
 
-    /// Whether the target gets one request at a time, because it responds to nobody.
+    /// Whether the target gets few requests, because it responds to nobody.
     pub(super) fn is_restricted(&self, now: Instant) -> bool {
         self.state.lock().is_restricted(now)
+    }
+
+    /// Whether the latest results show that the target could not take over its peers' requests.
+    pub fn is_doubtful(&self, now: Instant) -> bool {
+        let state = self.state.lock();
+        state.avoidances > 0 || state.blamed_at.is_some() || state.is_restricted(now)
     }
 
     pub(super) fn failures_in_a_row(&self) -> u32 {
@@ -285,7 +297,10 @@ impl Target {
     #[cold]
     fn rank_by_state(&self, now: Instant) -> Rank {
         let mut state = self.state.lock();
-        let rank = state.rank(now, self.in_flight() > 0);
+        let is_trial_due = state.restricted_from.is_some_and(|(since, attempts)| {
+            self.started() < attempts + (now - since).as_secs() / TRIAL_SECONDS
+        });
+        let rank = state.rank(now, self.in_flight() > 0 && !is_trial_due);
         let is_plain = rank == Rank::Good && !state.is_suspected;
         self.is_plain.store(is_plain && state.warming.is_none(), Relaxed);
         rank
@@ -307,9 +322,12 @@ impl Target {
         });
     }
 
-    /// Gives the target one request at a time, until it responds.
+    /// Gives the target few requests, until it responds.
     pub(super) fn restrict(&self, now: Instant) {
         self.change(|state| {
+            if !state.is_restricted(now) {
+                state.restricted_from = Some((now, self.started()));
+            }
             state.restricted_until = state.is_suspected.then_some(now + RESTRICTION);
         });
     }
@@ -344,7 +362,11 @@ impl Target {
             state.is_suspected = true;
             state.skips_turns = rules.max_ejected_percent > 0 && failure != Failure::Unreachable;
             state.failures_in_a_row = state.failures_in_a_row.saturating_add(1);
-            state.failures_in_a_row >= rules.max_failures
+            let is_repeated = state.failures_in_a_row >= rules.max_failures;
+            if now >= *state.failing_since.get_or_insert(now) + FAILING && is_repeated {
+                state.blamed_at = Some(now);
+            }
+            is_repeated
         })
     }
 

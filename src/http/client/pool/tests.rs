@@ -71,7 +71,7 @@ async fn all_targets_share_the_requests_after_an_outage_of_the_network() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_target_gets_one_request_at_a_time_if_its_peers_respond() {
+async fn a_silent_target_gets_few_requests_if_its_peers_respond() {
     let pool = pool(2, Policy::default());
     let target = &pool.targets()[0];
     target.start_attempt();
@@ -80,8 +80,23 @@ async fn a_silent_target_gets_one_request_at_a_time_if_its_peers_respond() {
     (0..2).for_each(|_| serve_by_others(&pool, target));
     pool.stalled(target, None);
     assert_eq!(ranks(&pool), [Rank::Avoided, Rank::Good]);
-    target.end_attempt();
+    advance(2 * AVOIDANCE).await;
     assert_eq!(ranks(&pool), [Rank::Good; 2]);
+    target.start_attempt();
+    assert_eq!(ranks(&pool), [Rank::Avoided, Rank::Good]);
+    (0..2).for_each(|_| target.end_attempt());
+    assert_eq!(ranks(&pool), [Rank::Good; 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pool_that_serves_nothing_for_a_minute_is_reported() {
+    let pool = pool(2, Policy::default());
+    let targets = pool.targets();
+    for expected in [false, false, true] {
+        targets.iter().cycle().take(20).for_each(|it| pool.failed(it, Failure::Request(kind())));
+        assert_eq!(targets[0].is_failing(Instant::now()), expected);
+        advance(EJECTION).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -124,7 +139,7 @@ async fn an_ejected_target_returns_when_all_others_fail() {
     }
     assert_eq!(ranks(&pool), [Rank::Good; 2]);
     pool.succeeded(&targets[0], kind);
-    fail(&pool, &targets[1], 2);
+    fail(&pool, &targets[1], 3 * MAX_FAILURES);
     assert_eq!(ranks(&pool), [Rank::Good, Rank::Ejected]);
     advance(2 * EJECTION).await;
     assert!(!targets[1].is_failing(Instant::now()), "nothing calls it any more");
