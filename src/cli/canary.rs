@@ -86,8 +86,8 @@ struct Start {
     /// responses are compared. A worse canary is stopped before any caller reaches it.
     #[arg(long, value_name = "DURATION")]
     mirror: Option<String>,
-    /// Share of requests to mirror. With rare routes and repetitions, copies add at most twice this
-    /// share to the backends' load [default: 10].
+    /// Share of requests to mirror. With rare routes and repetitions, copies are at most twice this
+    /// share [default: 10].
     #[arg(long, value_name = "PERCENT", requires = "mirror")]
     mirror_sample: Option<String>,
     /// Methods to mirror in addition to GET and HEAD. Their side effects happen twice.

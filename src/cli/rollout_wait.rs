@@ -38,7 +38,7 @@ pub(super) fn path(api: &str, stage: &str) -> String {
 /// What has become of a deployment on a stage.
 #[derive(Debug, PartialEq)]
 pub(super) enum Fate {
-    /// The deployment is the stage's own, or was promoted.
+    /// The deployment is the stage's own.
     Live,
     /// The deployment's rollout is undecided.
     Pending,
@@ -59,14 +59,14 @@ impl Fate {
             |how| Self::Failed(format!("deployment {deployment} {how}: {}", text(&last["reason"])));
         match text(&rollout["state"]) {
             _ if stage["deploymentId"] == deployment => Self::Live,
-            "promoted" => Self::Live,
+            "promoted" if stage.is_null() => Self::Live,
             "paused" if last["comparison"]["result"] == "worse" => {
                 failed("is worse, and its rollout is paused")
             }
             "running" | "paused" => Self::Pending,
             "rolled-back" => failed("was rolled back"),
             "ended" => failed("is no longer being rolled out"),
-            // Before 0.4.0, nodes do not report a deployment that waits for its rollout.
+            // Before 0.4.0, nodes do not report what the stage serves.
             _ if stage.is_null() => Self::Pending,
             _ => Self::Failed(format!("deployment {deployment} was replaced by another one")),
         }

@@ -10,6 +10,9 @@ use std::time::Duration;
 /// Maximum number of requests by which the base's sample can catch up with the canary's.
 const MAX_OWED: u32 = 20;
 
+/// After a sample has failed this slowly on the base, sampling pauses for this multiple of that time.
+const PAUSE: (Duration, u32) = (Duration::from_secs(1), 10);
+
 /// The limit for the canary's requests that bypass the cache, on one node.
 #[derive(Clone, Copy)]
 pub struct Pace {
@@ -45,6 +48,13 @@ impl CacheSample {
         }
         self.owed = (self.owed + 1).min(MAX_OWED);
         true
+    }
+
+    /// Pauses after a slow failure, so that the cache shields callers from a backend that hangs.
+    pub fn pause(&mut self, pace: Pace, waited: Duration, now: Duration) {
+        if waited >= PAUSE.0 {
+            self.spent_until = now + pace.interval * pace.burst + waited * PAUSE.1;
+        }
     }
 
     /// Whether a request of the base is measured.

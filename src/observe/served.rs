@@ -17,7 +17,7 @@ pub struct Served {
     pub is_lost: bool,
     /// Whether the integration failed.
     pub integration_failed: bool,
-    /// Whether the integration reported any error, whatever status the caller got.
+    /// Whether the integration reported an error that the API does not expect.
     pub has_error: bool,
     /// Bit `i` is set if the request failed according to the plan's `i`-th watched variable.
     pub counted: u8,
@@ -35,6 +35,8 @@ pub enum Content {
     Html,
     /// No bytes.
     Empty,
+    /// A stream that its caller has left, or that is still running after a long time.
+    Unfinished,
     /// Any other body.
     #[default]
     Other,
@@ -51,6 +53,8 @@ pub enum Class {
     OtherContent,
     /// A success without a body.
     Empty,
+    /// A success whose stream has not ended. That is normal for event streams.
+    Unfinished,
     /// 3xx, except 304.
     Redirect,
     /// 304.
@@ -77,11 +81,12 @@ impl Class {
     /// The number of classes.
     pub(crate) const COUNT: usize = Self::Preflight as usize + 1;
     /// The successes of integrations.
-    pub const SUCCESSES: [Self; 6] = [
+    pub const SUCCESSES: [Self; 7] = [
         Self::Json,
         Self::Html,
         Self::OtherContent,
         Self::Empty,
+        Self::Unfinished,
         Self::Redirect,
         Self::NotModified,
     ];
@@ -112,6 +117,7 @@ impl Served {
             (_, Content::Json) => Class::Json,
             (_, Content::Html) => Class::Html,
             (_, Content::Empty) => Class::Empty,
+            (_, Content::Unfinished) => Class::Unfinished,
             (_, Content::Other) => Class::OtherContent,
         }
     }

@@ -62,6 +62,15 @@ impl SideFigures {
         }
     }
 
+    /// Removes the gateway's own rejections, unless the side has admitted nothing.
+    pub fn forget_rejections(&mut self) {
+        if self.admitted() > 0 {
+            let rejected = std::mem::take(&mut self.classes.0[Class::Rejected as usize]);
+            self.requests = self.requests.saturating_sub(rejected);
+            self.client_errors = self.client_errors.saturating_sub(rejected);
+        }
+    }
+
     /// Adds requests that are assumed to succeed, with a response of no particular kind.
     pub fn assume_successes(&mut self, count: u64) {
         self.requests += count;
@@ -226,7 +235,7 @@ mod tests {
             integration_errors: threads,
             counted: [2 * threads, 0, 0, 0, 0, 0, 0, threads],
             latencies,
-            classes: Classes([0, 0, 1, 0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0].map(|it| it * threads)),
+            classes: Classes([0, 0, 1, 0, 0, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0].map(|it| it * threads)),
         };
         assert_eq!(recorder.read(), expected);
     }

@@ -192,10 +192,17 @@ fn of_mirror(rollout: &Rollout, gathered: &Gathered) -> Judged {
         judgement.verdict = Verdict::Worse;
         (judgement.route, judgement.cause) = (Some(worst.route.clone()), Some(worst.cause.clone()));
     }
+    let unchecked = routes.iter().find(|(_, route)| {
+        route.mirror.compared == 0 && route.mirror.started + route.mirror.dropped > 0
+    });
+    let unchecked = unchecked.map(|(name, _)| format!("{name} has not been compared yet"));
     let worse = with(Assessment::Worse).take(MAX_NAMED).map(|it| it.message.clone());
     let reason = match judgement.verdict {
         Verdict::Worse => worse.chain(judgement.reasons()).collect::<Vec<_>>().join("; "),
-        Verdict::NotWorse => format!("no regression in {} mirrored requests", report.compared),
+        Verdict::NotWorse => {
+            let but = unchecked.as_ref().map(|it| format!(", but {it}")).unwrap_or_default();
+            format!("no regression in {} mirrored requests{but}", report.compared)
+        }
         Verdict::NotEnoughYet => format!(
             "{}; send requests, or skip the mirror step with `turnpike canary set`",
             missing.unwrap_or_default()
@@ -206,11 +213,7 @@ fn of_mirror(rollout: &Rollout, gathered: &Gathered) -> Judged {
     let suspect = with(Assessment::Suspected)
         .find(|it| it.is_typical() || gathered.held < limit && it.is_suspicious())
         .map(|it| format!("{}; waiting for more requests on this route", it.message));
-    let may_wait = gathered.held < limit.max(MIN_WAIT);
-    let unchecked = routes.iter().find(|(_, route)| {
-        may_wait && route.mirror.compared == 0 && route.mirror.started + route.mirror.dropped > 0
-    });
-    let unchecked = unchecked.map(|(name, _)| format!("{name} has not been compared yet"));
+    let unchecked = unchecked.filter(|_| gathered.held < limit.max(MIN_WAIT));
     let outage = requirements::outage(&plan.criteria, routes, routes);
     let lacking = (judgement.verdict == Verdict::NotEnoughYet).then(|| reason.clone());
     Judged {

@@ -55,7 +55,11 @@ pub(crate) fn with_earlier_base(routes: &ByRoute) -> ByRoute {
     let replace = |(name, route): (&String, &RouteFigures)| {
         let mut route = route.clone();
         route.base = *route.periods.earlier_base.take().unwrap_or_default();
-        if let Some([base, _]) = route.periods.recent.as_deref_mut() {
+        // Strangers come and go, and the earlier steps have compared the guards.
+        route.base.figures.forget_rejections();
+        route.canary.figures.forget_rejections();
+        if let Some([base, canary]) = route.periods.recent.as_deref_mut() {
+            canary.figures.forget_rejections();
             base.clone_from(&route.base);
         }
         (name.clone(), route)

@@ -11,8 +11,8 @@ use crate::statistics::Criteria;
 
 /// The number of failures, or of expected successes, from which a route needs a success.
 const MIN_MISSES: u64 = 3;
-/// Routes that mostly fail are an outage from this share of the requests, in percent. Below it, one
-/// long-broken route would block every rollout.
+/// Routes that mostly fail are an outage from this share of the requests, in percent, or if they are a
+/// third of all routes. Otherwise, one long-broken route would block every rollout.
 const OUTAGE: u64 = 10;
 /// During an outage, this share of the canary's responses must be plain successes, in percent.
 const CONVINCING: u64 = 90;
@@ -58,18 +58,19 @@ pub(crate) fn outage(criteria: &Criteria, routes: &ByRoute, step: &ByRoute) -> O
     let affected: u64 =
         down().filter_map(|(name, _)| step.get(name)).map(|it| it.canary.figures.admitted()).sum();
     let all: u64 = step.values().map(|it| it.canary.figures.admitted()).sum();
-    down().filter(|_| 100 * affected >= OUTAGE * all).find_map(|(name, route)| {
+    let is_outage = 100 * affected >= OUTAGE * all || 3 * down().count() >= step.len();
+    down().filter(|_| is_outage).find_map(|(name, route)| {
         let canary = &route.canary.figures;
         let successes = criteria.successes(canary);
         // Only a working base can show that these are the intended responses.
-        let doubtful = canary.classes.sum(&[Class::Html, Class::Empty, Class::Redirect]);
+        let doubtful = canary.classes.sum(&[Class::Html, Class::Empty, Class::Unfinished, Class::Redirect]);
         let plain = successes.saturating_sub(doubtful);
         let is_convincing =
             plain > 0 && 100 * plain >= CONVINCING * (successes + canary.failures());
         (!is_convincing && canary.requests > 0).then(|| {
             format!(
                 "waiting for {name} to recover: the base failed {} of {} requests, and the canary \
-                 returned data for {plain} of {}",
+                 returned data for {plain} of {}; to continue anyway, run `turnpike canary promote`",
                 route.base.figures.failures(),
                 route.base.figures.requests,
                 canary.requests
@@ -83,10 +84,14 @@ pub(crate) fn outage(criteria: &Criteria, routes: &ByRoute, step: &ByRoute) -> O
 pub(crate) fn route_without_success(criteria: &Criteria, routes: &ByRoute) -> Option<String> {
     criteria.max_client_error_rate?;
     let is_overdue = |RouteFigures { base, canary, .. }: &RouteFigures| {
-        let rate = criteria.successes(&base.figures) as f64 / base.figures.requests.max(1) as f64;
+        // One more request keeps a base with few of them from looking perfect.
+        let rate = criteria.successes(&base.figures) as f64 / (base.figures.requests + 1) as f64;
         let mut misses = (rate * canary.figures.requests as f64) as u64;
         if base.figures.requests == 0 {
-            misses = canary.figures.failures() + canary.lost;
+            // Callers cause most 4xx responses, so those weigh less.
+            misses = canary.figures.failures()
+                + canary.lost
+                + canary.figures.admitted_client_errors() / MIN_MISSES;
         }
         criteria.successes(&canary.figures) == 0 && misses >= MIN_MISSES
     };

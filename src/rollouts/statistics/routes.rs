@@ -31,8 +31,9 @@ const MIN_SLOWDOWN: f64 = 2.0;
 const MIN_LATENCIES: u64 = 10;
 /// Maximum number of findings in a decision.
 const MAX_FINDINGS: usize = 10;
-/// A fault is typical of a route from this excess in percentage points, and this number of requests.
-const TYPICAL: (f64, u64) = (50.0, 2);
+/// A fault is typical of a route from this excess in percentage points, if it affects all responses
+/// or has this evidence.
+const TYPICAL: (f64, f64) = (50.0, 10.0);
 
 /// One comparison that is made for each route, with its tolerance.
 #[derive(Clone, Copy, Debug)]
@@ -261,7 +262,11 @@ pub(super) fn worst_first(mut findings: Vec<RouteFinding>) -> Vec<RouteFinding> 
 impl RouteFinding {
     /// Whether most of the route's responses have the fault, however few they are.
     pub(crate) fn is_typical(&self) -> bool {
-        !self.is_latency() && self.canary - self.base >= TYPICAL.0 && self.requests >= TYPICAL.1
+        // Callers cause most 4xx responses, so a few in a row are common.
+        let is_4xx = self.cause.split(' ').any(|word| word.starts_with('4'));
+        let is_clear = self.canary >= 99.0 || self.evidence >= TYPICAL.1;
+        let is_large = !self.is_latency() && self.canary - self.base >= TYPICAL.0;
+        is_large && is_clear && self.requests >= if is_4xx { 4 } else { 2 }
     }
 
     /// Whether the values are latencies instead of rates.

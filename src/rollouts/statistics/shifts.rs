@@ -24,11 +24,12 @@ const SLOW_MARGIN: f64 = 100.0;
 const MIN_LATENCIES: u64 = 3;
 
 /// The classes that are compared, with their names. The names are also the keys of stored evidence.
-const CLASSES: [(Class, &str); 11] = [
+const CLASSES: [(Class, &str); 12] = [
     (Class::Json, "JSON responses"),
     (Class::Html, "HTML responses"),
     (Class::OtherContent, "responses that are neither JSON nor HTML"),
     (Class::Empty, "empty responses"),
+    (Class::Unfinished, "unfinished streams"),
     (Class::Redirect, "redirects"),
     (Class::Denied, "401 or 403 responses"),
     (Class::NotFound, "404 responses"),

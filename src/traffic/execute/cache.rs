@@ -123,6 +123,12 @@ pub(super) fn fall_back(result: &mut Result<Reply, Refusal>, outcome: &mut Outco
     let status = result.as_ref().map_or_else(|refusal| refusal.status, |reply| reply.status);
     if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS {
         let cached = reply_of(entry);
+        let context = outcome.context();
+        if let Some((compared, (trial, Side::Base))) =
+            context.compared.as_ref().zip(trial::measuring(context))
+        {
+            trial.pause_samples(&compared.route, outcome.elapsed());
+        }
         trial::record_early(
             outcome,
             &Ending { status, length: None, refusal: result.as_ref().err() },
@@ -179,7 +185,7 @@ pub(super) async fn keep(
         return Ok(());
     }
     // A rollout does not see hits, so it would not notice that callers keep getting the failure.
-    if reply.status.is_server_error()
+    if reply.status.as_u16() >= 400
         && matches!(trial::measuring(outcome.context()), Some((_, Side::Canary)))
     {
         return Ok(());

@@ -62,6 +62,7 @@ impl Recorded {
             && outcome.started.elapsed() >= LONG_STREAM
         {
             let ending = Ending { status: self.status, length: Some(self.sent), refusal: None };
+            trial::observe_unfinished(outcome);
             trial::record_early(outcome, &ending);
         }
     }
@@ -107,6 +108,7 @@ impl Stream for Recorded {
 
 impl Drop for Recorded {
     fn drop(&mut self) {
+        self.outcome.iter().for_each(trial::observe_unfinished);
         self.end(None);
     }
 }

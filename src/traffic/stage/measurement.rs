@@ -231,6 +231,13 @@ impl CompiledTrial {
         Sampled { for_stage, for_route }
     }
 
+    /// Takes fewer samples after the base has made a caller wait this long in vain.
+    pub(crate) fn pause_samples(&self, route: &RouteRecorder, waited: Duration) {
+        let now = self.measurement.began.elapsed();
+        self.measurement.sample.lock().pause(Pace::STAGE, waited, now);
+        route.sample.lock().pause(Pace::ROUTE, waited, now);
+    }
+
     /// Records a request for the whole stage.
     pub fn record(&self, side: Side, served: Served) {
         match side {

@@ -38,6 +38,9 @@ def test_start_deploys_the_draft_and_exits_with_the_result(
         done = one.command("canary", "start", *words, timeout=120)
     assert json.loads(done.stdout)["rollout"]["state"] == state
     assert done.returncode == bool(error) and (error or "started at 50") in done.stderr
+    if state == "promoted":
+        one.command("rollback", stage.api, "prod").check_returncode()
+        assert one.command("canary", "status", stage.api, "prod", "--wait").returncode == 1
 
 
 def test_a_start_that_does_not_happen_leaves_no_deployment(one, start):

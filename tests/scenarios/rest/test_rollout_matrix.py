@@ -24,6 +24,7 @@ SAMPLES = """
     last 404 keyed          last some-slow plain    paused 500 plain        paused 429 websocket
     paused none plain       pausing 401 pooled      full 500 plain          full html cached
     full rare-500 pooled    full empty streaming    only 500 keyed          only none plain
+    first stall streaming
 """
 
 
@@ -86,7 +87,7 @@ def test_a_cell_of_the_matrix_gets_its_decision(three, start, state, fault, kind
         stage.admin("/resume")
     is_decided = {"S": lambda it: last(it)["action"] == "paused", "K": has_waited, "H": has_waited}
     strangers = Callers(stage, ["list", "wp-login.php"], {}, per_node=int(kind == "keyed"))
-    with Callers(stage, per_node=4 if "slow" in fault or timeout else 1), strangers:
+    with Callers(stage, per_node=4 if fault.endswith(("slow", "hang", "stall")) else 1), strangers:
         standing = stage.wait(is_decided.get(expected, lambda _: False))
         stage.targets[0].released.set()
     assert standing["rollout"]["state"] in STATES[expected], last(standing)["reason"]
@@ -141,6 +142,25 @@ def test_an_intended_change_of_outcomes_can_be_allowed(one, start):
     stage.start(maxOutcomeShift="off")
     with Callers(stage, ["list"]):
         assert stage.wait()["rollout"]["state"] == "promoted"
+
+
+def test_an_error_that_a_selection_pattern_expects_is_a_success(one, start):
+    stage = Stage([one], start, "mapped")
+    stage.backend.faults = {"base": "410", "canary": "410"}
+    stage.start()
+    with Callers(stage, ["list"]):
+        assert stage.wait()["rollout"]["state"] == "promoted"
+
+
+def test_the_cache_does_not_repeat_an_error_of_the_canary(one, start):
+    stage = Stage([one], start, "cached")
+    stage.backend.faults["canary"] = "404"
+    stage.start(hold="1h")
+    eventually(lambda: fetch(one.url(stage.api, "prod", "/list")).status == 404)
+    stage.backend.faults["canary"] = "none"
+    with Callers(stage, ["list"], per_node=8) as callers:
+        eventually(lambda: callers.seen.total() > 400, within=120)
+    assert set(callers.seen) == {200}
 
 
 def test_the_cache_protects_backends_and_callers_during_a_rollout(one, start):

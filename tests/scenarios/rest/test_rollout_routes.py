@@ -348,6 +348,31 @@ def test_requests_with_side_effects_are_copied_once_and_never_repeated(stage, sh
     assert all(("base", body) in arrivals for _, body in arrivals)
 
 
+@pytest.mark.parametrize("method", ["GET", "POST"])
+def test_many_healthy_routes_do_not_use_up_the_copies_of_a_broken_one(stage, method):
+    proxy = lambda verb, path: {
+        "type": "http_proxy",
+        "httpMethod": verb,
+        "uri": stage.backend + path,
+    }
+    healthy = [f"/r{number}" for number in range(25)]
+    paths = {path: {"GET": (proxy("GET", path), {})} for path in healthy}
+    paths["/rare"] = {method: (proxy(method, "/rare"), {})}
+    stage.api = serve(stage.nodes[0], paths, variables={"mode": "base"})("").split("/")[-2]
+    stage.start(
+        "rare-field", **MIRROR | {"mirrorSample": 20}, mirrorMethods="POST", mirrorIgnore="hint"
+    )
+
+    def is_over(rollout):
+        for number, path in enumerate(healthy * 2):
+            assert stage.call(path).status == 200
+            if number % (5 if method == "POST" else 50) == 4:
+                assert stage.call("/rare", method=method).status == 200
+        return rollout["state"] != "running"
+
+    assert verdict(stage.wait(is_over)) == ("rolled-back", f"{method} /rare", "removed field")
+
+
 def test_callers_never_reach_a_tagged_canary_although_the_leader_dies(tmp_path, shop):
     with nodes(tmp_path, 3) as cluster:
         stage = Stage(cluster, shop)

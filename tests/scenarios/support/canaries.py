@@ -51,6 +51,8 @@ class Backend:
         exchange.start(status, f"Content-Type: {media}", "Transfer-Encoding: chunked")
         if fault != "empty":
             exchange.chunk(json.dumps(document).encode())
+        if fault == "stall":
+            exchange.server.released.wait(60)
         if fault == "cut":
             exchange.close_connection = True
         else:
@@ -85,7 +87,8 @@ class Stage:
         if self.kind == "streaming":
             integration["responseTransferMode"] = "STREAM"
         if self.kind == "mapped":
-            integration |= {"type": "http", "responses": {"default": {"statusCode": "200"}}}
+            responses = {"default": {"statusCode": "200"}, "410": {"statusCode": "204"}}
+            integration |= {"type": "http", "responses": responses}
         method = KEYED if self.kind == "keyed" else {}
         paths = {f"/{it}": {"GET": (integration | {"uri": uri + it}, method)} for it in ROUTES}
         url = serve(self.nodes[0], paths, variables={"side": "base"}, components=COMPONENTS)
@@ -161,6 +164,8 @@ class Callers(Threads):
 
     def call(self, node):
         connection, path = connect(node.url(self.stage.api, "prod", "/"))
+        if self.stage.kind == "streaming":
+            connection.timeout = 3
         with contextlib.closing(connection):
             while not self.over.wait(self.pause):
                 try:

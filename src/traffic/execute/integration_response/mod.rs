@@ -75,6 +75,7 @@ pub(super) async fn map(
     };
     let Unmapped { responses, status, headers, body, error, has_failed } = unmapped;
     let response = select(responses, error.as_deref(), status)?;
+    outcome.has_matched_pattern = !matches!(response.selector, Selector::Default);
     let own = status.and_then(|status| StatusCode::from_u16(u16::try_from(status).ok()?).ok());
     let mut status = match response.status {
         Some(status) => declared(status, &routed)?,

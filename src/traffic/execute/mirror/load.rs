@@ -11,7 +11,7 @@ use crate::execute::backends::Backends;
 use crate::stage::RouteRecorder;
 
 /// Maximum number of mirrored requests in progress on a worker, for all stages together. Each holds
-/// at most four bodies. Half of the slots are reserved for the first requests of routes.
+/// at most four bodies. Half of the slots are reserved for the first copy of each route.
 const MAX_IN_PROGRESS: u32 = 16;
 /// Maximum number of requests that a worker mirrors per second, with the same reserve.
 const MAX_PER_SECOND: u32 = 200;
@@ -21,7 +21,7 @@ const MAX_PER_ROUTE: u32 = 8;
 const PAUSE: Duration = Duration::from_millis(1);
 /// A worker that wakes this much too late from the pause is busy.
 const MAX_LAG: Duration = Duration::from_millis(5);
-/// The number of pauses for which one of a route's first requests waits for a busy worker.
+/// The number of pauses for which a route's first copy, or a repetition, waits for a busy worker.
 const MAX_PAUSES: u32 = 50;
 
 thread_local! {
@@ -37,7 +37,7 @@ pub(super) struct Slot {
 }
 
 impl Slot {
-    /// Takes a slot, unless a limit is reached. `is_first` is set for a route's first requests.
+    /// Takes a slot, unless a limit is reached. `is_first` is set for a route's first copy.
     pub(super) fn take(route: &Arc<RouteRecorder>, is_first: bool) -> Option<Self> {
         let limit = |most: u32| if is_first { most } else { most / 2 };
         let current = TAKEN.get().filter(|(since, _)| since.elapsed() < Duration::from_secs(1));
@@ -54,8 +54,8 @@ impl Slot {
     }
 
     /// Pauses, and returns whether the worker has time and memory for a copy.
-    pub(super) async fn may_run(&self, backends: &Backends) -> bool {
-        for _ in 0..if self.is_first { MAX_PAUSES } else { 1 } {
+    pub(super) async fn may_run(&self, backends: &Backends, is_repetition: bool) -> bool {
+        for _ in 0..if self.is_first || is_repetition { MAX_PAUSES } else { 1 } {
             let started = Instant::now();
             sleep(PAUSE).await;
             if started.elapsed() <= PAUSE + MAX_LAG && !backends.memory.is_half_used() {

@@ -34,8 +34,8 @@ use turnpike_observe::route_figures::Served;
 
 pub(super) use replay::Worker;
 
-/// Until a node has this many successful copies of a route, it mirrors as many of the route's
-/// requests as the budget allows.
+/// Until a node has this many successful copies of a route, it mirrors more than the sample if the
+/// budget allows.
 const FIRST_PER_ROUTE: u64 = 24;
 /// Maximum number of repetitions of one request. It suffices to prove a fault.
 const MAX_REPETITIONS: u32 = 24;
@@ -72,13 +72,17 @@ pub(super) fn select(located: &mut Located, outcome: &Outcome) -> Option<Job> {
         return None;
     }
     let budget = Arc::clone(located.stage.trial()?.copies());
-    let is_first = is_new(route);
-    // One waiting copy per route suffices, and leaves slots for the other routes.
-    let is_queued = budget.is_empty() && route.copies.load(Relaxed) > 0;
-    if (!is_first || is_queued) && rand::random::<f64>() * 100.0 >= settings.sample {
+    // Only a route's very first copy waits for the budget. If others did, they would fill the slots,
+    // and leave nothing for the methods that cannot wait.
+    let is_first = route.figures.lock().mirror.compared == 0 && route.copies.load(Relaxed) == 0;
+    // The coin keeps callers with a fixed order of requests from giving one route the whole budget.
+    let is_extra = !budget.is_empty() && is_new(route) && rand::random();
+    if !is_first && !is_extra && rand::random::<f64>() * 100.0 >= settings.sample {
         return None;
     }
-    let Some(slot) = (!is_queued).then(|| Slot::take(route, is_first)).flatten() else {
+    let Some(slot) =
+        (is_first || !budget.is_empty()).then(|| Slot::take(route, is_first)).flatten()
+    else {
         route.figures.lock().mirror.dropped += 1;
         return None;
     };
@@ -209,7 +213,7 @@ impl Job {
         } else {
             self.budget.try_spend()
         };
-        is_paid && self.slot.may_run(worker.backends).await
+        is_paid && self.slot.may_run(worker.backends, count > 1).await
     }
 
     /// The regressions of a round that the route's figures already prove, and that need no repetition.

@@ -99,6 +99,9 @@ fn attribute(stage: &CompiledStage, matches: [Option<&CompiledMethod>; 2]) -> Op
         // A function receives the stage variables.
         let is_function = old.is_some_and(|it| it.kind.has_function());
         old == new
+            && base.authorization == canary.authorization
+            && stage.base.resource_policy.is_none()
+            && other.resource_policy.is_none()
             && base.scopes == canary.scopes
             && (!is_function || stage.base.variables == other.variables)
     });
@@ -134,6 +137,11 @@ pub(crate) fn observe(reply: &Reply, outcome: &Outcome) {
         let media = reply.headers.last_text(Known::ContentType);
         compared.content.set(media.map(Content::of_type).unwrap_or_default());
     }
+}
+
+/// Notes that a stream is measured before its end.
+pub(crate) fn observe_unfinished(outcome: &Outcome) {
+    outcome.context().compared.iter().for_each(|it| it.content.set(Content::Unfinished));
 }
 
 /// Counts a request or an event that has ended. `status` is what it counts as.
@@ -234,7 +242,9 @@ fn is_same_on_both_sides(
     match (refusal.response, compared) {
         (Some(Type::Throttled | Type::QuotaExceeded | Type::WafFiltered), _) => true,
         (Some(Type::InvalidApiKey), Some(compared)) => compared.has_same_key_check,
-        (Some(Type::Unauthorized), Some(compared)) => compared.has_same_authorizer,
+        (Some(Type::Unauthorized | Type::AccessDenied), Some(compared)) => {
+            compared.has_same_authorizer
+        }
         // A deployment can change how the routes of messages are selected.
         (_, None) => !context.kind.is_websocket(),
         (_, Some(_)) => false,
@@ -271,7 +281,10 @@ pub(crate) fn served(outcome: &Outcome, status: StatusCode) -> Served {
         context.head().method == Method::OPTIONS && outcome.integration_latency.is_none();
     let is_from_gateway = is_preflight || !outcome.is_integrated && !is_hit;
     let mut statuses = outcome.integration_status.into_iter().chain(outcome.function_status);
-    let has_error = outcome.has_function_failed || statuses.any(|it| it.as_u16() >= 400);
+    // APIs use selection patterns to turn a function's error into a redirect, or 404 into 204.
+    let least = if outcome.has_matched_pattern { 500 } else { 400 };
+    let has_error = outcome.has_function_failed && !outcome.has_matched_pattern
+        || statuses.any(|it| it.as_u16() >= least);
     let is_slow_failure = status >= 500 && latency >= SLOW_FAILURE;
     let is_comparable =
         !is_hit && !is_from_gateway && (status < 400 && !has_error || is_slow_failure);

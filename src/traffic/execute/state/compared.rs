@@ -25,7 +25,7 @@ pub(crate) struct Compared {
     pub(crate) is_cached: bool,
     /// Whether both sides check API keys in the same way.
     pub(crate) has_same_key_check: bool,
-    /// Whether both sides identify callers in the same way.
+    /// Whether both sides identify and authorize callers in the same way.
     pub(crate) has_same_authorizer: bool,
     /// Where the request counts, once that is decided.
     pub(crate) sampled: OnceCell<Sampled>,

@@ -49,6 +49,8 @@ pub(crate) struct Outcome {
     pub(crate) retried: u8,
     /// Whether the integration was called, even if it is a mock.
     pub(crate) is_integrated: bool,
+    /// Whether a selection pattern has chosen the integration response.
+    pub(crate) has_matched_pattern: bool,
     /// Whether the request is a mirror step's copy.
     pub(crate) is_copy: bool,
     /// Makes the current step of a rollout wait for the request.
@@ -103,6 +105,7 @@ impl Outcome {
             caller: None,
             retried: 0,
             is_integrated: false,
+            has_matched_pattern: false,
             is_copy: false,
             open: None,
             trace_id: None,

@@ -55,6 +55,7 @@ pub(super) fn faulty(fault: &str, random: &mut SmallRng, route: usize, served: S
         "redirect" => (is_success, Served { status: 302, ..served }),
         "empty" => (is_success, Served { content: Content::Empty, ..served }),
         "html" => (is_success, Served { content: Content::Html, ..served }),
+        "stall" => (is_success, Served { content: Content::Unfinished, ..served }),
         "cut" => (is_success, error(504)),
         "slow" => (true, delayed(3)),
         "some-slow" => (is_some, delayed(100)),
