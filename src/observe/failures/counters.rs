@@ -4,11 +4,23 @@ use std::sync::OnceLock;
 
 use metrics::{Counter, Label, counter};
 
+use turnpike_model::rest::GatewayResponseType;
+
 use super::failure::{Cause, ResponseType};
 use crate::metrics::{GATEWAY_RESPONSES, INTEGRATION_FAILURES, Metric, UNROUTED};
 
 /// The status classes of unrouted requests. A CORS preflight request succeeds without a route.
 const CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
+
+/// The gateway responses that need an operator, and that no counter of integration failures shows.
+/// Starting all types at zero would triple the series of an idle stage.
+const ALERTED: [GatewayResponseType; 5] = [
+    GatewayResponseType::Throttled,
+    GatewayResponseType::QuotaExceeded,
+    GatewayResponseType::ApiConfigurationError,
+    GatewayResponseType::AuthorizerConfigurationError,
+    GatewayResponseType::AuthorizerFailure,
+];
 
 /// The API's ID and the stage's name in metrics, if the request matched a stage.
 type Stage<'a> = Option<[&'a str; 2]>;
@@ -37,8 +49,11 @@ impl FailureCounters {
         self.register_causes(stage);
     }
 
-    /// Registers only the series of integration failures.
+    /// Registers only the series of integration failures and of gateway responses.
     pub fn register_causes(&self, stage: [&str; 2]) {
+        for kind in ALERTED {
+            self.response(Some(stage), ResponseType::Gateway(kind));
+        }
         for cause in Cause::ALL {
             self.integration(Some(stage), cause);
         }

@@ -16,7 +16,7 @@ use metrics_exporter_prometheus::formatting::{write_help_line, write_type_line};
 use metrics_util::registry::Registry;
 use parking_lot::Mutex;
 
-use super::metrics::{ALL, CPU, INTEGRATION_FAILURES, Kind, Metric, UNROUTED};
+use super::metrics::{ALL, CPU, GATEWAY_RESPONSES, INTEGRATION_FAILURES, Kind, Metric, UNROUTED};
 use values::{Reading, Values, line};
 
 /// Time for which the series of what was deleted are still shown.
@@ -258,7 +258,8 @@ impl Recorder {
         let late = std::mem::take(&mut *self.0.late.lock());
         let is_late = |key: &Key| {
             !late.is_empty()
-                && [INTEGRATION_FAILURES.name, UNROUTED.name].contains(&key.name())
+                && [GATEWAY_RESPONSES.name, INTEGRATION_FAILURES.name, UNROUTED.name]
+                    .contains(&key.name())
                 && matches!(Subject::of(key), Some(Subject::Stage { api, stage })
                     if late.contains(&[api, stage].map(str::to_owned)))
         };

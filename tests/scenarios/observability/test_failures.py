@@ -119,6 +119,8 @@ def test_each_cause_is_counted_listed_and_logged_once(calling, functions, addres
     api = deploy(first, {f"/{at}": case[0] for at, case in enumerate(cases)})
     zero = f'turnpike_integration_failures_total{{api="{api}",stage="prod",reason="timeout"}}'
     assert serving.figures()[zero] == "0", "increase() needs a sample before the first event"
+    zero = f'turnpike_gateway_responses_total{{api="{api}",stage="prod",type="THROTTLED"}}'
+    assert serving.figures()[zero] == "0"
     for at in [*range(len(cases))] * 2:
         with contextlib.suppress(http.client.IncompleteRead):
             fetch(serving.url(api, "prod", f"/{at}"))
