@@ -56,6 +56,8 @@ pub(super) fn adapt(
             }
             if let Some(backend) = backend.as_ref().filter(|_| operation.get(INTEGRATION).is_none())
             {
+                let own = adapter.own_backend([&operation, item], &place);
+                let backend = own.as_ref().unwrap_or(backend);
                 let mut uri = format!("{backend}/{}", path.trim_matches('/').replace("+}", "}"));
                 if slashes.get(&(path.clone(), verb.clone())) == Some(&true) && !uri.ends_with('/')
                 {
@@ -92,6 +94,21 @@ fn with_base_path(url: &str, root: &Value, log: &mut Log) -> String {
 }
 
 impl Adapter<'_> {
+    /// The backend's URL for an operation that has its own `servers`, or whose path has.
+    fn own_backend(&mut self, owners: [&Value; 2], place: &str) -> Option<String> {
+        let url = self.options.backend.as_deref()?;
+        let owner = owners.into_iter().find(|it| it["servers"][0].is_object())?;
+        let (own, usual) = (base_path(owner), base_path(self.root));
+        let path = path_of(url);
+        if !path.is_empty() && (usual.is_empty() || usual != path.trim_matches('/')) {
+            self.log.add(place, "ignored its own server, because the backend's URL has a path");
+            return None;
+        }
+        let backend = format!("{}/{own}", url.strip_suffix(path)?).trim_end_matches('/').to_owned();
+        self.log.add(place, format!("has its own server, so it is proxied to {backend}"));
+        Some(backend)
+    }
+
     /// Gives an operation all its parameters, without those that a method cannot declare. A proxy
     /// integration forwards them whether they are declared or not.
     fn parameters(

@@ -100,3 +100,24 @@ fn documents_that_the_import_accepts_keep_their_meaning() {
     }
     assert!(unchanged > 10);
 }
+
+#[test]
+fn an_operation_is_proxied_to_the_base_path_of_its_own_server() {
+    let servers = |url| json!([{"url": url}]);
+    let document = json!({"openapi": "3.0.1", "servers": servers("/api/v1"), "paths": {
+        "/a": {"get": {}},
+        "/b": {"get": {}, "servers": servers("https://example.com")},
+        "/c": {"get": {"servers": servers("/files/v2")}, "servers": servers("/other")},
+    }});
+    for (backend, expected) in [
+        ("http://b", ["/api/v1/a", "/b", "/files/v2/c"]),
+        ("http://b/api/v1", ["/api/v1/a", "/b", "/files/v2/c"]),
+        ("http://b/", ["/a", "/b", "/c"]),
+    ] {
+        let options = Options { backend: Some(backend.to_owned()), ..Options::default() };
+        let result = adapted(&document, &options).unwrap();
+        let uri = |path| path_of(text(&result.root["paths"][path]["get"][INTEGRATION]["uri"]));
+        assert_eq!(["/a", "/b", "/c"].map(uri), expected, "{backend}");
+        assert!(result.repairs().iter().any(|it| it.place == "GET /c"), "{backend}");
+    }
+}
