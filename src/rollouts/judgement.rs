@@ -126,7 +126,11 @@ fn without_base(rollout: &Rollout, gathered: &Gathered, routes: &ByRoute) -> Opt
     }
     let criteria = &rollout.plan.criteria;
     let routes = periods::with_open_requests(routes);
-    let unmeasured = || routes.iter().filter(|(_, it)| it.base.figures.requests == 0);
+    let unmeasured = || {
+        routes.iter().filter(|(_, it)| {
+            it.base.figures.requests < periods::MIN_BASE && it.base.figures.failures() == 0
+        })
+    };
     let of_route = unmeasured().find_map(|(name, route)| {
         // Strangers can cause 4xx responses on any unused route, so only a lost one counts.
         let lost = ("lost route", route.canary.lost);
@@ -268,6 +272,28 @@ mod tests {
             gathered.figures.canary.requests = requests;
             let is_held = judge(&rollout, &gathered).obstacle.is_some();
             assert_eq!(is_held, expected, "{steps} {seconds} {requests}");
+        }
+    }
+
+    #[test]
+    fn a_step_at_a_hundred_percent_ends_although_the_base_has_a_short_past() {
+        use Verdict::{NotWorse, Worse};
+        for (past, errors_in_1000, expected) in
+            [(3, 1000, Worse), (0, 500, Worse), (100, 15, NotWorse), (1000, 50, Worse)]
+        {
+            let mut route = RouteFigures::default();
+            let served = |status| Served { status, ..Served::default() };
+            (0..past).for_each(|_| route.base.record(served(200)));
+            let mut route = route.for_next_step();
+            (0..1000).for_each(|at| {
+                route.canary.record(served(if at < errors_in_1000 { 500 } else { 200 }))
+            });
+            let mut gathered = Gathered::default();
+            gathered.figures.canary = route.canary.figures.clone();
+            gathered.routes.insert("GET /a".to_owned(), route);
+            let plan = Plan::of_tag("steps=50/100").expect("a plan");
+            let judged = judge(&Rollout { plan, ..rollout(canary("2", 100.0, 1)) }, &gathered);
+            assert_eq!(judged.judgement.verdict, expected, "{past} {errors_in_1000}");
         }
     }
 

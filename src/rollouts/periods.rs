@@ -12,6 +12,10 @@ use crate::statistics::{
 
 /// A recent period needs this many times the usual evidence, because a long step has many periods.
 const PERIODS: f64 = 1000.0;
+/// From this multiple of the base's requests, more requests of the canary add little evidence.
+const EXHAUSTED: u64 = 3;
+/// With fewer requests of the base, no comparison can prove a fault of a route.
+pub(crate) const MIN_BASE: u64 = 20;
 /// The number of errors that condemn a canary without a base.
 const MIN_ERRORS: u64 = 20;
 
@@ -88,11 +92,17 @@ pub(crate) fn against_past(
     let variation = (1.0 + 2.0 * base_rate).min(WIDE_TOLERANCE);
     let max_error_rate = plan.criteria.max_error_rate.map(|it| it.max(variation));
     let criteria = Criteria { max_error_rate, min_requests: 0, ..wide.criteria };
-    let judgement = if step.base.requests > 0 {
-        statistics::decide(&criteria, &[step])
-    } else {
-        Judgement::of(Verdict::NotWorse)
-    };
+    let mut judgement = Judgement::of(Verdict::NotWorse);
+    let is_exhausted = step.canary.requests >= EXHAUSTED * step.base.requests;
+    if step.base.requests > 0 {
+        judgement = statistics::decide(&criteria, &[step]);
+    }
+    // The base's past does not grow, so a small excess could stay unproven forever.
+    let is_small =
+        judgement.findings.iter().all(|it| it.canary - it.base <= 2.0 * (it.tolerated - it.base));
+    if judgement.verdict == Verdict::NotEnoughYet && is_exhausted && is_small {
+        judgement.verdict = Verdict::NotWorse;
+    }
     (judgement, of_routes(&wide, routes, route_count))
 }
 
@@ -102,7 +112,7 @@ fn of_routes(plan: &Plan, routes: &ByRoute, route_count: usize) -> Vec<RouteFind
     findings
 }
 
-/// Judges a canary for which the base has no measurements. Returns the cause and the reason if the
+/// Judges a canary for which the base has too few measurements. Returns the cause and the reason if the
 /// canary is too bad to need a comparison. `rejected` names and counts the requests that condemn a
 /// canary if they are nearly all.
 pub(crate) fn without_base(
@@ -121,6 +131,8 @@ pub(crate) fn without_base(
     let requests = canary.requests;
     Some((
         cause,
-        format!("{cause}: {count} of {requests} canary requests; the base was not measured"),
+        format!(
+            "{cause}: {count} of {requests} canary requests; the base has too few for a comparison"
+        ),
     ))
 }

@@ -80,12 +80,17 @@ impl Comparison {
 
     /// The base's average.
     pub(super) fn base(&self) -> f64 {
-        if self.is_empty() { 0.0 } else { self.base / self.weight }
+        self.average(self.base)
     }
 
     /// The canary's average.
     pub(super) fn canary(&self) -> f64 {
-        if self.is_empty() { 0.0 } else { self.canary / self.weight }
+        self.average(self.canary)
+    }
+
+    /// Rounded, because a rate of 100 percent must not exceed a tolerance of 100 points.
+    fn average(&self, sum: f64) -> f64 {
+        if self.is_empty() { 0.0 } else { (sum / self.weight * 1e9).round() / 1e9 }
     }
 
     /// Whether chance alone makes such an excess in one of six healthy canaries or more: it is at

@@ -55,6 +55,14 @@ fn a_canary_that_always_fails_is_worse_after_a_dozen_requests() {
 }
 
 #[test]
+fn no_rate_exceeds_a_tolerance_of_a_hundred_points() {
+    for requests in 200..300 {
+        let steps = [step(50.0, (257, 0), (requests, requests))];
+        assert_eq!(decide(&error_rate(100.0), &steps).verdict, Verdict::NotWorse, "{requests}");
+    }
+}
+
+#[test]
 fn without_criteria_requests_are_enough() {
     let decide = |requests| decide(&Criteria::default(), &[step(1.0, (0, 0), (requests, 0))]);
     assert_eq!(decide(199).verdict, Verdict::NotEnoughYet);

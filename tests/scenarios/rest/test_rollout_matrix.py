@@ -152,6 +152,14 @@ def test_an_error_that_a_selection_pattern_expects_is_a_success(one, start):
         assert stage.wait()["rollout"]["state"] == "promoted"
 
 
+def test_cache_hits_do_not_make_an_equal_canary_look_slow(one, start):
+    stage = Stage([one], start, "cached")
+    stage.backend.faults = {"base": "slow", "canary": "slow"}
+    stage.start(maxP50="+500%")
+    with Callers(stage, ["list"], per_node=12):
+        assert stage.wait()["rollout"]["state"] == "promoted"
+
+
 def test_the_cache_does_not_repeat_an_error_of_the_canary(one, start):
     stage = Stage([one], start, "cached")
     stage.backend.faults["canary"] = "404"
