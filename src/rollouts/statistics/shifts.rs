@@ -22,6 +22,8 @@ const SLOW_FACTOR: f64 = 2.0;
 const SLOW_MARGIN: f64 = 100.0;
 /// The number of latencies that the base needs on a route to define a very slow response.
 const MIN_LATENCIES: u64 = 3;
+/// The standard deviations by which the worse classes must shrink to count as repaired.
+const REPAIR_DEVIATIONS: f64 = 3.0;
 
 /// The classes that are compared, with their names. The names are also the keys of stored evidence.
 const CLASSES: [(Class, &str); 12] = [
@@ -98,8 +100,12 @@ fn sample(class: Class, base: &Classes, canary: &Classes) -> (Sample, f64) {
         }
     };
     let [old, new] = [base, canary].map(|side| side.total() - side.sum(&Class::OF_GATEWAY));
-    let repaired =
-        (Side::rate(old, worse(base)).value - Side::rate(new, worse(canary)).value).max(0.0);
+    let (before, after) = (Side::rate(old, worse(base)), Side::rate(new, worse(canary)));
+    // With few requests, a repair by chance would excuse a real shift.
+    let variance = |side: Side| side.value * (100.0 - side.value) / side.requests.max(1.0);
+    let is_real = before.value - after.value
+        > REPAIR_DEVIATIONS * (variance(before) + variance(after)).sqrt();
+    let repaired = if is_real { before.value - after.value } else { 0.0 };
     let mut base = Side::rate(old, base.sum(&[class]));
     base.events += base.requests * repaired / 100.0;
     (Sample { base, canary: Side::rate(new, canary.sum(&[class])) }, repaired)

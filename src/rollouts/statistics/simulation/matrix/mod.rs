@@ -12,7 +12,7 @@ use crate::turn::{self, Order};
 use stage::Stage;
 
 const MATRIX: &str = include_str!("../../../../../tests/rollouts/matrix.txt");
-/// A rollout that is undecided this many comparisons after the fault's start is held.
+/// A step that is undecided this many comparisons after the fault's start is held.
 const MAX_LOOKS: u64 = 30;
 /// The same for a rollout that is expected to end. Chance can hold a healthy one for long.
 const MAX_LOOKS_TO_END: u64 = 600;
@@ -68,7 +68,8 @@ fn run(cell: Cell, seed: u64) -> Option<(&'static str, String)> {
         all = turn::obey(&all, Order::Pause, String::new(), 0).expect("a pause").rollouts;
     }
     let mut stage = Stage::new(cell.stage, seed);
-    let mut left = if matches!(cell.expected, "H" | "K") { MAX_LOOKS } else { MAX_LOOKS_TO_END };
+    let looks = if matches!(cell.expected, "H" | "K") { MAX_LOOKS } else { MAX_LOOKS_TO_END };
+    let mut left = looks;
     loop {
         let before = all.open().expect("an open rollout").percent();
         if before > share || before == share && stage.held().as_secs() >= second {
@@ -85,7 +86,7 @@ fn run(cell: Cell, seed: u64) -> Option<(&'static str, String)> {
             Some(Action::Paused) => "S",
             _ if rollout.percent() != before => {
                 stage.next_step();
-                left = left.max(1);
+                left = looks;
                 continue;
             }
             _ if left > 0 => continue,
