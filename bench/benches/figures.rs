@@ -1,5 +1,4 @@
 //! Recording a request in the figures of a stage's side, by one thread and by several at once.
-//! Accepted results are in `docs/performance.md`.
 
 use std::time::Duration;
 
