@@ -35,7 +35,7 @@ pub(super) fn path(api: &str, stage: &str) -> String {
     format!("/_turnpike/rollouts/{}/{}", encoded(api), encoded(stage))
 }
 
-/// What has become of a deployment on a stage.
+/// The result of a deployment on a stage.
 #[derive(Debug, PartialEq)]
 pub(super) enum Fate {
     /// The deployment is the stage's own.

@@ -77,7 +77,7 @@ impl SideFigures {
         self.classes.0[Class::NotModified as usize] += count;
     }
 
-    /// The number of requests that the gateway has not answered by itself.
+    /// The number of requests, excluding the gateway's own rejections and preflights.
     pub fn admitted(&self) -> u64 {
         self.requests.saturating_sub(self.classes.sum(&Class::OF_GATEWAY))
     }

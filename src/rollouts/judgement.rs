@@ -148,7 +148,7 @@ fn without_base(rollout: &Rollout, gathered: &Gathered, routes: &ByRoute) -> Opt
     Some(Judged { judgement, reason, obstacle: None, mirror: None })
 }
 
-/// What a step waits for although the canary is not worse and has enough successes.
+/// The reason to hold a step although the canary is not worse and has enough successes.
 fn obstacle(
     rollout: &Rollout,
     gathered: &Gathered,

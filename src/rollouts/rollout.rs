@@ -93,7 +93,7 @@ pub struct Present {
     pub routes: ByRoute,
     /// The number of successful responses from the canary's integrations.
     pub successes: u64,
-    /// What the step is waiting for, apart from its duration.
+    /// The reason why the step cannot end yet, apart from its duration.
     pub held_by: Option<String>,
 }
 

@@ -232,7 +232,7 @@ pub(crate) fn obey(
     Ok(Turn { rollouts: rollouts.with_latest(rollout), change })
 }
 
-/// Decides about a running or paused rollout; none if it goes on as it is.
+/// Makes the next decision for a running or paused rollout. Returns `None` if nothing changes.
 pub(crate) fn decide(rollouts: &StageRollouts, gathered: &Gathered, now: u64) -> Option<Turn> {
     let mut rollout = rollouts.open()?.clone();
     let Judged { judgement, reason, obstacle, mirror } = judge(&rollout, gathered);
