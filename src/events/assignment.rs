@@ -15,11 +15,11 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
-use crate::backoff::LogLimiter;
 use crate::lease::{Claim, Lease};
 use turnpike_catalog::{Catalog, Edit, Error, Stored, keys};
 use turnpike_cluster::{Watch, WatchError};
 use turnpike_functions::Functions;
+use turnpike_observe::log_limiter::LogLimiter;
 
 /// Interval between checks of the owners, while there are jobs.
 const TICK: Duration = Duration::from_secs(1);

@@ -27,7 +27,7 @@ use turnpike_observe::log_event::LogEvent;
 use turnpike_observe::queue::Queue;
 
 pub use assignment::{Job, Work};
-pub use backoff::{Backoff, LogLimiter};
+pub use backoff::Backoff;
 pub use lease::Lease;
 pub use remote::{Failure, Remote};
 

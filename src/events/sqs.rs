@@ -6,11 +6,12 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use crate::backoff::{Backoff, LogLimiter};
+use crate::backoff::Backoff;
 use crate::lease::Lease;
 use crate::remote::{Failure, Remote, Reservation, string, take_list};
 use crate::source::{Kind, Resource};
 use turnpike_aws::client::Retries;
+use turnpike_observe::log_limiter::LogLimiter;
 
 /// Maximum number of messages in one call: SQS's limit.
 pub const MAX_MESSAGES: usize = 10;

@@ -9,6 +9,7 @@ pub mod failures;
 pub mod json_only;
 pub mod latencies;
 pub mod log_event;
+pub mod log_limiter;
 pub mod map_order;
 pub mod method_metrics;
 pub mod metrics;

@@ -12,11 +12,28 @@ use crate::sales::Sales;
 use crate::thresholds::Thresholds;
 use turnpike_catalog::{Edit, keys};
 use turnpike_http::client::Destinations;
+use turnpike_observe::log_limiter::LogLimiter;
 
 /// Interval between rounds of checks and removals.
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of keys or customers that one commit deletes.
 const BATCH: usize = 200;
+
+/// Each job has its own limit, so that one failing job does not hide another.
+#[derive(Default)]
+struct Logs {
+    thresholds: LogLimiter,
+    keys: LogLimiter,
+    customers: LogLimiter,
+}
+
+fn warn(log: &LogLimiter, job: &str, result: Result<()>) {
+    if let Err(error) = result
+        && let Some(suppressed) = log.admit()
+    {
+        tracing::warn!(suppressed, %error, "failed to {job} of portals; retrying");
+    }
+}
 
 impl Sales {
     /// Does the background work whenever this node is the leader. The future must run on a local
@@ -24,9 +41,10 @@ impl Sales {
     pub fn run(self, destinations: Destinations) -> LocalBoxFuture<'static, ()> {
         Box::pin(async move {
             let upkeep = async {
+                let logs = Logs::default();
                 loop {
                     sleep(INTERVAL).await;
-                    self.lead().await;
+                    self.lead(&logs).await;
                 }
             };
             let ((), ()) = join(self.deliver_events(destinations), upkeep).await;
@@ -34,19 +52,16 @@ impl Sales {
     }
 
     /// Returns when this node has nothing to lead, or has missed changes.
-    async fn lead(&self) {
+    async fn lead(&self, logs: &Logs) {
         if self.led_portals().is_empty() {
             return;
         }
         let mut changes = self.catalog.watch(self.catalog.read(|documents| documents.index()));
         let mut thresholds = Thresholds::new(self);
         while !self.led_portals().is_empty() {
-            let checked = thresholds.check(self).await;
-            for result in [checked, self.delete_expired_keys().await, self.close_shops().await] {
-                if let Err(error) = result {
-                    tracing::debug!(%error, "background work for portals failed and will be retried");
-                }
-            }
+            warn(&logs.thresholds, "check quota thresholds", thresholds.check(self).await);
+            warn(&logs.keys, "delete expired keys", self.delete_expired_keys().await);
+            warn(&logs.customers, "remove deleted customers", self.close_shops().await);
             let deadline = Instant::now() + INTERVAL;
             while let Ok(changed) = timeout_at(deadline, changes.next()).await {
                 let Ok(changed) = changed else { return };
@@ -58,24 +73,30 @@ impl Sales {
         }
     }
 
+    /// An unreadable entry is reported, and does not block the later ones.
     async fn delete_expired_keys(&self) -> Result<()> {
+        let mut result = Ok(());
         let mut edit = Edit::new();
         for entry in self.catalog.read(|all| all.piece(&keys::key_expiries(), None, BATCH)) {
             let expires = keys::parse_key_expiry(entry.name()).unwrap_or_default();
             if expires > self.clock.seconds() {
                 break;
             }
-            let id = entry.read()?;
-            edit = match self.get(&keys::api_key(&id))? {
-                Some(key) => edit.and(self.catalog.delete_api_key(&key)?),
-                None => edit,
+            let deletion = || -> Result<Edit> {
+                let id = entry.read()?;
+                let key = self.get(&keys::api_key(&id))?;
+                let edit = key.map(|key| self.catalog.delete_api_key(&key)).transpose()?;
+                Ok(edit.unwrap_or_default().discard(&keys::key_expiry(expires, &id)))
             };
-            edit = edit.discard(&keys::key_expiry(expires, &id));
+            match deletion() {
+                Ok(deletion) => edit = edit.and(deletion),
+                Err(error) => result = Err(error),
+            }
         }
         if edit.keys().next().is_some() {
             self.catalog.commit(edit).await?;
         }
-        Ok(())
+        result
     }
 
     /// Deletes the customers of deleted portals, and then the portals' remaining documents.

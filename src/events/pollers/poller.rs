@@ -12,10 +12,11 @@ use super::response;
 use crate::mapping::{Cause, Checkpoint, Execution, Mapping, Status};
 use crate::pattern::Pattern;
 use crate::source::Resource;
-use crate::{Lease, LogLimiter, Remote, Services, permissions};
+use crate::{Lease, Remote, Services, permissions};
 use turnpike_aws::client::Aws;
 use turnpike_catalog::{Error, keys};
 use turnpike_functions::{CredentialsOf, Functions, Invocation, InvocationKind, InvokeError};
+use turnpike_observe::log_limiter::LogLimiter;
 
 /// Minimum interval between two commits of a mapping's progress.
 const STORE_INTERVAL: Duration = Duration::from_secs(1);

@@ -12,10 +12,11 @@ use uuid::Uuid;
 use super::input::Input;
 use super::invoker::{Invoker, Rejection};
 use super::schedule::{Schedule, Times};
-use crate::{Lease, LogLimiter};
+use crate::Lease;
 use turnpike_catalog::{Document, Key, keys};
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_observe::clock::rfc3339;
+use turnpike_observe::log_limiter::LogLimiter;
 
 /// Interval between looks at the clock, which may be set at any time.
 const INTERVAL: Duration = Duration::from_secs(1);

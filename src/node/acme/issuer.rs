@@ -20,6 +20,7 @@ use super::schedule::{self, Validity};
 use turnpike_catalog::{Catalog, Edit, Error, Stored, keys};
 use turnpike_model::certificate::{CertificateRequest, ImportedCertificate, Renewal};
 use turnpike_observe::clock::{Clock, rfc3339};
+use turnpike_observe::log_limiter::LogLimiter;
 
 /// Interval between looks at what is due.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -47,12 +48,14 @@ pub(super) struct Issuer {
 impl Issuer {
     /// Runs until the node ends.
     pub(super) async fn run(self) {
+        let log = LogLimiter::default();
         loop {
             if self.cluster.metrics().role == Role::Leader
                 && let Err(error) = self.round().await
+                && let Some(suppressed) = log.admit()
             {
                 // As while a backup is restored, or without a majority.
-                tracing::debug!(%error, "postponed certificate orders");
+                tracing::warn!(suppressed, %error, "postponed certificate orders");
             }
             tokio::time::sleep(INTERVAL).await;
         }
