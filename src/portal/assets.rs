@@ -1,4 +1,4 @@
-//! A site's stylesheet and logo. Their paths contain a hash, so browsers can cache them forever.
+//! A site's stylesheet, script and logo. Their paths contain a hash, so browsers can cache them.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -26,6 +26,7 @@ const POLICY: &str =
 /// The files that every page refers to.
 pub(crate) struct Assets {
     pub(crate) stylesheet: Asset,
+    pub(crate) script: Asset,
     pub(crate) logo: Option<Asset>,
 }
 
@@ -42,12 +43,15 @@ impl Assets {
         let logo = publication.logo.as_ref().and_then(|logo| {
             Some(Asset::new("logo", &logo.content_type, STANDARD.decode(&logo.data).ok()?))
         });
-        Self { stylesheet: Asset::new("site.css", "text/css; charset=utf-8", style.into()), logo }
+        let stylesheet = Asset::new("site.css", "text/css; charset=utf-8", style.into());
+        let script = Asset::new("copy.js", "text/javascript", include_bytes!("copy.js").into());
+        Self { stylesheet, script, logo }
     }
 
     /// Serves the asset at a path, if there is one.
     pub(crate) fn serve(&self, path: &str) -> Option<Response> {
-        let asset = self.logo.iter().chain([&self.stylesheet]).find(|it| it.path == path)?;
+        let asset =
+            self.logo.iter().chain([&self.stylesheet, &self.script]).find(|it| it.path == path)?;
         let response = Response::new(&asset.content_type, asset.body.clone())
             .with_header("cache-control", "public, max-age=31536000, immutable");
         Some(response.with_header("content-security-policy", POLICY))

@@ -43,6 +43,7 @@ pub(crate) fn document(visit: &Visit<'_>, title: &str, body: Markup) -> Response
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 title { @if title != name { (title) " · " } (name) }
                 link rel="stylesheet" href=(assets.stylesheet.path);
+                script type="module" src=(assets.script.path) {}
                 @if let Some(logo) = &assets.logo { link rel="icon" href=(logo.path); }
             }
             body { (header(visit)) (body) }

@@ -7,6 +7,9 @@ type Color = [u8; 3];
 
 const BLACK: Color = [0, 0, 0];
 const WHITE: Color = [255, 255, 255];
+/// The dark theme's replacements for light colors.
+const DARK_BACKGROUND: Color = [18, 23, 29];
+const DARK_TEXT: Color = [228, 233, 240];
 /// Minimum contrast of body text, as in WCAG's level AAA. Secondary text is derived from it.
 const TEXT_CONTRAST: f64 = 7.0;
 /// Minimum contrast of other text: WCAG's 4.5, and a margin for tinted backgrounds.
@@ -14,15 +17,28 @@ const CONTRAST: f64 = 5.5;
 /// Number of steps in which a color approaches black or white.
 const STEPS: u8 = 20;
 
-/// The rule that defines the variables. Only parsed colors enter it, never the author's text.
+/// The rules that define the variables, with a dark theme for readers who prefer one.
 pub(crate) fn variables(colors: &Strings) -> String {
+    let dark = rule(colors, true);
+    format!("{}@media screen and (prefers-color-scheme:dark){{{dark}}}\n", rule(colors, false))
+}
+
+/// Only parsed colors enter the rule, never the author's text.
+fn rule(colors: &Strings, is_dark: bool) -> String {
     let given = |name: &str, default| {
         colors.get(name).and_then(|text| parse_color(text)).unwrap_or(default)
     };
-    let background = given("backgroundColor", WHITE);
-    let (header, navigation) =
-        (given("headerColor", background), given("navigationColor", background));
-    let text = readable(given("textColor", [28, 32, 40]), background, TEXT_CONTRAST);
+    let chosen = given("backgroundColor", WHITE);
+    let is_replaced = is_dark && opposite(chosen) == BLACK;
+    let surface = |name: &str| {
+        let color = given(name, chosen);
+        if is_replaced && opposite(color) == BLACK { DARK_BACKGROUND } else { color }
+    };
+    let background = surface("backgroundColor");
+    let header = surface("headerColor");
+    let navigation = surface("navigationColor");
+    let text = if is_replaced { DARK_TEXT } else { given("textColor", [28, 32, 40]) };
+    let text = readable(text, background, TEXT_CONTRAST);
     let accent = readable(given("accentColor", [37, 84, 214]), background, CONTRAST);
     let all = [
         ("background", background),
@@ -33,6 +49,8 @@ pub(crate) fn variables(colors: &Strings) -> String {
         ("accent", accent),
         ("error", readable(given("errorValidationColor", [185, 28, 28]), background, CONTRAST)),
         ("header", header),
+        // The logo was drawn for the chosen color.
+        ("behind-logo", given("headerColor", chosen)),
         ("on-header", readable(text, header, 2.0 * TEXT_CONTRAST)),
         ("navigation", navigation),
         ("on-navigation", readable(text, navigation, 2.0 * TEXT_CONTRAST)),

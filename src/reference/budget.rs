@@ -10,6 +10,8 @@ use turnpike_model::work;
 pub(crate) const PAGE_BYTES: usize = 16 << 20;
 /// Bytes for the fields, examples and samples of one operation.
 pub(crate) const OPERATION_BYTES: usize = 128 << 10;
+/// Bytes that the models in a separate list share.
+pub(crate) const MODELS_BYTES: usize = 256 << 10;
 /// Bytes for one schema tree.
 pub(crate) const SCHEMA_BYTES: usize = 48 << 10;
 /// Bytes for one example of a body or a message.

@@ -21,8 +21,10 @@ pub use document::{
     Body, Credential, Group, Location, Operation, Parameter, Reference, Scheme, Shape,
 };
 pub use highlight::text_block;
-pub use markdown::{markdown, markdown_page, plain_text};
-pub use view::{Options, badge, document_page};
+pub use markdown::{
+    markdown, markdown_page, plain_text, summary, unresolved_targets, without_front_matter,
+};
+pub use view::{Options, badge, document_page, models};
 
 /// The style sheet for [`markdown()`], [`badge`] and [`Operation::render`].
 ///

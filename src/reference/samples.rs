@@ -144,6 +144,10 @@ impl Call {
         if self.signed {
             lines.push("--aws-sigv4 \"aws:amz:$AWS_REGION:execute-api\"".to_owned());
             lines.push("--user \"$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY\"".to_owned());
+            // Some versions of curl sign an empty header. zsh does not split an expansion into words.
+            lines.push(
+                "${AWS_SESSION_TOKEN:+-H\"x-amz-security-token: $AWS_SESSION_TOKEN\"}".to_owned(),
+            );
         }
         lines.extend(self.header_flags());
         for (name, value) in &request.fields {
@@ -171,6 +175,7 @@ impl Call {
             code += "import { AwsClient } from \"aws4fetch\";\n\nconst aws = new AwsClient({\n  \
                      accessKeyId: process.env.AWS_ACCESS_KEY_ID,\n  \
                      secretAccessKey: process.env.AWS_SECRET_ACCESS_KEY,\n  \
+                     sessionToken: process.env.AWS_SESSION_TOKEN,\n  \
                      region: process.env.AWS_REGION,\n  service: \"execute-api\",\n});\n";
         }
         if !request.fields.is_empty() {
@@ -213,7 +218,8 @@ impl Call {
         if self.signed {
             code += "    auth=AWS4Auth(\n        os.environ[\"AWS_ACCESS_KEY_ID\"],\n        \
                      os.environ[\"AWS_SECRET_ACCESS_KEY\"],\n        \
-                     os.environ[\"AWS_REGION\"],\n        \"execute-api\",\n    ),\n";
+                     os.environ[\"AWS_REGION\"],\n        \"execute-api\",\n        \
+                     session_token=os.environ.get(\"AWS_SESSION_TOKEN\"),\n    ),\n";
         }
         if !request.headers.is_empty() {
             code += &format!("    headers={},\n", literal(&self.headers(), Language::Python, 1));

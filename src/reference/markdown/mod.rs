@@ -3,6 +3,7 @@
 //! The parser's own HTML writer is not used. It passes raw HTML and any URL through, and aligns
 //! table cells with `style` attributes, which a strict content security policy blocks.
 
+mod source;
 #[cfg(test)]
 mod tests;
 
@@ -13,6 +14,8 @@ use pulldown_cmark::{Alignment, CodeBlockKind, Event, LinkType, Options, Parser,
 
 use crate::budget::clip;
 use crate::highlight::{Syntax, code_block};
+use source::without_comments;
+pub use source::without_front_matter;
 
 /// Input beyond this number of bytes is omitted. A portal page of 32,000 characters always fits.
 const MAX_INPUT: usize = 128 << 10;
@@ -20,16 +23,19 @@ const MAX_INPUT: usize = 128 << 10;
 const MAX_OUTPUT: usize = 1 << 20;
 /// Elements that are nested more deeply contribute only their text.
 const MAX_NESTING: usize = 24;
+/// Maximum number of targets that [`unresolved_targets`] returns.
+const MAX_TARGETS: usize = 10;
 
 fn parser(text: &str) -> Parser<'_> {
     let options =
         Options::ENABLE_TABLES | Options::ENABLE_STRIKETHROUGH | Options::ENABLE_TASKLISTS;
-    Parser::new_ext(clip(text, MAX_INPUT), options)
+    Parser::new_ext(clip(without_front_matter(text), MAX_INPUT), options)
 }
 
 /// Renders Markdown as a `div.ref-prose`, or as nothing if the text is blank.
 ///
-/// Raw HTML appears as text, and only `http`, `https`, `mailto` and relative URLs become links.
+/// Front matter and comments are omitted.
+/// Other HTML appears as text, and only `http`, `https`, `mailto` and relative URLs become links.
 /// An image becomes a link, unless it is a raster image in a `data:` URL. Headings start at the
 /// level `top_heading` and skip no level.
 pub fn markdown(text: &str, top_heading: u8) -> Markup {
@@ -65,12 +71,41 @@ fn render(text: &str, top_heading: u8, ids: Option<HashMap<String, usize>>) -> M
 
 /// The text of Markdown on one line, without markup. The result is not escaped.
 pub fn plain_text(markdown: &str) -> String {
+    text_until(&mut parser(markdown), None)
+}
+
+/// The first paragraph of Markdown, as [`plain_text`] returns it. Without one, the whole text.
+pub fn summary(markdown: &str) -> String {
+    let mut events = parser(markdown);
+    if events.any(|event| event == Event::Start(Tag::Paragraph)) {
+        text_until(&mut events, Some(TagEnd::Paragraph))
+    } else {
+        plain_text(markdown)
+    }
+}
+
+/// The targets that a page cannot show: images that are not embedded, and links to other files.
+pub fn unresolved_targets(markdown: &str) -> Vec<String> {
+    let is_file = |url: &str| !url.is_empty() && !url.starts_with(['/', '#']) && !url.contains(':');
+    let targets = parser(markdown).filter_map(|event| match event {
+        Event::Start(Tag::Image { dest_url, .. }) if !is_embedded_image(&dest_url) => {
+            Some(dest_url)
+        }
+        Event::Start(Tag::Link { link_type: LinkType::Email, .. }) => None,
+        Event::Start(Tag::Link { dest_url, .. }) if is_file(&dest_url) => Some(dest_url),
+        _ => None,
+    });
+    targets.take(MAX_TARGETS).map(|url| url.to_string()).collect()
+}
+
+fn text_until(events: &mut Parser<'_>, end: Option<TagEnd>) -> String {
     let mut text = String::new();
-    for event in parser(markdown) {
+    while let Some(event) = events.next() {
         match event {
-            Event::Text(part) | Event::Code(part) | Event::Html(part) | Event::InlineHtml(part) => {
-                text.push_str(&part);
-            }
+            Event::End(tag) if Some(tag) == end => break,
+            Event::Text(part) | Event::Code(part) => text.push_str(&part),
+            Event::InlineHtml(part) => text.push_str(&without_comments(&part)),
+            Event::Start(Tag::HtmlBlock) => text.push_str(&without_comments(&inner_text(events))),
             Event::Start(Tag::Emphasis | Tag::Strong | Tag::Strikethrough | Tag::Link { .. })
             | Event::End(
                 TagEnd::Emphasis | TagEnd::Strong | TagEnd::Strikethrough | TagEnd::Link,
@@ -108,7 +143,8 @@ fn inner_text(events: &mut Parser<'_>) -> String {
             Event::Start(_) => depth += 1,
             Event::End(_) if depth == 0 => break,
             Event::End(_) => depth -= 1,
-            Event::Text(part) | Event::Code(part) | Event::InlineHtml(part) => text.push_str(&part),
+            Event::Text(part) | Event::Code(part) | Event::Html(part) => text.push_str(&part),
+            Event::InlineHtml(part) => text.push_str(&without_comments(&part)),
             _ => text.push(' '),
         }
     }
@@ -148,14 +184,17 @@ impl Writer {
                 code_block(inner_text(events).trim_end(), syntax).render_to(&mut self.out);
             }
             Event::Start(Tag::Image { dest_url, .. }) => self.image(&dest_url, &inner_text(events)),
+            Event::Start(Tag::HtmlBlock) => {
+                let text = without_comments(&inner_text(events));
+                html! { @if !text.trim().is_empty() { p { (text) } } }.render_to(&mut self.out);
+            }
             Event::Start(tag) => {
                 let end = if self.open.len() < MAX_NESTING { self.start(tag) } else { " " };
                 self.open.push(end);
             }
             Event::End(_) => self.out.extend(self.open.pop()),
-            Event::Text(text) | Event::Html(text) | Event::InlineHtml(text) => {
-                (*text).render_to(&mut self.out);
-            }
+            Event::Text(text) => (*text).render_to(&mut self.out),
+            Event::InlineHtml(text) => without_comments(&text).render_to(&mut self.out),
             Event::Code(text) => html! { code { (&*text) } }.render_to(&mut self.out),
             Event::HardBreak => self.out.push_str("<br>"),
             Event::Rule => self.out.push_str("<hr>"),
@@ -187,7 +226,7 @@ impl Writer {
             }
             Tag::TableHead => ("<thead><tr>", Self::HEAD_END),
             Tag::TableRow => ("<tr>", "</tr>"),
-            Tag::Paragraph | Tag::HtmlBlock => ("<p>", "</p>"),
+            Tag::Paragraph => ("<p>", "</p>"),
             Tag::BlockQuote(_) => ("<blockquote>", "</blockquote>"),
             Tag::List(None) => ("<ul>", "</ul>"),
             Tag::Item => ("<li>", "</li>"),

@@ -93,3 +93,44 @@ fn headings_of_a_page_have_unique_ids() {
     let ids: Vec<_> = html.split('"').skip(3).step_by(2).collect();
     assert_eq!(ids, ["get-a-key", "é", "é-1", "é-1-1", "content-1", "-1"]);
 }
+
+#[test]
+fn files_are_read_as_people_save_them() {
+    for start in [
+        "\u{feff}",
+        "---\ntitle: Start\nsidebar_position: 1\n---\n",
+        "\u{feff}---\n# comment\ntags:\n  - x\n\n...\n\n",
+        "---\n---\n",
+        "+++\ntitle = \"Start\"\n+++\n",
+        "<!-- note\n\nto self -->\n",
+        "<!--><!-- note -->\n",
+    ] {
+        for newline in ["\n", "\r\n"] {
+            let text =
+                format!("{start}# A\n\nb<!-- note\nto self -->c\n\nd").replace('\n', newline);
+            assert_eq!(rendered(&text), "<h2>A</h2><p>bc</p><p>d</p>", "{text:?}");
+            assert_eq!((&*plain_text(&text), &*summary(&text)), ("A bc d", "bc"), "{text:?}");
+        }
+    }
+}
+
+#[test]
+fn text_that_only_resembles_a_note_is_kept() {
+    for text in [
+        "---\nkept between rules\n\n---",
+        "---\n# kept\n---",
+        "---\nkept: no end",
+        "a\n\n---\nkept: b\n---",
+        "`<!-- kept -->`",
+        "```\n<!-- kept -->\n```",
+        "<!-- a --> kept",
+    ] {
+        assert!(rendered(text).contains("kept"), "{text}");
+    }
+}
+
+#[test]
+fn images_and_links_to_files_are_unresolved() {
+    let text = "![a](https://b/a.png) [c](auth.md) [d](#e) [f](/g) [h](https://i) <j@k.example>";
+    assert_eq!(unresolved_targets(text), ["https://b/a.png", "auth.md"]);
+}

@@ -15,5 +15,5 @@ mod parts;
 #[cfg(test)]
 mod tests;
 
-pub use page::document_page;
+pub use page::{document_page, models};
 pub use parts::{Options, badge};

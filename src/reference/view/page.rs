@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::facts::type_name;
 use super::parts::{Options, Section, badge, external_docs};
 use super::websocket::{CONNECTION_ID, route_name};
-use crate::budget::{OPERATION_BYTES, PAGE_BYTES};
+use crate::budget::{MODELS_BYTES, OPERATION_BYTES, PAGE_BYTES};
 use crate::document::{Group, Reference, anchor};
 use crate::markdown::{is_safe_link, markdown};
 use crate::schema::{Direction, Schema};
@@ -144,6 +144,14 @@ fn overview(reference: &Reference<'_>, base_url: &str, node_path: &str) -> Marku
             }
         }
     }
+}
+
+/// Renders the models of a document, for a place below a heading of level 2.
+pub fn models(document: &Value) -> Markup {
+    let all: Vec<_> = members(&document["components"]["schemas"]).collect();
+    let bytes = MODELS_BYTES / all.len().max(1);
+    Meter::default()
+        .run(|| html! { @for (name, schema) in &all { (model(document, name, schema, bytes)) } })
 }
 
 fn model(document: &Value, name: &str, definition: &Value, bytes: usize) -> Markup {
