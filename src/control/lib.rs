@@ -42,7 +42,7 @@ use turnpike_functions::Functions;
 use turnpike_iam::Iam;
 use turnpike_identity::sigv4::Credentials;
 use turnpike_logs::Logs;
-use turnpike_model::portal_site::{Slot, default_host};
+use turnpike_model::portal_site::{PublishedStage, Slot, StageAddress, default_host};
 use turnpike_model::rest::{ROLLOUT_TAG, Strings};
 use turnpike_observe::clock::Clock;
 use turnpike_rollouts::ROLLOUT_LEVEL;
@@ -170,6 +170,34 @@ impl Settings {
                 address("http", default_host(id, slot, &local, false))
             }
         }
+    }
+
+    /// The base URL of a stage on a portal's site.
+    pub fn published_url(&self, published: &PublishedStage) -> String {
+        let PublishedStage { api, stage, document, address } = published;
+        let address_of = |scheme, host, path| ApiAddress { scheme, host, path };
+        let (origin, path) = match (address, &self.public_url) {
+            (StageAddress::Url(url), _) => return url.clone(),
+            (StageAddress::Mapping(name, path), Some(url)) => {
+                (url.with_host(name.clone()), path.clone())
+            }
+            (StageAddress::Mapping(name, path), None) => {
+                (address_of("https", name.clone(), String::new()), path.clone())
+            }
+            (StageAddress::Default, Some(url)) => {
+                (url.endpoint(api.as_str()), stage_path(stage.as_str()))
+            }
+            // The usual default is an address at AWS, where code samples would send customers' keys.
+            (StageAddress::Default, None) => {
+                let host = format!("localhost:{}", self.gateway_port);
+                (
+                    address_of("http", host, format!("/_aws/execute-api/{api}")),
+                    stage_path(stage.as_str()),
+                )
+            }
+        };
+        let is_websocket = document.get("x-turnpike-websocket").is_some();
+        format!("{}{path}", if is_websocket { origin.of_websocket() } else { origin })
     }
 }
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::id::{ApiId, StageName};
+use crate::json::{items, text};
 use crate::portal::{EndpointPage, ProductPage};
 use crate::rest::Strings;
 
@@ -13,6 +14,11 @@ use crate::rest::Strings;
 pub const PREVIEW_LIFETIME: i64 = 3600;
 /// The query parameter that carries the token of a preview.
 pub const PREVIEW_TOKEN: &str = "preview";
+
+/// The tag that marks the product of a stage. Its value is `API/STAGE`.
+pub const STAGE_TAG: &str = "turnpike-stage";
+/// The tag of a product that chooses the address of its stages.
+pub const ADDRESS_TAG: &str = "turnpike-address";
 
 /// One of the two sites of a portal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -32,6 +38,9 @@ pub struct SiteState {
     pub has_failed: bool,
     /// The reason for the failure, or the parts that the attempt left out.
     pub problems: Vec<String>,
+    /// Likely mistakes in the content that was published.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 /// The metadata of a [`Publication`], which nodes read without decoding the content.
@@ -128,6 +137,21 @@ pub struct PublishedStage {
     pub stage: StageName,
     /// An OpenAPI document with only the operations that the product publishes.
     pub document: Value,
+    /// The address that pages show.
+    #[serde(default)]
+    pub address: StageAddress,
+}
+
+/// An address of a stage. Nodes add the scheme and the port from their own settings.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub enum StageAddress {
+    /// The API's default endpoint.
+    #[default]
+    Default,
+    /// A custom domain name, and a path that is empty or starts with a slash.
+    Mapping(String, String),
+    /// A URL that the seller has specified.
+    Url(String),
 }
 
 impl Release {
@@ -146,6 +170,12 @@ impl PublishedProduct {
     /// All endpoint pages, in display order.
     pub fn endpoints(&self) -> impl Iterator<Item = &PublishedEndpoint> {
         self.sections.iter().flat_map(|section| &section.endpoints)
+    }
+
+    /// The description of the tag after which a section is named, or an empty string.
+    pub fn description_of(&self, section: &Section) -> &str {
+        let mut tags = self.stages.iter().flat_map(|stage| items(&stage.document["tags"]));
+        tags.find(|tag| tag["name"] == section.name).map_or("", |tag| text(&tag["description"]))
     }
 
     /// The stage that an endpoint page documents.

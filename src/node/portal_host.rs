@@ -8,23 +8,30 @@ use tokio::task::spawn_blocking;
 
 use super::portal_calls::PortalCalls;
 use super::shared::Shared;
+use turnpike_control::Settings;
 use turnpike_model::portal::EndpointPage;
+use turnpike_model::portal_site::PublishedStage;
 use turnpike_portal::{Call, CallResponse, Download, Host, Requirements, Unavailable};
 use turnpike_services::sdk::{self, Language};
 
 /// The host of one portal thread.
 pub(super) struct PortalHost {
     calls: PortalCalls,
+    settings: Settings,
 }
 
 impl PortalHost {
     /// Must run on the thread that uses the host.
     pub(super) fn new(shared: &Shared) -> Self {
-        Self { calls: PortalCalls::new(shared) }
+        Self { calls: PortalCalls::new(shared), settings: shared.control.settings.clone() }
     }
 }
 
 impl Host for PortalHost {
+    fn url(&self, stage: &PublishedStage) -> Option<String> {
+        self.settings.public_url.is_some().then(|| self.settings.published_url(stage))
+    }
+
     fn requirements(&self, page: &EndpointPage) -> Result<Requirements, Unavailable> {
         self.calls.requirements(page)
     }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 
 use crate::directory::Served;
+use crate::host::Host;
 use crate::site::Site;
 use turnpike_catalog::{Catalog, keys};
 use turnpike_observe::process;
@@ -31,7 +32,12 @@ impl DecodedSites {
 
     /// The site of a release, which a helper thread decodes if necessary. Returns `None` if the
     /// publication was removed or is damaged.
-    pub(crate) async fn get(&self, served: &Arc<Served>, catalog: &Catalog) -> Option<Arc<Site>> {
+    pub(crate) async fn get(
+        &self,
+        served: &Arc<Served>,
+        catalog: &Catalog,
+        host: &dyn Host,
+    ) -> Option<Arc<Site>> {
         if let Some(site) = self.kept(served) {
             return Some(site);
         }
@@ -45,7 +51,16 @@ impl DecodedSites {
         let site = tokio::task::spawn_blocking(decode).await.ok()?;
         let site =
             site.inspect_err(|error| tracing::error!(%error, "failed to read a portal's site"));
-        self.sites.lock().push((Arc::downgrade(served), Arc::new(site.ok()?)));
+        let mut site = site.ok()?;
+        // The node's public URL may have changed since the publication.
+        for stage in site.publication.products.iter_mut().flat_map(|product| &mut product.stages) {
+            if let Some((url, shown)) =
+                host.url(stage).zip(stage.document.pointer_mut("/servers/0/url"))
+            {
+                *shown = url.into();
+            }
+        }
+        self.sites.lock().push((Arc::downgrade(served), Arc::new(site)));
         self.kept(served)
     }
 

@@ -8,9 +8,13 @@ use serde_json::Value;
 
 use crate::call::{Call, CallResponse, Requirements, Unavailable};
 use turnpike_model::portal::EndpointPage;
+use turnpike_model::portal_site::PublishedStage;
 
 /// The services of a node that sites use. Each portal thread has its own host.
 pub trait Host {
+    /// The base URL of a stage, if the node knows its public URL.
+    fn url(&self, stage: &PublishedStage) -> Option<String>;
+
     /// The credentials that the method of an endpoint page requires in its current deployment.
     fn requirements(&self, page: &EndpointPage) -> Result<Requirements, Unavailable>;
 

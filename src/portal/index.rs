@@ -61,7 +61,9 @@ impl Index {
             ..Entry::default()
         };
         let overview = product.description.iter().chain(product.overview.iter().map(|it| &it.body));
-        let overview: Vec<_> = overview.map(|markdown| plain_text(markdown)).collect();
+        let sections = product.sections.iter().map(|section| product.description_of(section));
+        let overview: Vec<_> =
+            overview.map(String::as_str).chain(sections).map(plain_text).collect();
         self.add(entry(paths::product(product), &product.name), &overview.join(" "));
         for page in &product.pages {
             self.add(entry(paths::page(product, page), &page.title), &plain_text(&page.body));

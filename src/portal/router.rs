@@ -71,7 +71,7 @@ impl Portals {
                 Some(preview::admit(request, &served.release, catalog, clock.seconds())?)
             }
         };
-        let site = &*self.sites.get(served, catalog).await?;
+        let site = &*self.sites.get(served, catalog, host).await?;
         let (sales, limits) = (self.sales.for_client(request.client), &self.limits);
         let (is_preview, reader) = (token.is_some(), None);
         let mut visit =

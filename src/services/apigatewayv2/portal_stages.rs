@@ -11,16 +11,16 @@ use super::portal_parts::{MAX_DESCRIPTION, MAX_NAME};
 use super::{Target, find_named, portal_products, portals, room_in};
 use crate::counts::{check_quota, check_room};
 use crate::description::{Description, describe};
+use crate::publication::Addresses;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Call, Error, Input};
 use turnpike_control::{Control, retry_on_conflict};
 use turnpike_model::id::{ApiId, StageName, lowercase_alphanumeric};
 use turnpike_model::json::text;
 use turnpike_model::portal::{DisplayOrder, EndpointPage, ID_LENGTH, Portal, Product, TryIt};
+use turnpike_model::portal_site::{ADDRESS_TAG, STAGE_TAG};
 use turnpike_model::rest::Strings;
 
-/// The tag that marks a stage's product. Its value is `API/STAGE`.
-const TAG: &str = "turnpike-stage";
 /// Maximum number of pages for one stage.
 const MAX_METHODS: usize = 1000;
 /// The section that new pages join if the product's display order has sections.
@@ -31,6 +31,8 @@ struct Deployed<'a> {
     api: &'a ApiId,
     stage: &'a StageName,
     description: Description,
+    /// The seller's new choice of the stage's address.
+    address: Option<&'a str>,
     now: i64,
 }
 
@@ -43,14 +45,36 @@ pub async fn add_portal_stage(
 ) -> Result<Answer, Error> {
     let target = Target { control, call, body: &Input::default() };
     target.require_level("portals")?;
+    let address = call.non_empty("address");
     let attempt = async || {
+        target.read(|documents| check_stage(documents, &api, &stage))?;
         let (description, now) = (describe(control, &api, &stage)?, control.clock.seconds());
-        let deployed = Deployed { api: &api, stage: &stage, description, now };
+        let deployed =
+            Deployed { api: &api, stage: &stage, description, address: address.as_deref(), now };
         let (edit, result) = target.read(|documents| deployed.add_to(documents, portal))?;
         target.commit(edit).await?;
         Ok(Answer::json(200, result))
     };
     Box::pin(retry_on_conflict(attempt)).await
+}
+
+/// Fails with the names of an API's stages if it does not have this one.
+fn check_stage(all: &Documents<'_>, api: &ApiId, stage: &StageName) -> Result<(), Error> {
+    let of_rest = all.list(&keys::stages(api))?.into_iter().map(|it| it.value.name.to_string());
+    let of_v2 = all.list(&keys::api_stages(api))?.into_iter().map(|it| it.value.name.to_string());
+    let names: Vec<_> = of_rest.chain(of_v2).collect();
+    let has_api = all.exists(&keys::rest_api(api)) || all.exists(&keys::api(api));
+    if !has_api || names.iter().any(|name| name == stage.as_str()) {
+        return Ok(());
+    }
+    let advice = if names.is_empty() {
+        "Deploy the API first".to_owned()
+    } else {
+        format!("Expected {}", names.join(" or "))
+    };
+    Err(Error::not_found(format!(
+        "Invalid stage identifier specified: API {api} has no stage {stage}. {advice}"
+    )))
 }
 
 impl Deployed<'_> {
@@ -62,9 +86,15 @@ impl Deployed<'_> {
             products.extend(documents.get(&keys::portal_product(product))?);
         }
         let mark = format!("{}/{}", self.api, self.stage);
-        let found = products.iter().find(|it| it.value.tags.get(TAG) == Some(&mark));
+        let found = products.iter().find(|it| it.value.tags.get(STAGE_TAG) == Some(&mark));
         let mut product =
             found.map_or_else(|| self.new_product(&products, mark), |it| it.value.clone());
+        if let Some(address) = self.address {
+            Addresses::read(documents, self.api, self.stage)?
+                .choose(address)
+                .map_err(Error::bad_request)?;
+            product.tags.insert(ADDRESS_TAG.to_owned(), address.to_owned());
+        }
         let (edit, mut result) = self.update_pages(documents, &mut product)?;
         (result["portalId"], result["portalProductId"]) = (json!(id), json!(product.id));
         let key = keys::portal_product(&product.id);
@@ -86,14 +116,13 @@ impl Deployed<'_> {
         if others.iter().any(|other| other.value.name == name) {
             name += &format!(" ({})", self.stage);
         }
-        let paragraph = text(&info["description"]).split("\n\n").next().unwrap_or_default();
-        let summary = turnpike_reference::plain_text(paragraph);
+        let summary = turnpike_reference::summary(text(&info["description"]));
         Product {
             id: lowercase_alphanumeric(ID_LENGTH),
             name: format!("{name:.MAX_NAME$}"),
             description: (!summary.is_empty()).then(|| format!("{summary:.MAX_DESCRIPTION$}")),
             modified: self.now,
-            tags: Strings::from_iter([(TAG.to_owned(), mark)]),
+            tags: Strings::from_iter([(STAGE_TAG.to_owned(), mark)]),
             ..Product::default()
         }
     }

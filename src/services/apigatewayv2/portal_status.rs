@@ -43,6 +43,11 @@ impl<'a> Sites<'a> {
         }
     }
 
+    /// The value of `warnings`, which AWS does not have.
+    pub(super) fn warnings(&self) -> Option<Value> {
+        warnings(self.live.as_ref()?)
+    }
+
     /// The value of `portalUrl`: the address at which the site is served, or will be.
     pub(super) fn url(&self) -> String {
         let release = self.live.as_ref().and_then(|state| state.release.as_ref());
@@ -72,8 +77,13 @@ impl<'a> Sites<'a> {
             }
             None => failed,
         };
-        Some(members.some("statusException", problems(state)))
+        Some(members.some("statusException", problems(state)).some("warnings", warnings(state)))
     }
+}
+
+fn warnings(state: &SiteState) -> Option<Value> {
+    let all = state.warnings.iter().map(|message| json!({"message": message}));
+    (!state.warnings.is_empty()).then(|| all.collect())
 }
 
 fn problems(state: &SiteState) -> Option<Value> {

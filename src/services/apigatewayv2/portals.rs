@@ -198,6 +198,7 @@ impl Target<'_> {
             .set("portalContent", content)
             .set("portalId", portal.id.as_str())
             .set("portalUrl", sites.url())
+            .some("warnings", sites.warnings())
             .some("preview", sites.preview())
             .set("publishStatus", sites.publish_status())
             .some("rumAppMonitorName", portal.monitor.clone())

@@ -3,10 +3,14 @@
 //! Publishing never fails the call because of the portal's content. A part that cannot be published
 //! is left out, and the site's state records the reason.
 
+mod address;
 mod domain;
 mod logo;
 mod products;
+mod review;
 
+pub(crate) use address::Addresses;
+use review::Findings;
 use turnpike_catalog::{Catalog, Document, Edit, keys};
 use turnpike_control::wire::Error;
 use turnpike_control::{Context, Control};
@@ -40,21 +44,30 @@ impl From<turnpike_catalog::Error> for Failure {
 /// Prepares the edit that replaces a site with a new snapshot. If the portal cannot be published,
 /// the edit only records the reason. The caller must add a condition on the portal's revision.
 pub(crate) async fn publish(context: &Context, portal: &Portal, slot: Slot) -> Result<Edit, Error> {
-    let (catalog, mut problems) = (&context.control.catalog, Vec::new());
+    let catalog = &context.control.catalog;
+    let mut findings = Findings::default();
     let previous = state(catalog, &portal.id, slot)?.and_then(|state| state.release);
-    let (edit, mut state) = match attempt(context, portal, slot, &mut problems).await {
+    let (edit, mut state) = match attempt(context, portal, slot, &mut findings).await {
         Ok((edit, release)) => {
             let name =
                 previous.and_then(|it| it.domain).filter(|it| Some(it) != release.domain.as_ref());
-            let state = SiteState { release: Some(release), has_failed: false, problems };
+            let Findings { problems, warnings } = findings;
+            let state = SiteState { release: Some(release), has_failed: false, problems, warnings };
             (edit.and(domain::release(name.as_deref())), state)
         }
-        Err(Failure::Portal(reason)) => {
-            (Edit::new(), SiteState { release: previous, has_failed: true, problems: vec![reason] })
-        }
+        Err(Failure::Portal(reason)) => (
+            Edit::new(),
+            SiteState {
+                release: previous,
+                has_failed: true,
+                problems: vec![reason],
+                warnings: Vec::new(),
+            },
+        ),
         Err(Failure::Call(error)) => return Err(error),
     };
     shorten(&mut state.problems);
+    shorten(&mut state.warnings);
     Ok(edit.put(&keys::portal_site(&portal.id, slot), &state))
 }
 
@@ -87,17 +100,18 @@ async fn attempt(
     context: &Context,
     portal: &Portal,
     slot: Slot,
-    problems: &mut Vec<String>,
+    findings: &mut Findings,
 ) -> Result<(Edit, Release), Failure> {
     let (domain, edit) = match portal.domain.as_ref().filter(|_| slot == Slot::Live) {
         Some(wanted) => {
-            let (name, edit) = domain::claim(context, &portal.id, wanted, problems)?;
+            let (name, edit) = domain::claim(context, &portal.id, wanted, &mut findings.problems)?;
             (Some(name), edit)
         }
         None => (None, Edit::new()),
     };
     let (products, size) =
-        products::collect(context, &portal.products, MAX_CONTENT, problems).await?;
+        products::collect(context, &portal.products, MAX_CONTENT, findings).await?;
+    let problems = &mut findings.problems;
     let mut publication = Publication {
         name: portal.name.clone(),
         description: portal.description.clone(),

@@ -6,15 +6,19 @@ use indexmap::IndexMap;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::description::{Description, GATEWAY_PATH, describe_at};
+use super::review::Findings;
+use crate::description::{Description, GATEWAY_PATH, describe};
 use turnpike_catalog::{Document, EncodedDocument, Error, keys};
+use turnpike_control::Context;
 use turnpike_control::wire::{self, Call};
-use turnpike_control::{ApiAddress, Context};
 use turnpike_mapping::query::encoded;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::portal::{EndpointPage, Product, ProductPage};
-use turnpike_model::portal_site::{PublishedEndpoint, PublishedProduct, PublishedStage, Section};
-use turnpike_model::rest::Verb;
+use turnpike_model::portal_site::{
+    ADDRESS_TAG, PublishedEndpoint, PublishedProduct, PublishedStage, STAGE_TAG, Section,
+    StageAddress,
+};
+use turnpike_model::rest::{Strings, Verb};
 use turnpike_reference::Reference;
 
 /// The section of endpoints that have no tag.
@@ -23,6 +27,7 @@ const UNTAGGED: &str = "Endpoints";
 /// A product whose stages are being described.
 struct Draft {
     product: PublishedProduct,
+    tags: Strings,
     /// The sections of the display order, with the IDs of their pages.
     order: Vec<(String, Vec<String>)>,
     /// The endpoint pages that the display order does not hide.
@@ -36,8 +41,9 @@ pub(super) async fn collect(
     context: &Context,
     ids: &[String],
     limit: usize,
-    problems: &mut Vec<String>,
+    findings: &mut Findings,
 ) -> Result<(Vec<PublishedProduct>, usize), Error> {
+    let problems = &mut findings.problems;
     let (mut drafts, mut size) = (Vec::new(), 0);
     for id in ids {
         let Some(draft) = Draft::read(context, id)?.filter(|_| size <= limit) else { continue };
@@ -62,7 +68,17 @@ pub(super) async fn collect(
         // Other operators' calls share this thread.
         tokio::task::yield_now().await;
     }
-    Ok((drafts.into_iter().map(Draft::finish).collect(), size))
+    let mut products = Vec::new();
+    for mut draft in drafts {
+        size += draft.add_introduction();
+        let choice = draft.tags.get(ADDRESS_TAG).cloned();
+        let mut product = draft.finish();
+        findings.locate(&context.control, &mut product, choice.as_deref())?;
+        findings.check_pages(&product);
+        products.push(product);
+        tokio::task::yield_now().await;
+    }
+    Ok((products, size))
 }
 
 /// Describes a stage if the caller may export it. A portal shows the description to strangers.
@@ -75,16 +91,7 @@ fn exported(context: &Context, api: &ApiId, stage: &StageName) -> Result<Descrip
         false => (format!("/restapis/{id}/stages/{name}/exports/oas30"), String::new()),
     };
     context.authorize_call(&Call { method: "GET".to_owned(), path, query, ..Call::default() })?;
-    let settings = &context.control.settings;
-    // The default address is at AWS, where the code samples would send customers' keys.
-    let local = || ApiAddress {
-        scheme: "http",
-        host: format!("localhost:{}", settings.gateway_port),
-        path: format!("/_aws/execute-api/{api}"),
-    };
-    let endpoint =
-        settings.public_url.as_ref().map_or_else(local, |url| url.endpoint(api.as_str()));
-    describe_at(&context.control, api, stage, endpoint)
+    describe(&context.control, api, stage)
 }
 
 impl Draft {
@@ -97,7 +104,7 @@ impl Draft {
             (all.pick(&keys::portal_product(id)), pages, endpoints)
         });
         let Some(product) = product else { return Ok(None) };
-        let Product { id, name, description, order, .. } = product.read()?;
+        let Product { id, name, description, order, tags, .. } = product.read()?;
         let (mut pages, mut wanted): (Vec<ProductPage>, Vec<EndpointPage>) =
             (decode(&pages)?, decode(&endpoints)?);
         pages.sort_by(|a, b| a.title.cmp(&b.title));
@@ -114,7 +121,7 @@ impl Draft {
             sections.is_empty() || sections.iter().any(|(_, ids)| ids.contains(&it.id))
         });
         product.pages = pages;
-        Ok(Some(Self { product, order: sections, wanted, found: Vec::new() }))
+        Ok(Some(Self { product, tags, order: sections, wanted, found: Vec::new() }))
     }
 
     /// Adds the product's pages for a stage, in the description's order. Returns the added size.
@@ -161,8 +168,24 @@ impl Draft {
             api: api.clone(),
             stage: stage.clone(),
             document,
+            address: StageAddress::Default,
         });
         size
+    }
+
+    /// Makes the API's description the overview of its stage's product, unless the seller has written
+    /// an overview. Returns the added size.
+    fn add_introduction(&mut self) -> usize {
+        let is_own = |it: &&PublishedStage| {
+            self.tags.get(STAGE_TAG) == Some(&format!("{}/{}", it.api, it.stage))
+        };
+        let stage = self.product.stages.iter().find(is_own);
+        let body = stage.and_then(|stage| stage.document["info"]["description"].as_str());
+        let Some(body) = body.filter(|_| self.product.overview.is_none()) else { return 0 };
+        let title = "Overview".to_owned();
+        self.product.overview =
+            Some(ProductPage { title, body: body.to_owned(), ..Default::default() });
+        body.len()
     }
 
     /// Groups the endpoint pages by the display order, or else by their tags.

@@ -4,8 +4,8 @@ use super::{NAME, admin, content_fields, link, open, site_link};
 use crate::pages::api;
 use crate::pages::prelude::*;
 
-const ADD_STAGE: &str =
-    "AddPortalStage PUT ~/stages/{apiId}/{stage} | add-stage {portalId} {apiId} {stage}";
+const ADD_STAGE: &str = "AddPortalStage PUT ~/stages/{apiId}/{stage}?address={address} \
+     | add-stage {portalId} {apiId} {stage}";
 
 /// The state of the site, with the forms that change it.
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
@@ -25,6 +25,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
                 p.note.warn { strong { (label) ": " } (view::sentence(message)) }
             }
         }
+        @for warning in portal.list("warnings") { p.note.warn { (warning.str("message")) } }
         (facts)
     };
     page.card("Publication", Vec::new(), content);
@@ -83,5 +84,15 @@ async fn products(page: &mut Page<'_>, portal: &Value) {
         "The stage becomes a product, with a page for each method or route. Add the stage again \
          after you deploy or remove methods. Then publish the portal.",
     );
-    page.part("Products", vec![add.fields(api::stage_fields(visit).await)], table);
+    let address = Line.of("address", "Address").hint(
+        "A mapping such as api.example.com/shop, a URL, “default” or “auto”. If you never choose \
+         one, pages show the stage's mapping.",
+    );
+    let add = add.fields(api::stage_fields(visit).await).fields(vec![address]).plan(|mut call| {
+        if call.input["address"].is_null() {
+            call.operation = call.operation.replace("?address={address}", "");
+        }
+        Ok(vec![call])
+    });
+    page.part("Products", vec![add], table);
 }
