@@ -41,6 +41,9 @@ impl Catalog {
         let ApiKey { id, plans, value, .. } = &found.value;
         let mut edit = Edit::new().delete(&keys::api_key(id), found);
         edit = plans.iter().fold(edit, |edit, plan| edit.discard(&keys::usage_plan_key(plan, id)));
+        if self.read(|documents| documents.exists(&keys::api_key_use(id))) {
+            edit = edit.discard(&keys::api_key_use(id));
+        }
         if let Some(link) = self.read(|documents| documents.get(&keys::api_key_link(id)))? {
             edit = edit.discard(&keys::api_key_link(id));
             if let Some(expires) = link.value.expires {

@@ -74,6 +74,7 @@ impl Document for DocumentationPartId {}
 impl Document for ApiKeyId {}
 impl Document for Option<ApiKeyId> {}
 impl Document for turnpike_model::rest::KeyLink {}
+impl Document for turnpike_model::rest::KeyUse {}
 impl Document for UsagePlan {}
 impl Document for UsagePlanId {}
 impl Document for UsagePlanKey {}

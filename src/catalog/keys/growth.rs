@@ -7,6 +7,7 @@ const OF_OPERATION: &[&str] = &[
     "alarmactions/",
     "alarmchange",
     "alarmhistory/",
+    "apikeyuses/",
     "audit/",
     "claims/",
     "connections/",
@@ -45,7 +46,7 @@ pub(crate) fn is_budgeted(key: &str) -> bool {
         || is_kept_on_disk(key)
         || matches!(kind_below(&["restapis/", "apis/"], key), Some("deployments" | "flushes"))
         || key.starts_with("sales/portals/") && key.ends_with("/deliveryerror")
-        || kind_below(&["sales/portals/"], key) == Some("outbox"))
+        || matches!(kind_below(&["sales/portals/"], key), Some("outbox" | "former")))
 }
 
 /// Whether a document is a setting of another resource, so that adding it is an update. Each resource

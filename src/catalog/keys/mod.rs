@@ -56,6 +56,7 @@
 //! | `restapis/{api}/usageplans/{stage}:{plan}` | the id of a usage plan that includes the stage, for APIs of both versions |
 //! | `apikeys/{key}` | an API key, its value sealed |
 //! | `apikeylinks/{key}` | the account key whose plans an API key uses, and the key's expiry |
+//! | `apikeyuses/{key}` | the last use of a portal customer's API key |
 //! | `apikeyvalues/{fingerprint}` | the id of the API key that has this value, a unique index |
 //! | `usageplans/{plan}` | a usage plan |
 //! | `usageplans/{plan}/joined` | the id of the API key that was added to the plan last |
@@ -109,6 +110,8 @@
 //! | `sales/portals/{portal}/{index}/{name}` | a customer's ID, in the indexes `emails`, `identities` and `invitations` |
 //! | `sales/portals/{portal}/requests/{customer}:{plan}` | a subscription that awaits approval |
 //! | `sales/portals/{portal}/outbox/{id}`, `sales/portals/{portal}/deliveryerror` | an event for the webhook; the reason why deliveries fail |
+//! | `sales/portals/{portal}/signinerror` | the reason why the last sign-in at the provider failed |
+//! | `sales/portals/{portal}/former/{time}-{id}` | the subscriptions of a deleted customer |
 //! | `sales/secrets/{portal}/{name}` | the client secret or the webhook's secret, sealed |
 //! | `sales/accounts/{key}`, `sales/expiries/{time}:{key}` | the customer who has an account key; a rolled key that is to be deleted |
 //! | `functions/{name}` | a function, with its version `$LATEST` |

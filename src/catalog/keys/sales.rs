@@ -41,6 +41,12 @@ keys! {
     portal_event<T>(portal: &str, id: &str) -> Key<T> = "sales/portals/{portal}/outbox/{id}";
     /// The reason why deliveries to a portal's webhook fail.
     portal_delivery_error<T>(portal: &str) -> Key<T> = "sales/portals/{portal}/deliveryerror";
+    /// The reason why the last sign-in at a portal's provider failed.
+    portal_sign_in_error<T>(portal: &str) -> Key<T> = "sales/portals/{portal}/signinerror";
+    /// The billing records of a portal's deleted customers, in the order of their deletion.
+    former_customers<T>(portal: &str) -> Prefix<T> = "sales/portals/{portal}/former/";
+    /// The billing record of a deleted customer.
+    former_customer<T>(portal: &str, name: &str) -> Key<T> = "sales/portals/{portal}/former/{name}";
     /// The customer whose account key this is.
     account_owner<T>(key: &ApiKeyId) -> Key<T> = "sales/accounts/{key}";
     /// The rolled keys that remain to be deleted, in the order of their expiry.

@@ -5,7 +5,7 @@ use time::Date;
 use super::{Key, Prefix, keys, part};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::usage::OpenDay;
-use turnpike_model::rest::{ApiKey, KeyLink, Usage, UsagePlan, UsagePlanKey};
+use turnpike_model::rest::{ApiKey, KeyLink, KeyUse, Usage, UsagePlan, UsagePlanKey};
 use turnpike_model::throttling::Throttling;
 
 keys! {
@@ -24,6 +24,8 @@ keys! {
     api_key(key: &ApiKeyId) -> Key<ApiKey> = "apikeys/{key}";
     /// The link from an API key to the key whose plans it uses.
     api_key_link(key: &ApiKeyId) -> Key<KeyLink> = "apikeylinks/{key}";
+    /// The last use of a portal customer's API key.
+    api_key_use(key: &ApiKeyId) -> Key<KeyUse> = "apikeyuses/{key}";
     /// The unique index of API keys by their value's fingerprint.
     api_key_by_value(fingerprint: &str) -> Key<ApiKeyId> = "apikeyvalues/{fingerprint}";
     /// All usage plans.

@@ -93,6 +93,13 @@ impl KeyLink {
     }
 }
 
+/// The last recorded use of an API key.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct KeyUse {
+    /// The time of the request, in seconds since 1970.
+    pub time: i64,
+}
+
 /// The encrypted value of an API key. As JSON it is only the name of its key: the catalog stores
 /// the bytes behind the JSON.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -14,6 +14,7 @@ use super::balance::Account;
 use super::calendar::Calendar;
 use super::day::Day;
 use super::handle::PlanHandle;
+use super::last_use::UseTracker;
 use super::leased_tokens::Taken;
 use super::limits::Rate;
 use super::local_quota::LocalQuota;
@@ -79,6 +80,7 @@ pub struct KeyAccess {
     method_rates: Vec<(String, Verb, Arc<LocalTokens>)>,
     reports_limits: bool,
     linked: Option<LinkedKey>,
+    tracker: Option<UseTracker>,
     /// [`REVOKED`], [`CURRENT`] or [`EXPIRING`]. Only the last state needs the clock.
     state: AtomicU8,
 }
@@ -139,6 +141,7 @@ impl PlanKey {
         self: &Arc<Self>,
         value: &str,
         linked: Option<LinkedKey>,
+        tracker: Option<UseTracker>,
         api: &ApiId,
         stage: &StageName,
     ) -> Arc<KeyAccess> {
@@ -157,6 +160,7 @@ impl PlanKey {
             method_rates: methods.collect(),
             reports_limits: limits.plan.reports_limits(),
             linked,
+            tracker,
             state: AtomicU8::new(if expires { EXPIRING } else { CURRENT }),
         });
         let mut granted = self.granted.lock();
@@ -284,6 +288,13 @@ impl KeyAccess {
     /// The ID of the key that the caller presented.
     pub fn id(&self) -> &str {
         self.linked.as_ref().map_or(&self.plan_key.quota.key, |key| &key.id).as_str()
+    }
+
+    /// Notes a request, if the key's owner can see its last use.
+    pub(crate) fn note_use(&self) {
+        if let Some(tracker) = &self.tracker {
+            tracker.note(self.id(), self.plan_key.calendar.seconds());
+        }
     }
 
     /// The key's value, as the caller sent it.

@@ -13,6 +13,8 @@ pub(super) struct Found {
     /// The key that has the value, if it is not `key` itself.
     pub(super) linked: Option<LinkedKey>,
     pub(super) plan: UsagePlan,
+    /// Whether the key belongs to a portal's customer.
+    pub(super) is_of_customer: bool,
 }
 
 /// Returns `None` if the key is unknown, disabled or expired, or has no plan for the stage.
@@ -42,6 +44,7 @@ pub(super) fn find(
         let includes = |plan: &UsagePlan| {
             plan.api_stages.iter().any(|one| one.api == *api && one.stage == *stage)
         };
-        Ok(plans.find(includes).map(|plan| Found { key: key.id, linked, plan }))
+        let is_of_customer = documents.exists(&keys::account_owner::<()>(&key.id));
+        Ok(plans.find(includes).map(|plan| Found { key: key.id, linked, plan, is_of_customer }))
     })
 }

@@ -35,6 +35,7 @@ mod inbox;
 mod key_access;
 mod key_cache;
 mod key_lookup;
+mod last_use;
 mod lease_size;
 mod lease_store;
 mod leased_tokens;

@@ -18,6 +18,7 @@ use super::handle::PlanHandle;
 use super::inbox::PlanInbox;
 use super::key_access::{KeyAccess, PlanKey};
 use super::key_lookup::{Found, find};
+use super::last_use::{self, KeyUses, UseTracker};
 use super::leases::revoke_tokens;
 use super::limits::Limits;
 use super::local_quota::LocalQuota;
@@ -65,6 +66,7 @@ struct Shared {
     plans: Mutex<HashMap<UsagePlanId, ActivePlan>>,
     /// The account key of each linked key that was granted access since its last change.
     links: Mutex<HashMap<ApiKeyId, ApiKeyId>>,
+    uses: Arc<KeyUses>,
 }
 
 /// A plan that is in use.
@@ -90,7 +92,9 @@ impl PlanRegistry {
         let store = Arc::new(ClusterStore::new(catalog, cluster, Calendar::new(clock)));
         let changes = AtomicU64::new(0);
         let (plans, links) = (Mutex::default(), Mutex::default());
-        let shared = Arc::new(Shared { store, threads, changes, plans, links });
+        let uses = Arc::default();
+        actix_web::rt::spawn(last_use::record(Arc::downgrade(&uses), store.catalog.clone()));
+        let shared = Arc::new(Shared { store, threads, changes, plans, links, uses });
         let registry = Self { shared };
         registry.answer_others();
         actix_web::rt::spawn(refresh(Arc::downgrade(&registry.shared)));
@@ -135,11 +139,15 @@ impl PlanRegistry {
         stage: &StageName,
     ) -> Result<Option<Arc<KeyAccess>>, turnpike_catalog::Error> {
         let before = self.shared.changes.load(Ordering::Acquire);
-        let Some(Found { key, linked, plan }) = find(&self.shared.store, value, api, stage)? else {
+        let Some(Found { key, linked, plan, is_of_customer }) =
+            find(&self.shared.store, value, api, stage)?
+        else {
             return Ok(None);
         };
         let link = linked.as_ref().map(|linked| (linked.id.clone(), key.clone()));
-        let access = self.plan_key(key, plan).grant(HolderValue::shown(value), linked, api, stage);
+        let tracker = is_of_customer.then(|| UseTracker::new(&self.shared.uses));
+        let access =
+            self.plan_key(key, plan).grant(HolderValue::shown(value), linked, tracker, api, stage);
         // The link is noted after the grant, so a change that removes the note revokes the access.
         if let Some((linked, account)) = link {
             self.shared.links.lock().insert(linked, account);

@@ -64,6 +64,7 @@ pub(crate) fn identify(
             }
         }));
     };
+    key.note_use();
     outcome.context_mut().key = Some(Arc::clone(&key));
     outcome.decided("API key", |_| format!("key {} of usage plan {}", key.id(), key.plan()));
     Ok(Keyed { admitted, key: Some(key) })
@@ -113,7 +114,7 @@ pub(crate) fn of_message(
         Some(_) => forbidden("the connection's API key is no longer valid for the stage"),
         None => forbidden("the connection was opened without a valid API key for the stage"),
     });
-    key.map(Some)
+    key.inspect(|key| key.note_use()).map(Some)
 }
 
 /// The key that a caller presents, from where the API expects it; empty if there is none.
