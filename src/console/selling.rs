@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use turnpike_model::json::{scalar, text};
 
 /// The columns of a usage export: each heading, and its member in a row of the admin API.
-pub const USAGE_COLUMNS: [(&str, &str); 8] = [
+pub const USAGE_COLUMNS: [(&str, &str); 10] = [
     ("customer", "customerId"),
     ("email", "email"),
     ("email_verified", "emailVerified"),
@@ -14,6 +14,8 @@ pub const USAGE_COLUMNS: [(&str, &str); 8] = [
     ("plan_name", "planName"),
     ("subscribed", "subscribed"),
     ("requests", "requests"),
+    ("start", "start"),
+    ("end", "end"),
 ];
 
 /// The input of CreatePortal for a public portal with the default domain name and colors.
@@ -45,9 +47,11 @@ pub fn add_label(row: &mut Value) {
 
 /// The rows of a usage export as CSV.
 pub fn usage_csv(rows: &[Value]) -> std::io::Result<String> {
-    let cells = |row: &Value| {
-        USAGE_COLUMNS.iter().map(|(_, member)| scalar(&row[member]).unwrap_or_default()).collect()
+    let cell = |row: &Value, member: &str| match (member, row[member].as_i64()) {
+        ("start" | "end", Some(seconds)) => turnpike_observe::clock::rfc3339(seconds),
+        _ => scalar(&row[member]).unwrap_or_default(),
     };
+    let cells = |row: &Value| USAGE_COLUMNS.iter().map(|(_, member)| cell(row, member)).collect();
     let rows: Vec<_> = rows.iter().map(cells).collect();
     crate::spreadsheet::csv(&USAGE_COLUMNS.map(|(heading, _)| heading), &rows)
 }

@@ -20,11 +20,13 @@ pub(crate) struct Failure {
     status: StatusCode,
     message: String,
     limited: Option<Limited>,
+    /// The fault of a sign-in provider, for the seller.
+    pub(crate) cause: Option<String>,
 }
 
 impl Failure {
     pub(crate) fn new(status: StatusCode, message: impl Into<String>) -> Self {
-        Self { status, message: message.into(), limited: None }
+        Self { status, message: message.into(), limited: None, cause: None }
     }
 
     pub(crate) fn forbidden(message: impl Into<String>) -> Self {

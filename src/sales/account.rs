@@ -1,13 +1,14 @@
 //! A customer's record together with the account key: loading, creating and saving them.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::audit::Action;
 use crate::error::{Error, Result};
 use crate::records::{CustomerRecord, Owner, Shop};
 use crate::sales::Sales;
 use crate::types::{Customer, CustomerStatus};
-use turnpike_catalog::{Documents, Edit, Key, Stored, keys};
+use crate::webhook::{EventType, Outbox};
+use turnpike_catalog::{Edit, Key, Stored, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId, lowercase_alphanumeric};
 use turnpike_model::rest::{ApiKey, UsagePlan};
 
@@ -111,22 +112,6 @@ impl Sales {
         Ok(Some(Account { portal: portal.to_owned(), record, found, key }))
     }
 
-    /// The edit that must accompany the deletion of an API key. The customer whose account key it is
-    /// keeps the state that the key has.
-    pub fn keep_suspension(
-        documents: &Documents<'_>,
-        key: &ApiKey,
-    ) -> std::result::Result<Edit, turnpike_catalog::Error> {
-        let owner = documents.get(&keys::account_owner::<Owner>(&key.id))?;
-        let Some(Owner { portal, customer }) = owner.map(|it| it.value) else {
-            return Ok(Edit::new());
-        };
-        let place = keys::portal_customer::<CustomerRecord>(&portal, &customer);
-        let Some(found) = documents.get(&place)? else { return Ok(Edit::new()) };
-        let record = CustomerRecord { was_suspended: !key.enabled, ..found.value.clone() };
-        Ok(Edit::new().update(&place, &found, &record))
-    }
-
     pub(crate) fn account(&self, portal: &str, id: &str) -> Result<Account> {
         let missing =
             || Error::NotFound(format!("Customer {id} does not exist in portal {portal}."));
@@ -150,12 +135,13 @@ impl Sales {
         self.indexed_account(&email_entry(portal, email, ""))
     }
 
-    /// Prepares a new customer. The caller adds [`Account::save`] to the edit.
+    /// Prepares a new customer. The caller adds the account key and [`Account::save`] to the edit.
     pub(crate) fn new_account(
         &self,
         portal: &str,
         email: &str,
         owns_email: bool,
+        name: Option<&str>,
     ) -> Result<(Account, Edit)> {
         let mut edit = self.in_portal(portal)?;
         let customers = keys::portal_customers::<CustomerRecord>(portal);
@@ -171,9 +157,10 @@ impl Sales {
             id: lowercase_alphanumeric(ID_LENGTH),
             email: email.to_owned(),
             owns_email,
-            name: None,
+            name: name.map(str::to_owned),
             created: self.clock.seconds(),
             account_key: ApiKeyId::random(),
+            holds_account_key: false,
             was_suspended: false,
             session_generation: 0,
             password_hash: None,
@@ -184,12 +171,31 @@ impl Sales {
             plans: Default::default(),
         };
         let account = Account { portal: portal.to_owned(), record, found: None, key: None };
-        let key = self.account_key(&account);
-        let edit = edit
-            .and(self.save_account_key(&account, &key))
-            .create(&account.email_entry(), &account.owner())
-            .create(&keys::account_owner(&key.id), &account.owner());
+        let edit = edit.create(&account.email_entry(), &account.owner()).and(self.event(
+            EventType::CustomerCreated,
+            &account,
+            None,
+            json!({}),
+        )?);
         Ok((account, edit))
+    }
+
+    /// The edit that gives a new customer a new account key.
+    pub(crate) fn first_account_key(&self, account: &Account) -> Edit {
+        let key = self.account_key(account);
+        self.save_account_key(account, &key).create(&keys::account_owner(&key.id), &account.owner())
+    }
+
+    /// The edit that queues an event about a customer.
+    pub(crate) fn event(
+        &self,
+        kind: EventType,
+        account: &Account,
+        plan: Option<&UsagePlan>,
+        data: Value,
+    ) -> Result<Edit> {
+        let outbox = self.catalog.read(|all| Outbox::of(all, &account.portal, &self.clock))?;
+        Ok(outbox.event(kind, &account.record, plan, data))
     }
 
     /// Prepares an API key of a customer.

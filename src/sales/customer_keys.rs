@@ -27,7 +27,7 @@ impl Sales {
     /// Lists a customer's keys, oldest first. Keys whose grace period has ended are omitted.
     pub fn keys(&self, portal: &str, customer: &str) -> Result<Vec<CustomerKey>> {
         let all = self.working_keys(&self.account(portal, customer)?)?;
-        Ok(all.iter().map(|it| shown(&it.key.value, &it.link)).collect())
+        all.iter().map(|it| self.shown(&it.key.value, &it.link)).collect()
     }
 
     /// Returns the value of one of the customer's keys.
@@ -87,10 +87,24 @@ impl Sales {
             let name = old.key.value.name.as_deref().unwrap_or_default();
             let (edit, new) = self.add_key(&mut account, name)?;
             let expires = self.clock.seconds() + i64::from(self.settings(portal)?.grace_period);
+            let mut edit = edit.rely_on(&keys::api_key(key), &old.key);
+            let mut expiring = key.clone();
+            if *key == account.record.account_key {
+                let heir =
+                    ApiKey { created: old.key.value.created, ..self.new_key(&account, name) };
+                edit = edit.and(self.take_value(&mut account, &old.key, Some(&heir)));
+                if let Some(used) = self.value(&keys::api_key_use(key))? {
+                    edit = edit.put(&keys::api_key_use(&heir.id), &used);
+                }
+                account.record.keys.insert(0, heir.id.clone());
+                expiring = heir.id;
+            }
             let edit = edit
-                .rely_on(&keys::api_key(key), &old.key)
-                .put(&keys::api_key_link(key), &KeyLink { expires: Some(expires), ..old.link })
-                .put(&keys::key_expiry(expires, key), key);
+                .put(
+                    &keys::api_key_link(&expiring),
+                    &KeyLink { expires: Some(expires), ..old.link },
+                )
+                .put(&keys::key_expiry(expires, &expiring), &expiring);
             let parameters = json!({"keyId": key, "newKeyId": new.key.id, "expires": expires});
             let action = account.action("RollPortalKey", parameters);
             Ok(Change::new(account.save(edit), new).by(action))
@@ -102,8 +116,14 @@ impl Sales {
     /// Deletes a key. When the call returns, no node accepts the key.
     pub async fn revoke_key(&self, portal: &str, customer: &str, key: &ApiKeyId) -> Result<()> {
         self.change(|| {
-            let account = self.active_account(portal, customer)?;
-            let edit = self.catalog.delete_api_key(&self.own_key(&account, key)?.key)?;
+            let mut account = self.active_account(portal, customer)?;
+            let found = self.own_key(&account, key)?.key;
+            let edit = if *key == account.record.account_key {
+                let edit = self.take_value(&mut account, &found, None);
+                account.save(edit)
+            } else {
+                self.catalog.delete_api_key(&found)?
+            };
             Ok(Change::new(edit, ()).by(account.action("RevokePortalKey", json!({"keyId": key}))))
         })
         .await
@@ -134,13 +154,20 @@ impl Sales {
         let edit =
             self.catalog.create_api_key(&key, &value).put(&keys::api_key_link(&key.id), &link);
         let kept = self.working_keys(account)?.into_iter().map(|it| it.key.value.id);
+        let kept = kept.filter(|id| *id != link.account);
         account.record.keys = kept.chain([key.id.clone()]).collect();
-        Ok((edit, NewKey { key: shown(&key, &link), value }))
+        Ok((edit, NewKey { key: self.shown(&key, &link)?, value }))
     }
 
     /// The customer's keys that exist and have not expired.
     fn working_keys(&self, account: &Account) -> Result<Vec<Linked>> {
         let mut all = Vec::new();
+        if let Some(key) = account.key.clone().filter(|_| account.record.holds_account_key) {
+            all.push(Linked {
+                link: KeyLink { account: key.value.id.clone(), expires: None },
+                key,
+            });
+        }
         for id in &account.record.keys {
             let found = self.get(&keys::api_key(id))?.zip(self.value(&keys::api_key_link(id))?);
             let found = found.filter(|(_, link)| !link.has_expired(self.clock.seconds()));
@@ -153,15 +180,16 @@ impl Sales {
         let found = self.working_keys(account)?.into_iter().find(|it| it.key.value.id == *id);
         found.ok_or_else(|| Error::NotFound("The key does not exist.".to_owned()))
     }
-}
 
-fn shown(key: &ApiKey, link: &KeyLink) -> CustomerKey {
-    CustomerKey {
-        id: key.id.clone(),
-        name: key.name.clone().unwrap_or_default(),
-        enabled: key.enabled,
-        created: key.created,
-        expires: link.expires,
+    fn shown(&self, key: &ApiKey, link: &KeyLink) -> Result<CustomerKey> {
+        Ok(CustomerKey {
+            id: key.id.clone(),
+            name: key.name.clone().unwrap_or_default(),
+            enabled: key.enabled,
+            created: key.created,
+            expires: link.expires,
+            last_used: self.value(&keys::api_key_use(&key.id))?.map(|used| used.time),
+        })
     }
 }
 

@@ -1,11 +1,14 @@
 //! Finding, listing, suspending and deleting customers.
 
+use serde_json::json;
+
 use crate::account::{Account, checked_email};
 use crate::error::Result;
-use crate::records::{Owner, Request};
+use crate::records::{CustomerRecord, FormerCustomer, Owner, Request};
 use crate::sales::{Change, Sales};
 use crate::sign_in::identity_hash;
 use crate::types::{Customer, Page};
+use crate::webhook::EventType;
 use turnpike_catalog::{Edit, keys};
 use turnpike_model::rest::ApiKey;
 
@@ -61,7 +64,7 @@ impl Sales {
         self.change(|| self.set_suspended(portal, customer, false)).await
     }
 
-    /// Deletes a customer with all keys and subscriptions.
+    /// Deletes a customer with all keys and subscriptions. Exports keep the ID and the usage.
     pub async fn delete_customer(&self, portal: &str, customer: &str) -> Result<()> {
         self.change(|| Ok(Change::new(self.deletion(self.account(portal, customer)?)?, ()))).await
     }
@@ -73,9 +76,9 @@ impl Sales {
         }
         let (enabled, updated) = (!is_suspended, self.clock.seconds());
         let key = ApiKey { enabled, updated, ..self.account_key(&account) };
+        let mut edit = self.change_account_key(&mut account, &key)?;
         account.record.was_suspended = is_suspended;
         account.record.session_generation += 1;
-        let mut edit = self.save_account_key(&account, &key);
         if is_suspended {
             edit = account.end_invitation(edit);
         }
@@ -84,7 +87,24 @@ impl Sales {
 
     pub(crate) fn deletion(&self, mut account: Account) -> Result<Edit> {
         let mut edit = account.end_invitation(Edit::new());
+        edit = edit.and(self.catalog.read(|all| account.follow(all, &self.clock, None))?);
+        for request in self.requests(&account)? {
+            edit = edit.and(self.request_ended(EventType::Rejected, &account, &request.plan)?);
+        }
+        edit = edit.and(self.event(EventType::CustomerDeleted, &account, None, json!({}))?);
         let Account { portal, record, found, .. } = &account;
+        if !record.plans.is_empty() {
+            let record = CustomerRecord {
+                email: String::new(),
+                owns_email: false,
+                name: None,
+                password_hash: None,
+                identity: None,
+                ..record.clone()
+            };
+            let former = FormerCustomer { deleted: self.clock.seconds(), record };
+            edit = edit.put(&keys::former_customer(portal, &former.name()), &former);
+        }
         for id in record.keys.iter().chain([&record.account_key]) {
             if let Some(key) = self.get(&keys::api_key(id))? {
                 edit = edit.and(self.catalog.delete_api_key(&key)?);

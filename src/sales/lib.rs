@@ -3,7 +3,7 @@
 //! Each customer has one *account key*, an ordinary API key whose value the customer never sees. A
 //! subscription is that key's membership in a usage plan. The customer's own keys are API keys that
 //! are linked to the account key, and the data plane counts their requests in its quota. So a new
-//! key never brings a new quota.
+//! key never brings a new quota. An existing key can become an account key (`adoption`).
 //!
 //! The functions of [`Sales`] are in one module per subject. Reads are local and synchronous.
 //! Changes catch up with the cluster, retry after conflicts, and return when all live nodes have
@@ -11,19 +11,26 @@
 //!
 //! | module | functions |
 //! | --- | --- |
-//! | `settings` | `settings`, `client_secret`, `change_settings`, `offers`, `offer`, `withdraw_offer` |
+//! | `settings` | `settings`, `client_secret`, `change_settings`, `sign_in_error`, `report_sign_in` |
+//! | `offers` | `offers`, `offer`, `withdraw_offer` |
 //! | `customers` | `customer`, `customer_by_email`, `customers`, `suspend`, `resume`, `delete_customer` |
 //! | `sign_in` | `invite`, `invitation`, `accept_invitation`, `set_password_hash`, `knows_identity`, `sign_in_with_provider`, `sign_out` |
 //! | `subscriptions` | `subscriptions`, `subscribe`, `cancel`, `pending`, `approve`, `reject`, `rejection`, `change_plan` |
 //! | `customer_keys` | `keys`, `key_value`, `create_key`, `rename_key`, `roll_key`, `revoke_key` |
-//! | `usage` | `usage`, `export_usage` |
+//! | `usage` | `usage` |
+//! | `export` | `export_usage` |
+//! | `lifecycle` | `follow_key`, `end_subscriptions` |
 
 mod account;
+mod adoption;
 mod audit;
 mod customer_keys;
 mod customers;
 mod error;
+mod export;
+mod lifecycle;
 mod meter;
+mod offers;
 mod records;
 mod sales;
 mod settings;
@@ -41,5 +48,6 @@ pub use error::{Error, Result};
 pub use sales::Sales;
 pub use settings::{ProviderChange, SettingsChange, WebhookChange};
 pub use sign_in::INVITATION_PATH;
+pub use subscriptions::MAX_MESSAGE;
 pub use types::*;
-pub use webhook::{DeliveryError, WebhookStatus};
+pub use webhook::WebhookStatus;

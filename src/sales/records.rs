@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::Settings;
+use crate::types::{Period, Settings, Terms};
 use turnpike_catalog::Document;
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
@@ -14,14 +14,15 @@ use turnpike_model::id::{ApiKeyId, UsagePlanId};
 pub(crate) struct Shop {
     pub(crate) settings: Settings,
     /// The offers, in the order in which they were made.
-    pub(crate) offers: Vec<Terms>,
+    pub(crate) offers: Vec<Listing>,
 }
 
-/// The terms on which a plan is offered.
+/// A plan on offer.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Terms {
+pub(crate) struct Listing {
     pub(crate) plan: UsagePlanId,
-    pub(crate) requires_approval: bool,
+    #[serde(flatten)]
+    pub(crate) terms: Terms,
 }
 
 /// A customer. Every change to the customer's keys or subscriptions rewrites this document, so
@@ -35,6 +36,9 @@ pub(crate) struct CustomerRecord {
     pub(crate) name: Option<String>,
     pub(crate) created: i64,
     pub(crate) account_key: ApiKeyId,
+    /// Whether the customer calls with the account key itself, because the key predates the account.
+    #[serde(default)]
+    pub(crate) holds_account_key: bool,
     /// Applies only if an operator has deleted the account key; otherwise that key decides.
     pub(crate) was_suspended: bool,
     pub(crate) session_generation: u64,
@@ -55,8 +59,12 @@ pub(crate) struct CustomerRecord {
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct PlanHistory {
-    /// The latest activation through the portal.
+    /// The start of the subscription, if it is known.
     pub(crate) since: Option<i64>,
+    /// The subscriptions that have ended, oldest first.
+    pub(crate) ended: Vec<Period>,
+    /// The plan's name at the last end. It is shown if the plan has been deleted.
+    pub(crate) name: String,
     /// The Julian day on which a quota period starts, and the requests in other plans that were
     /// deducted from that period.
     pub(crate) carried: (i32, u64),
@@ -77,8 +85,24 @@ pub(crate) struct Request {
     pub(crate) customer: String,
     pub(crate) plan: UsagePlanId,
     pub(crate) requested: i64,
+    pub(crate) message: Option<String>,
 }
 
+/// The record of a deleted customer, without personal data.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct FormerCustomer {
+    pub(crate) deleted: i64,
+    pub(crate) record: CustomerRecord,
+}
+
+impl FormerCustomer {
+    /// The document's name. Names sort by the time of deletion.
+    pub(crate) fn name(&self) -> String {
+        format!("{:012}-{}", self.deleted, self.record.id)
+    }
+}
+
+impl Document for FormerCustomer {}
 impl Document for Shop {}
 impl Document for CustomerRecord {}
 impl Document for Owner {}

@@ -1,21 +1,22 @@
-//! A portal's sales settings, its secrets and its offers.
+//! A portal's sales settings and its secrets.
 
 use reqwest::Url;
 
 use crate::error::{Error, Result};
-use crate::records::{Shop, Terms};
+use crate::records::Shop;
 use crate::sales::{Change, Sales};
-use crate::types::{Offer, Provider, Settings, Webhook};
+use crate::types::{LastError, Provider, Settings, Webhook};
 use crate::webhook;
 use turnpike_catalog::{Edit, keys};
-use turnpike_model::id::UsagePlanId;
 
-/// Maximum number of offers of a portal.
-const MAX_OFFERS: usize = 50;
+/// Time for which the previous secret of a webhook still signs events, in seconds.
+const SECRET_OVERLAP: i64 = 86_400;
+/// Minimum time between two stored sign-in errors, in seconds. Strangers can cause them.
+const ERROR_INTERVAL: i64 = 10;
 /// Maximum grace period, in seconds.
 const MAX_GRACE_PERIOD: u32 = 30 * 86_400;
 /// Maximum length of a URL, a client ID or a client secret, in bytes.
-const MAX_TEXT: usize = 2048;
+pub(crate) const MAX_TEXT: usize = 2048;
 /// The name of the provider's client secret among a portal's secrets.
 const CLIENT_SECRET: &str = "client";
 
@@ -48,6 +49,8 @@ pub struct WebhookChange {
     pub url: String,
     /// Whether an existing webhook gets a new secret.
     pub rotates_secret: bool,
+    /// The types of events to send. `None` keeps them.
+    pub events: Option<Vec<String>>,
 }
 
 impl Sales {
@@ -97,84 +100,79 @@ impl Sales {
                     issuer: it.issuer.clone(),
                     client_id: it.client_id.clone(),
                     has_secret: secret.is_some(),
+                    requests_profile: true,
                 });
+                edit = edit.discard(&keys::portal_sign_in_error::<LastError>(portal));
             }
-            let mut secret = None;
-            match &change.webhook {
-                Some(Some(WebhookChange { url, rotates_secret })) => {
-                    let since = settings.webhook.as_ref().map(|webhook| webhook.since);
-                    if *rotates_secret || since.is_none() {
-                        secret = Some(webhook::new_secret());
-                        edit = self.save_secret(edit, portal, webhook::SECRET, secret.as_deref());
-                    }
-                    let since = since.unwrap_or_else(|| self.clock.seconds());
-                    settings.webhook = Some(Webhook { url: url.clone(), since });
-                }
-                Some(None) => {
-                    settings.webhook = None;
-                    edit = self.save_secret(
-                        webhook::clear(edit, portal),
-                        portal,
-                        webhook::SECRET,
-                        None,
-                    );
-                }
-                None => {}
-            }
-            Ok(Change::new(edit, secret))
+            let Some(webhook) = &change.webhook else { return Ok(Change::new(edit, None)) };
+            Ok(self.change_webhook(edit, portal, &mut settings.webhook, webhook.as_ref()))
         })
         .await
     }
 
-    /// Lists the offers whose plans exist, in the order in which they were made.
-    pub fn offers(&self, portal: &str) -> Result<Vec<Offer>> {
-        let mut offers = Vec::new();
-        for Terms { plan, requires_approval } in self.shop(portal)?.offers {
-            let plan = self.value(&keys::usage_plan(&plan))?;
-            offers.extend(plan.map(|plan| Offer { plan, requires_approval }));
-        }
-        Ok(offers)
-    }
-
-    /// Offers a plan, or changes its offer.
-    pub async fn offer(
+    fn change_webhook(
         &self,
+        mut edit: Edit,
         portal: &str,
-        plan: &UsagePlanId,
-        requires_approval: bool,
-    ) -> Result<Offer> {
-        self.change_shop(portal, |Shop { offers, .. }| {
-            let offer = Offer { plan: self.plan(plan)?.value, requires_approval };
-            self.catalog.read(|all| offers.retain(|it| all.exists(&keys::usage_plan(&it.plan))));
-            match offers.iter_mut().find(|terms| terms.plan == *plan) {
-                Some(terms) => terms.requires_approval = requires_approval,
-                None => offers.push(Terms { plan: plan.clone(), requires_approval }),
+        current: &mut Option<Webhook>,
+        change: Option<&WebhookChange>,
+    ) -> Change<Option<String>> {
+        let previous = current.take();
+        let Some(WebhookChange { url, rotates_secret, events }) = change else {
+            for name in [webhook::SECRET, webhook::PREVIOUS_SECRET] {
+                edit = self.save_secret(edit, portal, name, None);
             }
-            if offers.len() > MAX_OFFERS {
-                return Err(Error::Limit(format!(
-                    "A portal can offer at most {MAX_OFFERS} plans. Withdraw an offer first."
-                )));
-            }
-            Ok(Change::new(Edit::new(), offer))
-        })
-        .await
+            return Change::new(webhook::clear(edit, portal), None);
+        };
+        let now = self.clock.seconds();
+        let mut previous_secret_expires =
+            previous.as_ref().and_then(|it| it.previous_secret_expires);
+        let secret = (*rotates_secret || previous.is_none()).then(webhook::new_secret);
+        if secret.is_some() {
+            // A rotation is also the remedy for a secret that cannot be decrypted.
+            let old = self.secret(portal, webhook::SECRET).unwrap_or_default();
+            previous_secret_expires = old.is_some().then_some(now + SECRET_OVERLAP);
+            edit = self.save_secret(edit, portal, webhook::PREVIOUS_SECRET, old.as_deref());
+            edit = self.save_secret(edit, portal, webhook::SECRET, secret.as_deref());
+        }
+        *current = Some(Webhook {
+            url: url.clone(),
+            since: previous.as_ref().map_or(now, |it| it.since),
+            events: events.clone().or(previous.and_then(|it| it.events)),
+            previous_secret_expires,
+            is_disabled: false,
+        });
+        Change::new(edit, secret)
     }
 
-    /// Withdraws an offer. Its subscriptions and pending requests remain.
-    pub async fn withdraw_offer(&self, portal: &str, plan: &UsagePlanId) -> Result<()> {
-        self.change_shop(portal, |Shop { offers, .. }| {
-            let index = offers.iter().position(|terms| terms.plan == *plan);
-            offers.remove(index.ok_or_else(|| not_offered(plan))?);
-            Ok(Change::new(Edit::new(), ()))
-        })
-        .await
+    /// Returns the error of the last sign-in at the portal's provider, if that sign-in failed.
+    pub fn sign_in_error(&self, portal: &str) -> Result<Option<LastError>> {
+        self.value(&keys::portal_sign_in_error(portal))
+    }
+
+    /// Stores and logs the error of a sign-in at the provider. `None` removes the stored error.
+    pub async fn report_sign_in(&self, portal: &str, error: Option<String>) -> Result<()> {
+        let key = keys::portal_sign_in_error::<LastError>(portal);
+        let since = self.clock.seconds();
+        let edit = match (error, self.sign_in_error(portal)?) {
+            (None, None) => return Ok(()),
+            (None, Some(_)) => Edit::new().discard(&key),
+            (Some(new), Some(old)) if new == old.message || since - old.since < ERROR_INTERVAL => {
+                return Ok(());
+            }
+            (Some(message), _) => {
+                tracing::warn!(portal, error = ?message, "a sign-in at a portal's provider failed");
+                self.in_portal(portal)?.put(&key, &LastError { message, since })
+            }
+        };
+        Ok(self.catalog.commit(edit).await.map(drop)?)
     }
 
     pub(crate) fn shop(&self, portal: &str) -> Result<Shop> {
         Ok(self.value(&keys::shop(portal))?.unwrap_or_default())
     }
 
-    async fn change_shop<T>(
+    pub(crate) async fn change_shop<T>(
         &self,
         portal: &str,
         decide: impl Fn(&mut Shop) -> Result<Change<T>>,
@@ -202,12 +200,9 @@ impl Sales {
     }
 }
 
-pub(crate) fn not_offered(plan: &UsagePlanId) -> Error {
-    Error::NotFound(format!("Usage plan {plan} is not on offer."))
-}
-
 impl SettingsChange {
-    fn check(&self) -> Result<()> {
+    /// Validates the values.
+    pub fn check(&self) -> Result<()> {
         let require =
             |holds: bool, message: String| holds.then_some(()).ok_or(Error::Invalid(message));
         let length = |name: &str, text: &str| {
@@ -228,7 +223,8 @@ impl SettingsChange {
                 "issuer must be an http:// or https:// URL without credentials or a query.";
             require(web_url(issuer).is_some_and(|url| url.query().is_none()), message.to_owned())?;
         }
-        if let Some(Some(WebhookChange { url, .. })) = &self.webhook {
+        if let Some(Some(WebhookChange { url, events, .. })) = &self.webhook {
+            events.as_deref().map_or(Ok(()), webhook::check_filter)?;
             length("url", url)?;
             let message = "url must be an http:// or https:// URL without credentials.";
             require(web_url(url).is_some(), message.to_owned())?;
@@ -237,7 +233,7 @@ impl SettingsChange {
     }
 }
 
-fn web_url(text: &str) -> Option<Url> {
+pub(crate) fn web_url(text: &str) -> Option<Url> {
     let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"))?;
     (url.username().is_empty() && url.password().is_none() && url.fragment().is_none())
         .then_some(url)

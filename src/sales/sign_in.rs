@@ -8,7 +8,9 @@ use crate::error::{Error, Result};
 use crate::records::Owner;
 use crate::sales::{Change, Sales};
 use crate::types::{Customer, Identity, Invitation};
+use crate::webhook::EventType;
 use turnpike_catalog::{Edit, keys};
+use turnpike_model::id::ApiKeyId;
 use turnpike_model::rest::ApiKey;
 
 /// An invitation link is the portal's origin, this path and query, and the token.
@@ -24,12 +26,14 @@ const MAX_SUBJECT: usize = 255;
 impl Sales {
     /// Creates an invitation, and the customer if the address is new. The invitation replaces the
     /// customer's previous one. The password and the sessions remain valid until it is accepted.
+    /// `key` is an existing API key that the customer gets, with its plans and usage.
     pub async fn invite(
         &self,
         portal: &str,
         email: &str,
         name: Option<&str>,
         valid_seconds: Option<u32>,
+        key: Option<&ApiKeyId>,
     ) -> Result<Invitation> {
         let (email, validity) = (checked_email(email)?, valid_seconds.unwrap_or(DEFAULT_VALIDITY));
         if !(1..=MAX_VALIDITY).contains(&validity) {
@@ -40,17 +44,25 @@ impl Sales {
             return Err(Error::Invalid(message));
         }
         self.change(|| {
-            let (mut account, edit) = match self.account_by_email(portal, &email)? {
+            let (mut account, mut edit) = match self.account_by_email(portal, &email)? {
                 Some(account) => (account, Edit::new()),
-                None => self.new_account(portal, &email, true)?,
+                None => self.new_account(portal, &email, true, name)?,
             };
+            if name.is_some() && name != account.record.name.as_deref() {
+                account.record.name = name.map(str::to_owned);
+                edit = edit.and(self.updated(&account)?);
+            }
+            if let Some(key) = key {
+                edit = edit.and(self.adopt(&mut account, key)?);
+            } else if account.found.is_none() {
+                edit = edit.and(self.first_account_key(&account));
+            }
             let token = ApiKey::random_value();
             let (hash, expires) = (hash(&token), self.clock.seconds() + i64::from(validity));
             let edit = account
                 .end_invitation(edit)
                 .create(&keys::portal_invitation(portal, &hash), &account.owner());
             account.record.invitation = Some((hash, expires));
-            account.record.name = name.map(str::to_owned).or(account.record.name.take());
             let invitation = Invitation { customer: account.customer(), token, expires };
             Ok(Change::new(account.save(edit), invitation))
         })
@@ -76,6 +88,7 @@ impl Sales {
             account.check_active()?;
             let edit = account.end_invitation(Edit::new());
             account.record.password_hash = Some(password_hash.to_owned());
+            let edit = edit.and(self.updated(&account)?);
             Ok(end_sessions(account, edit, "AcceptPortalInvitation"))
         })
         .await
@@ -112,7 +125,8 @@ impl Sales {
     }
 
     /// Returns the customer with this identity. At the first sign-in, the identity takes over the
-    /// customer with the same verified email address, or becomes a new customer if sign-up is open.
+    /// customer of its invitation, or else the one with the same verified email address. Otherwise
+    /// it becomes a new customer if sign-up is open.
     pub async fn sign_in_with_provider(
         &self,
         portal: &str,
@@ -124,9 +138,21 @@ impl Sales {
         let name = (identity.issuer.clone(), identity.subject.clone());
         let index = keys::portal_identity::<Owner>(portal, &identity_hash(&name));
         self.change(|| {
-            if let Some(account) = self.indexed_account(&index)? {
+            if let Some(mut account) = self.indexed_account(&index)? {
                 account.check_active()?;
-                return self.follow_address(account, identity);
+                let Some(invited) = self.invited_by(portal, identity)? else {
+                    return self.follow_address(account, identity);
+                };
+                if invited.record.id != account.record.id {
+                    return Err(Error::Conflict(
+                        "You already have another account in this portal. Sign in without the \
+                         invitation, or ask the API's provider to delete that account."
+                            .to_owned(),
+                    ));
+                }
+                // An open link would let another person take over the account.
+                let edit = account.end_invitation(Edit::new());
+                return Ok(Change::new(account.save(edit), account.customer()));
             }
             let (mut account, mut edit) = self.account_for_new(portal, identity)?;
             account.check_active()?;
@@ -138,6 +164,9 @@ impl Sales {
             account.record.password_hash = None;
             let given = identity.name.clone().filter(|name| is_name(name));
             account.record.name = account.record.name.take().or(given);
+            if account.found.is_some() {
+                edit = edit.and(self.updated(&account)?);
+            }
             let edit = account.end_invitation(edit).create(&index, &account.owner());
             Ok(end_sessions(account, edit, "SignUpToPortal"))
         })
@@ -158,12 +187,17 @@ impl Sales {
         let edit = Edit::new().discard(&account.email_entry());
         let action = account.action("ChangePortalEmail", json!({"email": email}));
         (account.record.email, account.record.owns_email) = (email, true);
-        let edit = edit.create(&account.email_entry(), &account.owner());
+        let edit =
+            edit.create(&account.email_entry(), &account.owner()).and(self.updated(&account)?);
         Ok(Change::new(account.save(edit), account.customer()).by(action))
     }
 
     /// Chooses the account for an identity that signs in for the first time.
     fn account_for_new(&self, portal: &str, identity: &Identity) -> Result<(Account, Edit)> {
+        // The link proves who was invited, also with a provider that verifies no addresses.
+        if let Some(account) = self.invited_by(portal, identity)? {
+            return Ok((account, Edit::new()));
+        }
         let email = identity.email.as_deref().and_then(|email| checked_email(email).ok());
         let verified = email.as_deref().filter(|_| identity.email_verified);
         let holder = verified.map(|email| self.account_by_email(portal, email)).transpose()?;
@@ -182,12 +216,24 @@ impl Sales {
         let settings = self.settings(portal)?;
         if !(settings.open_sign_up || (settings.admits_user_pool && identity.is_from_user_pool)) {
             return Err(Error::Denied(
-                "This portal is open only to invited customers. Request an invitation, and verify \
-                 your email address with your sign-in provider."
+                "This portal is open only to invited customers. Open the link in your invitation, or \
+                 request a new one."
                     .to_owned(),
             ));
         }
-        self.new_account(portal, &email.unwrap_or_default(), owns_email)
+        let name = identity.name.as_deref().filter(|name| is_name(name));
+        let (account, edit) =
+            self.new_account(portal, &email.unwrap_or_default(), owns_email, name)?;
+        let edit = edit.and(self.first_account_key(&account));
+        Ok((account, edit))
+    }
+
+    fn updated(&self, account: &Account) -> Result<Edit> {
+        self.event(EventType::CustomerUpdated, account, None, json!({}))
+    }
+
+    fn invited_by(&self, portal: &str, identity: &Identity) -> Result<Option<Account>> {
+        identity.invitation.as_ref().map_or(Ok(None), |token| self.invited(portal, token))
     }
 
     fn invited(&self, portal: &str, token: &str) -> Result<Option<Account>> {

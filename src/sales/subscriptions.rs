@@ -6,16 +6,19 @@ use serde_json::json;
 use crate::account::Account;
 use crate::error::{Error, Result};
 use crate::meter::FormerUsage;
+use crate::offers::not_offered;
 use crate::records::Request;
 use crate::sales::{Change, Sales};
-use crate::settings::not_offered;
 use crate::types::{Page, PendingSubscription, Subscription, SubscriptionStatus};
+use crate::webhook::EventType;
 use turnpike_catalog::{Edit, JoinError, keys};
 use turnpike_model::id::UsagePlanId;
 use turnpike_model::rest::{ApiKey, UsagePlan};
 
 /// Maximum number of a customer's subscriptions that await approval.
 const MAX_REQUESTS: usize = 10;
+/// Maximum length of the message in a request, in characters.
+pub const MAX_MESSAGE: usize = 500;
 /// Time for which a customer sees a rejection, in seconds.
 const REJECTION_SHOWN: i64 = 14 * 86_400;
 
@@ -42,14 +45,16 @@ impl Sales {
         portal: &'a str,
         customer: &'a str,
         plan: &'a UsagePlanId,
+        message: &'a str,
     ) -> LocalBoxFuture<'a, Result<SubscriptionStatus>> {
         self.change_subscription(portal, customer, plan, move |account, former| {
             account.check_active()?;
             let offer = self.offers(portal)?.into_iter().find(|offer| offer.plan.id == *plan);
             let offer = offer.ok_or_else(|| not_offered(plan))?;
-            let (edit, status) = match offer.requires_approval {
-                true => (self.request(account, &offer.plan)?, SubscriptionStatus::Pending),
-                false => (self.activate(account, plan, &[], former)?, SubscriptionStatus::Active),
+            let (edit, status) = if offer.terms.requires_approval {
+                (self.request(account, &offer.plan, message)?, SubscriptionStatus::Pending)
+            } else {
+                (self.activate(account, plan, &[], former)?, SubscriptionStatus::Active)
             };
             let parameters = json!({"usagePlanId": plan, "status": status});
             Ok(Change::new(edit, status).by(account.action("CreatePortalSubscription", parameters)))
@@ -60,14 +65,12 @@ impl Sales {
     pub async fn cancel(&self, portal: &str, customer: &str, plan: &UsagePlanId) -> Result<()> {
         self.change(|| {
             let mut account = self.account(portal, customer)?;
-            let mut edit = discard_request(Edit::new(), &account, plan);
-            if self.is_member(&account, plan) {
-                let mut key = self.account_key(&account);
-                edit = edit.leave_plan(plan, &mut key).and(self.save_account_key(&account, &key));
-                account.record.plans.entry(plan.clone()).or_default();
-            } else if self.check_requested(&account, plan).is_err() {
-                return Err(not_subscribed(plan));
-            }
+            let edit = if self.is_member(&account, plan) {
+                discard_request(self.leave(&mut account, plan)?, &account, plan)
+            } else {
+                self.check_requested(&account, plan).map_err(|_| not_subscribed(plan))?;
+                self.request_ended(EventType::Withdrawn, &account, plan)?
+            };
             let action = account.action("CancelPortalSubscription", json!({"usagePlanId": plan}));
             Ok(Change::new(account.save(edit), ()).by(action))
         })
@@ -91,6 +94,7 @@ impl Sales {
                 customer: account.customer(),
                 subscription,
                 replaces,
+                message: request.message.clone(),
             });
         }
         Ok(Page { items, position: page.position })
@@ -116,7 +120,8 @@ impl Sales {
             let mut account = self.account(portal, customer)?;
             self.check_requested(&account, plan)?;
             account.record.rejected = Some((plan.clone(), self.clock.seconds()));
-            Ok(Change::new(account.save(discard_request(Edit::new(), &account, plan)), ()))
+            let edit = self.request_ended(EventType::Rejected, &account, plan)?;
+            Ok(Change::new(account.save(edit), ()))
         })
         .await
     }
@@ -181,13 +186,9 @@ impl Sales {
     ) -> Result<Edit> {
         let (plan, mut key) = (self.plan(id)?, self.account_key(account));
         let mut edit = discard_request(Edit::new(), account, id);
-        let history = &mut account.record.plans;
         for old in replaced {
             edit = edit.leave_plan(old, &mut key);
-            history.entry(old.clone()).or_default();
         }
-        self.catalog.read(|all| history.retain(|plan, _| all.exists(&keys::usage_plan(plan))));
-        history.entry(id.clone()).or_default().since = Some(self.clock.seconds());
         let joining =
             self.catalog.read(|documents| documents.join_plan(&plan.value, &mut key, &[]));
         let joining = joining.map_err(|error| self.cannot_join(&plan.value, error))?;
@@ -195,17 +196,30 @@ impl Sales {
             .and(joining)
             .rely_on(&keys::usage_plan(id), &plan)
             .joined_last(id, &key.id)
-            .and(self.save_account_key(account, &key))
-            .and(self.carry_over(account, &plan.value, former)?)
-            .and(self.event(
-                "subscription.activated",
-                account,
-                &plan.value,
-                json!({"replaces": replaced}),
-            )?))
+            .and(self.change_account_key(account, &key)?)
+            .and(self.carry_over(account, &plan.value, former)?))
     }
 
-    fn request(&self, account: &Account, plan: &UsagePlan) -> Result<Edit> {
+    /// Removes a request, and reports why.
+    pub(crate) fn request_ended(
+        &self,
+        reason: EventType,
+        account: &Account,
+        id: &UsagePlanId,
+    ) -> Result<Edit> {
+        let plan = self.value(&keys::usage_plan(id))?;
+        let event = plan.map(|plan| self.event(reason, account, Some(&plan), json!({})));
+        Ok(discard_request(event.transpose()?.unwrap_or_default(), account, id))
+    }
+
+    fn request(&self, account: &Account, plan: &UsagePlan, message: &str) -> Result<Edit> {
+        let message = message.split_whitespace().collect::<Vec<_>>().join(" ");
+        if message.chars().count() > MAX_MESSAGE || message.contains(char::is_control) {
+            return Err(Error::Invalid(format!(
+                "The message can have at most {MAX_MESSAGE} printable characters."
+            )));
+        }
+        let message = Some(message).filter(|text| !text.is_empty());
         let (mut edit, mut open) = (Edit::new(), Vec::new());
         for request in self.requests(account)? {
             match self.open_request(account, &request)? {
@@ -223,11 +237,14 @@ impl Sales {
         }
         let (customer, requested) = (account.record.id.clone(), self.clock.seconds());
         let key = keys::customer_request(&account.portal, &customer, &plan.id);
-        let edit = edit.put(&key, &Request { customer, plan: plan.id.clone(), requested });
-        Ok(edit.and(self.event("subscription.requested", account, plan, json!({}))?))
+        let event =
+            self.event(EventType::Requested, account, Some(plan), json!({"message": message}))?;
+        Ok(edit
+            .put(&key, &Request { customer, plan: plan.id.clone(), requested, message })
+            .and(event))
     }
 
-    fn requests(&self, account: &Account) -> Result<Vec<Request>> {
+    pub(crate) fn requests(&self, account: &Account) -> Result<Vec<Request>> {
         let prefix = keys::customer_requests(&account.portal, &account.record.id);
         Ok(self.page(&prefix, None, MAX_REQUESTS)?.items)
     }

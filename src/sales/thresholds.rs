@@ -11,6 +11,7 @@ use crate::account::Account;
 use crate::error::Result;
 use crate::meter::{Standing, end};
 use crate::sales::Sales;
+use crate::webhook::EventType;
 use turnpike_catalog::{Edit, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::UsagePlan;
@@ -109,7 +110,7 @@ impl Sales {
                 continue;
             };
             if !account.record.plans.contains_key(id) {
-                // An AWS operation made this subscription. The export must find it after its end.
+                // Releases before 0.4.0 made no entry for a subscription from an AWS operation.
                 account.record.plans.insert(id.clone(), Default::default());
                 edit = account.save(edit);
             } else if !self
@@ -155,7 +156,7 @@ impl Sales {
                     "periodStart": period.first.to_string(),
                     "resets": rfc3339(end(*period)),
                 });
-                edit = edit.and(self.event("quota.threshold_reached", &account, plan, data)?);
+                edit = edit.and(self.event(EventType::Threshold, &account, Some(plan), data)?);
                 let reported =
                     &mut account.record.plans.entry(plan.id.clone()).or_default().reported;
                 reported.insert(period.first.to_julian_day(), *percent);

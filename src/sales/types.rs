@@ -48,6 +48,10 @@ pub struct Provider {
     pub client_id: String,
     /// Whether the client has a secret.
     pub has_secret: bool,
+    /// Whether sign-ins request the scope `profile`. Clients that were registered for a release
+    /// before 0.4.0 may not be allowed to.
+    #[serde(default)]
+    pub requests_profile: bool,
 }
 
 /// The receiver of a portal's events.
@@ -57,15 +61,57 @@ pub struct Webhook {
     pub url: String,
     /// The time since which the portal has had a webhook.
     pub since: i64,
+    /// The types of events to send, each with an optional `*` at its end. `None` is the default set.
+    pub events: Option<Vec<String>>,
+    /// The time until which events are also signed with the previous secret.
+    pub previous_secret_expires: Option<i64>,
+    /// Whether deliveries have stopped, because the receiver responded with 410.
+    #[serde(default)]
+    pub is_disabled: bool,
 }
+
+/// A failure that the seller should see.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct LastError {
+    /// The error of the last attempt, without secrets.
+    pub message: String,
+    /// The time since which attempts have failed with this error.
+    pub since: i64,
+}
+
+impl turnpike_catalog::Document for LastError {}
 
 /// A usage plan to which customers can subscribe.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Offer {
     /// The plan, with its name, description, stages and limits.
     pub plan: UsagePlan,
+    /// The terms.
+    pub terms: Terms,
+}
+
+/// The terms on which a plan is offered.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Terms {
     /// Whether the seller must approve each subscription.
     pub requires_approval: bool,
+    /// The price, as text.
+    pub price: Option<String>,
+    /// The seller's payment page, with the placeholders of [`CHECKOUT_PLACEHOLDERS`].
+    pub checkout_url: Option<String>,
+}
+
+/// The placeholders of a checkout URL: the IDs of the portal, the plan and the customer, and the
+/// customer's email address.
+pub const CHECKOUT_PLACEHOLDERS: [&str; 4] = ["{portal}", "{plan}", "{customer}", "{email}"];
+
+/// The time in which a subscription was active.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Period {
+    /// The start. It is unknown for some subscriptions from before 0.4.0.
+    pub start: Option<i64>,
+    /// The end, unless the subscription is still active.
+    pub end: Option<i64>,
 }
 
 /// A customer of one portal.
@@ -128,6 +174,8 @@ pub struct Identity {
     pub name: Option<String>,
     /// Whether the issuer is the user pool in the portal's `cognitoConfig`.
     pub is_from_user_pool: bool,
+    /// The token of the invitation link with which the sign-in began.
+    pub invitation: Option<String>,
 }
 
 /// A customer's subscription to a usage plan.
@@ -137,7 +185,7 @@ pub struct Subscription {
     pub plan: UsagePlan,
     /// Whether the subscription is in effect.
     pub status: SubscriptionStatus,
-    /// The time of the request or the activation; unknown if an AWS operation created it.
+    /// The time of the request or the activation, if it is known.
     pub since: Option<i64>,
 }
 
@@ -159,10 +207,13 @@ pub struct PendingSubscription {
     pub subscription: Subscription,
     /// The subscriptions that an approval would end, because they share a stage with this one.
     pub replaces: Vec<UsagePlanId>,
+    /// The customer's message to the seller.
+    pub message: Option<String>,
 }
 
 /// An API key of a customer, without its value.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct CustomerKey {
     /// The API key's ID.
     pub id: ApiKeyId,
@@ -174,6 +225,8 @@ pub struct CustomerKey {
     pub created: i64,
     /// The end of the grace period, if the key was rolled.
     pub expires: Option<i64>,
+    /// The time of the last recorded request.
+    pub last_used: Option<i64>,
 }
 
 /// A key that was just created.
@@ -205,8 +258,16 @@ pub struct Usage {
 pub struct UsageRow {
     /// The customer.
     pub customer: Customer,
-    /// The plan.
-    pub plan: UsagePlan,
+    /// The plan's ID.
+    pub plan: UsagePlanId,
+    /// The plan's name.
+    pub plan_name: String,
+    /// Whether the customer has been deleted.
+    pub is_customer_deleted: bool,
+    /// Whether the plan has been deleted, and its usage with it.
+    pub is_plan_deleted: bool,
+    /// The periods of the subscription that overlap the range, oldest first.
+    pub periods: Vec<Period>,
     /// False if the subscription has ended.
     pub is_subscribed: bool,
     /// The requests of each day in the range.

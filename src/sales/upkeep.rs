@@ -7,7 +7,8 @@ use futures_util::future::{LocalBoxFuture, join};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::error::Result;
-use crate::records::{CustomerRecord, Shop};
+use crate::lifecycle::RETENTION;
+use crate::records::{CustomerRecord, FormerCustomer, Shop};
 use crate::sales::Sales;
 use crate::thresholds::Thresholds;
 use turnpike_catalog::{Edit, keys};
@@ -62,6 +63,7 @@ impl Sales {
             warn(&logs.thresholds, "check quota thresholds", thresholds.check(self).await);
             warn(&logs.keys, "delete expired keys", self.delete_expired_keys().await);
             warn(&logs.customers, "remove deleted customers", self.close_shops().await);
+            warn(&logs.customers, "remove old billing records", self.forget_customers().await);
             let deadline = Instant::now() + INTERVAL;
             while let Ok(changed) = timeout_at(deadline, changes.next()).await {
                 let Ok(changed) = changed else { return };
@@ -99,6 +101,20 @@ impl Sales {
         result
     }
 
+    /// Removes the records of customers whose deletion is older than the retention time.
+    async fn forget_customers(&self) -> Result<()> {
+        for portal in self.led_portals() {
+            let oldest = self.page::<FormerCustomer>(&keys::former_customers(&portal), None, 1)?;
+            for former in oldest.items {
+                if self.clock.seconds() - former.deleted > RETENTION {
+                    let key = keys::former_customer::<FormerCustomer>(&portal, &former.name());
+                    self.catalog.commit(Edit::new().discard(&key)).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Deletes the customers of deleted portals, and then the portals' remaining documents.
     async fn close_shops(&self) -> Result<()> {
         for portal in self.led_portals().iter().filter(|portal| self.in_portal(portal).is_err()) {
@@ -108,6 +124,10 @@ impl Sales {
                 edit = edit.and(self.deletion(self.account(portal, &record.id)?)?);
             }
             if page.items.is_empty() {
+                // The billing system must still learn that the subscriptions have ended.
+                if self.has_events(portal) {
+                    continue;
+                }
                 let shop = keys::shop::<Shop>(portal);
                 edit = edit
                     .discard_below(&shop)

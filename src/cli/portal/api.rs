@@ -60,6 +60,18 @@ pub(super) async fn plan(remote: &Remote, wanted: &str) -> anyhow::Result<String
     })
 }
 
+/// The ID of the API key with this name or ID.
+pub(super) async fn api_key(remote: &Remote, wanted: &str) -> anyhow::Result<String> {
+    let by_id = remote.call("GET", &format!("/apikeys/{}", encoded(wanted)), None).await;
+    if by_id.is_ok_and(|key| key["id"] == wanted) {
+        return Ok(wanted.to_owned());
+    }
+    let keys = all(remote, &format!("/apikeys?name={}&", encoded(wanted)), "item").await?;
+    // The argument is not repeated, because it may be a key's value.
+    choose("API key", &keys, ["/id", "/name"], wanted)?
+        .context("no API key has this ID or name; see `turnpike keys list`")
+}
+
 /// The ID of the item whose ID or unique name is `wanted`. `id` and `name` are JSON pointers.
 pub(super) fn choose(
     noun: &str,
@@ -89,8 +101,9 @@ pub(super) fn table(columns: &[(&str, &str)], rows: &[Value], advice: &str) -> S
     }
     let cell = |row: &Value, pointer: &str| {
         let value = row.pointer(pointer).unwrap_or(&Value::Null);
-        let is_time =
-            ["created", "expires", "resets", "since"].iter().any(|it| pointer.ends_with(it));
+        let is_time = ["created", "expires", "resets", "since", "start", "end", "lastUsed"]
+            .iter()
+            .any(|it| pointer.ends_with(it));
         if is_time { time(value) } else { scalar(value).unwrap_or_else(|| "-".to_owned()) }
     };
     let cells = |row| columns.iter().map(|(_, pointer)| cell(row, pointer)).collect();

@@ -4,7 +4,7 @@ use anyhow::{Context, bail};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::api::{Outcome, Portal, choose, plan, table, time};
+use super::api::{Outcome, Portal, api_key, choose, plan, table, time};
 use crate::cli::output;
 use crate::cli::remote::{Remote, encoded};
 use crate::cli::usage::all;
@@ -30,6 +30,10 @@ pub(super) struct Invite {
     /// The customer's name.
     #[arg(long)]
     name: Option<String>,
+    /// An existing API key that the customer keeps, with its plans and usage: its ID, or its name
+    /// if it is unique.
+    #[arg(long, value_name = "KEY")]
+    key: Option<String>,
     /// Days until the link expires, up to 30.
     #[arg(long, value_name = "DAYS", default_value_t = 7,
         value_parser = clap::value_parser!(u32).range(1..=30))]
@@ -69,8 +73,11 @@ pub(super) struct ChangePlan {
 impl Invite {
     pub(super) async fn run(&self, remote: &Remote) -> Outcome {
         let target = format!("{}/invitations", self.portal.path(remote).await?);
-        let body =
+        let mut body =
             json!({"email": self.email, "name": self.name, "validSeconds": self.valid_days * DAY});
+        if let Some(key) = &self.key {
+            body["key"] = api_key(remote, key).await?.into();
+        }
         let invitation = remote.call("POST", &target, Some(without_nulls(body))).await?;
         let expires = time(&invitation["expires"]);
         output::mention(format!(
@@ -188,6 +195,7 @@ pub(super) async fn pending(remote: &Remote, portal: &Portal) -> Outcome {
         ("PLAN", "/planId"),
         ("NAME", "/planName"),
         ("REQUESTED", "/since"),
+        ("MESSAGE", "/message"),
     ];
     let text = table(&columns, &pending, "no pending requests");
     Ok((json!({"subscriptions": pending}), text))
@@ -203,8 +211,13 @@ fn described(customer: Value) -> (Value, String) {
         ("REMAINING", "/usage/remaining"),
         ("RESETS", "/usage/resets"),
     ];
-    let keys =
-        [("KEY", "/id"), ("NAME", "/name"), ("ENABLED", "/enabled"), ("EXPIRES", "/expires")];
+    let keys = [
+        ("KEY", "/id"),
+        ("NAME", "/name"),
+        ("ENABLED", "/enabled"),
+        ("EXPIRES", "/expires"),
+        ("LAST USED", "/lastUsed"),
+    ];
     let is_detailed = customer["keys"].is_array();
     let subscriptions = &subscriptions[..if is_detailed { 6 } else { 3 }];
     let mut tables = vec![

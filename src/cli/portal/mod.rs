@@ -16,6 +16,7 @@ use super::remote::Remote;
 use super::usage::{Days, Output};
 use api::{Outcome, Portal};
 use customers::{Customer, Subscription};
+use turnpike_model::json::items;
 
 /// Publish a developer portal, and manage its plans and customers.
 #[derive(Args)]
@@ -46,6 +47,8 @@ enum Command {
         api: String,
         /// Stage name.
         stage: String,
+        #[command(flatten)]
+        address: site::Address,
     },
     /// Print a link that shows a portal's unpublished content for one hour.
     Preview(Portal),
@@ -53,13 +56,12 @@ enum Command {
     Disable(Portal),
     /// List the usage plans that a portal offers.
     Offers(Portal),
-    /// Offer a usage plan, or change whether its offer requires approval.
+    /// Offer a usage plan, or change the terms of its offer.
     Offer {
         #[command(flatten)]
         offer: offers::Offer,
-        /// Start subscriptions only after `turnpike portal approve` [default: immediately].
-        #[arg(long)]
-        requires_approval: bool,
+        #[command(flatten)]
+        terms: offers::Terms,
     },
     /// Stop offering a usage plan. Its subscriptions continue.
     Withdraw(offers::Offer),
@@ -89,9 +91,9 @@ enum Command {
     Suspend(Customer),
     /// End a customer's suspension.
     Resume(Customer),
-    /// Delete a customer with all keys, subscriptions and usage. Export the usage first.
+    /// Delete a customer with all keys and subscriptions. Exports keep the customer's ID and usage.
     DeleteCustomer(Customer),
-    /// Export the number of requests for each customer and plan.
+    /// Export each subscription that was active in a period, with its requests.
     ///
     /// If the export fails, the command prints no rows.
     Usage {
@@ -104,7 +106,7 @@ enum Command {
     Settings(settings::Accounts),
     /// Set or remove the OpenID Connect provider with which customers sign in.
     Provider(settings::Provider),
-    /// Set or remove the webhook that reports subscriptions and quotas.
+    /// Set or remove the webhook that reports customers, subscriptions and quotas.
     Webhook(settings::Webhook),
 }
 
@@ -117,6 +119,9 @@ impl Arguments {
             "only `portal usage` supports CSV; use --output table or json"
         );
         let (json, text) = self.command.run(&self.admin.remote()?, is_csv).await?;
+        for warning in items(&json["warnings"]).iter().filter_map(|it| it["message"].as_str()) {
+            output::mention(format!("warning: {warning}"));
+        }
         match self.output {
             Output::Table => output::say(text),
             Output::Csv => output::document(&text),
@@ -131,11 +136,13 @@ impl Command {
         match self {
             Self::List => site::list(remote).await,
             Self::Publish(publish) => publish.run(remote).await,
-            Self::AddStage { portal, api, stage } => site::add(remote, portal, api, stage).await,
+            Self::AddStage { portal, api, stage, address } => {
+                site::add(remote, portal, api, stage, address).await
+            }
             Self::Preview(portal) => site::preview(remote, portal).await,
             Self::Disable(portal) => site::disable(remote, portal).await,
             Self::Offers(portal) => offers::list(remote, portal).await,
-            Self::Offer { offer, requires_approval } => offer.put(remote, *requires_approval).await,
+            Self::Offer { offer, terms } => offer.put(remote, terms).await,
             Self::Withdraw(offer) => offer.withdraw(remote).await,
             Self::Invite(invite) => invite.run(remote).await,
             Self::Customers { portal, search } => {

@@ -5,14 +5,16 @@ use serde_json::json;
 
 use super::api::{Outcome, Portal, plan, table};
 use crate::cli::remote::Remote;
-use turnpike_model::json::items;
+use turnpike_model::json::{items, without_nulls};
 
-const COLUMNS: [(&str, &str); 5] = [
+const COLUMNS: [(&str, &str); 7] = [
     ("PLAN", "/planId"),
     ("NAME", "/planName"),
     ("QUOTA", "/quota/limit"),
     ("PERIOD", "/quota/period"),
     ("REQUIRES APPROVAL", "/requiresApproval"),
+    ("PRICE", "/price"),
+    ("CHECKOUT", "/checkoutUrl"),
 ];
 
 /// A usage plan in a portal.
@@ -24,9 +26,28 @@ pub(super) struct Offer {
     plan: String,
 }
 
+/// The terms of an offer.
+#[derive(Args)]
+pub(super) struct Terms {
+    /// Start subscriptions only after `turnpike portal approve` [default: immediately].
+    #[arg(long)]
+    requires_approval: bool,
+    /// The price that the site shows, such as '$49 per month'. An empty text removes it.
+    #[arg(long, value_name = "TEXT")]
+    price: Option<String>,
+    /// Your payment page, which implies --requires-approval. It can have the placeholders
+    /// {customer}, {email}, {plan} and {portal}. An empty text removes it.
+    #[arg(long, value_name = "URL")]
+    checkout_url: Option<String>,
+}
+
 impl Offer {
-    pub(super) async fn put(&self, remote: &Remote, requires_approval: bool) -> Outcome {
-        let body = json!({"requiresApproval": requires_approval});
+    pub(super) async fn put(&self, remote: &Remote, terms: &Terms) -> Outcome {
+        let body = without_nulls(json!({
+            "requiresApproval": terms.requires_approval,
+            "price": terms.price,
+            "checkoutUrl": terms.checkout_url,
+        }));
         let offer = remote.call("PUT", &self.path(remote).await?, Some(body)).await?;
         let text = table(&COLUMNS, items(&offer), "");
         Ok((offer, text))

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -38,6 +38,9 @@ pub(super) struct Provider {
     /// File that contains the client secret [default: a public client].
     #[arg(long, value_name = "FILE")]
     client_secret_file: Option<PathBuf>,
+    /// Set the provider even if its discovery document cannot be read now.
+    #[arg(long, conflicts_with = "remove")]
+    force: bool,
     /// Remove the provider. Invited customers then sign in with a password.
     #[arg(long, conflicts_with_all = ["issuer", "client_id", "client_secret_file"])]
     remove: bool,
@@ -51,11 +54,15 @@ pub(super) struct Webhook {
     /// The URL that receives the events. A new webhook's signing secret is printed only once.
     #[arg(required_unless_present = "remove")]
     url: Option<String>,
-    /// Replace the signing secret, and print the new secret.
+    /// Replace the signing secret, and print the new secret. Events have both signatures for 24 hours.
     #[arg(long)]
     rotate_secret: bool,
+    /// The types of events to send, such as '*' or 'subscription.*' [default: unchanged; at first
+    /// all but customer.created and customer.updated].
+    #[arg(long, value_name = "TYPES", value_delimiter = ',')]
+    events: Option<Vec<String>>,
     /// Remove the webhook.
-    #[arg(long, conflicts_with_all = ["url", "rotate_secret"])]
+    #[arg(long, conflicts_with_all = ["url", "rotate_secret", "events"])]
     remove: bool,
 }
 
@@ -74,13 +81,24 @@ impl Provider {
             provider["clientSecret"] =
                 secret.with_context(|| format!("can't read {}", path.display()))?.into();
         }
+        if !self.remove && !self.force {
+            let target = format!("{}/settings", self.portal.path(remote).await?);
+            let trial = json!({"provider": provider, "dryRun": true});
+            // Nodes before 0.4.0 reject a dry run. The real call reports all other errors.
+            let found = remote.call("PUT", &target, Some(trial)).await.unwrap_or_default();
+            if let Some(message) = found["warnings"][0]["message"].as_str() {
+                bail!("{message} Nothing was changed; to set the provider anyway, add --force.");
+            }
+        }
         update(remote, &self.portal, json!({"provider": (!self.remove).then_some(provider)})).await
     }
 }
 
 impl Webhook {
     pub(super) async fn run(&self, remote: &Remote) -> Outcome {
-        let webhook = json!({"url": self.url, "rotateSecret": self.rotate_secret});
+        let webhook = without_nulls(
+            json!({"url": self.url, "rotateSecret": self.rotate_secret, "events": self.events}),
+        );
         update(remote, &self.portal, json!({"webhook": (!self.remove).then_some(webhook)})).await
     }
 }
@@ -114,6 +132,22 @@ fn lines(settings: &Value) -> Vec<String> {
     if let Some(message) = webhook["lastError"]["message"].as_str() {
         let since = time(&webhook["lastError"]["since"]);
         lines.push(format!("last error:     {message} (since {since})"));
+    }
+    if webhook["disabled"] == true {
+        lines.push(
+            "deliveries:     stopped after status 410; set the webhook again to resume".to_owned(),
+        );
+    }
+    if let Some(events) = webhook["events"].as_array() {
+        lines.push(format!(
+            "events:         {}",
+            events.iter().map(text).collect::<Vec<_>>().join(",")
+        ));
+    }
+    lines.extend(settings["redirectUri"].as_str().map(|uri| format!("redirect URI:   {uri}")));
+    if let Some(message) = settings["lastSignInError"]["message"].as_str() {
+        let since = time(&settings["lastSignInError"]["since"]);
+        lines.push(format!("sign-in error:  {message} (since {since})"));
     }
     lines
 }

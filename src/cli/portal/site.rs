@@ -25,13 +25,24 @@ pub(super) struct Publish {
     /// Description of the changes in this publication.
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
+    #[command(flatten)]
+    address: Address,
+}
+
+/// The address of a stage on a site.
+#[derive(Args)]
+pub(super) struct Address {
+    /// The address that pages show: a mapping such as api.example.com/shop, a URL, `default` for
+    /// the API's own endpoint, or `auto` [default: unchanged; at first auto, the stage's mapping].
+    #[arg(long, value_name = "ADDRESS", requires = "stage")]
+    address: Option<String>,
 }
 
 impl Publish {
     pub(super) async fn run(&self, remote: &Remote) -> Outcome {
         let (id, mut lines) = match self.api.as_ref().zip(self.stage.as_ref()) {
             Some((api, stage)) => {
-                let (added, summary) = add(remote, &self.portal, api, stage).await?;
+                let (added, summary) = add(remote, &self.portal, api, stage, &self.address).await?;
                 (text(&added["portalId"]).to_owned(), summary + "\n")
             }
             None => (self.portal.id(remote).await?, String::new()),
@@ -60,7 +71,13 @@ pub(super) async fn list(remote: &Remote) -> Outcome {
 }
 
 /// Adds a stage to a portal, which is created if it does not exist.
-pub(super) async fn add(remote: &Remote, portal: &Portal, api: &str, stage: &str) -> Outcome {
+pub(super) async fn add(
+    remote: &Remote,
+    portal: &Portal,
+    api: &str,
+    stage: &str,
+    Address { address }: &Address,
+) -> Outcome {
     let progress = Progress::new();
     progress.show("creating the pages");
     let api = find_any(remote, api).await?;
@@ -72,7 +89,8 @@ pub(super) async fn add(remote: &Remote, portal: &Portal, api: &str, stage: &str
             text(&created.await?["portalId"]).to_owned()
         }
     };
-    let target = format!("/_turnpike/portals/{id}/stages/{api}/{}", encoded(stage));
+    let query = address.as_ref().map(|it| format!("?address={}", encoded(it))).unwrap_or_default();
+    let target = format!("/_turnpike/portals/{id}/stages/{api}/{}{query}", encoded(stage));
     let added = remote.call("PUT", &target, None).await;
     if added.is_err() && found.is_none() {
         // A mistyped stage must not leave an empty portal. The first error is the one to report.

@@ -22,6 +22,8 @@ pub(super) async fn export(remote: &Remote, portal: &Portal, days: &Days, is_csv
         ("PLAN", "/planId"),
         ("PLAN NAME", "/planName"),
         ("REQUESTS", "/requests"),
+        ("START", "/start"),
+        ("END", "/end"),
     ];
     let text = match is_csv {
         true => usage_csv(&rows)?,

@@ -24,7 +24,7 @@ pub(super) fn list(visit: &Visit<'_>, reader: &Reader) -> Result {
                     li {
                         div {
                             strong { bdi { (key.name) } } (state(key))
-                            .muted { "Created " (view::moment(key.created)) }
+                            .muted { (dates(key)) }
                         }
                         a .button.secondary href=(href(&key.id))
                             aria-label={ "Show key " (key.name) } { "Show key" }
@@ -50,7 +50,7 @@ pub(super) fn show(visit: &Visit<'_>, reader: &Reader, id: &str) -> Result {
     let (path, grace_period) = (href(&key.id), visit.sales.settings(portal)?.grace_period);
     let rename = name_field(Some(&key.name), html! { button .secondary { "Rename" } });
     let content = html! {
-        p .muted { "Created " (view::moment(key.created)) (state(&key)) }
+        p .muted { (dates(&key)) (state(&key)) }
         @match value {
             Ok(value) => p { code .key-value { (value) } },
             Err(failure) => (failure.banner()),
@@ -139,6 +139,14 @@ fn name_field(name: Option<&str>, button: Markup) -> Markup {
             }
             (button)
         }
+    }
+}
+
+fn dates(key: &CustomerKey) -> Markup {
+    html! {
+        "Created " (view::moment(key.created)) br;
+        @if let Some(time) = key.last_used { "Last used " (view::moment(time)) }
+        @else { "No recorded use" }
     }
 }
 

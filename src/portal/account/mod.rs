@@ -40,6 +40,9 @@ pub(crate) async fn serve_sign_in(
         Ok(method) => with_provider(visit, providers, &method, path).await,
         Err(failure) => Err(failure),
     };
+    if let Err(Failure { cause: Some(cause), .. }) = &result {
+        provider::report(visit, Some(cause.clone())).await;
+    }
     result.unwrap_or_else(|failure| failure.page(visit, "Sign-in failed", ("/sign-in", "Sign in")))
 }
 
@@ -66,8 +69,10 @@ async fn with_provider(
 ) -> Result {
     match (visit.request.method.as_str(), path) {
         ("GET", []) => Ok(provider::sign_in_page(visit)),
-        ("GET", ["invitation"]) => Ok(Response::redirect(&sign_in::provider_href(view::PLANS))),
-        ("GET", ["provider"]) => providers.start(visit, method).await,
+        ("GET", ["invitation"]) => providers.start(visit, method, view::PLANS).await,
+        ("GET", ["provider"]) => {
+            providers.start(visit, method, sign_in::next(&visit.request.parameters())).await
+        }
         ("GET", ["callback"]) => providers.finish(visit, method).await,
         ("POST", [] | ["invitation"]) => {
             Err(Failure::forbidden("This portal uses single sign-on, and accepts no passwords."))
@@ -131,6 +136,7 @@ async fn show(visit: &Visit<'_>, reader: &Reader, path: &[&str]) -> Result {
         ["keys", key] => keys::show(visit, reader, key),
         ["keys", key, "revoke"] => keys::confirm_revoke(visit, reader, key),
         ["plans", plan, "cancel"] => plans::confirm_cancel(visit, reader, plan),
+        ["plans", plan, "checkout"] => plans::checkout(visit, reader, plan),
         ["settings"] => settings(visit, reader, None),
         _ => Ok(layout::not_found(visit)),
     }

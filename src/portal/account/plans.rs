@@ -6,12 +6,14 @@ use maud::{Markup, html};
 use super::view::{self, PLANS, USAGE, number};
 use crate::failure::{Failure, Result};
 use crate::paths;
+use crate::response::Response;
 use crate::session::Reader;
 use crate::visit::Visit;
 use turnpike_mapping::query::encoded;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::UsagePlan;
-use turnpike_sales::{Offer, Subscription, SubscriptionStatus};
+use turnpike_reference::markdown;
+use turnpike_sales::{CHECKOUT_PLACEHOLDERS, MAX_MESSAGE, Offer, Subscription, SubscriptionStatus};
 
 /// The name of the key that comes with the first subscription.
 const FIRST_KEY: &str = "Default";
@@ -43,7 +45,7 @@ pub(super) fn list(visit: &Visit<'_>) -> Result {
 }
 
 fn card(visit: &Visit<'_>, offer: &Offer, own: &[Subscription], was_rejected: bool) -> Markup {
-    let plan = &offer.plan;
+    let Offer { plan, terms } = offer;
     let status = own.iter().find(|it| it.plan.id == plan.id).map(|it| it.status);
     let active = own.iter().filter(|it| it.status == SubscriptionStatus::Active).map(|it| &it.plan);
     let rival = (active.filter(|other| other.id != plan.id))
@@ -51,8 +53,7 @@ fn card(visit: &Visit<'_>, offer: &Offer, own: &[Subscription], was_rejected: bo
     let products = visit.site.publication.products.iter().filter(|product| {
         product.stages.iter().any(|stage| covers(plan, &stage.api, &stage.stage))
     });
-    let label = if offer.requires_approval { "Request access" } else { "Subscribe" };
-    let button = html! { button aria-label={ (label) ": " (plan.name) } { (label) } };
+    let has_checkout = terms.checkout_url.is_some();
     html! {
         li .card.plan {
             .titled {
@@ -60,26 +61,31 @@ fn card(visit: &Visit<'_>, offer: &Offer, own: &[Subscription], was_rejected: bo
                 @if let Some(status) = status { (state(status)) }
                 @else if was_rejected { span .state.ended { "Request rejected" } }
             }
-            p .quota { (quota(plan)) }
-            @if let Some(description) = &plan.description { p .muted { (description) } }
+            p .quota {
+                @if let Some(price) = &terms.price { strong { (price) } } @else { (quota(plan)) }
+            }
+            @if let Some(description) = &plan.description { .muted { (markdown(description, 3)) } }
             ul {
+                @if terms.price.is_some() { li { (quota(plan)) } }
                 @if let Some(rate) = rate(plan) { li { (rate) } }
                 @for product in products {
                     li { "Includes " a href=(paths::product(product)) { (product.name) } }
                 }
-                @if offer.requires_approval {
+                @if terms.requires_approval {
                     li {
-                        "Requires approval"
+                        @if has_checkout { "Starts after your payment" } @else { "Requires approval" }
                         @if let Some(rival) = rival { ", and then replaces " (rival.name) }
                     }
                 }
             }
-            @if status.is_some() {
+            @if has_checkout && status == Some(SubscriptionStatus::Pending) {
+                a .button href=(checkout_href(plan)) { "Continue to checkout" }
+            } @else if status.is_some() {
                 a .button.secondary href=(USAGE) { "View in your account" }
-            } @else if let Some(rival) = rival.filter(|_| !offer.requires_approval) {
+            } @else if let Some(rival) = rival.filter(|_| !terms.requires_approval) {
                 a .button.secondary href=(cancel_href(rival)) { "Cancel " (rival.name) " to switch…" }
             } @else if let Some(reader) = &visit.reader {
-                (view::form(reader, &format!("{PLANS}/{}/subscribe", plan.id), button))
+                (view::form(reader, &format!("{PLANS}/{}/subscribe", plan.id), fields(offer)))
             } @else {
                 a .button href={ "/sign-in?next=" (encoded(PLANS)) } { "Sign in to subscribe" }
             }
@@ -87,16 +93,64 @@ fn card(visit: &Visit<'_>, offer: &Offer, own: &[Subscription], was_rejected: bo
     }
 }
 
+/// The content of the form that subscribes to a plan.
+fn fields(Offer { plan, terms }: &Offer) -> Markup {
+    let is_request = terms.requires_approval && terms.checkout_url.is_none();
+    let label = match terms.checkout_url {
+        Some(_) => "Continue to checkout",
+        None if is_request => "Request access",
+        None => "Subscribe",
+    };
+    html! {
+        @if is_request {
+            label { "Message (optional)" input name="message" maxlength=(MAX_MESSAGE); }
+        }
+        button aria-label={ (label) ": " (plan.name) } { (label) }
+    }
+}
+
+/// Leads to the seller's payment page. The CSP forbids a form that redirects to another site.
+pub(super) fn checkout(visit: &Visit<'_>, reader: &Reader, id: &str) -> Result {
+    let Subscription { plan, status, .. } = find(visit, reader, id)?;
+    let url = offered(visit, id)?.terms.checkout_url;
+    let Some(mut url) = url.filter(|_| status == SubscriptionStatus::Pending) else {
+        return Ok(Response::redirect(USAGE));
+    };
+    let values = [&visit.site.portal, id, &reader.customer.id, &reader.customer.email];
+    for (placeholder, value) in CHECKOUT_PLACEHOLDERS.iter().zip(values) {
+        url = url.replace(placeholder, &encoded(value));
+    }
+    let content = html! {
+        p .lead { "The plan " (plan.name) " starts after your payment." }
+        a .button href=(url) rel="noreferrer" { "Continue to checkout" }
+    };
+    Ok(view::page(visit, PLANS, "Checkout", content)
+        .with_header("refresh", &format!("0; url={url}")))
+}
+
+fn checkout_href(plan: &UsagePlan) -> String {
+    format!("{PLANS}/{}/checkout", plan.id)
+}
+
+fn offered(visit: &Visit<'_>, id: &str) -> Result<Offer> {
+    let mut offers = visit.sales.offers(&visit.site.portal)?.into_iter();
+    let offer = offers.find(|offer| offer.plan.id.as_str() == id);
+    offer.ok_or_else(|| Failure::new(StatusCode::NOT_FOUND, "This plan is not on offer."))
+}
+
 /// Subscribes to a plan, or requests it. A customer without keys gets a first key.
 pub(super) async fn subscribe(visit: &Visit<'_>, reader: &Reader, id: &str) -> Result {
     let (portal, customer) = (&visit.site.portal, &reader.customer.id);
-    let offer = visit.sales.offers(portal)?.into_iter().find(|it| it.plan.id.as_str() == id);
-    let offer =
-        offer.ok_or_else(|| Failure::new(StatusCode::NOT_FOUND, "This plan is not on offer."))?;
-    let status = visit.sales.subscribe(portal, customer, &offer.plan.id).await?;
+    let offer = offered(visit, id)?;
+    let form = visit.request.form();
+    let message = form.last("message").unwrap_or_default();
+    let status = visit.sales.subscribe(portal, customer, &offer.plan.id, message).await?;
     if visit.sales.keys(portal, customer)?.is_empty() {
         visit.limits.new_keys.take((portal, customer), visit.clock)?;
         visit.sales.create_key(portal, customer, FIRST_KEY).await?;
+    }
+    if offer.terms.checkout_url.is_some() {
+        return Ok(Response::redirect(&checkout_href(&offer.plan)));
     }
     let is_active = status == SubscriptionStatus::Active;
     Ok(view::done(USAGE, if is_active { "subscribed" } else { "requested" }))

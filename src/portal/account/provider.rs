@@ -3,6 +3,7 @@
 use http::StatusCode;
 use maud::html;
 use quick_cache::sync::Cache;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
@@ -28,6 +29,28 @@ const MAX_DISCOVERED: usize = 256;
 const DISCOVERY_LIFETIME: i64 = 300;
 /// Maximum length of a provider's error on a page, in characters.
 const MAX_REASON: usize = 300;
+/// Maximum length of an invitation's token, in bytes. The token must fit into a cookie.
+const MAX_TOKEN: usize = 128;
+/// The errors in a redirect that point to the client's registration. A stranger can put any text in
+/// a redirect, so the seller sees only these.
+const SETUP_ERRORS: [&str; 4] =
+    ["invalid_request", "invalid_scope", "unauthorized_client", "unsupported_response_type"];
+
+/// A sign-in that is under way.
+#[derive(Serialize, Deserialize)]
+struct Started {
+    #[serde(flatten)]
+    attempt: Attempt,
+    /// The token of the invitation link with which it began.
+    invitation: Option<String>,
+}
+
+/// Shows the seller why a sign-in failed, or that sign-ins work again.
+pub(super) async fn report(visit: &Visit<'_>, error: Option<String>) {
+    if let Err(error) = visit.sales.report_sign_in(&visit.site.portal, error).await {
+        tracing::debug!(%error, "failed to store the result of a sign-in");
+    }
+}
 
 /// The node's client of the portals' providers.
 pub(crate) struct Providers {
@@ -67,13 +90,37 @@ impl Providers {
     }
 
     /// Redirects the browser to the provider.
-    pub(super) async fn start(&self, visit: &Visit<'_>, method: &SignInMethod) -> Result {
+    pub(super) async fn start(
+        &self,
+        visit: &Visit<'_>,
+        method: &SignInMethod,
+        next: &str,
+    ) -> Result {
+        let parameters = visit.request.parameters();
+        let token = parameters.last("token").filter(|token| token.len() <= MAX_TOKEN);
+        let mut attempt = Attempt::random();
+        attempt.has_profile = matches!(method, SignInMethod::Provider(it) if it.requests_profile);
+        self.redirect(
+            visit,
+            method,
+            Started { attempt, invitation: token.map(str::to_owned) },
+            next,
+        )
+        .await
+    }
+
+    async fn redirect(
+        &self,
+        visit: &Visit<'_>,
+        method: &SignInMethod,
+        started: Started,
+        next: &str,
+    ) -> Result {
         sign_in::count(visit)?;
         let _slot = self.waiting.try_acquire().map_err(|_| BUSY)?;
         let registration = self.registration(visit, method).await?;
-        let (attempt, parameters) = (Attempt::random(), visit.request.parameters());
-        let url = self.party(visit, &registration).authorization_url(&attempt);
-        let kept = (attempt, sign_in::next(&parameters), method.identifier());
+        let url = self.party(visit, &registration).authorization_url(&started.attempt);
+        let kept = (started, next, method.identifier());
         Ok(Response::redirect(&url).with_cookie(&visit.jar().set(&ATTEMPT, &kept)))
     }
 
@@ -81,17 +128,29 @@ impl Providers {
     pub(super) async fn finish(&self, visit: &Visit<'_>, method: &SignInMethod) -> Result {
         let (portal, parameters) = (&visit.site.portal, visit.request.parameters());
         let state = parameters.last("state").unwrap_or_default();
-        let kept = visit.jar().get::<(Attempt, String, String)>(&ATTEMPT);
-        let kept = kept.filter(|it| it.0.has_state(state) && it.2 == method.identifier());
-        let (attempt, next, _) = kept.ok_or_else(|| {
+        let kept = visit.jar().get::<(Started, String, String)>(&ATTEMPT);
+        let kept = kept.filter(|it| it.0.attempt.has_state(state) && it.2 == method.identifier());
+        let (Started { attempt, invitation }, next, _) = kept.ok_or_else(|| {
             Failure::forbidden("This sign-in has expired or was started in another browser.")
         })?;
         let Some(code) = parameters.last("code") else {
             let response = parameters.iter().collect::<Value>();
-            return Err(SignInError::rejected(&response).into());
+            // Cognito names the error in the description.
+            let is_error =
+                |name: &str| response["error"] == name || response["error_description"] == name;
+            if attempt.has_profile && is_error("invalid_scope") {
+                let started = Started { attempt: Attempt::random(), invitation };
+                return self.redirect(visit, method, started, &next).await;
+            }
+            let mut failure = Failure::from(SignInError::rejected(&response));
+            let known = SETUP_ERRORS.into_iter().find(|name| is_error(name));
+            failure.cause = known.map(|name| SignInError::Rejected(name.to_owned()).to_string());
+            return Err(failure);
         };
         sign_in::count(visit)?;
-        let identity = self.identify(visit, method, &attempt, code).await?;
+        let identity =
+            Identity { invitation, ..self.identify(visit, method, &attempt, code).await? };
+        report(visit, None).await;
         if !visit.sales.knows_identity(portal, &identity)? {
             let address = limited_address(visit.request.client);
             visit.limits.sign_up.take((portal, address), visit.clock)?;
@@ -119,21 +178,23 @@ impl Providers {
         let tokens = party.redeem(attempt, code, secret.as_deref(), visit.clock.seconds()).await?;
         let mut claims = self.verified_claims(&registration, &tokens).await?;
         if !claims["email"].is_string() {
-            let more = party.user_info(&tokens).await?;
-            // The response counts only if it describes the same person (Core 1.0, 5.3.2).
-            if more["sub"] == claims["sub"] {
-                claims = more;
-            }
+            complete(&mut claims, &party.user_info(&tokens).await?);
+        } else if attempt.has_profile && !claims["name"].is_string() {
+            // A sign-in does not fail for lack of a name.
+            complete(&mut claims, &party.user_info(&tokens).await.unwrap_or_default());
         }
+        // Entra ID sends `xms_edov` instead, if the application asks for it.
+        let verified = claims.get("email_verified").unwrap_or(&claims["xms_edov"]);
         let text = |name: &str| claims[name].as_str().map(str::to_owned);
         Ok(Identity {
             issuer: registration.endpoints.issuer().to_owned(),
             subject: text("sub").unwrap_or_default(),
             email: text("email"),
             // Cognito sends a string for federated users and from its UserInfo endpoint.
-            email_verified: claims["email_verified"] == true || claims["email_verified"] == "true",
+            email_verified: verified == true || verified == "true",
             name: text("name"),
             is_from_user_pool: matches!(method, SignInMethod::UserPool { .. }),
+            invitation: None,
         })
     }
 
@@ -145,7 +206,8 @@ impl Providers {
         let unsigned = || SignInError::Mismatch("the signature is invalid");
         let token = Unverified::parse(&tokens.id).map_err(|_| unsigned())?;
         let key = token.key_id().ok_or_else(unsigned)?;
-        let keys = self.issuers.keys(endpoints.issuer(), *has_metadata, key).await;
+        let signer = endpoints.signer(&token).ok_or_else(unsigned)?;
+        let keys = self.issuers.keys(&signer, *has_metadata, key).await;
         let keys = keys.map_err(|error| SignInError::Unavailable(error.to_string()))?;
         keys.filter(|keys| keys.verifies(&token)).ok_or_else(unsigned)?;
         Ok(Value::Object(token.claims().clone()))
@@ -195,9 +257,23 @@ impl Providers {
     }
 }
 
+/// Adds the claims that an ID token lacks from a UserInfo response, if that response describes the
+/// same person (Core 1.0, 5.3.2). An address is taken together with the claims that vouch for it.
+fn complete(claims: &mut Value, user_info: &Value) {
+    if user_info["sub"] != claims["sub"] {
+        return;
+    }
+    for names in [&["email", "email_verified", "xms_edov"][..], &["name"]] {
+        if !claims[names[0]].is_string() {
+            names.iter().for_each(|name| claims[name] = user_info[name].clone());
+        }
+    }
+}
+
 impl From<SignInError> for Failure {
     fn from(error: SignInError) -> Self {
-        match error {
+        let cause = format!("{:.MAX_REASON$}", error.to_string());
+        let mut failure = match error {
             SignInError::Rejected(reason) => Self::forbidden(format!(
                 "The sign-in provider rejected the sign-in: {reason:.MAX_REASON$}"
             )),
@@ -210,6 +286,8 @@ impl From<SignInError> for Failure {
                 let message = "The sign-in provider is unavailable. Try again in a few minutes.";
                 Self::new(StatusCode::BAD_GATEWAY, message)
             }
-        }
+        };
+        failure.cause = Some(cause);
+        failure
     }
 }

@@ -7,10 +7,12 @@ use std::time::Duration;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep};
 
-use super::{DeliveryError, Event, SECRET, request};
+use super::request::{self, Failure};
+use super::{Event, PREVIOUS_SECRET, SECRET};
 use crate::error::Result;
 use crate::records::Shop;
 use crate::sales::Sales;
+use crate::types::{LastError, Webhook};
 use turnpike_catalog::{Edit, keys};
 use turnpike_http::client::Destinations;
 use turnpike_observe::metrics::PORTAL_WEBHOOK_EVENTS;
@@ -20,6 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Delay after the first failure, which doubles up to the maximum.
 const FIRST_DELAY: Duration = Duration::from_secs(1);
 const MAX_DELAY: Duration = Duration::from_secs(300);
+/// Maximum delay that a receiver can request with `Retry-After`.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
 /// Number of consecutive failures after which later events are tried, in case the receiver rejects
 /// only the oldest event.
 const FAILURES_IN_ORDER: u32 = 5;
@@ -68,7 +72,7 @@ impl Sales {
         }
     }
 
-    fn has_events(&self, portal: &str) -> bool {
+    pub(crate) fn has_events(&self, portal: &str) -> bool {
         self.catalog.read(|all| all.has_at_least(&keys::portal_events::<Event>(portal), 1))
     }
 }
@@ -94,7 +98,7 @@ impl Courier {
         if std::mem::replace(&mut self.revision, revision) != revision {
             (self.failures, self.next_attempt, self.skipped) = (0, Instant::now(), None);
         }
-        if Instant::now() < self.next_attempt {
+        if webhook.is_disabled || Instant::now() < self.next_attempt {
             sleep(POLL_INTERVAL).await;
             return Ok(());
         }
@@ -102,7 +106,7 @@ impl Courier {
         self.sales.catalog.fresh().await?;
         let outbox = keys::portal_events::<Event>(&self.portal);
         match self.sales.page(&outbox, self.skipped.as_deref(), 1)?.items.pop() {
-            Some(event) => self.attempt(&webhook.url, event).await,
+            Some(event) => self.attempt(&webhook, event).await,
             None => {
                 self.skipped = None;
                 Ok(())
@@ -110,16 +114,22 @@ impl Courier {
         }
     }
 
-    async fn attempt(&mut self, url: &str, event: Event) -> Result<()> {
+    async fn attempt(&mut self, webhook: &Webhook, event: Event) -> Result<()> {
         let now = self.sales.clock.seconds();
         let sent = match self.sales.secret(&self.portal, SECRET) {
             Ok(Some(secret)) => {
-                request::post(&self.destinations, (url, &secret), &event, now).await
+                let mut secrets = vec![secret];
+                if webhook.previous_secret_expires.is_some_and(|expires| now < expires) {
+                    secrets.extend(
+                        self.sales.secret(&self.portal, PREVIOUS_SECRET).unwrap_or_default(),
+                    );
+                }
+                request::post(&self.destinations, (&webhook.url, &secrets), &event, now).await
             }
-            _ => Err("the secret cannot be decrypted; rotate it".to_owned()),
+            _ => Err("the secret cannot be decrypted; rotate it".into()),
         };
-        let status = keys::portal_delivery_error::<DeliveryError>(&self.portal);
-        let Err(message) = sent else {
+        let status = keys::portal_delivery_error::<LastError>(&self.portal);
+        let Err(Failure { message, retry_after, is_gone }) = sent else {
             self.count("delivered", 1);
             self.failures = 0;
             let delivered = keys::portal_event::<Event>(&self.portal, &event.id);
@@ -127,6 +137,11 @@ impl Courier {
         };
         self.count("failed", 1);
         self.back_off();
+        self.next_attempt =
+            self.next_attempt.max(Instant::now() + retry_after.min(MAX_RETRY_AFTER));
+        if is_gone {
+            self.disable().await?;
+        }
         if self.failures >= FAILURES_IN_ORDER {
             self.skipped = Some(event.id.clone());
         }
@@ -136,12 +151,25 @@ impl Courier {
         tracing::warn!(portal = self.portal, error = message, "failed to deliver a webhook event");
         // The condition fails if the webhook or the portal was removed during the attempt.
         let edit = Edit::new().require(&keys::portal_event::<Event>(&self.portal, &event.id));
-        self.commit(edit.put(&status, &DeliveryError { message, since: now })).await
+        self.commit(edit.put(&status, &LastError { message, since: now })).await
+    }
+
+    /// Stops deliveries until the seller sets the webhook again, unless it has changed meanwhile.
+    async fn disable(&self) -> Result<()> {
+        let key = keys::shop::<Shop>(&self.portal);
+        let found = self.sales.get(&key)?.filter(|found| found.revision == self.revision);
+        let Some(found) = found else { return Ok(()) };
+        let mut shop = found.value.clone();
+        if let Some(webhook) = &mut shop.settings.webhook {
+            webhook.is_disabled = true;
+        }
+        self.commit(Edit::new().update(&key, &found, &shop)).await
     }
 
     fn back_off(&mut self) {
         let delay = FIRST_DELAY.saturating_mul(2_u32.saturating_pow(self.failures));
-        self.next_attempt = Instant::now() + delay.min(MAX_DELAY);
+        let jitter = rand::random_range(0.75..=1.0);
+        self.next_attempt = Instant::now() + delay.min(MAX_DELAY).mul_f64(jitter);
         self.failures = self.failures.saturating_add(1);
     }
 

@@ -2,23 +2,34 @@
 //! leader delivers it at least once.
 
 mod delivery;
+mod event_types;
 mod request;
+
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::account::Account;
 use crate::error::Result;
+use crate::records::{CustomerRecord, Shop};
 use crate::sales::Sales;
-use turnpike_catalog::{Document, Edit, keys};
+use crate::types::{LastError, Webhook};
+use turnpike_catalog::{Document, Documents, Edit, keys};
 use turnpike_model::id::lowercase_alphanumeric;
 use turnpike_model::rest::UsagePlan;
-use turnpike_observe::clock::rfc3339;
+use turnpike_observe::clock::{Clock, rfc3339};
 
+pub(crate) use event_types::{EventType, check_filter};
 pub(crate) use request::new_secret;
 
 /// The name of the signing secret among a portal's secrets.
 pub(crate) const SECRET: &str = "webhook";
+/// The name of the signing secret before the last rotation.
+pub(crate) const PREVIOUS_SECRET: &str = "previous-webhook";
+
+/// The time in the ID of this node's next event is at least this, in microseconds since 1970. It
+/// keeps the events of one change in order.
+static NEXT_TIME: AtomicU64 = AtomicU64::new(0);
 
 /// An event in an outbox.
 #[derive(Serialize, Deserialize)]
@@ -29,13 +40,11 @@ struct Event {
     body: String,
 }
 
-/// The reason why deliveries fail. A successful delivery removes it.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct DeliveryError {
-    /// The error of the last attempt, without the URL.
-    pub message: String,
-    /// The time since which the attempts have failed with this error, in seconds since 1970.
-    pub since: i64,
+/// Prepares the events for a portal's webhook.
+pub(crate) struct Outbox {
+    portal: String,
+    webhook: Option<Webhook>,
+    clock: Clock,
 }
 
 /// The state of a portal's deliveries.
@@ -43,11 +52,10 @@ pub struct WebhookStatus {
     /// The number of events that await delivery.
     pub pending: u64,
     /// The error of the last attempt, if it failed.
-    pub error: Option<DeliveryError>,
+    pub error: Option<LastError>,
 }
 
 impl Document for Event {}
-impl Document for DeliveryError {}
 
 impl Sales {
     /// Returns the state of a portal's deliveries.
@@ -55,18 +63,30 @@ impl Sales {
         let pending = self.catalog.read(|all| all.count(&keys::portal_events::<Event>(portal)));
         Ok(WebhookStatus { pending, error: self.value(&keys::portal_delivery_error(portal))? })
     }
+}
 
-    /// Returns the edit that queues an event, if the portal has a webhook. `data` is an object.
+impl Outbox {
+    pub(crate) fn of(
+        documents: &Documents<'_>,
+        portal: &str,
+        clock: &Clock,
+    ) -> std::result::Result<Self, turnpike_catalog::Error> {
+        let shop = documents.get(&keys::shop::<Shop>(portal))?;
+        let webhook = shop.and_then(|shop| shop.value.settings.webhook);
+        Ok(Self { portal: portal.to_owned(), webhook, clock: clock.clone() })
+    }
+
+    /// Returns the edit that queues an event, if the webhook wants it. `data` is an object.
     pub(crate) fn event(
         &self,
-        kind: &str,
-        account: &Account,
-        plan: &UsagePlan,
+        kind: EventType,
+        record: &CustomerRecord,
+        plan: Option<&UsagePlan>,
         mut data: Value,
-    ) -> Result<Edit> {
-        let Account { portal, record, .. } = account;
-        if self.settings(portal)?.webhook.is_none() {
-            return Ok(Edit::new());
+    ) -> Edit {
+        let portal = &self.portal;
+        if !self.webhook.as_ref().is_some_and(|it| kind.passes(it.events.as_deref())) {
+            return Edit::new();
         }
         data["portalId"] = json!(portal);
         data["customer"] = json!({
@@ -75,16 +95,20 @@ impl Sales {
             "emailVerified": record.owns_email,
             "name": record.name,
         });
-        data["plan"] = json!({"id": plan.id, "name": plan.name});
-        let (micros, created) = (self.clock.since_epoch().as_micros(), self.clock.seconds());
+        // Receivers that were written for 0.3.0 read these members of every event.
+        data["plan"] = json!({"id": plan.map(|it| &it.id), "name": plan.map(|it| &it.name)});
+        NEXT_TIME.fetch_max(self.clock.since_epoch().as_micros() as u64, Ordering::Relaxed);
+        let micros = NEXT_TIME.fetch_add(1, Ordering::Relaxed);
+        let created = self.clock.seconds();
         let id = format!("msg_{micros:016}{}", lowercase_alphanumeric(8));
-        let body = json!({"type": kind, "timestamp": rfc3339(created), "data": data}).to_string();
-        Ok(Edit::new().put(&keys::portal_event(portal, &id), &Event { id, created, body }))
+        let body =
+            json!({"type": kind.name(), "timestamp": rfc3339(created), "data": data}).to_string();
+        Edit::new().put(&keys::portal_event(portal, &id), &Event { id, created, body })
     }
 }
 
 /// Adds the removal of a portal's events and delivery error to an edit.
 pub(crate) fn clear(edit: Edit, portal: &str) -> Edit {
     edit.discard_all(&keys::portal_events::<Event>(portal))
-        .discard(&keys::portal_delivery_error::<DeliveryError>(portal))
+        .discard(&keys::portal_delivery_error::<LastError>(portal))
 }

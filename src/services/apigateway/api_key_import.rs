@@ -10,6 +10,7 @@ use turnpike_catalog::{Documents, Edit, Key, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::{ApiKey, SealedValue, UsagePlan};
+use turnpike_sales::Sales;
 
 /// Maximum number of warnings that one refusal lists.
 const MAX_TOLD: usize = 20;
@@ -115,7 +116,12 @@ impl Target<'_> {
         }
         let (place, edit) = (keys::api_key(&key.id), take(&mut import.edit));
         import.edit = match found {
-            Some(found) => edit.update(&place, &found, &key),
+            Some(found) => edit.update(&place, &found, &key).and(Sales::follow_key(
+                documents,
+                &self.control.clock,
+                &found.value,
+                Some(&key),
+            )?),
             None => edit.create(&sealing.claim, &key.id).put(&place, &key),
         };
         import.ids.push(key.id.to_string());

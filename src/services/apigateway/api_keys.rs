@@ -150,7 +150,7 @@ impl Target<'_> {
         if changed != found.value {
             changed.updated = self.control.clock.seconds();
             let edit = edit.update(&keys::api_key(&key), &found, &changed);
-            self.publish(edit).await?;
+            self.publish(edit.and(self.customer_change(&found.value, Some(&changed))?)).await?;
         }
         Ok(Answer::json(200, members(&changed, None, Shown::Always)))
     }
@@ -160,9 +160,18 @@ impl Target<'_> {
     pub(super) async fn delete_api_key(&self, key: &str) -> Result<Answer, Error> {
         let key = ApiKeyId::new(key);
         let found = self.read(|documents| find(documents, &key))?;
-        let kept = self.read(|documents| Ok(Sales::keep_suspension(documents, &found.value)?))?;
+        let kept = self.customer_change(&found.value, None)?;
         self.publish(self.control.catalog.delete_api_key(&found)?.and(kept)).await?;
         Ok(Answer::empty(202))
+    }
+
+    /// The edit that records a key's change for the portal customer who owns it, if there is one.
+    pub(super) fn customer_change(
+        &self,
+        before: &ApiKey,
+        after: Option<&ApiKey>,
+    ) -> Result<Edit, Error> {
+        self.read(|documents| Ok(Sales::follow_key(documents, &self.control.clock, before, after)?))
     }
 }
 

@@ -7,6 +7,7 @@ use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::{ApiKey, UsagePlanKey};
+use turnpike_sales::Sales;
 
 const API_KEY: &str = "API_KEY";
 
@@ -36,7 +37,9 @@ impl Target<'_> {
             }
             let edit = edit.and(plan_stages::join(documents, &plan.value, &mut changed, &[])?);
             let edit = edit.update(&keys::api_key(&key), &found, &changed).joined_last(&id, &key);
-            Ok((changed, edit))
+            let of_customer =
+                Sales::follow_key(documents, &self.control.clock, &found.value, Some(&changed))?;
+            Ok((changed, edit.and(of_customer)))
         })?;
         self.publish(edit).await?;
         Ok(Answer::json(201, self.members(&found)))
@@ -97,7 +100,7 @@ impl Target<'_> {
         changed.plans.retain(|other| *other != plan);
         let edit =
             Edit::new().delete(&joined, &found).update(&keys::api_key(&key), &document, &changed);
-        self.publish(edit).await?;
+        self.publish(edit.and(self.customer_change(&document.value, Some(&changed))?)).await?;
         Ok(Answer::empty(202))
     }
 

@@ -10,11 +10,11 @@ use super::{Outcome, SellerCall, show};
 use crate::publication;
 use turnpike_catalog::keys;
 use turnpike_control::wire::Error;
-use turnpike_model::id::UsagePlanId;
+use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::portal_site::Slot;
 use turnpike_model::rest::usage::Window;
 use turnpike_sales::{
-    Customer, INVITATION_PATH, Invitation, Sales, Subscription, SubscriptionStatus, Usage, UsageRow,
+    Customer, INVITATION_PATH, Invitation, Sales, Subscription, SubscriptionStatus, Usage,
 };
 
 #[derive(Deserialize)]
@@ -23,6 +23,7 @@ struct InvitationInput {
     email: String,
     name: Option<String>,
     valid_seconds: Option<u32>,
+    key: Option<ApiKeyId>,
 }
 
 #[derive(Deserialize)]
@@ -33,10 +34,14 @@ struct MoveInput {
 
 impl SellerCall<'_> {
     pub(super) async fn invite(&self, sales: &Sales) -> Outcome {
-        let InvitationInput { email, name, valid_seconds } = self.body()?;
+        let InvitationInput { email, name, valid_seconds, key } = self.body()?;
+        if let Some(key) = &key {
+            self.authorize_key(key)?;
+            self.require_upgraded("a customer's existing key").await?;
+        }
         let site = self.site_url()?;
         let Invitation { customer, token, expires } =
-            sales.invite(self.portal, &email, name.as_deref(), valid_seconds).await?;
+            sales.invite(self.portal, &email, name.as_deref(), valid_seconds, key.as_ref()).await?;
         Ok(json!({
             "customer": show::customer(sales, self.portal, &customer)?,
             "url": format!("{site}{INVITATION_PATH}{token}"),
@@ -46,7 +51,7 @@ impl SellerCall<'_> {
     }
 
     /// The origin of the published site. Before the first publication, the origin that it will have.
-    fn site_url(&self) -> Result<String, Error> {
+    pub(super) fn site_url(&self) -> Result<String, Error> {
         let catalog = &self.control.catalog;
         let portal = catalog.read(|documents| documents.get(&keys::portal(self.portal)))?;
         let missing = || Error::not_found(format!("Portal {} does not exist.", self.portal));
@@ -99,6 +104,7 @@ impl SellerCall<'_> {
             shown["email"] = json!(pending.customer.email);
             shown["emailVerified"] = json!(pending.customer.email_verified);
             shown["replaces"] = json!(pending.replaces);
+            shown["message"] = json!(pending.message);
             shown
         });
         Ok(json!({"subscriptions": subscriptions.collect::<Vec<_>>(), "position": page.position}))
@@ -120,19 +126,7 @@ impl SellerCall<'_> {
         let (days, (position, limit)) =
             (Window { first: date("from")?, last: date("to")? }, self.page()?);
         let page = sales.export_usage(self.portal, days, position.as_deref(), limit).await?;
-        let rows = page.items.iter().map(|UsageRow { customer, plan, is_subscribed, days }| {
-            json!({
-                "customerId": customer.id,
-                "email": customer.email,
-                "emailVerified": customer.email_verified,
-                "name": customer.name,
-                "planId": plan.id,
-                "planName": plan.name,
-                "subscribed": is_subscribed,
-                "requests": days.iter().sum::<u64>(),
-                "days": days,
-            })
-        });
+        let rows = page.items.iter().map(show::usage);
         Ok(json!({
             "from": days.first.to_string(),
             "to": days.last.to_string(),

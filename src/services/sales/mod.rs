@@ -14,7 +14,7 @@ use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Call, Error, Input};
 use turnpike_iam::Caller;
 use turnpike_model::arn;
-use turnpike_model::id::UsagePlanId;
+use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::Strings;
 use turnpike_sales::Sales;
 
@@ -123,7 +123,7 @@ impl<'a> SellerCall<'a> {
     async fn run(&self, sales: &Sales, operation: SellerOperation) -> Outcome {
         let Self { portal, customer, plan, .. } = self;
         match operation {
-            SellerOperation::GetSettings => return show::settings(sales, portal),
+            SellerOperation::GetSettings => return self.settings(sales),
             SellerOperation::ChangeSettings => return self.change_settings(sales).await,
             SellerOperation::ListOffers => return self.list_offers(sales),
             SellerOperation::Offer => return self.offer(sales).await,
@@ -171,10 +171,26 @@ impl<'a> SellerCall<'a> {
     fn authorize_plan(&self, id: &UsagePlanId) -> Result<(), Error> {
         let plan = self.control.catalog.read(|documents| documents.get(&keys::usage_plan(id)))?;
         let tags = plan.map(|plan| plan.value.tags).unwrap_or_default();
+        self.authorize("apigateway:POST", &format!("/usageplans/{id}/keys"), &tags)
+    }
+
+    /// The holder of an invitation can read, rename and revoke a key that comes with it.
+    fn authorize_key(&self, id: &ApiKeyId) -> Result<(), Error> {
+        let key = self.control.catalog.read(|documents| documents.get(&keys::api_key(id)))?;
+        let tags = key.map(|key| key.value.tags).unwrap_or_default();
+        let mut actions = ["apigateway:GET", "apigateway:PATCH", "apigateway:DELETE"].into_iter();
+        actions.try_for_each(|action| self.authorize(action, &format!("/apikeys/{id}"), &tags))
+    }
+
+    fn authorize(&self, action: &'static str, path: &str, tags: &Strings) -> Result<(), Error> {
         let region = &self.control.settings.region;
-        let keys =
-            format!("arn:{}:apigateway:{region}::/usageplans/{id}/keys", arn::partition(region));
-        Need::new("apigateway:POST", keys).with_tags(&tags, &Strings::new(), &[]).check(self.caller)
+        let arn = format!("arn:{}:apigateway:{region}::{path}", arn::partition(region));
+        Need::new(action, arn).with_tags(tags, &Strings::new(), &[]).check(self.caller)
+    }
+
+    async fn require_upgraded(&self, setting: &str) -> Result<(), Error> {
+        let cluster = self.control.catalog.cluster();
+        turnpike_upgrade::members::require_upgraded(cluster, setting).await.map_err(Error::conflict)
     }
 
     fn body<T: DeserializeOwned>(&self) -> Result<T, Error> {

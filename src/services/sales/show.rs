@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Outcome;
-use turnpike_sales::{Customer, Offer, Sales, Settings, Subscription};
+use turnpike_sales::{Customer, Offer, Sales, Settings, Subscription, UsageRow};
 
 pub(super) fn settings(sales: &Sales, portal: &str) -> Outcome {
     let settings = sales.settings(portal)?;
@@ -14,20 +14,30 @@ pub(super) fn settings(sales: &Sales, portal: &str) -> Outcome {
         "provider": provider.map(|it| {
             json!({"issuer": it.issuer, "clientId": it.client_id, "hasClientSecret": it.has_secret})
         }),
+        "lastSignInError": sales.sign_in_error(portal)?,
         "openSignUp": open_sign_up,
         "gracePeriodSeconds": grace_period,
         "webhook": webhook.map(|it| {
-            json!({"url": it.url, "pendingEvents": status.pending, "lastError": status.error})
+            json!({
+                "url": it.url,
+                "events": it.events,
+                "disabled": it.is_disabled,
+                "previousSecretExpires": it.previous_secret_expires,
+                "pendingEvents": status.pending,
+                "lastError": status.error,
+            })
         }),
     }))
 }
 
-pub(super) fn offer(Offer { plan, requires_approval }: &Offer) -> Value {
+pub(super) fn offer(Offer { plan, terms }: &Offer) -> Value {
     json!({
         "planId": plan.id,
         "planName": plan.name,
         "description": plan.description,
-        "requiresApproval": requires_approval,
+        "requiresApproval": terms.requires_approval,
+        "price": terms.price,
+        "checkoutUrl": terms.checkout_url,
         "quota": plan.quota.map(|it| json!({"limit": it.limit, "period": it.period.as_str()})),
         "throttle": plan.throttle.map(|it| {
             json!({"rateLimit": it.rate_limit, "burstLimit": it.burst_limit})
@@ -55,4 +65,24 @@ pub(super) fn with_subscriptions(customer: &Customer, subscriptions: Vec<Value>)
 
 pub(super) fn subscription(Subscription { plan, status, since }: &Subscription) -> Value {
     json!({"planId": plan.id, "planName": plan.name, "status": status, "since": since})
+}
+
+pub(super) fn usage(row: &UsageRow) -> Value {
+    let UsageRow { customer, periods, days, .. } = row;
+    json!({
+        "customerId": customer.id,
+        "email": customer.email,
+        "emailVerified": customer.email_verified,
+        "name": customer.name,
+        "planId": row.plan,
+        "planName": row.plan_name,
+        "subscribed": row.is_subscribed,
+        "requests": days.iter().sum::<u64>(),
+        "days": days,
+        "start": periods.first().and_then(|period| period.start),
+        "end": periods.last().and_then(|period| period.end),
+        "periods": periods,
+        "customerDeleted": row.is_customer_deleted,
+        "planDeleted": row.is_plan_deleted,
+    })
 }

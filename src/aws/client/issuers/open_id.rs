@@ -20,6 +20,8 @@ use turnpike_mapping::query::encoded;
 pub const ATTEMPT_SECONDS: i64 = 600;
 /// Timeout for one request to the provider.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The placeholder in the issuer of Entra ID's endpoints for several tenants.
+const TENANT: &str = "{tenantid}";
 
 /// The reason that a sign-in failed.
 #[derive(Debug, PartialEq, thiserror::Error)]
@@ -49,13 +51,16 @@ pub struct Attempt {
     state: String,
     nonce: String,
     verifier: String,
+    /// Whether the sign-in requests the scope `profile`, which has the name of the person.
+    #[serde(default)]
+    pub has_profile: bool,
 }
 
 impl Attempt {
     /// Generates new secrets.
     pub fn random() -> Self {
         let [state, nonce, verifier] = [(); 3].map(|()| BASE64.encode(rand::random::<[u8; 32]>()));
-        Self { state, nonce, verifier }
+        Self { state, nonce, verifier, has_profile: false }
     }
 
     /// Returns `true` if a callback with this `state` parameter belongs to the attempt.
@@ -106,15 +111,39 @@ impl Endpoints {
         })
     }
 
-    /// The issuer's URL, exactly as its tokens contain it.
+    /// The issuer's URL, exactly as its discovery document contains it.
     pub fn issuer(&self) -> &str {
         &self.issuer
     }
 
+    /// Returns the issuer whose keys must verify a token, or `None` if another provider issued it.
+    pub fn signer(&self, token: &Unverified<'_>) -> Option<String> {
+        let named = token.text("iss")?;
+        if self.issuer.contains(TENANT) {
+            // The tenant becomes part of the address of the keys.
+            let is_id = |id: &&str| {
+                id.len() == 36 && id.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-')
+            };
+            let expected = self.issuer.replace(TENANT, token.text("tid").filter(is_id)?);
+            return (named == expected).then_some(expected);
+        }
+        // A Cognito user pool has two issuer names, with the same keys.
+        let original = named.strip_prefix("https://issuer-cognito-idp.");
+        let original = original.map(|rest| format!("https://cognito-idp.{rest}"));
+        (named == self.issuer || original.as_ref() == Some(&self.issuer))
+            .then(|| self.issuer.clone())
+    }
+
     fn parse(issuer: &str, metadata: &Value) -> Result<Self, String> {
         let named = metadata["issuer"].as_str().unwrap_or_default();
-        if named.trim_end_matches('/') != issuer.trim_end_matches('/') {
-            return Err("the discovery document names a different issuer".to_owned());
+        let is_named = ["common", "organizations"].iter().any(|tenants| {
+            named.replace(TENANT, tenants).trim_end_matches('/') == issuer.trim_end_matches('/')
+        });
+        if named.is_empty() {
+            return Err("the response is not a discovery document".to_owned());
+        }
+        if !is_named {
+            return Err(format!("the discovery document names a different issuer, {named:.200}"));
         }
         let is_safe = |url: &Url| {
             url.scheme() == "https" || (url.scheme() == "http" && issuer.starts_with("http:"))
@@ -161,7 +190,7 @@ impl RelyingParty<'_> {
         let mut url = self.endpoints.authorization.clone();
         url.query_pairs_mut().extend_pairs([
             ("response_type", "code"),
-            ("scope", "openid email"),
+            ("scope", if attempt.has_profile { "openid email profile" } else { "openid email" }),
             ("client_id", self.client_id),
             ("redirect_uri", &self.redirect_uri),
             ("state", &attempt.state),
@@ -229,7 +258,7 @@ impl RelyingParty<'_> {
         let is_for_client = token.audience().contains(&self.client_id)
             && token.text("azp").is_none_or(|party| party == self.client_id);
         let checks = [
-            (token.text("iss") == Some(self.endpoints.issuer()), "the issuer is different"),
+            (self.endpoints.signer(&token).is_some(), "the issuer is different"),
             (is_for_client, "the audience is different"),
             (token.text("nonce") == Some(attempt.nonce.as_str()), "the nonce is different"),
             (token.text("sub").is_some_and(|it| !it.is_empty()), "the subject is missing"),

@@ -31,7 +31,10 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page<'_>> {
         (view::more(visit, found.str("position")))
     });
     page.action(export(visit));
-    let fields = vec![Line.of("email", "Email").required(), Line.of("name", "Name")];
+    let key = Line
+        .of("key", "ID of an existing API key")
+        .hint("The customer keeps this key, with its plans and usage.");
+    let fields = vec![Line.of("email", "Email").required(), Line.of("name", "Name"), key];
     let invite = admin("Invite POST ~/invitations | invite {portalId} {email}");
     let invite = Form::new("invite", "Invite customer", &invite)
         .about("For an existing customer, the link resets the password.");
@@ -85,6 +88,7 @@ pub(crate) async fn pending(visit: &Visit) -> Result<Page<'_>> {
         Link("Customer", "label", CUSTOMER),
         Link("Usage plan", "planName", "/plans/{planId}"),
         Time("Requested", "since"),
+        Shown("Message", "message", |text| html! { bdi { (text.str("")) } }),
         Act("Approve", "request", "approve"),
         Act("Reject", "request", "reject"),
     ];
@@ -124,7 +128,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         .below("Customers", "..");
     let delete = "DeleteCustomer DELETE ~/customers/{customerId} \
         | delete-customer {portalId} {customerId}";
-    let about = "The customer's usage is deleted too, so export it first. You cannot undo this.";
+    let about = "Exports keep only the customer's ID and usage. You cannot undo this.";
     page.action(Form::delete("customer", customer.str("id"), &admin(delete)).about(about));
     let (verb, about) = match customer.str("status") {
         "suspended" => ("resume", "The customer's keys and sign-in work again."),
@@ -149,6 +153,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Text("Enabled", "enabled"),
         Time("Created", "created"),
         Time("Expires", "expires"),
+        Time("Last used", "lastUsed"),
     ];
     let advice = "No keys. Customers create their keys on the portal's site.";
     page.table("API keys", Vec::new(), &columns, customer.list("keys"), advice);

@@ -1,7 +1,15 @@
 //! The usage plans that a portal offers.
 
 use super::{admin, open, plan_field, read};
+use crate::form::warnings::Cautious;
 use crate::pages::prelude::*;
+
+const OFFER: Cautious = Cautious {
+    name: "PutOffer",
+    accept: "Offer the plan anyway",
+    then: ".",
+    success: "Plan offered.",
+};
 
 /// The offers, with the forms that add and withdraw one.
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
@@ -11,6 +19,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     };
     let columns = [
         Link("Usage plan", "planName", "/plans/{planId}"),
+        Text("Price", "price"),
+        Text("Checkout URL", "checkoutUrl"),
         Figure("Quota", "quota/limit"),
         Text("Period", "quota/period"),
         Figure("Rate", "throttle/rateLimit"),
@@ -26,12 +36,18 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let approval = Flag
         .of("requiresApproval", "Requires approval")
         .hint("Without approval, a subscription starts immediately.");
+    let price = Line.of("price", "Price").hint("Such as $49 per month. If empty, it is unchanged.");
+    let checkout = Line.of("checkoutUrl", "Checkout URL").hint(
+        "Your payment page, which implies approval. It can have the placeholders {customer}, \
+         {email}, {plan} and {portal}. If empty, it is unchanged.",
+    );
     let offer = admin("PutOffer PUT ~/offers/{planId} | offer {portalId} {planId}");
     let offer = Form::new("offer", "Offer plan", &offer)
         .about(
             "The offer appears on the site immediately. To change an offer, offer its plan again.",
         )
-        .fields(vec![plan_field(visit, "planId").await, approval]);
+        .fields(vec![plan_field(visit, "planId").await, approval, price, checkout])
+        .cautious(OFFER);
     page.primary(offer.plan(|mut call| {
         // The command has no flag for the default.
         if call.input["requiresApproval"] == false {

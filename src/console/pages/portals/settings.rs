@@ -1,7 +1,15 @@
 //! A portal's sign-in provider, sign-up rule and webhook. Changes apply without publishing.
 
 use super::{admin, open, read};
+use crate::form::warnings::Cautious;
 use crate::pages::prelude::*;
+
+const PROVIDER: Cautious = Cautious {
+    name: "PutSettings",
+    accept: "Set the provider anyway",
+    then: ".",
+    success: "Provider set.",
+};
 
 /// The settings, with the state of the webhook's deliveries.
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
@@ -9,6 +17,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let Some(settings) = read(&mut page, "GetSettings GET ~/settings", Value::Null).await? else {
         return Ok(page);
     };
+    if let error @ Value::Object(_) = &settings["lastSignInError"] {
+        page.parts.push(failing("Sign-ins", error));
+    }
     provider(&mut page, &portal, &settings["provider"]);
     let command = "settings {portalId} --open-sign-up {openSignUp}";
     let accounts = form("accounts", "Edit accounts", command).fields(vec![
@@ -23,6 +34,15 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.settings("Accounts", accounts.editing(&settings));
     webhook(&mut page, &settings["webhook"]);
     Ok(page)
+}
+
+fn failing(subject: &str, error: &Value) -> Markup {
+    html! {
+        p.note.bad {
+            strong { (subject) " have failed since " (view::time(&error["since"])) ": " }
+            (view::sentence(&error["message"]))
+        }
+    }
 }
 
 fn form(id: &str, title: &str, command: &str) -> Form {
@@ -46,12 +66,14 @@ fn provider(page: &mut Page<'_>, portal: &Value, current: &Value) {
             .of("provider/clientSecret", "Client secret")
             .hint("Enter the secret each time that you save. Leave it empty for a public client."),
     ];
-    let set = form("provider", "Set provider", COMMAND).fields(fields).plan(|mut call| {
-        if !call.input.str("provider/clientSecret").is_empty() {
-            call.operation = call.operation.replace(';', " --client-secret-file secret.txt;");
-        }
-        Ok(vec![call])
-    });
+    let set = form("provider", "Set provider", COMMAND).fields(fields).cautious(PROVIDER).plan(
+        |mut call| {
+            if !call.input.str("provider/clientSecret").is_empty() {
+                call.operation = call.operation.replace(';', " --client-secret-file secret.txt;");
+            }
+            Ok(vec![call])
+        },
+    );
     let redirect = view::copyable(&format!("{}/sign-in/callback", portal.str("portalUrl")));
     let content = match current {
         Value::Null => html! {
@@ -71,11 +93,18 @@ fn provider(page: &mut Page<'_>, portal: &Value, current: &Value) {
 
 fn webhook(page: &mut Page<'_>, current: &Value) {
     let mut fields = vec![Line.of("webhook/url", "URL").required().preset(current["url"].clone())];
+    fields.push(Lines.of("webhook/events", "Event types").preset(current["events"].clone()).hint(
+        "Such as * or subscription.*. Default: all but customer.created and customer.updated.",
+    ));
     if !current.is_null() {
         fields.push(Flag.of("webhook/rotateSecret", "Replace the signing secret"));
     }
     let set = form("webhook", "Set webhook", "webhook {portalId} {webhook/url};").fields(fields);
     let set = set.plan(|mut call| {
+        for at in 0..call.input.list("webhook/events").len() {
+            call.operation =
+                call.operation.replace(';', &format!(" --events {{webhook/events/{at}}};"));
+        }
         if call.input.at("webhook/rotateSecret") == true {
             call.operation = call.operation.replace(';', " --rotate-secret;");
         }
@@ -90,13 +119,13 @@ fn webhook(page: &mut Page<'_>, current: &Value) {
     });
     let content = html! {
         @if current.is_null() {
-            (view::empty("No webhook. Set one to learn of new subscriptions and exhausted quotas."))
+            (view::empty("No webhook. Set one to learn of subscriptions and exhausted quotas."))
         } @else {
             @if let error @ Value::Object(_) = &current["lastError"] {
-                p.note.bad {
-                    strong { "Deliveries have failed since " (view::time(&error["since"])) ": " }
-                    (view::sentence(&error["message"]))
-                }
+                (failing("Deliveries", error))
+            }
+            @if current["disabled"] == true {
+                p.note.warn { "Deliveries stopped after status 410. Set the webhook again to resume them." }
             }
             (view::facts(&[
                 ("URL", short(current.str("url"))),
