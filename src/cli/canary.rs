@@ -7,13 +7,14 @@ use anyhow::Context;
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
-use super::apis::{ApiType, find_any};
 use super::endpoint::Admin;
 use super::feed::Feed;
 use super::output::{self, Output};
 use super::remote::{Remote, encoded};
-use super::rollout_wait::{self, Fate, POLL, Wait};
+use super::rollout_wait::{POLL, Wait};
 use super::{block_on, canary_view};
+use turnpike_import::apis::{ApiType, find_any};
+use turnpike_import::fate::{self, Fate};
 use turnpike_model::json::{text, without_nulls};
 
 /// Roll out a deployment in steps, and roll it back if it performs worse.
@@ -251,7 +252,7 @@ fn show(standing: &Value, output: Output) -> anyhow::Result<()> {
 }
 
 async fn place(remote: &Remote, Stage { api, stage }: &Stage) -> anyhow::Result<String> {
-    Ok(rollout_wait::path(&find_any(remote, api).await?, stage))
+    Ok(fate::path(&find_any(remote, api).await?, stage))
 }
 
 /// Creates a deployment that no stage serves. Returns its ID and its path.
@@ -270,7 +271,7 @@ async fn deploy_draft(remote: &Remote, api: &str) -> anyhow::Result<(String, Str
 impl Start {
     async fn run(&self, remote: &Remote, output: Output) -> anyhow::Result<()> {
         let api = find_any(remote, &self.stage.api).await?;
-        let place = rollout_wait::path(&api, &self.stage.stage);
+        let place = fate::path(&api, &self.stage.stage);
         let (deployment, created) = match &self.deployment {
             Some(id) => (id.clone(), None),
             None => deploy_draft(remote, &api).await.map(|(id, path)| (id, Some(path)))?,

@@ -7,11 +7,12 @@ use anyhow::{Context, bail};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::apis::{ApiType, find_typed};
 use super::endpoint::Admin;
-use super::import::dry;
+use super::import::first_steps;
 use super::output::{self, Output};
 use super::remote::{Remote, encoded};
+use turnpike_import::apis::{ApiType, find_typed};
+use turnpike_import::dry;
 use turnpike_model::json::text;
 
 /// Create an HTTP API from a REST API, or a REST API from an HTTP API.
@@ -70,7 +71,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let rows: Vec<_> = findings.as_array().into_iter().flatten().map(row).collect();
     output::say(output::table(&["EFFECT", "PLACE", "WHAT"], &rows));
     output::say(match made? {
-        Some(id) => format!("\ncreated {name} as {id}\n{}", kind.first_steps(&remote, &id).await),
+        Some(id) => format!("\ncreated {name} as {id}\n{}", first_steps(&remote, kind, &id).await),
         None => format!("\n{name} was not created: this is a dry run"),
     });
     Ok(())

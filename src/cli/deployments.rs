@@ -6,10 +6,10 @@ use time::OffsetDateTime;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
-use super::apis::find_any;
 use super::endpoint::Admin;
 use super::output::{self, Output};
 use super::remote::encoded;
+use turnpike_import::apis::find_any;
 use turnpike_model::json::written;
 
 const TIME: &[BorrowedFormatItem<'static>] =

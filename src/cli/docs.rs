@@ -2,10 +2,10 @@
 
 use clap::Args;
 
-use super::apis::{ApiType, find_any, find_typed};
 use super::endpoint::Admin;
 use super::output;
 use super::remote::encoded;
+use turnpike_import::apis::{ApiType, find_any, find_typed};
 
 /// A link is good for a week at most, as all presigned URLs.
 const MAX_MINUTES: i64 = 7 * 24 * 60;

@@ -4,10 +4,10 @@ use anyhow::bail;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
-use super::apis::{ApiType, find_any, find_typed};
 use super::endpoint::Admin;
 use super::output;
 use super::remote::{Remote, encoded};
+use turnpike_import::apis::{ApiType, find_any, find_typed};
 use turnpike_model::json::written;
 use turnpike_observe::clock::rfc3339;
 

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use anyhow::{Context, anyhow, bail};
 use clap::{Args, ValueEnum};
 
-use super::apis::{ApiType, find_typed};
 use super::endpoint::Admin;
 use super::output;
 use super::remote::encoded;
+use turnpike_import::apis::{ApiType, find_typed};
 use turnpike_services::openapi::export::Extensions;
 
 /// Export a stage's deployment as an OpenAPI document.

@@ -3,10 +3,10 @@
 use clap::Args;
 use serde_json::Value;
 
-use super::apis::find_any;
 use super::endpoint::Admin;
 use super::output::{self, Output};
 use super::remote::{Refused, encoded};
+use turnpike_import::apis::find_any;
 use turnpike_model::json::written;
 use turnpike_observe::clock::rfc3339;
 

@@ -7,13 +7,13 @@ use serde_json::Value;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-use super::apis::{ApiType, find_any};
 use super::block_on;
 use super::endpoint::Admin;
 use super::feed::Feed;
 use super::output::{self, Output};
 use super::remote::{Refused, Remote, encoded};
 use crate::node::log_tail::{self, Batch, Event, Page, Tail};
+use turnpike_import::apis::{ApiType, find_any};
 use turnpike_model::duration;
 use turnpike_model::logs::{rest_execution_group, socket_execution_group};
 use turnpike_observe::clock::Clock;

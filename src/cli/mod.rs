@@ -1,6 +1,5 @@
 //! The commands: a node to serve, and a client of the nodes that do.
 
-mod apis;
 mod audit;
 mod authority;
 mod aws_callers;
@@ -35,6 +34,7 @@ mod functions;
 mod headings;
 mod import;
 mod isolation;
+mod items;
 mod log;
 mod logs;
 #[cfg(test)]

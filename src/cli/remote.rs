@@ -5,14 +5,17 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use reqwest::{Body, RequestBuilder, Response, StatusCode};
+use futures_util::future::LocalBoxFuture;
+use reqwest::{Body, RequestBuilder, Response, StatusCode, Url};
 use serde_json::Value;
+use tokio::sync::OnceCell;
 
 use super::output;
 use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, query};
-use turnpike_control::WAS_SAVED;
+use turnpike_control::{PublicUrl, WAS_SAVED};
 use turnpike_http::client::{Proxy, builder, plain_builder};
 use turnpike_identity::sigv4::{self, Credentials};
+use turnpike_import::Client;
 use turnpike_observe::clock::Clock;
 
 pub(super) use turnpike_mapping::query::encoded;
@@ -86,6 +89,7 @@ pub(super) struct Remote {
     /// What calls are signed for.
     service: &'static str,
     clock: Clock,
+    status: OnceCell<Value>,
 }
 
 impl Remote {
@@ -113,12 +117,20 @@ impl Remote {
             region,
             service: "apigateway",
             clock: Clock::system(),
+            status: OnceCell::new(),
         })
     }
 
     /// The node's URL, without a trailing slash.
     pub(super) fn endpoint(&self) -> &str {
         &self.endpoint
+    }
+
+    /// The cluster's status at the first call, or null if the caller may not read it.
+    pub(super) async fn status(&self) -> &Value {
+        self.status
+            .get_or_init(async || self.call("GET", STATUS, None).await.unwrap_or_default())
+            .await
     }
 
     /// The credentials and the session token.
@@ -287,6 +299,39 @@ impl Remote {
         let listener = if self.service == "execute-api" { "gateway" } else { "admin" };
         let body = response.text().await?;
         bail!(Refused::new(&url, status, is_typed, &body, listener));
+    }
+}
+
+impl Client for Remote {
+    fn request(&self, request: Request) -> LocalBoxFuture<'_, anyhow::Result<Value>> {
+        Box::pin(async move { read(self.exchange(request).await?).await })
+    }
+
+    fn status_of(&self, error: &anyhow::Error) -> Option<u16> {
+        error.downcast_ref::<Refused>().map(|refused| refused.status.as_u16())
+    }
+
+    /// The URL has a placeholder if the caller may not read the cluster's status.
+    fn address<'a>(&'a self, api: &'a str) -> LocalBoxFuture<'a, String> {
+        Box::pin(async move {
+            let status = self.status().await;
+            if let Some(Ok(url)) = status["publicUrl"].as_str().map(str::parse::<PublicUrl>) {
+                return url.endpoint(api).to_string();
+            }
+            let host =
+                Url::parse(&self.endpoint).ok().and_then(|url| url.host_str().map(str::to_owned));
+            let gateway = match (host, status["gatewayPort"].as_u64()) {
+                (Some(host), Some(port)) => format!("http://{host}:{port}"),
+                _ => std::env::var("TURNPIKE_GATEWAY_URL").unwrap_or_else(|_| {
+                    output::mention(
+                        "can't read the gateway address from the cluster status; replace GATEWAY \
+                         with it, or set TURNPIKE_GATEWAY_URL",
+                    );
+                    "http://GATEWAY".to_owned()
+                }),
+            };
+            format!("{}/_aws/execute-api/{api}", gateway.trim_end_matches('/'))
+        })
     }
 }
 

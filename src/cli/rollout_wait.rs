@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use clap::Args;
 use serde_json::Value;
 
 use super::feed::Feed;
 use super::output::{self, Progress};
-use super::remote::{Remote, encoded};
+use super::remote::Remote;
+use turnpike_import::fate::{Fate, rollout_of};
 use turnpike_model::duration;
 use turnpike_model::json::{items, text};
 
@@ -28,67 +29,6 @@ pub(super) struct Wait {
 
 fn seconds(text: &str) -> Result<u64, &'static str> {
     duration::seconds(text).filter(|it| *it > 0).ok_or("expected a duration, such as 90s or 1h")
-}
-
-/// The admin route of a stage's rollouts.
-pub(super) fn path(api: &str, stage: &str) -> String {
-    format!("/_turnpike/rollouts/{}/{}", encoded(api), encoded(stage))
-}
-
-/// The result of a deployment on a stage.
-#[derive(Debug, PartialEq)]
-pub(super) enum Fate {
-    /// The deployment is the stage's own.
-    Live,
-    /// The deployment's rollout is undecided.
-    Pending,
-    /// The deployment has not reached all callers, and will not. Has the reason.
-    Failed(String),
-}
-
-impl Fate {
-    /// Reads the response of the admin route.
-    pub(super) fn of(standing: &Value, deployment: &str) -> Self {
-        let stage = &standing["stage"];
-        if stage["awaitsRollout"] == true && stage["canaryDeploymentId"] == deployment {
-            return Self::Pending;
-        }
-        let rollout = rollout_of(standing, deployment);
-        let last = items(&rollout["decisions"]).last().unwrap_or(&Value::Null);
-        let failed =
-            |how| Self::Failed(format!("deployment {deployment} {how}: {}", text(&last["reason"])));
-        match text(&rollout["state"]) {
-            _ if stage["deploymentId"] == deployment => Self::Live,
-            "promoted" if stage.is_null() => Self::Live,
-            "paused" if last["comparison"]["result"] == "worse" => {
-                failed("is worse, and its rollout is paused")
-            }
-            "running" | "paused" => Self::Pending,
-            "rolled-back" => failed("was rolled back"),
-            "ended" => failed("is no longer being rolled out"),
-            // Before 0.4.0, nodes do not report what the stage serves.
-            _ if stage.is_null() => Self::Pending,
-            _ => Self::Failed(format!("deployment {deployment} was replaced by another one")),
-        }
-    }
-
-    /// Fails unless the deployment is live.
-    pub(super) fn require_live(&self) -> anyhow::Result<()> {
-        match self {
-            Self::Live => Ok(()),
-            Self::Failed(reason) => bail!("{reason}"),
-            Self::Pending => bail!(
-                "timed out while waiting for the rollout, which continues; follow it with \
-                 `turnpike canary status`, or raise --wait-timeout"
-            ),
-        }
-    }
-}
-
-/// The latest rollout of a deployment, or null.
-pub(super) fn rollout_of<'a>(standing: &'a Value, deployment: &str) -> &'a Value {
-    let mut all = [&standing["rollout"]].into_iter().chain(items(&standing["earlier"]));
-    all.find(|it| it["deploymentId"] == deployment).unwrap_or(&Value::Null)
 }
 
 impl Wait {

@@ -9,13 +9,12 @@ use time::{Date, OffsetDateTime};
 
 use super::endpoint::Admin;
 use super::output;
-use super::remote::{Remote, encoded};
+use super::remote::encoded;
+use turnpike_import::all;
 use turnpike_model::json::{items, text};
 use turnpike_observe::clock::Clock;
 
 const DATE: &[BorrowedFormatItem<'static>] = format_description!("[year]-[month]-[day]");
-/// Keys that are asked for at a time.
-const PAGE: usize = 500;
 /// The columns of a report.
 const COLUMNS: [&str; 10] = [
     "plan",
@@ -114,17 +113,6 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         }
     }
     print(&rows, report.output)
-}
-
-/// The items in the member `list` of all pages. `target` ends with `?` or `&`.
-pub(super) async fn all(remote: &Remote, target: &str, list: &str) -> anyhow::Result<Vec<Value>> {
-    let (mut found, mut position) = (Vec::new(), String::new());
-    loop {
-        let page = remote.call("GET", &format!("{target}limit={PAGE}{position}"), None).await?;
-        found.extend_from_slice(items(&page[list]));
-        let Some(next) = page["position"].as_str() else { return Ok(found) };
-        position = format!("&position={}", encoded(next));
-    }
 }
 
 /// A key's rows: one for each day on which it used something.

@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
-use crate::cli::apis::ApiType;
 use crate::cli::remote::Remote;
+use turnpike_import::Client;
+use turnpike_import::apis::ApiType;
 use turnpike_model::json::{items, text};
 use turnpike_model::rest::ROLLOUT_TAG;
 
@@ -18,7 +19,7 @@ pub(super) async fn of(remote: &Remote, kind: ApiType, id: &str, existed: bool) 
     };
     let stages = items(&found[if kind == ApiType::Rest { "item" } else { "items" }]);
     if stages.is_empty() {
-        return kind.first_steps(remote, id).await.lines().map(str::to_owned).collect();
+        return first_steps(remote, kind, id).await.lines().map(str::to_owned).collect();
     }
     let line = |stage: &Value| {
         let name = text(&stage["stageName"]).replace('$', "\\$");
@@ -41,4 +42,21 @@ pub(super) async fn of(remote: &Remote, kind: ApiType, id: &str, existed: bool) 
         }
     };
     stages.iter().map(line).collect()
+}
+
+/// Two lines that say how an API without stages is deployed and called.
+pub(in crate::cli) async fn first_steps(remote: &Remote, kind: ApiType, id: &str) -> String {
+    let address = remote.address(id).await;
+    let (deploy, stage) = match kind {
+        ApiType::Rest => {
+            (format!("apigateway create-deployment --rest-api-id {id} --stage-name dev"), "/dev")
+        }
+        ApiType::Http => (
+            format!(
+                "apigatewayv2 create-stage --api-id {id} --stage-name '$default' --auto-deploy"
+            ),
+            "",
+        ),
+    };
+    format!("deploy it:  aws {deploy}\ncall it:    curl {address}{stage}/PATH")
 }

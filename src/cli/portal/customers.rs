@@ -4,10 +4,11 @@ use anyhow::{Context, bail};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::api::{Outcome, Portal, api_key, choose, plan, table, time};
+use super::api::{Outcome, Portal};
+use crate::cli::items::{api_key, choose, plan, table, time};
 use crate::cli::output;
 use crate::cli::remote::{Remote, encoded};
-use crate::cli::usage::all;
+use turnpike_import::all;
 use turnpike_model::json::{items, text, without_nulls};
 
 const DAY: u32 = 86_400;

@@ -3,7 +3,8 @@
 use clap::Args;
 use serde_json::json;
 
-use super::api::{Outcome, Portal, plan, table};
+use super::api::{Outcome, Portal};
+use crate::cli::items::{plan, table};
 use crate::cli::remote::Remote;
 use turnpike_model::json::{items, without_nulls};
 

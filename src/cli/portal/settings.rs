@@ -6,7 +6,8 @@ use anyhow::{Context, bail};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::api::{Outcome, Portal, time};
+use super::api::{Outcome, Portal};
+use crate::cli::items::time;
 use crate::cli::remote::Remote;
 use crate::cli::{output, secrets};
 use turnpike_model::json::{members, text, without_nulls};

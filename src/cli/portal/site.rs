@@ -4,11 +4,12 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::api::{Outcome, Portal, portals, table};
-use crate::cli::apis::find_any;
+use super::api::{Outcome, Portal, portals};
+use crate::cli::items::table;
 use crate::cli::output::{self, Progress};
 use crate::cli::remote::{Remote, encoded};
 use turnpike_console::selling::new_portal;
+use turnpike_import::apis::find_any;
 use turnpike_model::json::text;
 
 /// The arguments of `publish`.

@@ -2,11 +2,13 @@
 
 use serde_json::json;
 
-use super::api::{Outcome, Portal, table};
+use super::api::{Outcome, Portal};
+use crate::cli::items::table;
 use crate::cli::output::Progress;
 use crate::cli::remote::Remote;
-use crate::cli::usage::{Days, all};
+use crate::cli::usage::Days;
 use turnpike_console::selling::usage_csv;
+use turnpike_import::all;
 
 /// Reads all pages before it returns any row, so that a failure never leaves a partial export.
 pub(super) async fn export(remote: &Remote, portal: &Portal, days: &Days, is_csv: bool) -> Outcome {

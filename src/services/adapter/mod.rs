@@ -1,6 +1,6 @@
 //! Adapts a service's own OpenAPI document to API Gateway, for `turnpike import`.
 //!
-//! The import operations are as strict as AWS's. This module runs in the client: it converts
+//! The import operations are as strict as AWS's. This module runs before them: it converts
 //! OpenAPI 3.1, repairs what those operations would reject, and adds the requested extensions.
 //! Without options, a document that they accept keeps its meaning. Where a repair removes
 //! something that callers need, the operation keeps the original for the API reference.
@@ -43,6 +43,8 @@ pub struct Options {
     pub require_api_key: bool,
     /// For an HTTP API, the current value of its tag `rest-features`; `None` for a REST API.
     pub http_features: Option<String>,
+    /// A lower limit for the copies that replace references, in bytes.
+    pub max_copied: Option<usize>,
 }
 
 /// One change that was made to a document.
@@ -82,6 +84,7 @@ pub struct Document {
 struct Log {
     repairs: Vec<Repair>,
     copied: usize,
+    max_copied: Option<usize>,
 }
 
 impl Document {
@@ -110,6 +113,7 @@ impl Document {
     /// Repairs the document and adds what the options request.
     pub fn adapt(&mut self, options: &Options) -> Result<(), String> {
         let (root, log) = (&mut self.root, &mut self.log);
+        log.max_copied = options.max_copied;
         let version = scalar(&root["openapi"]).unwrap_or_default();
         let is_newer = ["3.1", "3.2"].iter().any(|newer| version.starts_with(newer));
         if is_newer {
@@ -133,6 +137,11 @@ impl Document {
     /// The changes that were made, except for the additions that the options requested.
     pub fn repairs(&self) -> &[Repair] {
         &self.log.repairs
+    }
+
+    /// Returns the changes, and frees the document.
+    pub fn into_repairs(self) -> Vec<Repair> {
+        self.log.repairs
     }
 
     /// The document as JSON, or `None` if the original can be imported as it is.
@@ -172,8 +181,9 @@ impl Log {
     /// Copies a value. References can repeat one large value many times, so copies are limited.
     fn copy(&mut self, value: &Value) -> Result<Value, String> {
         self.copied += value.to_string().len();
-        if self.copied > MAX_COPIED {
-            let limit = MAX_COPIED >> 20;
+        let limit = self.max_copied.unwrap_or(MAX_COPIED);
+        if self.copied > limit {
+            let limit = limit >> 20;
             return Err(format!("its references expand to more than {limit} MiB; split the API"));
         }
         Ok(value.clone())

@@ -85,7 +85,7 @@ fn documents_that_the_import_accepts_keep_their_meaning() {
         report.accept(false).ok().map(|_| (description.paths, models.collect::<Vec<_>>()))
     };
     let backend = Some("http://backend".to_owned());
-    let all = Options { backend, validate: true, require_api_key: true, http_features: None };
+    let all = Options { backend, validate: true, require_api_key: true, ..Default::default() };
     let mut unchanged = 0;
     for file in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
         let bytes = fs::read(&file).unwrap();

@@ -59,7 +59,7 @@ fn adapted(bytes: &[u8]) -> Option<Source> {
     let mut document = adapter::Document::parse(bytes).ok()?;
     let backend = Some("http://backend.internal".to_owned());
     let options =
-        adapter::Options { backend, validate: true, require_api_key: true, http_features: None };
+        adapter::Options { backend, validate: true, require_api_key: true, ..Default::default() };
     document.adapt(&options).ok()?;
     try_import(&document.changed()?)
 }

@@ -1,80 +1,63 @@
-//! The command line of `turnpike import`.
+//! The options of an import. They are flags of the command and fields of the console.
 
-use std::path::PathBuf;
-
-use clap::{Args, ValueEnum};
+use clap::{Args, Command, FromArgMatches, ValueEnum};
 use reqwest::Url;
+use serde_json::Value;
 
-use super::usage_plan::Quota;
-use crate::cli::apis::ApiType;
-use crate::cli::endpoint::Admin;
-use crate::cli::output::Output;
-use crate::cli::rollout_wait::Wait;
+use crate::apis::ApiType;
+use crate::usage_plan::Quota;
 use turnpike_model::http::DEFAULT;
+use turnpike_model::json::members;
 
-/// Create or update an API from an OpenAPI document.
-///
-/// The document can be Swagger 2.0, OpenAPI 3.0 or OpenAPI 3.1, in JSON or YAML. The command repairs
-/// what AWS would reject and reports each change. If an API is named after the document's title,
-/// the command shows the differences and updates that API. Without --stage, existing stages keep
-/// their deployments unless they use auto-deploy.
+/// The options of an import.
 #[derive(Args)]
-pub(in crate::cli) struct Arguments {
-    /// Path or URL of the document.
-    pub(super) file: PathBuf,
+pub struct Options {
     /// Proxy every operation that has no integration to this URL.
     #[arg(long, value_name = "URL", value_parser = backend)]
-    pub(super) backend: Option<String>,
+    pub backend: Option<String>,
     /// Deploy the API to this stage, and print its URL.
     #[arg(long, value_name = "NAME", value_parser = stage)]
-    pub(super) stage: Option<String>,
-    #[command(flatten)]
-    pub(super) wait: Wait,
+    pub stage: Option<String>,
     /// Reject requests that lack a required parameter or whose JSON body is invalid.
     #[arg(long)]
-    pub(super) validate: bool,
+    pub(crate) validate: bool,
     /// Require an API key on every operation; with --stage, create a usage plan and a key if needed.
     #[arg(long)]
-    pub(super) require_api_key: bool,
+    pub(crate) require_api_key: bool,
     /// Limit the requests of each key, such as 1000/day; implies --require-api-key.
     #[arg(long, value_name = "COUNT/PERIOD", value_parser = Quota::parse, requires = "stage")]
-    pub(super) quota: Option<Quota>,
+    pub(crate) quota: Option<Quota>,
     /// Allow an update to remove a method's API key requirement or authorizer.
     #[arg(long)]
-    pub(super) allow_unprotected: bool,
+    pub(crate) allow_unprotected: bool,
     /// Type of the API [default: the existing API's type, or rest for a new API].
     #[arg(long = "type", value_name = "TYPE", value_enum)]
-    pub(super) kind: Option<ApiType>,
+    pub(crate) kind: Option<ApiType>,
     /// Update the API that has this ID.
     #[arg(long, conflicts_with = "name")]
-    pub(super) api: Option<String>,
+    pub(crate) api: Option<String>,
+    /// Create an API, even if one already has its name.
+    #[arg(long, conflicts_with = "api")]
+    pub(crate) new: bool,
     /// Name of the API; without --backend, it must equal the document's title [default: the title].
     #[arg(long)]
-    pub(super) name: Option<String>,
+    pub(crate) name: Option<String>,
     /// How to treat parts of the API that are not in the document.
     #[arg(long, value_enum, default_value_t = Mode::Overwrite)]
-    pub(super) mode: Mode,
+    pub(crate) mode: Mode,
     /// Whether the document's base path becomes part of the API's paths.
     #[arg(long, value_enum, default_value_t = BasePath::Ignore)]
-    pub(super) base_path: BasePath,
+    pub(crate) base_path: BasePath,
     /// Endpoint type of a new REST API; an import cannot change it later [default: edge].
     #[arg(long, value_enum)]
-    pub(super) endpoint_type: Option<EndpointType>,
+    pub(crate) endpoint_type: Option<EndpointType>,
     /// Fail without changing anything if the import has a warning.
     #[arg(long)]
-    pub(super) fail_on_warnings: bool,
-    /// Apply the changes without confirmation.
-    #[arg(long)]
-    pub(super) yes: bool,
-    #[command(flatten)]
-    pub(super) admin: Admin,
-    /// Output format.
-    #[arg(long, value_enum, default_value_t = Output::Table)]
-    pub(super) output: Output,
+    pub(crate) fail_on_warnings: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
-pub(super) enum Mode {
+pub(crate) enum Mode {
     /// Keep them
     Merge,
     /// Remove them
@@ -82,7 +65,7 @@ pub(super) enum Mode {
 }
 
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
-pub(super) enum BasePath {
+pub(crate) enum BasePath {
     /// Leave it out
     Ignore,
     /// Put it before every path
@@ -92,7 +75,7 @@ pub(super) enum BasePath {
 }
 
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
-pub(super) enum EndpointType {
+pub(crate) enum EndpointType {
     /// Edge-optimized
     Edge,
     /// Regional
@@ -120,25 +103,40 @@ fn stage(text: &str) -> Result<String, &'static str> {
     }
 }
 
-impl Arguments {
-    pub(super) fn requires_key(&self) -> bool {
+impl Options {
+    /// Reads an object whose members are named like the flags, with the command's own parser.
+    pub fn from_members(object: &Value) -> anyhow::Result<Self> {
+        let words = members(object).map(|(name, value)| match value.as_str() {
+            Some(text) => format!("--{name}={text}"),
+            None => format!("--{name}"),
+        });
+        let command = Self::augment_args(Command::new("import").no_binary_name(true));
+        let parsed = command.try_get_matches_from(words).and_then(|it| Self::from_arg_matches(&it));
+        parsed.map_err(|error| {
+            let text = error.to_string();
+            let first = text.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
+            anyhow::anyhow!(first.split_whitespace().collect::<Vec<_>>().join(" "))
+        })
+    }
+
+    pub(crate) fn requires_key(&self) -> bool {
         self.require_api_key || self.quota.is_some()
     }
 
     /// Returns `true` if an option needs the document's content, and not only its bytes.
-    pub(super) fn adapts(&self) -> bool {
+    pub fn adapts(&self) -> bool {
         self.backend.is_some() || self.stage.is_some() || self.validate || self.requires_key()
     }
 }
 
 impl EndpointType {
     /// AWS's word.
-    pub(super) fn as_aws(self) -> String {
+    pub(crate) fn as_aws(self) -> String {
         word(self).to_ascii_uppercase()
     }
 }
 
 /// The word of a choice, as it is on the command line and on the wire.
-pub(super) fn word(choice: impl ValueEnum) -> String {
+pub(crate) fn word(choice: impl ValueEnum) -> String {
     choice.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }

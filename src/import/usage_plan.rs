@@ -3,8 +3,8 @@
 use anyhow::Context;
 use serde_json::{Value, json};
 
-use crate::cli::remote::{Remote, encoded};
-use crate::cli::usage::all;
+use crate::client::{Client, all};
+use turnpike_mapping::query::encoded;
 use turnpike_model::json::{items, text};
 
 /// The tag that marks a plan of this command. Its value is `API/STAGE`.
@@ -12,19 +12,19 @@ const TAG: &str = "turnpike-import";
 
 /// The quota of each key.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Quota {
+pub(crate) struct Quota {
     limit: u32,
     period: &'static str,
 }
 
 /// A stage's plan, and its key if that was just created.
-pub(super) struct Access {
-    pub(super) plan: Value,
-    pub(super) key: Option<Value>,
+pub(crate) struct Access {
+    pub(crate) plan: Value,
+    pub(crate) key: Option<Value>,
 }
 
 impl Quota {
-    pub(super) fn parse(text: &str) -> Result<Self, &'static str> {
+    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
         let parsed = text.split_once('/').and_then(|(limit, period)| {
             let periods = ["DAY", "WEEK", "MONTH"];
             let period = periods.into_iter().find(|it| it.eq_ignore_ascii_case(period))?;
@@ -37,15 +37,13 @@ impl Quota {
 
 /// Makes a stage callable with a key. A second run reuses the plan and its keys, and plans that
 /// this command did not create are never changed.
-pub(super) async fn provide(
-    remote: &Remote,
+pub(crate) async fn provide(
+    client: &dyn Client,
     (api, name, stage): (&str, &str, &str),
     quota: Option<&Quota>,
 ) -> anyhow::Result<Access> {
     let (mark, name) = (format!("{api}/{stage}"), format!("{name} {stage}"));
-    let mut plans = all(remote, "/usageplans?", "item").await?;
-    let is_meant = |it: &Value| it["apiId"] == api && it["stage"] == stage;
-    plans.retain(|plan| items(&plan["apiStages"]).iter().any(is_meant));
+    let plans = plans_of(client, api, stage).await?;
     let plan = match (plans.iter().find(|plan| plan["tags"][TAG] == mark), quota) {
         (Some(own), Some(Quota { limit, period })) => {
             let replace = |path, value| json!({"op": "replace", "path": path, "value": value});
@@ -54,7 +52,7 @@ pub(super) async fn provide(
                 replace("/quota/period", (*period).to_owned()),
             ];
             let body = json!({"patchOperations": changes});
-            remote.call("PATCH", &path(own), Some(body)).await?
+            client.call("PATCH", &path(own), Some(body)).await?
         }
         (Some(own), None) => own.clone(),
         (None, None) if !plans.is_empty() => {
@@ -67,17 +65,48 @@ pub(super) async fn provide(
                 "quota": quota.map(|it| json!({"limit": it.limit, "period": it.period})),
                 "tags": {TAG: mark},
             });
-            remote.call("POST", "/usageplans", Some(body)).await?
+            client.call("POST", "/usageplans", Some(body)).await?
         }
     };
     let keys = format!("{}/keys", path(&plan));
-    if !items(&remote.call("GET", &format!("{keys}?limit=1"), None).await?["item"]).is_empty() {
+    if !items(&client.call("GET", &format!("{keys}?limit=1"), None).await?["item"]).is_empty() {
         return Ok(Access { plan, key: None });
     }
-    let key = remote.call("POST", "/apikeys", Some(json!({"name": name, "enabled": true}))).await?;
-    let added = remote.call("POST", &keys, Some(json!({"keyId": key["id"], "keyType": "API_KEY"})));
+    let key = client.call("POST", "/apikeys", Some(json!({"name": name, "enabled": true}))).await?;
+    let added = client.call("POST", &keys, Some(json!({"keyId": key["id"], "keyType": "API_KEY"})));
     added.await.with_context(|| format!("can't add the API key {} to the plan", key["id"]))?;
     Ok(Access { plan, key: Some(key) })
+}
+
+/// Describes how [`provide`] would change the quota of the plan that an earlier import created.
+pub(crate) async fn change(
+    client: &dyn Client,
+    (api, stage): (&str, &str),
+    Quota { limit, period }: &Quota,
+) -> anyhow::Result<Option<String>> {
+    let plans = plans_of(client, api, stage).await?;
+    let Some(own) = plans.iter().find(|plan| plan["tags"][TAG] == format!("{api}/{stage}")) else {
+        return Ok(None);
+    };
+    let old = describe(&own["quota"]);
+    let new = describe(&json!({"limit": limit, "period": period}));
+    let id = text(&own["id"]);
+    Ok((old != new).then(|| format!("every key of usage plan {id} gets {new} instead of {old}")))
+}
+
+/// A plan's quota in words.
+pub(crate) fn describe(quota: &Value) -> String {
+    match quota["period"].as_str().map(str::to_ascii_lowercase) {
+        Some(period) => format!("{} requests per {period}", quota["limit"]),
+        None => "no quota".to_owned(),
+    }
+}
+
+async fn plans_of(client: &dyn Client, api: &str, stage: &str) -> anyhow::Result<Vec<Value>> {
+    let mut plans = all(client, "/usageplans?", "item").await?;
+    let is_meant = |it: &Value| it["apiId"] == api && it["stage"] == stage;
+    plans.retain(|plan| items(&plan["apiStages"]).iter().any(is_meant));
+    Ok(plans)
 }
 
 fn path(plan: &Value) -> String {

@@ -4,19 +4,18 @@ use std::collections::HashMap;
 
 use serde_json::Value;
 
-use crate::cli::apis::ApiType;
-use crate::cli::remote::{Remote, encoded};
-use crate::cli::usage::all;
-use turnpike_model::json::{items, members, text};
+use crate::apis::ApiType;
+use crate::client::{Client, all};
+use turnpike_model::json::{members, text};
 use turnpike_services::adapter::{Guard, Operation};
 
 /// Describes each loss, such as `GET /orders (API key)`.
-pub(super) async fn losses(
-    remote: &Remote,
+pub(crate) async fn losses(
+    client: &dyn Client,
     (kind, api): (ApiType, &str),
     operations: &[Operation],
 ) -> anyhow::Result<Vec<String>> {
-    let current: HashMap<String, Value> = methods(remote, kind, api).await?.into_iter().collect();
+    let current: HashMap<String, Value> = methods(client, kind, api).await?.into_iter().collect();
     let mut losses = Vec::new();
     for Operation { method, path, guards, .. } in operations {
         let found = current.get(&key(method, path)).or_else(|| current.get(&key("ANY", path)));
@@ -34,13 +33,13 @@ pub(super) async fn losses(
 
 /// The methods or routes of an API, by their [`key`].
 async fn methods(
-    remote: &Remote,
+    client: &dyn Client,
     kind: ApiType,
     api: &str,
 ) -> anyhow::Result<Vec<(String, Value)>> {
     let (api, mut found) = (kind.path(api), Vec::new());
     if kind == ApiType::Rest {
-        for resource in all(remote, &format!("{api}/resources?embed=methods&"), "item").await? {
+        for resource in all(client, &format!("{api}/resources?embed=methods&"), "item").await? {
             let keyed = |(verb, method): (&String, &Value)| {
                 (key(verb, text(&resource["path"])), method.clone())
             };
@@ -48,16 +47,11 @@ async fn methods(
         }
         return Ok(found);
     }
-    let mut next = String::new();
-    loop {
-        let page = remote.call("GET", &format!("{api}/routes?maxResults=500{next}"), None).await?;
-        for route in items(&page["items"]) {
-            let (verb, path) = text(&route["routeKey"]).split_once(' ').unwrap_or_default();
-            found.push((key(verb, path), route.clone()));
-        }
-        let Some(token) = page["nextToken"].as_str() else { return Ok(found) };
-        next = format!("&nextToken={}", encoded(token));
+    for route in all(client, &format!("{api}/routes?"), "items").await? {
+        let (verb, path) = text(&route["routeKey"]).split_once(' ').unwrap_or_default();
+        found.push((key(verb, path), route.clone()));
     }
+    Ok(found)
 }
 
 /// Identifies a method regardless of the names of its path variables.

@@ -1,20 +1,20 @@
 //! Deploys an imported API to a stage, and describes how to call it.
 
 use anyhow::Context;
-use reqwest::StatusCode;
 use serde_json::{Value, json};
 
-use super::usage_plan::{self, Access, Quota};
-use crate::cli::apis::{self, ApiType};
-use crate::cli::remote::{Refused, Remote, encoded};
-use crate::cli::rollout_wait::{self, Fate, Wait};
+use crate::apis::ApiType;
+use crate::client::Client;
+use crate::fate::{self, Fate};
+use crate::usage_plan::{self, Access, Quota};
 use turnpike_control::stage_path;
+use turnpike_mapping::query::encoded;
 use turnpike_model::json::text;
 use turnpike_model::rest::ROLLOUT_TAG;
-use turnpike_services::adapter::Operation;
+use turnpike_services::adapter::{Guard, Operation};
 
 /// A deployed stage.
-pub(super) struct Published {
+pub struct Published {
     api: String,
     stage: String,
     deployment: Value,
@@ -24,30 +24,35 @@ pub(super) struct Published {
     standing: anyhow::Result<Value>,
     /// Whether the stage is known to have no tag that starts rollouts.
     is_direct: bool,
+    /// The path of an operation that is easy to call.
+    example: String,
+    /// Whether that operation requires an API key.
+    needs_key: bool,
 }
 
 /// Deploys `api`. With `key`, the stage also gets a usage plan, which has that quota if any.
-pub(super) async fn publish(
-    remote: &Remote,
+pub(crate) async fn publish(
+    client: &dyn Client,
     (kind, api): (ApiType, &Value),
     stage: &str,
     key: Option<Option<&Quota>>,
+    operations: &[Operation],
 ) -> anyhow::Result<Published> {
     let id = kind.id(api);
-    let deployment = deploy(remote, kind, id, stage).await;
+    let deployment = deploy(client, kind, id, stage).await;
     let mut deployment =
         deployment.with_context(|| format!("imported the API {id}, but can't deploy it"))?;
     let mut access = None;
     if let Some(quota) = key {
-        let provided = usage_plan::provide(remote, (id, text(&api["name"]), stage), quota).await;
+        let provided = usage_plan::provide(client, (id, text(&api["name"]), stage), quota).await;
         let failure =
             || format!("created a deployment of the API {id}, but can't set up its usage plan");
         access = Some(provided.with_context(failure)?);
     }
-    let url = apis::address(remote, id).await + &stage_path(stage);
-    let standing = remote.call("GET", &rollout_wait::path(id, stage), None).await;
+    let url = client.address(id).await + &stage_path(stage);
+    let standing = client.call("GET", &fate::path(id, stage), None).await;
     let found =
-        remote.call("GET", &format!("{}/stages/{}", kind.path(id), encoded(stage)), None).await;
+        client.call("GET", &format!("{}/stages/{}", kind.path(id), encoded(stage)), None).await;
     let is_direct = found.as_ref().is_ok_and(|it| it["tags"][ROLLOUT_TAG].is_null());
     if let (Ok(standing), Ok(found)) = (&standing, &found)
         && found["autoDeploy"] == true
@@ -58,7 +63,11 @@ pub(super) async fn publish(
         // An import without changes deploys nothing, so the API is still the one that was rolled back.
         deployment = standing["rollout"]["deploymentId"].clone();
     }
+    let example = example(operations);
+    let has_key = |operation: &Operation| operation.guards.contains(&Guard::ApiKey);
     Ok(Published {
+        example: example.map_or("/PATH", |it| &it.path).to_owned(),
+        needs_key: access.is_some() || example.map_or(operations.iter().any(has_key), has_key),
         api: id.to_owned(),
         stage: stage.to_owned(),
         deployment,
@@ -69,40 +78,53 @@ pub(super) async fn publish(
     })
 }
 
+fn example(operations: &[Operation]) -> Option<&Operation> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-:".contains(c);
+    let reading = operations.iter().filter(|it| ["GET", "ANY"].contains(&&*it.method));
+    let plain = reading.filter(|it| it.path.chars().all(is_plain));
+    plain.min_by_key(|it| (it.guards.len(), it.needs_parameters))
+}
+
 /// Returns the deployment's ID.
-async fn deploy(remote: &Remote, kind: ApiType, id: &str, stage: &str) -> anyhow::Result<Value> {
+async fn deploy(
+    client: &dyn Client,
+    kind: ApiType,
+    id: &str,
+    stage: &str,
+) -> anyhow::Result<Value> {
     let (api, body) = (kind.path(id), json!({"stageName": stage}));
     let deployments = format!("{api}/deployments");
     if kind == ApiType::Rest {
-        return Ok(remote.call("POST", &deployments, Some(body)).await?["id"].take());
+        return Ok(client.call("POST", &deployments, Some(body)).await?["id"].take());
     }
-    let is_missing = |error: &anyhow::Error| {
-        error.downcast_ref::<Refused>().is_some_and(|it| it.status == StatusCode::NOT_FOUND)
-    };
     let mut found =
-        match remote.call("GET", &format!("{api}/stages/{}", encoded(stage)), None).await {
-            Err(error) if is_missing(&error) => {
-                remote.call("POST", &format!("{api}/stages"), Some(body.clone())).await?
+        match client.call("GET", &format!("{api}/stages/{}", encoded(stage)), None).await {
+            Err(error) if client.status_of(&error) == Some(404) => {
+                client.call("POST", &format!("{api}/stages"), Some(body.clone())).await?
             }
             found => found?,
         };
     if found["autoDeploy"] != true {
-        found = remote.call("POST", &deployments, Some(body)).await?;
+        found = client.call("POST", &deployments, Some(body)).await?;
     }
     Ok(found["deploymentId"].take())
 }
 
 impl Published {
-    /// With `--wait`, follows the deployment's rollout, and fails unless the deployment is live.
-    pub(super) async fn wait(&mut self, remote: &Remote, wait: &Wait) -> anyhow::Result<()> {
-        if !wait.wait || self.fate() == Some(Fate::Live) {
+    /// Fails unless the deployment is live after `follow` has waited for its rollout. `follow` gets
+    /// the admin route, the deployment's ID, and the route's response to update.
+    pub async fn wait(
+        &mut self,
+        follow: impl AsyncFnOnce(&str, &str, &mut Value) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        if self.fate() == Some(Fate::Live) {
             return Ok(());
         }
         let deployment = text(&self.deployment);
         let unknown = |error| anyhow::anyhow!("can't wait for deployment {deployment}: {error:#}");
         let standing = self.standing.as_mut().map_err(unknown)?;
-        let path = rollout_wait::path(&self.api, &self.stage);
-        wait.follow(remote, (&path, deployment), standing).await?;
+        let path = fate::path(&self.api, &self.stage);
+        follow(&path, deployment, standing).await?;
         Fate::of(standing, deployment).require_live()
     }
 
@@ -141,13 +163,13 @@ impl Published {
     }
 
     /// Adds the stage's members to the command's JSON output.
-    pub(super) fn extend(&self, output: &mut Value) {
+    pub(crate) fn extend(&self, output: &mut Value) {
         output["stage"] = json!(self.stage);
         output["deploymentId"] = self.deployment.clone();
         output["url"] = json!(self.url);
         output["isLive"] = json!(self.fate().map(|fate| fate == Fate::Live));
         if let Ok(standing) = &self.standing {
-            output["rollout"] = rollout_wait::rollout_of(standing, text(&self.deployment)).clone();
+            output["rollout"] = fate::rollout_of(standing, text(&self.deployment)).clone();
         }
         let Some(Access { plan, key }) = &self.access else { return };
         output["usagePlanId"] = plan["id"].clone();
@@ -157,34 +179,34 @@ impl Published {
     }
 
     /// The stage's URL, its plan, and a command that calls one of the operations.
-    pub(super) fn lines(&self, operations: &[Operation]) -> Vec<String> {
-        let url = &self.url;
+    pub fn lines(&self) -> Vec<String> {
         let mut lines = self.headlines();
-        let mut header = String::new();
-        if let Some(Access { plan, key }) = &self.access {
-            let quota = match plan["quota"]["period"].as_str().map(str::to_ascii_lowercase) {
-                Some(period) => format!("{} requests per {period}", plan["quota"]["limit"]),
-                None => "no quota".to_owned(),
-            };
-            lines.push(format!("usage plan: {} ({quota})", text(&plan["id"])));
-            // An existing key is not printed again, because this output often ends up in CI logs.
-            let value = key.as_ref().map(|key| text(&key["value"]));
-            lines.push(match value {
+        if let Some(Access { plan, .. }) = &self.access {
+            let id = text(&plan["id"]);
+            lines.push(format!("usage plan: {id} ({})", usage_plan::describe(&plan["quota"])));
+            lines.push(match self.new_key() {
                 Some(value) => format!("API key:    {value}"),
-                None => format!(
-                    "API keys:   aws apigateway get-usage-plan-keys --usage-plan-id {}",
-                    text(&plan["id"])
-                ),
+                None => format!("API keys:   turnpike keys list --plan {id} --show-values"),
             });
-            header = format!("-H 'x-api-key: {}' ", value.unwrap_or("KEY"));
+        } else if self.needs_key {
+            lines.push(
+                "callers need a key in a usage plan; to create both, add --require-api-key"
+                    .to_owned(),
+            );
         }
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-:".contains(c);
-        let example = operations.iter().filter(|it| ["GET", "ANY"].contains(&&*it.method));
-        let example = example.filter(|it| it.path.chars().all(is_plain));
-        let path = example
-            .min_by_key(|it| (it.guards.len(), it.needs_parameters))
-            .map_or("/PATH", |it| &it.path);
-        lines.push(format!("call it:    curl {header}{url}{path}"));
+        lines.push(format!("call it:    {}", self.command()));
         lines
+    }
+
+    /// A `curl` command that calls one of the operations.
+    pub fn command(&self) -> String {
+        let key = self.new_key().unwrap_or("KEY");
+        let header = if self.needs_key { format!("-H 'x-api-key: {key}' ") } else { String::new() };
+        format!("curl {header}{}{}", self.url, self.example)
+    }
+
+    /// An existing key is not shown again, because the output often ends up in CI logs.
+    fn new_key(&self) -> Option<&str> {
+        self.access.as_ref()?.key.as_ref()?["value"].as_str()
     }
 }

@@ -1,0 +1,63 @@
+//! The connection to a control plane.
+
+use futures_util::future::LocalBoxFuture;
+use serde_json::Value;
+
+use turnpike_aws::protocol::Request;
+use turnpike_mapping::query::encoded;
+use turnpike_model::json::items;
+
+/// Number of items on a page of a list.
+const PAGE: usize = 500;
+
+/// Calls API Gateway's control plane and the admin API with one person's credentials.
+pub trait Client {
+    /// Sends a request, and returns the JSON of a successful response.
+    fn request(&self, request: Request) -> LocalBoxFuture<'_, anyhow::Result<Value>>;
+
+    /// The status of the response that caused an error of [`Client::request`].
+    fn status_of(&self, error: &anyhow::Error) -> Option<u16>;
+
+    /// An API's URL without the stage.
+    fn address<'a>(&'a self, api: &'a str) -> LocalBoxFuture<'a, String>;
+}
+
+impl dyn Client + '_ {
+    pub(crate) async fn call(
+        &self,
+        method: &str,
+        target: &str,
+        body: Option<Value>,
+    ) -> anyhow::Result<Value> {
+        let request = Request::new(method, target).header("content-type", "application/json");
+        self.request(request.body(body.map(|body| body.to_string()).unwrap_or_default())).await
+    }
+
+    pub(crate) async fn send_document(
+        &self,
+        method: &str,
+        target: &str,
+        document: Vec<u8>,
+    ) -> anyhow::Result<Value> {
+        let request =
+            Request::new(method, target).header("content-type", "application/octet-stream");
+        self.request(request.body(document)).await
+    }
+}
+
+/// The items in the member `list` of all pages. `target` ends with `?` or `&`.
+pub async fn all(client: &dyn Client, target: &str, list: &str) -> anyhow::Result<Vec<Value>> {
+    let [limit, token] = if target.starts_with("/v2/") {
+        ["maxResults", "nextToken"]
+    } else {
+        ["limit", "position"]
+    };
+    let mut found = Vec::new();
+    let mut position = String::new();
+    loop {
+        let page = client.call("GET", &format!("{target}{limit}={PAGE}{position}"), None).await?;
+        found.extend_from_slice(items(&page[list]));
+        let Some(next) = page[token].as_str() else { return Ok(found) };
+        position = format!("&{token}={}", encoded(next));
+    }
+}

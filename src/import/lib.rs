@@ -1,0 +1,25 @@
+//! Imports a service's OpenAPI document: repairs it, creates or updates the API, deploys it, and
+//! provides a usage plan and a key. `turnpike import` and the console both run this code.
+//!
+//! The crate is a client of the control plane, so each call is authorized and audited as usual.
+//! [`Plan::new`] changes nothing, and [`Plan::apply`] makes the changes.
+
+mod plan;
+
+mod protection;
+mod publish;
+
+mod options;
+mod usage_plan;
+
+pub mod apis;
+pub mod backend;
+pub mod fate;
+pub mod source;
+
+mod client;
+
+pub use client::{Client, all};
+pub use options::Options;
+pub use plan::{Imported, Plan, dry};
+pub use publish::Published;

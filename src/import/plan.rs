@@ -1,0 +1,372 @@
+//! Plans an import with dry runs, and applies it.
+
+use anyhow::{Context, bail, ensure};
+use futures_util::future::LocalBoxFuture;
+use serde_json::{Value, json};
+
+use crate::apis::ApiType;
+use crate::client::Client;
+use crate::options::{BasePath, EndpointType, Mode, Options, word};
+use crate::publish::{self, Published};
+use crate::source::Source;
+use crate::{protection, usage_plan};
+use turnpike_control::text_file;
+use turnpike_model::http::{DEFAULT, FEATURES_TAG};
+use turnpike_model::json::{items, text};
+use turnpike_services::adapter::{self, Document, Operation, Repair};
+use turnpike_services::openapi;
+
+/// The call that imports a document.
+struct Import {
+    /// The id of the API that it changes; none if it makes one.
+    known: Option<String>,
+    verb: &'static str,
+    target: String,
+    body: Vec<u8>,
+}
+
+/// The document as it is sent to the node.
+struct Prepared {
+    kind: ApiType,
+    source: Source,
+    /// `None` if the document can't be parsed; the node then reports why.
+    document: Option<Document>,
+}
+
+/// An import that has changed nothing yet.
+pub struct Plan {
+    /// The API's type.
+    pub kind: ApiType,
+    /// The response to the dry run, with the API's `name`, its `changes` and `warnings`.
+    pub planned: Value,
+    /// The changes that were made to the document.
+    pub repairs: Vec<Repair>,
+    /// The methods that have no integration.
+    pub unproxied: Vec<String>,
+    /// Advice about the options.
+    pub notes: Vec<String>,
+    /// Describes the change of an existing plan's quota.
+    pub quota_change: Option<String>,
+    operations: Vec<Operation>,
+    import: Import,
+}
+
+/// The result of an import.
+pub struct Imported {
+    /// The API.
+    pub api: Value,
+    /// The stage, if the options name one.
+    pub published: Option<Published>,
+}
+
+impl Plan {
+    /// Adapts the document, and asks the control plane what it would change.
+    pub fn new<'a>(
+        client: &'a dyn Client,
+        options: &'a Options,
+        source: Source,
+    ) -> LocalBoxFuture<'a, anyhow::Result<Self>> {
+        Box::pin(async move {
+            let Prepared { kind, source, document } = prepare(client, options, source).await?;
+            let skipped = match options.base_path {
+                BasePath::Ignore => usize::MAX,
+                BasePath::Prepend => 0,
+                BasePath::Split => 1,
+            };
+            let operations = document.as_ref().map(|it| it.operations(skipped)).unwrap_or_default();
+            let repairs = document.map(Document::into_repairs).unwrap_or_default();
+            let unproxied = without_integration(&operations, options)?;
+            let import = match kind {
+                ApiType::Rest => of_rest_api(client, options, source.bytes).await?,
+                ApiType::Http => of_http_api(client, options, &source).await?,
+            };
+            let Import { known, verb, target, body } = &import;
+            check_access(client, options, (kind, known.as_deref()), &operations).await?;
+            let planned = client.send_document(verb, &dry(target), body.clone()).await?;
+            let notes = notes(client, options, kind, text(&planned["name"]), body).await?;
+            let quota_change = match (known, &options.stage, &options.quota) {
+                (Some(api), Some(stage), Some(quota)) => {
+                    usage_plan::change(client, (api, stage), quota).await?
+                }
+                _ => None,
+            };
+            Ok(Self { kind, planned, repairs, unproxied, notes, quota_change, operations, import })
+        })
+    }
+
+    /// The ID of the API that the import updates, unless it creates one.
+    pub fn known(&self) -> Option<&str> {
+        self.import.known.as_deref()
+    }
+
+    /// Whether the import creates or changes an API.
+    pub fn changes_api(&self) -> bool {
+        self.import.known.is_none() || !items(&self.planned["changes"]).is_empty()
+    }
+
+    /// Imports the document, and deploys the API if the options name a stage.
+    pub fn apply<'a>(
+        &'a self,
+        client: &'a dyn Client,
+        options: &'a Options,
+    ) -> LocalBoxFuture<'a, anyhow::Result<Imported>> {
+        Box::pin(async move {
+            let Import { verb, target, body, .. } = &self.import;
+            let api = if self.changes_api() {
+                client.send_document(verb, target, body.clone()).await?
+            } else {
+                client.call("GET", target.split('?').next().unwrap_or_default(), None).await?
+            };
+            let Some(stage) = &options.stage else { return Ok(Imported { api, published: None }) };
+            let key = options.requires_key().then_some(options.quota.as_ref());
+            let published =
+                publish::publish(client, (self.kind, &api), stage, key, &self.operations).await?;
+            Ok(Imported { api, published: Some(published) })
+        })
+    }
+
+    /// The plan and its result as JSON.
+    pub fn to_json(&self, Imported { api, published }: &Imported) -> Value {
+        let mut result = json!({
+            "api": api, "changes": self.planned["changes"], "warnings": self.planned["warnings"],
+            "repairs": self.repairs, "withoutIntegration": self.unproxied,
+        });
+        if let Some(change) = &self.quota_change {
+            result["quotaChange"] = json!(change);
+        }
+        if let Some(published) = published {
+            published.extend(&mut result);
+        }
+        result
+    }
+}
+
+async fn notes(
+    client: &dyn Client,
+    options: &Options,
+    kind: ApiType,
+    name: &str,
+    body: &[u8],
+) -> anyhow::Result<Vec<String>> {
+    let mut notes = Vec::new();
+    let has_payloads =
+        || text_file::decode(body).is_ok_and(|text| text.contains("payloadFormatVersion"));
+    if kind == ApiType::Rest && options.kind.is_none() && has_payloads() {
+        notes.push(
+            "the document has a payloadFormatVersion, which only HTTP APIs use; add --type http to \
+             create one".to_owned(),
+        );
+    }
+    if options.new
+        && let Some(id) = kind.visible(client, name).await?.first()
+    {
+        notes.push(format!("the API {id} is also named {name}; this import creates another API"));
+    }
+    Ok(notes)
+}
+
+/// Chooses the API's type, and adapts the document to it.
+async fn prepare(
+    client: &dyn Client,
+    options: &Options,
+    mut source: Source,
+) -> anyhow::Result<Prepared> {
+    let invalid = |why: String| anyhow::anyhow!("can't import {}: {why}", source.name);
+    let mut document = match Document::parse(&source.bytes) {
+        Err(why) if options.adapts() => return Err(invalid(why)),
+        parsed => parsed.ok(),
+    };
+    if let (Some(document), Some(backend), None) = (&mut document, &options.backend, &options.api) {
+        // Without a name, every import would create another API.
+        let host = || backend.split('/').nth(2).unwrap_or(backend).to_owned();
+        let name = options.name.clone().or_else(|| document.title()).unwrap_or_else(host);
+        document.set_title(&name);
+    }
+    let title =
+        document.as_ref().and_then(Document::title).or_else(|| openapi::title(&source.bytes));
+    let kind = match (options.kind, options.api.as_ref().or(title.as_ref())) {
+        (Some(kind), _) => kind,
+        (None, Some(api)) if !options.new => type_of(client, api).await?,
+        (None, _) => ApiType::Rest,
+    };
+    ensure!(
+        kind == ApiType::Http || options.stage.as_deref() != Some(DEFAULT),
+        "only HTTP APIs have a $default stage; choose another name or add --type http"
+    );
+    if let Some(document) = &mut document {
+        let mut http_features = (kind == ApiType::Http).then(String::new);
+        if kind == ApiType::Http
+            && options.adapts()
+            && let Some(id) = find(client, options, kind, &title.unwrap_or_default()).await?
+        {
+            let api = client.call("GET", &kind.path(&id), None).await?;
+            http_features = Some(text(&api["tags"][FEATURES_TAG]).to_owned());
+        }
+        let additions = adapter::Options {
+            backend: options.backend.clone(),
+            validate: options.validate,
+            require_api_key: options.requires_key(),
+            http_features,
+            max_copied: source.max_expansion,
+        };
+        document.adapt(&additions).map_err(invalid)?;
+        source.bytes = document.changed().unwrap_or(source.bytes);
+    }
+    Ok(Prepared { kind, source, document })
+}
+
+/// The methods that lack an integration. They are an error if the API is to be deployed.
+fn without_integration(operations: &[Operation], options: &Options) -> anyhow::Result<Vec<String>> {
+    let lacking = operations.iter().filter(|operation| !operation.has_integration);
+    let lacking: Vec<String> = lacking.map(|it| format!("{} {}", it.method, it.path)).collect();
+    if options.stage.is_some() {
+        ensure!(!operations.is_empty(), "can't deploy the API: the document has no operations");
+        ensure!(
+            lacking.is_empty(),
+            "can't deploy the API, because these methods have no integration: {}; add --backend URL \
+             to proxy them",
+            lacking.join(", ")
+        );
+    }
+    Ok(lacking)
+}
+
+/// Fails before any change if the import would open protected methods, or lock callers out.
+async fn check_access(
+    client: &dyn Client,
+    options: &Options,
+    (kind, known): (ApiType, Option<&str>),
+    operations: &[Operation],
+) -> anyhow::Result<()> {
+    if options.stage.is_some() && options.requires_key() {
+        let listed = client.call("GET", "/usageplans?limit=1", None).await;
+        listed.context("can't provide an API key: failed to read the usage plans")?;
+    }
+    // Scripts that use none of the newer options keep working as before.
+    let Some(api) = known.filter(|_| options.adapts() && !options.allow_unprotected) else {
+        return Ok(());
+    };
+    let losses = protection::losses(client, (kind, api), operations).await;
+    let losses = losses.context(
+        "can't check which methods are protected; add --allow-unprotected to skip the check",
+    )?;
+    ensure!(
+        losses.is_empty(),
+        "this import would remove the protection of {}; add --require-api-key, declare the \
+         authorizer in the document, or confirm with --allow-unprotected",
+        losses.join(", ")
+    );
+    Ok(())
+}
+
+/// REST, unless only an HTTP API has this name or id.
+async fn type_of(client: &dyn Client, api: &str) -> anyhow::Result<ApiType> {
+    let is_http = ApiType::Rest.visible(client, api).await?.is_empty()
+        && !ApiType::Http.visible(client, api).await?.is_empty();
+    Ok(if is_http { ApiType::Http } else { ApiType::Rest })
+}
+
+async fn of_rest_api(
+    client: &dyn Client,
+    options: &Options,
+    body: Vec<u8>,
+) -> anyhow::Result<Import> {
+    let settings = settings(options);
+    let create = |kind: EndpointType| {
+        format!("/restapis?mode=import&{settings}&endpointConfigurationTypes={}", kind.as_aws())
+    };
+    let mut known = options.api.clone();
+    if known.is_none() && (!options.new || options.name.is_some()) {
+        // This finds the document's title and its errors. Only a private API can have all that a
+        // document can contain.
+        let any = create(EndpointType::Private);
+        let planned = client.send_document("POST", &dry(&any), body.clone()).await?;
+        known = find(client, options, ApiType::Rest, text(&planned["name"])).await?;
+    }
+    let (verb, target) = match &known {
+        Some(id) => {
+            let api = ApiType::Rest.path(id);
+            check_type(client, &api, options.endpoint_type).await?;
+            ("PUT", format!("{api}?mode={}&{settings}", word(options.mode)))
+        }
+        None => ("POST", create(options.endpoint_type.unwrap_or(EndpointType::Edge))),
+    };
+    Ok(Import { known, verb, target, body })
+}
+
+async fn of_http_api(
+    client: &dyn Client,
+    options: &Options,
+    source: &Source,
+) -> anyhow::Result<Import> {
+    if options.mode == Mode::Merge || options.endpoint_type.is_some() {
+        bail!("--mode merge and --endpoint-type are only for REST APIs, but this is an HTTP API");
+    }
+    let text =
+        text_file::decode(&source.bytes).with_context(|| format!("can't read {}", source.name))?;
+    let title = openapi::title(&source.bytes).unwrap_or_default();
+    let known = find(client, options, ApiType::Http, &title).await?;
+    let api = known.as_ref().map_or_else(|| "/v2/apis".to_owned(), |id| ApiType::Http.path(id));
+    let (base_path, fail) = (word(options.base_path), options.fail_on_warnings);
+    let target = format!("{api}?basepath={base_path}&failOnWarnings={fail}");
+    Ok(Import { known, verb: "PUT", target, body: json!({"body": text}).to_string().into() })
+}
+
+/// The parameters that say how the document is read.
+fn settings(options: &Options) -> String {
+    let base_path = word(options.base_path);
+    format!("basepath={base_path}&failonwarnings={}", options.fail_on_warnings)
+}
+
+/// Fails if the requested endpoint type differs from the existing API's.
+async fn check_type(
+    client: &dyn Client,
+    api: &str,
+    wanted: Option<EndpointType>,
+) -> anyhow::Result<()> {
+    let Some(wanted) = wanted else { return Ok(()) };
+    let answer = client.call("GET", api, None).await?;
+    let found = answer["endpointConfiguration"]["types"][0].as_str().unwrap_or_default();
+    if found != wanted.as_aws() {
+        bail!(
+            "the API's endpoint type is {found}, and an import cannot change it; use \
+             `aws apigateway update-rest-api`"
+        );
+    }
+    Ok(())
+}
+
+/// The target of a dry run, which reports the changes without making them.
+pub fn dry(target: &str) -> String {
+    format!("{target}&turnpike-dry-run=true")
+}
+
+/// The API that a document with this title is for, if there is one; two of the same name are for
+/// the caller to tell apart.
+async fn find(
+    client: &dyn Client,
+    options: &Options,
+    kind: ApiType,
+    name: &str,
+) -> anyhow::Result<Option<String>> {
+    if options.name.as_ref().is_some_and(|wanted| wanted != name) {
+        bail!(
+            "--name must equal the document's title, '{name}'; to update an API with a different \
+             name, use --api ID"
+        );
+    }
+    if options.api.is_some() || options.new {
+        return Ok(options.api.clone());
+    }
+    let mut found = kind.named(client, name).await?;
+    // A title is a name, even if it reads like the id of another API.
+    found.retain(|id| id != name);
+    if found.len() > 1 {
+        bail!(
+            "{} APIs are named '{name}': {}; choose one with --api ID",
+            found.len(),
+            found.join(", ")
+        );
+    }
+    Ok(found.pop())
+}
