@@ -1,5 +1,6 @@
 //! The commands: a node to serve, and a client of the nodes that do.
 
+mod apis;
 mod audit;
 mod authority;
 mod aws_callers;
@@ -35,6 +36,7 @@ mod headings;
 mod import;
 mod isolation;
 mod items;
+mod keys;
 mod log;
 mod logs;
 #[cfg(test)]
@@ -95,6 +97,8 @@ enum Sub {
     Env(env::Arguments),
     Cluster(cluster::Arguments),
     Import(import::Arguments),
+    Apis(apis::Arguments),
+    Keys(keys::Arguments),
     Export(export::Arguments),
     Migrate(migrate::Arguments),
     Convert(convert::Arguments),
@@ -176,6 +180,8 @@ fn carry_out(
         Sub::Env(arguments) => env::run(&arguments),
         Sub::Cluster(arguments) => block_on(cluster::run(arguments)),
         Sub::Import(arguments) => block_on(import::run(arguments)),
+        Sub::Apis(arguments) => block_on(arguments.run()),
+        Sub::Keys(arguments) => block_on(arguments.run()),
         Sub::Export(arguments) => block_on(export::run(&arguments)),
         Sub::Migrate(arguments) => block_on(Box::pin(arguments.run())),
         Sub::Convert(arguments) => block_on(convert::run(&arguments)),

@@ -65,7 +65,7 @@ impl PublicUrl {
     }
 
     /// The address of another host, with the same scheme and port.
-    pub(crate) fn with_host(&self, name: String) -> ApiAddress {
+    pub fn with_host(&self, name: String) -> ApiAddress {
         let port = self.host.port().map(|port| format!(":{port}")).unwrap_or_default();
         ApiAddress { scheme: self.scheme, host: name + &port, path: String::new() }
     }
