@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::failure::Result;
 use turnpike_aws::protocol;
 
+/// The path at which [`Host::send`] runs an import as `turnpike import` does.
+pub const IMPORT_PATH: &str = "/_import";
+
 /// A node, for one request of a browser. Calls come from that browser's address.
 pub trait Host {
     /// Where the browser is.

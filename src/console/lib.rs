@@ -35,8 +35,9 @@ mod failure;
 mod host;
 mod text;
 
+pub use call::read_json;
 pub use failure::Failure;
-pub use host::{Host, Login, Person, Proof, Request, Site};
+pub use host::{Host, IMPORT_PATH, Login, Person, Proof, Request, Site};
 pub use open_id::OpenId;
 pub use server::Console;
 

@@ -22,6 +22,9 @@ impl Call {
     /// The command that does the same. It has no passwords and no private keys.
     pub(crate) fn command(&self) -> String {
         let mut rest = self.input.clone();
+        for omitted in self.words().filter_map(|word| word.strip_prefix('-')) {
+            take(&mut rest, omitted);
+        }
         let mut lines = vec![match self.operation.split_once(" | ") {
             Some((_, start)) => fill(start, &mut |name| {
                 take(&mut rest, name);

@@ -8,6 +8,7 @@
 //!   a member of the input;
 //! - `{member}` alone for one that the page's address has, `header:value` for a header field, and
 //!   `@member` for the one that is the whole body;
+//! - `-member` for one that the command omits;
 //! - behind ` | `, the beginning of the command, unless that is `aws SERVICE OPERATION`; the whole
 //!   command if it ends with `;`.
 
@@ -16,6 +17,7 @@ mod wire;
 
 use serde_json::Value;
 
+pub use wire::read_json;
 pub(crate) use wire::{accepted, whole};
 
 /// An operation with its input.

@@ -81,6 +81,11 @@ impl Call {
     }
 }
 
+/// The JSON of a successful response, or else the response's error.
+pub async fn read_json(response: HttpResponse) -> Result<Value> {
+    Ok(serde_json::from_slice(&whole(accepted(response).await?).await?).unwrap_or_default())
+}
+
 /// The response if it is a success, and otherwise its message.
 pub(crate) async fn accepted(response: HttpResponse) -> Result<HttpResponse> {
     let status = response.status();

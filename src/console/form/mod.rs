@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use crate::call::Call;
 use crate::failure::Result;
 use crate::text::{capitalized, extend};
+use crate::visit::Visit;
 use field::Field;
 
 pub(crate) use submit::Outcome;
@@ -23,6 +24,8 @@ pub(crate) use submit::Outcome;
 type Plan = Box<dyn Fn(Call) -> Result<Vec<Call>>>;
 /// Shows the answer to a call.
 type Show = fn(&Call, &Value) -> Markup;
+/// Shows the answer to a call if it has something that no page shows later.
+type Receipt = fn(&Visit, &Value) -> Option<Markup>;
 /// Writes the items of a list as a file.
 type Format = fn(&[Value]) -> std::io::Result<String>;
 
@@ -56,6 +59,7 @@ pub(crate) struct Form {
     review: Option<Show>,
     cautious: Option<warnings::Cautious>,
     trial: Option<(&'static str, Show)>,
+    receipt: Option<Receipt>,
     end: End,
 }
 
@@ -90,6 +94,7 @@ impl Form {
             review: None,
             cautious: None,
             trial: None,
+            receipt: None,
             end: End::Back,
         }
     }
@@ -163,6 +168,25 @@ impl Form {
     /// Staying open, with the answer below it.
     pub(crate) fn show(self, show: Show) -> Self {
         Self { end: End::Show(show), ..self }
+    }
+
+    /// Keeps the form open if `receipt` has something to show.
+    pub(crate) fn receipt(self, receipt: Receipt) -> Self {
+        Self { receipt: Some(receipt), ..self }
+    }
+
+    /// Replaces the flags in a command's message with the labels of the fields that have their names.
+    fn with_labels(&self, message: &str) -> String {
+        let mut message = message.to_owned();
+        for Field { name, label, .. } in &self.fields {
+            for value in [" <URL>", " <NAME>", " <COUNT/PERIOD>", " URL", ""] {
+                for quote in ["'", ""] {
+                    message = message
+                        .replace(&format!("{quote}--{name}{value}{quote}"), &format!("“{label}”"));
+                }
+            }
+        }
+        message
     }
 
     /// Saving the answer as a file.

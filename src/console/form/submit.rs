@@ -80,6 +80,9 @@ impl Form {
             return Ok(Outcome::File(name, HttpResponse::Ok().body(file)));
         }
         let (known, answer) = run(visit, &calls).await?;
+        if let Some(receipt) = self.receipt.and_then(|receipt| receipt(visit, &answer)) {
+            return Ok(Outcome::Shown(receipt));
+        }
         Ok(match &self.end {
             End::Show(show) => Outcome::Shown(show(last, &answer)),
             End::Go(template) => Outcome::Done(visit.href_of(template, &known), None),
@@ -144,7 +147,9 @@ impl Form {
         let Some(show) = self.review else { return Ok(None) };
         let mut request = call.request()?;
         request.message = request.message.query("turnpike-dry-run", &true.into());
-        let answer = call.read(visit.host.send(Some(&visit.login), request).await).await?;
+        let answer = call.read(visit.host.send(Some(&visit.login), request).await).await;
+        let answer =
+            answer.map_err(|it| Failure { message: self.with_labels(&it.message), ..it })?;
         let mut changes: Vec<_> = answer.list("changes").iter().map(Value::to_string).collect();
         changes.sort();
         let question = digest(&json!([call.operation, call.input, changes]).to_string());

@@ -4,6 +4,7 @@ use futures_util::future::join_all;
 
 use super::api::{self, import};
 use super::prelude::*;
+use turnpike_reference::summary;
 
 /// Maximum number of stages that the list shows for one API.
 const MAX_STAGES: usize = 3;
@@ -16,7 +17,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
         Link("Name", "name", "/{apis}/{id}"),
         Badge("Protocol", "protocol"),
         Id("ID", "id"),
-        Text("Description", "description"),
+        Shown("Description", "description", |text| short(&summary(text.str("")))),
         Shown("Stages", "stages", stage_links),
         Figure("Requests/s", "rate"),
     ];
@@ -103,21 +104,17 @@ pub(super) async fn create(visit: &Visit) -> Result<Page<'_>> {
     let socket = build("websocket", "Build WebSocket API", CREATE_V2)
         .with(json!({"protocolType": "WEBSOCKET"}))
         .fields(vec![selection.preset("$request.body.action")]);
-    let of_rest = "apigateway ImportRestApi POST /restapis?mode=import @body";
-    let of_rest = import::form("import-rest", "Import REST API", of_rest).then("/restapis/{id}");
-    let of_http =
-        import::form("import-http", "Import HTTP API", "apigatewayv2 ImportApi PUT /v2/apis");
     let kinds = [
         (
             "REST API",
             "Validates, transforms, caches and meters requests. You can test it here before you \
              deploy it. If you are not sure, start with this type.",
-            vec![rest.then("/restapis/{id}"), of_rest],
+            vec![rest.then("/restapis/{id}"), import::create(true)],
         ),
         (
             "HTTP API",
             "Routes requests to backends and functions, with JWT authorizers and CORS.",
-            vec![http.fields(vec![target]), of_http.then("/apis/{apiId}")],
+            vec![http.fields(vec![target]), import::create(false)],
         ),
         ("WebSocket API", "Keeps connections open, for chat and real-time updates.", vec![socket]),
     ];

@@ -4,6 +4,7 @@
 //! Calls are signed with the credentials of the person's session and handed to the same code as
 //! those from the network, with the browser's address as their source.
 
+mod import;
 mod sessions;
 
 use std::net::IpAddr;
@@ -22,7 +23,7 @@ use futures_util::stream::LocalBoxStream;
 use super::admin;
 use super::shared::Shared;
 use turnpike_aws::protocol;
-use turnpike_console::{Failure, Host, Login, Person, Proof, ROOT, Request, Site};
+use turnpike_console::{Failure, Host, IMPORT_PATH, Login, Person, Proof, ROOT, Request, Site};
 use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::wire::{Answer, Call, Error};
 use turnpike_control::{Authentication, listener};
@@ -238,6 +239,14 @@ impl Host for Browser {
     ) -> LocalBoxFuture<'a, HttpResponse> {
         Box::pin(async move {
             let call = self.call(login, request);
+            if let Some(login) = login.filter(|_| call.path == IMPORT_PATH) {
+                let control = &self.shared.control;
+                let session = match control.authenticate(&call) {
+                    Ok(caller) => import::Session { host: self, control, login, caller },
+                    Err(error) => return listener::respond(error.answer()),
+                };
+                return Box::pin(session.import(&call)).await;
+            }
             listener::respond(match call.path.split('/').nth(1) {
                 Some("_turnpike" | "docs") => return admin::call(&self.request, call).await,
                 Some("_aws") => self.connections(call).await.unwrap_or_else(|| {

@@ -1,38 +1,124 @@
-//! Imports of OpenAPI documents. What one would change is shown before it does.
+//! Imports of OpenAPI documents. The node runs the code of `turnpike import`, and the fields are
+//! named after its flags. The form shows the changes before it makes them.
 
 use super::Api;
+use crate::host::IMPORT_PATH;
 use crate::pages::prelude::*;
+
+const MORE: &str = "More options";
 
 /// Imports into an API that is there.
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let api = Api::of(visit).await?;
     let mut page = api.page("Import");
     let modes = "merge=Merge into the existing API|overwrite=Overwrite the existing API";
-    let form = match api.is_rest() {
-        true => form("import", "Import", &api.operation("PutApi PUT ~?mode={mode} @body"))
-            .fields(vec![Choice.of("mode", "Mode").among(modes)]),
-        false => form("import", "Import", &api.operation("ReimportApi PUT ~")),
-    };
+    let mut fields = Vec::from_iter(api.is_rest().then(|| Choice.of("mode", "Mode").among(modes)));
+    fields.push(
+        Flag.of("allow-unprotected", "Allow the removal of keys and authorizers").folded(MORE),
+    );
+    let form =
+        form("import", "Import", api.is_rest(), fields).with(json!({"api": visit.name("api")}));
     page.inline("Update the API from OpenAPI", form.then(".."));
     Ok(page)
 }
 
-/// The form of an operation that imports.
-pub(crate) fn form(id: &str, title: &str, operation: &str) -> Form {
-    let document =
-        Document.of("body", "OpenAPI document").required().hint("JSON or YAML.").written_in("yaml");
-    Form::new(id, title, operation).fields(vec![document]).review(changes)
+/// The form that creates an API from a document.
+pub(crate) fn create(is_rest: bool) -> Form {
+    let name =
+        Line.of("name", "Name").hint("Requires a backend URL. Default: the document's title.");
+    let name = name.folded(MORE);
+    let form = if is_rest {
+        let types = "=Edge-optimized|regional=Regional|private=Private networks only";
+        let endpoint = Choice.of("endpoint-type", "Endpoint type").among(types).folded(MORE);
+        form("import-rest", "Import REST API", true, vec![name, endpoint])
+            .then("/restapis/{api/id}")
+    } else {
+        form("import-http", "Import HTTP API", false, vec![name]).then("/apis/{api/apiId}")
+    };
+    form.with(json!({"new": true}))
 }
 
-fn changes(_: &Call, answer: &Value) -> Markup {
+fn form(id: &str, title: &str, is_rest: bool, own: Vec<Field>) -> Form {
+    let main = vec![
+        Line.of("file", "Document URL")
+            .hint("Such as http://localhost:8000/openapi.json. The node downloads it."),
+        Document
+            .of("body", "OpenAPI document")
+            .hint("Instead of a URL. Swagger 2.0, OpenAPI 3.0 or OpenAPI 3.1, in JSON or YAML.")
+            .written_in("yaml"),
+        Line.of("backend", "Backend URL").hint("Operations without an integration are sent there."),
+        Line.of("stage", "Stage").hint("If set, the API is deployed to this stage."),
+        Line.of("quota", "Quota").hint("Such as 1000/day. Creates a usage plan and an API key."),
+        Flag.of("require-api-key", "Require an API key"),
+        Flag.of("validate", "Validate requests"),
+    ];
+    let base_paths = "=Leave it out|prepend=Put it before every path|split=Omit its first segment";
+    let more = vec![
+        Choice.of("base-path", "The document's base path").among(base_paths).folded(MORE),
+        Flag.of("fail-on-warnings", "Fail on warnings").folded(MORE),
+    ];
+    let operation = format!("turnpike Import POST {IMPORT_PATH} -body | turnpike import {{file}}");
+    Form::new(id, title, &operation)
+        .with(json!({"type": if is_rest { "rest" } else { "http" }}))
+        .fields([main, own, more].concat())
+        .plan(|mut call| {
+            if call.input["file"].is_null() == call.input["body"].is_null() {
+                return Err(Failure::invalid("Enter either “Document URL” or “OpenAPI document”."));
+            }
+            if let Value::Object(members) = &mut call.input {
+                members.entry("file").or_insert("openapi.yaml".into());
+                members.retain(|_, value| *value != false);
+            }
+            Ok(vec![call])
+        })
+        .review(changes)
+        .receipt(deployed)
+}
+
+fn changes(call: &Call, answer: &Value) -> Markup {
     let all = answer.list("changes");
+    let notes = answer.list("notes").iter().chain(answer.get("quotaChange"));
+    let unproxied = answer.list("withoutIntegration").len();
     html! {
         h2 { "Pending changes to " (short(answer.str("name"))) }
+        @for note in notes { p.note.warn { (view::sentence(note)) } }
         @for warning in answer.list("warnings") { p.note.warn { (warning.str("")) } }
+        @for info in answer.list("importInfo") { p.note { (info.str("")) } }
+        @if unproxied > 0 {
+            p.note.warn { "Methods without an integration: " (unproxied) ". Enter a backend URL to proxy them." }
+        }
         @if all.is_empty() { p { "No changes. The API already matches the document." } }
-        ul.steps { @for change in all { li {
-            (view::badge(change.str("change"))) " " (change.str("kind")) " "
-            code { (short(change.str("name"))) }
-        } } }
+        ul.steps {
+            @for change in all { li {
+                (view::badge(change.str("change"))) " " (change.str("kind")) " "
+                code { (short(change.str("name"))) }
+            } }
+            @for repair in answer.list("repairs") { li {
+                (view::badge("adapted")) " " code { (short(repair.str("place"))) } " "
+                (repair.str("change"))
+            } }
+        }
+        @if let Some(stage) = call.input["stage"].as_str() {
+            p { "The API will be deployed to the stage " code { (stage) } "." }
+        }
     }
+}
+
+/// The URL and the key of an API that the import has deployed.
+fn deployed(visit: &Visit, answer: &Value) -> Option<Markup> {
+    let url = answer["url"].as_str()?;
+    let api =
+        if answer.at("api/id").is_null() { "/apis/{api/apiId}" } else { "/restapis/{api/id}" };
+    let mut facts = vec![("Invoke URL", view::copyable(url))];
+    facts.extend(answer.at("apiKey/value").as_str().map(|key| ("API key", view::copyable(key))));
+    facts.push(("Example call", view::copyable(answer.str("command"))));
+    Some(html! {
+        @if answer["isLive"] == true {
+            p.note.good { "The API is imported and deployed." }
+        } @else {
+            p.note.warn { "The API is imported. The stage's rollout decides whether it goes live." }
+        }
+        (view::facts(&facts))
+        a.button.primary href=(visit.href_of(&format!("{api}/stages/{{stage}}"), answer)) { "Open the stage" }
+    })
 }
