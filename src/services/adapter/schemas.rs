@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Number, Value, json};
 
 use super::{Log, models_pointer};
 use crate::openapi::extensions::ANY_METHOD;
@@ -237,12 +237,29 @@ fn remove_invalid(keywords: &mut Keywords, changes: &mut Vec<String>) {
             all.retain(|item| seen.insert(item.to_string()));
             changes.extend((all.len() < count).then(|| format!("removed duplicates in {keyword}")));
         }
+        if !are_valid(keywords, &[keyword])
+            && let Some(number) = as_number(&keywords[keyword])
+        {
+            keywords[keyword] = number;
+            if are_valid(keywords, &[keyword]) {
+                changes.push(format!("converted {keyword} to the number {}", keywords[keyword]));
+            }
+        }
         let companion = if keyword == "exclusiveMaximum" { "maximum" } else { keyword };
         if !are_valid(keywords, &[keyword, companion]) {
             keywords.shift_remove(keyword);
             changes.push(format!("removed {keyword}, whose value is not valid in a model"));
         }
     }
+}
+
+/// Converts a limit that is written as `"1200"` or `1200.0`.
+fn as_number(value: &Value) -> Option<Value> {
+    let number: Number =
+        value.as_number().cloned().or_else(|| value.as_str()?.trim().parse().ok())?;
+    let whole =
+        number.as_f64().filter(|it| number.is_f64() && it.fract() == 0.0 && it.abs() < 9e18);
+    Some(whole.map_or(number.into(), |whole| (whole as i64).into()))
 }
 
 fn are_valid(keywords: &Keywords, names: &[&str]) -> bool {

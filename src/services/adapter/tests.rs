@@ -17,6 +17,11 @@ fn schemas_are_converted_to_draft_4() {
     for (schema, expected) in [
         (json!(true), json!({})),
         (json!({"items": false}), json!({"items": {"not": {}}})),
+        (json!({"maxLength": 1200.0, "minItems": "2"}), json!({"maxLength": 1200, "minItems": 2})),
+        (
+            json!({"maximum": "1.5", "maxLength": 1.5, "title": "1"}),
+            json!({"maximum": 1.5, "title": "1"}),
+        ),
         (json!({"const": 1}), json!({"enum": [1]})),
         (json!({"exclusiveMaximum": 5}), json!({"maximum": 5, "exclusiveMaximum": true})),
         (json!({"exclusiveMinimum": 5}), json!({"minimum": 5, "not": {"enum": [5]}})),

@@ -2,6 +2,7 @@
 
 use super::comments;
 use super::interface::{Interface, Operation};
+use turnpike_reference::summary;
 
 /// Writes a README: `template` with the API's texts, the client's functions, and what is the
 /// language's own.
@@ -21,7 +22,8 @@ pub(super) fn write(
     let functions: Vec<String> = named.iter().map(function).collect();
     let functions = functions.join("\n");
     let name = comments::markdown(&interface.name);
-    let description = comments::markdown(interface.description.as_deref().unwrap_or_default());
+    let description =
+        comments::markdown(&summary(interface.description.as_deref().unwrap_or_default()));
     let mut values =
         vec![("name", name.as_str()), ("description", &description), ("functions", &functions)];
     values.extend(own.iter().map(|(place, value)| (*place, value.as_str())));
