@@ -3,32 +3,28 @@
 //! These are the environment, the profile in the shared files (with its role, process or web
 //! identity), a web identity in the environment, the container, and the instance. A configured
 //! source that fails ends the search: using the rights of another identity instead would be wrong.
-//! Source: "Standardized credential providers", AWS SDKs and Tools Reference Guide. SSO logins are
-//! left out, because `credential_process = aws configure export-credentials --format process`
-//! covers them.
+//! Source: "Standardized credential providers", AWS SDKs and Tools Reference Guide. SSO and MFA apply
+//! only to a person's command (`person.rs`).
 
-use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use tokio::io::AsyncReadExt;
-use tokio::process::Command;
 
 use super::environment::Environment;
 use super::profiles::Profiles;
 use super::profiles::Section;
 use super::session::Session;
 use super::sts::{Role, Sts};
-use super::{Error, metadata};
+use super::{Error, metadata, person, process};
 use crate::client::fetching::Fetcher;
 
 /// Timeout for the whole search.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum length of a chain of profiles that are each other's source.
 const MAX_SOURCE_PROFILES: usize = 5;
-/// Maximum length of the output of a credential process, in bytes.
-const MAX_PROCESS_OUTPUT: u64 = 64 * 1024;
+/// Timeout for a search during which a person may have to sign in.
+const PERSONAL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Searches for credentials. Cheap to clone.
 #[derive(Clone)]
@@ -72,9 +68,9 @@ impl Chain {
                 ))
             })
         };
-        let late =
-            |_| Error::NoCredentials(format!("the search timed out after {SEARCH_TIMEOUT:?}"));
-        tokio::time::timeout(SEARCH_TIMEOUT, search).await.map_err(late)?
+        let limit = if self.environment.is_personal { PERSONAL_TIMEOUT } else { SEARCH_TIMEOUT };
+        let late = |_| Error::NoCredentials(format!("the search timed out after {limit:?}"));
+        tokio::time::timeout(limit, search).await.map_err(late)?
     }
 
     fn of_environment(&self) -> Result<Option<Session>, String> {
@@ -89,7 +85,7 @@ impl Chain {
             return Ok(None);
         };
         let session_name = get("AWS_ROLE_SESSION_NAME").unwrap_or(SESSION_NAME);
-        let role = Role { arn, session_name, external_id: None, duration: None };
+        let role = Role { arn, session_name, external_id: None, duration: None, mfa: None };
         self.by_token(file, &role).await.map(Some)
     }
 
@@ -107,7 +103,13 @@ impl Chain {
         named: bool,
     ) -> Result<Option<Session>, String> {
         match profiles.profile(name) {
-            Some(section) => self.of_section(profiles, name, section, MAX_SOURCE_PROFILES).await,
+            Some(section) => match self.of_section(profiles, name, section, MAX_SOURCE_PROFILES).await? {
+                None if self.environment.is_personal => self.of_machine(profiles, section).await?.map(Some).ok_or_else(|| {
+                    "it has no keys, SSO session, role or credential_process; to use this machine's \
+                     role, set its credential_source to Ec2InstanceMetadata or EcsContainer".to_owned()
+                }),
+                found => Ok(found),
+            },
             None if named => Err("the profile does not exist".to_owned()),
             None => Ok(None),
         }
@@ -125,17 +127,18 @@ impl Chain {
             let get = |name: &str| {
                 section.get(name).map(String::as_str).filter(|value| !value.is_empty())
             };
-            let Some(arn) = get("role_arn") else { return said(section).await };
+            let Some(arn) = get("role_arn") else { return self.own(profiles, name, section).await };
             let session_name = get("role_session_name").unwrap_or(SESSION_NAME);
             // What is no number doesn't count, as in other tools that read the file.
             let duration = get("duration_seconds").and_then(|seconds| seconds.parse().ok());
-            let role = Role { arn, session_name, external_id: get("external_id"), duration };
+            let mut role =
+                Role { arn, session_name, external_id: get("external_id"), duration, mfa: None };
             if let Some(file) = get("web_identity_token_file") {
                 return self.by_token(file, &role).await.map(Some);
             }
             let by = match (get("source_profile"), get("credential_source")) {
                 // A profile that is its own source has keys beside its role.
-                (Some(source), _) if source == name => said(section).await?,
+                (Some(source), _) if source == name => self.own(profiles, name, section).await?,
                 (Some(source), _) => {
                     let section = profiles
                         .profile(source)
@@ -146,12 +149,8 @@ impl Chain {
                     self.of_section(profiles, source, section, depth).await?
                 }
                 (None, Some("Environment")) => self.of_environment()?,
-                (None, Some("EcsContainer")) => {
-                    metadata::of_container(&self.environment, &self.fetcher).await?
-                }
-                (None, Some("Ec2InstanceMetadata")) => {
-                    let (environment, fetcher) = (&self.environment, &self.fetcher);
-                    Some(metadata::of_instance(environment, profiles, fetcher).await?)
+                (None, Some("EcsContainer" | "Ec2InstanceMetadata")) => {
+                    self.of_machine(profiles, section).await?
                 }
                 (None, _) => {
                     return Err("the profile sets role_arn without a usable source_profile or \
@@ -164,8 +163,52 @@ impl Chain {
                  provided no credentials"
                     .to_owned()
             })?;
+            if let Some(serial) = get("mfa_serial").filter(|_| self.environment.is_personal) {
+                role.mfa = Some((serial, person::mfa_code(serial).await?));
+            }
             self.sts.assume(&by, &role).await.map(Some)
         })
+    }
+
+    /// The credentials of the container or the instance, if a profile's `credential_source` names it.
+    async fn of_machine(
+        &self,
+        profiles: &Profiles,
+        section: &Section,
+    ) -> Result<Option<Session>, String> {
+        let Self { environment, fetcher, .. } = self;
+        match section.get("credential_source").map(String::as_str) {
+            Some("EcsContainer") => metadata::of_container(environment, fetcher).await,
+            Some("Ec2InstanceMetadata") => {
+                metadata::of_instance(environment, profiles, fetcher).await.map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// The keys in a profile, or from its credential process or its sign-in.
+    async fn own(
+        &self,
+        profiles: &Profiles,
+        name: &str,
+        section: &Section,
+    ) -> Result<Option<Session>, String> {
+        let get =
+            |name: &str| section.get(name).map(String::as_str).filter(|value| !value.is_empty());
+        let names = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];
+        if let Some(session) = keys(names, get)? {
+            return Ok(Some(session));
+        }
+        let environment = &*self.environment;
+        match get("credential_process") {
+            Some(command) => {
+                process::run(environment, "credential_process", command, &[]).await.map(Some)
+            }
+            None if environment.is_personal => {
+                person::signed_in((environment, &self.sts), profiles, name, section).await
+            }
+            None => Ok(None),
+        }
     }
 }
 
@@ -182,41 +225,6 @@ fn keys<'v>(
     let Some(id) = get(key) else { return Ok(None) };
     let secret = get(secret).ok_or_else(|| format!("{key} is set, but {secret} is missing"))?;
     Ok(Some(Session::new(id, secret, get(token).map(str::to_owned), None)))
-}
-
-/// The keys in a profile, or from its credential process.
-async fn said(section: &Section) -> Result<Option<Session>, String> {
-    let get = |name: &str| section.get(name).map(String::as_str).filter(|value| !value.is_empty());
-    let names = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];
-    if let Some(session) = keys(names, get)? {
-        return Ok(Some(session));
-    }
-    match get("credential_process") {
-        Some(command) => process(command).await.map(Some),
-        None => Ok(None),
-    }
-}
-
-/// Runs a credential process. It is killed when the search ends.
-async fn process(command: &str) -> Result<Session, String> {
-    let failed = |error: std::io::Error| format!("failed to run credential_process: {error}");
-    let mut child = Command::new("sh")
-        .args(["-c", command])
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .map_err(failed)?;
-    let mut printed = String::new();
-    if let Some(stdout) = child.stdout.take() {
-        stdout.take(MAX_PROCESS_OUTPUT).read_to_string(&mut printed).await.map_err(failed)?;
-    }
-    let status = child.wait().await.map_err(failed)?;
-    if !status.success() {
-        return Err(format!("credential_process failed with {status}"));
-    }
-    metadata::read(&printed)
 }
 
 #[cfg(test)]

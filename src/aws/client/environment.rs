@@ -8,7 +8,12 @@ use super::profiles::Profiles;
 
 /// The variables of a process at its start. Values may be secrets, so there is no `Debug`.
 #[derive(Default)]
-pub struct Environment(HashMap<String, String>);
+pub struct Environment {
+    variables: HashMap<String, String>,
+    /// Whether a person has named the profile in a command. That person can answer prompts, and no
+    /// other identity may replace the profile's.
+    pub(super) is_personal: bool,
+}
 
 impl Environment {
     /// The variables of this process.
@@ -17,17 +22,17 @@ impl Environment {
             let (name, value) = (name.into_string().ok()?, value.into_string().ok()?);
             (name.starts_with("AWS_") || name == "HOME").then_some((name, value))
         });
-        Self(variables.collect())
+        Self { variables: variables.collect(), is_personal: false }
     }
 
     /// The variables that select a named profile, and nothing else. The process's keys, region and
     /// endpoints are meant for another account, and would take precedence over the profile.
     pub fn of_profile(name: &str) -> Self {
-        let Self(mut variables) = Self::of_this_process();
+        let mut variables = Self::of_this_process().variables;
         let kept = ["HOME", "AWS_CONFIG_FILE", "AWS_SHARED_CRED", "AWS_EC2_", "AWS_CONTAINER_"];
         variables.retain(|name, _| kept.iter().any(|start| name.starts_with(start)));
         variables.insert("AWS_PROFILE".to_owned(), name.to_owned());
-        Self(variables)
+        Self { variables, is_personal: true }
     }
 
     /// Sets the endpoint of all services to an emulator's URL, if there is one. An emulator accepts
@@ -37,20 +42,21 @@ impl Environment {
         let Some(url) = url else { return self };
         // A shell that has run `turnpike env` names the cluster as the endpoint of its services.
         let cluster = std::env::var("TURNPIKE_ADMIN_URL").ok();
-        self.0.retain(|_, value| Some(&*value) != cluster.as_ref());
+        self.variables.retain(|_, value| Some(&*value) != cluster.as_ref());
         let mut set = vec![("AWS_ENDPOINT_URL", url)];
         if self.get("AWS_ACCESS_KEY_ID").is_none() {
             set.extend([("AWS_ACCESS_KEY_ID", "test"), ("AWS_SECRET_ACCESS_KEY", "test")]);
         }
         // A profile that ignores endpoints must not send the emulator's calls to AWS.
         set.push(("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "false"));
-        self.0.extend(set.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())));
+        self.variables
+            .extend(set.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())));
         self
     }
 
     /// The value of a variable, if it is set and not empty.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        self.0.get(name).map(String::as_str).filter(|value| !value.is_empty())
+        self.variables.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
     /// Whether a variable is `true`.
@@ -100,11 +106,7 @@ impl Environment {
 
 impl<const N: usize> From<[(&str, &str); N]> for Environment {
     fn from(variables: [(&str, &str); N]) -> Self {
-        Self(
-            variables
-                .into_iter()
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .collect(),
-        )
+        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        Self { variables: variables.into(), is_personal: false }
     }
 }

@@ -12,6 +12,7 @@ pub(super) type Section = BTreeMap<String, String>;
 pub(super) struct Profiles {
     profiles: BTreeMap<String, Section>,
     services: BTreeMap<String, Section>,
+    sso_sessions: BTreeMap<String, Section>,
 }
 
 impl Profiles {
@@ -26,6 +27,9 @@ impl Profiles {
                 }
                 ("services", name) => {
                     this.services.entry(name.to_owned()).or_default().extend(section)
+                }
+                ("sso-session", name) => {
+                    this.sso_sessions.entry(name.to_owned()).or_default().extend(section)
                 }
                 ("", "default") => {
                     this.profiles.entry("default".to_owned()).or_default().extend(section)
@@ -42,6 +46,11 @@ impl Profiles {
     /// A profile's settings.
     pub(super) fn profile(&self, name: &str) -> Option<&Section> {
         self.profiles.get(name)
+    }
+
+    /// The settings of an `sso-session` section.
+    pub(super) fn sso_session(&self, name: &str) -> Option<&Section> {
+        self.sso_sessions.get(name)
     }
 
     /// A setting of one service, in the services section that a profile names: `endpoint_url`.

@@ -68,6 +68,7 @@ impl Roles {
                     session_name: SESSION_NAME,
                     external_id: None,
                     duration: None,
+                    mfa: None,
                 };
                 sts.assume(&by, &role).await.map_err(|why| Error::Role { role: arn.clone(), why })
             })

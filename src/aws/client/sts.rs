@@ -30,6 +30,8 @@ pub(super) struct Role<'a> {
     pub(super) external_id: Option<&'a str>,
     /// How long the session lasts, in seconds, if not as long as STS chooses.
     pub(super) duration: Option<u32>,
+    /// The serial number of an MFA device, and its code.
+    pub(super) mfa: Option<(&'a str, String)>,
 }
 
 /// Refusals that may pass: STS could not reach who issued a token, or has too many calls.
@@ -43,6 +45,9 @@ impl Sts {
         form.extend(role.external_id.map(|id| ("ExternalId", id)));
         let duration = role.duration.map(|seconds| seconds.to_string());
         form.extend(duration.as_deref().map(|seconds| ("DurationSeconds", seconds)));
+        if let Some((serial, code)) = &role.mfa {
+            form.extend([("SerialNumber", *serial), ("TokenCode", code)]);
+        }
         self.ask("AssumeRole", &form, Some(by)).await
     }
 
