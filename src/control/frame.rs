@@ -175,12 +175,18 @@ impl Context {
             let output = retry_on_conflict(async || self.attempt().await).await;
             let output = output.map_err(|error| protocol.translate(error.or_exhausted()))?;
             audit::responded(operation, &output);
-            let response = match output {
-                Output::Members(members) => protocol.respond(operation, &self.call, members),
-                Output::Response(response) => response,
-            };
-            Ok(self.warnings.attach(response, self.operation(), &self.caller))
+            Ok(self.warnings.attach(self.encode(output), self.operation(), &self.caller))
         }))
+    }
+
+    /// Encodes an operation's output in the service's protocol.
+    pub fn encode(&self, output: Output) -> Answer {
+        match output {
+            Output::Members(members) => {
+                self.service.protocol.respond(self.route.operation, &self.call, members)
+            }
+            Output::Response(response) => response,
+        }
     }
 
     async fn attempt(&self) -> Result<Output, Error> {

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
-use serde_json::json;
 
 use crate::item::Item;
 use crate::records::Records;
@@ -97,11 +96,11 @@ async fn copy_all(run: &Run<'_>) -> Result<()> {
 
 /// Returns a side's account, and its cluster ID, which is empty at AWS.
 async fn account(side: &Side) -> Result<(Account, String)> {
-    let caller = side.action("sts", ["GetCallerIdentity", "2011-06-15"], &json!({})).await?;
-    let (id, region) = (text(&caller["Account"]).to_owned(), side.region().to_owned());
+    let [id, cluster] = side.identify().await?;
+    let region = side.region().to_owned();
     ensure!(!id.is_empty(), "the response to GetCallerIdentity has no account");
     let partition = turnpike_model::arn::partition(&region).to_owned();
-    Ok((Account { partition, region, id }, text(&caller["TurnpikeCluster"]).to_owned()))
+    Ok((Account { partition, region, id }, cluster))
 }
 
 /// Makes the wildcards in resource policies match the cluster's APIs. A denial would otherwise stop

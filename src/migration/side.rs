@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::{Bytes, BytesMut};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use turnpike_aws::client::{As, Aws, Environment, retry_after};
 use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, TARGET, query, xml};
 use turnpike_http::client::{Proxy, Upstream, builder};
 use turnpike_identity::sigv4::{self, Credentials};
+use turnpike_model::json::text;
+use turnpike_model::migration::RELEASE_HEADER;
 use turnpike_observe::clock::Clock;
 
 /// The name of both versions of API Gateway in endpoints and signatures.
@@ -31,7 +33,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(30);
 const RESOURCES_WEIGHT: u32 = 4;
 
 /// An error response. It fails one resource; any other error ends the run.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub(crate) struct Rejected {
     pub(crate) status: u16,
@@ -48,6 +50,8 @@ pub struct Side {
     interval: Duration,
     next: [Cell<Instant>; 2],
     calls: Cell<u64>,
+    is_cluster: Cell<bool>,
+    has_documents: Cell<bool>,
 }
 
 enum Access {
@@ -103,12 +107,31 @@ impl Side {
             interval,
             next: [now, now].map(Cell::new),
             calls: Cell::new(0),
+            is_cluster: Cell::new(false),
+            has_documents: Cell::new(false),
         })
     }
 
     /// The region that calls are signed for.
     pub fn region(&self) -> &str {
         &self.region
+    }
+
+    /// Returns the side's account, and its cluster ID, which is empty at AWS.
+    pub(crate) async fn identify(&self) -> Result<[String; 2]> {
+        let caller = self.action("sts", ["GetCallerIdentity", "2011-06-15"], &json!({})).await?;
+        self.is_cluster.set(caller["TurnpikeCluster"].is_string());
+        Ok(["Account", "TurnpikeCluster"].map(|name| text(&caller[name]).to_owned()))
+    }
+
+    /// Whether the side has identified itself as a cluster.
+    pub(crate) fn is_cluster(&self) -> bool {
+        self.is_cluster.get()
+    }
+
+    /// Whether the side is a cluster with the routes for documents, which came with release 0.4.0.
+    pub(crate) fn has_documents(&self) -> bool {
+        self.has_documents.get()
     }
 
     /// The number of requests so far, including repeated ones.
@@ -268,6 +291,7 @@ impl Side {
         let (status, headers) = (response.status().as_u16(), response.headers().clone());
         let body = read_body(response, MAX_RESPONSE).await.map_err(silent)?;
         if (200..300).contains(&status) {
+            self.has_documents.set(self.has_documents() || headers.contains_key(RELEASE_HEADER));
             return Ok(body);
         }
         let header = |name: &str| headers.get(name)?.to_str().ok();
@@ -322,8 +346,6 @@ fn is_read(request: &Request) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

@@ -18,6 +18,7 @@ pub mod json;
 pub mod layer;
 pub mod log_delivery;
 pub mod logs;
+pub mod migration;
 mod package;
 pub mod portal;
 pub mod portal_site;

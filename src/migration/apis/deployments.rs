@@ -1,28 +1,27 @@
 //! Rebuilds the deployments that stages serve.
 //!
-//! The source has no operation that reads a deployment, but a stage's export describes it. The export
-//! is imported into the cluster's draft and deployed, and the draft is then restored.
+//! The source has no operation that reads a deployment, but a stage's export describes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use super::auto_deploy::{self, require_complete_draft};
-use super::draft::{self, part_name};
+use super::auto_deploy::require_complete_draft;
+use super::losses::has_type_list;
 use super::parts::{self, DOCUMENTATION};
+use super::rebuild::{borrowing_draft, rebuild};
 use super::version::{Place, Protocol, imported, normalize_creation_time};
 use crate::arns;
-use crate::compare::{differences, fingerprint, is_same};
+use crate::compare::fingerprint;
 use crate::item::Item;
-use crate::members::without;
 use crate::records::Record;
 use crate::report::Level;
 use crate::run::Run;
 use crate::side::{GATEWAY, Rejected, Side};
 use turnpike_aws::protocol::Request;
 use turnpike_mapping::query::encoded;
-use turnpike_model::json::{members, text};
+use turnpike_model::json::text;
 
 const VERSIONS: &str = "documentation/versions";
 
@@ -37,8 +36,16 @@ pub(super) struct Deployments {
 
 struct Served {
     members: Value,
-    /// The export of a stage, or the reason why there is none.
-    export: Result<Value, String>,
+    export: Export,
+}
+
+/// The result of exporting a stage.
+enum Export {
+    Document(Value),
+    /// The reason why no run will get an export, so that the draft has to serve.
+    Impossible(String),
+    /// A later run may get the export, so the draft is no substitute.
+    Failed(Rejected),
 }
 
 /// The deployment that a stage is pinned to. A stage that deploys automatically serves the draft.
@@ -62,7 +69,10 @@ impl Deployments {
     }
 
     pub(super) fn exports(&self) -> impl Iterator<Item = &Value> {
-        self.served.values().filter_map(|served| served.export.as_ref().ok())
+        self.served.values().filter_map(|served| match &served.export {
+            Export::Document(export) => Some(export),
+            _ => None,
+        })
     }
 
     /// Reads the exports of the served deployments, and reports the others. A deployment that has
@@ -71,6 +81,7 @@ impl Deployments {
         &mut self,
         run: &Run<'_>,
         place: &Place,
+        draft: &Value,
         stages: &[Value],
         item: &Item,
     ) -> Result<()> {
@@ -79,7 +90,7 @@ impl Deployments {
             let Some(id) = pinned(stage) else { continue };
             let members = all.remove(id);
             if !self.served.contains_key(id) {
-                let export = export(run.source, place, text(&stage["stageName"])).await?;
+                let export = export(run.source, place, draft, text(&stage["stageName"])).await?;
                 self.served
                     .insert(id.to_owned(), Served { members: members.unwrap_or_default(), export });
             }
@@ -118,7 +129,9 @@ impl Deployments {
     /// Reports a stage whose deployment was rebuilt before something that it refers to had moved.
     pub(super) fn report_outdated(&self, run: &Run<'_>, item: &Item, place: &Place) {
         let Some(id) = pinned(&item.source).filter(|id| self.present.contains(*id)) else { return };
-        let Some(Served { export: Ok(export), .. }) = self.served.get(id) else { return };
+        let Some(Served { export: Export::Document(export), .. }) = self.served.get(id) else {
+            return;
+        };
         if run
             .records
             .get(&record_name(place, id))
@@ -142,12 +155,13 @@ impl Deployments {
             let body = json!({"description": served.members["description"]});
             let deploy = async || run.target.call(GATEWAY, "POST", &target, &body).await.map(drop);
             match &served.export {
-                Ok(export) => {
+                Export::Failed(error) => return Err(error.clone().into()),
+                Export::Document(export) => {
                     rebuild(run, item, place, export, deploy).await?;
                     let record = Record { source: renamed_arns(run, export), ..Record::default() };
                     run.records.set(run.target, &record_name(place, id), Some(record)).await?;
                 }
-                Err(reason) => {
+                Export::Impossible(reason) => {
                     require_complete_draft(run, place)?;
                     let message = format!(
                         "The stage serves the API's draft, which may have undeployed changes, because {reason}."
@@ -182,7 +196,7 @@ async fn list(side: &Side, place: &Place) -> Result<BTreeMap<String, Value>> {
     Ok(side.list(&place.below("deployments")).await?.into_iter().map(by_id).collect())
 }
 
-async fn export(side: &Side, place: &Place, stage: &str) -> Result<Result<Value, String>> {
+async fn export(side: &Side, place: &Place, draft: &Value, stage: &str) -> Result<Export> {
     let target = match place.protocol {
         Protocol::Rest => {
             format!("{}/exports/oas30?extensions=apigateway%2Cauthorizers", place.stage(stage))
@@ -191,137 +205,25 @@ async fn export(side: &Side, place: &Place, stage: &str) -> Result<Result<Value,
             "exports/OAS30?includeExtensions=true&outputType=JSON&stageName={}",
             encoded(stage)
         )),
-        Protocol::WebSocket => return Ok(Err("a WebSocket API has no export".to_owned())),
+        Protocol::WebSocket => {
+            return Ok(Export::Impossible("a WebSocket API has no export".to_owned()));
+        }
     };
-    match side.get(GATEWAY, &target).await {
-        // The draft is no substitute for an export that a later run may be able to read.
-        Err(error) if error.downcast_ref::<Rejected>().is_some_and(|it| it.status == 400) => {
-            Ok(Err(error.to_string()))
+    let error = match side.get(GATEWAY, &target).await {
+        Ok(export) if export.to_string().contains("x-amazon-apigateway-integration") => {
+            return Ok(Export::Document(export));
         }
-        Ok(export) if !export.to_string().contains("x-amazon-apigateway-integration") => {
-            Ok(Err("its export has no integrations".to_owned()))
-        }
-        result => result.map(Ok),
-    }
-}
-
-/// Runs `change`, and then restores the cluster's draft. After an interruption, the API's record
-/// makes the next run restore it.
-async fn borrowing_draft<T>(
-    run: &Run<'_>,
-    item: &Item,
-    place: &Place,
-    change: impl AsyncFnOnce(&Value) -> Result<T>,
-) -> Result<T> {
-    let (record, draft) = (place.record_name(), parts::read_cluster(run, place, item).await?);
-    let previous = run.mark_pending(&record).await?;
-    auto_deploy::pause(run, place).await?;
-    let result = change(&draft).await;
-    let changed = parts::read_cluster(run, place, item).await?;
-    draft::write(run, item, place, &draft, Some(changed)).await?;
-    let restored = parts::read_cluster(run, place, item).await?;
-    if !is_same("", &draft["parts"], &restored["parts"]) {
-        // The record is still pending, so this fails.
-        require_complete_draft(run, place)?;
-    }
-    // The restored draft may spell the same meaning differently, which is no change by the user.
-    let previous = previous.map(|it| match it.target == fingerprint(&draft) {
-        true => Record { target: fingerprint(&restored), ..it },
-        false => it,
-    });
-    run.records.set(run.target, &record, previous).await?;
-    result
-}
-
-/// Deploys an export. If it matches the draft, the draft is deployed, because an export lacks details.
-async fn rebuild(
-    run: &Run<'_>,
-    item: &Item,
-    place: &Place,
-    export: &Value,
-    deploy: impl AsyncFn() -> Result<()>,
-) -> Result<()> {
-    let mut export = export.clone();
-    run.renames.apply(&mut export);
-    let changes = borrowing_draft(run, item, place, async |draft| {
-        // An export always has a version, but no patch can restore the draft's.
-        if let Some(info) = export.get_mut("info").and_then(Value::as_object_mut) {
-            info.remove("version");
-            info.extend(draft["api"].get("version").map(|it| ("version".to_owned(), it.clone())));
-        }
-        if draft["api"]["disableExecuteApiEndpoint"] == true
-            && !export.to_string().contains(r#""disableExecuteApiEndpoint":true"#)
-        {
-            let message = "The default endpoint is disabled in the draft and in the cluster, but not in the stage's export.";
-            item.report(Level::Warning, message, "If callers still use it, enable it in the cluster and deploy the API.");
-        }
-        let (target, body) = match place.is_rest() {
-            true => (format!("{}?mode=overwrite&ignore=documentation", place.path()), export),
-            false => (place.path(), json!({"body": export.to_string()})),
-        };
-        let response = run.target.call(GATEWAY, "PUT", &target, &body).await?;
-        let changes = undeployed(draft, &parts::read_cluster(run, place, item).await?);
-        if !changes.is_empty() {
-            deploy().await?;
-            let warnings: Vec<String> =
-                serde_json::from_value(response["warnings"].clone()).unwrap_or_default();
-            if !warnings.is_empty() {
-                item.report_all(
-                    Level::Warning,
-                    "The import of the stage's export had warnings.",
-                    warnings,
-                    "Test the affected methods.",
-                );
-            }
-        }
-        Ok(changes)
+        Ok(_) => return Ok(Export::Impossible("its export has no integrations".to_owned())),
+        Err(error) => error.downcast::<Rejected>()?,
+    };
+    let model = parts::models(draft).find(|(_, schema)| has_type_list(schema));
+    Ok(match (error.status, model) {
+        (400, _) => Export::Impossible(error.message),
+        (500, Some((name, _))) if !side.has_documents() => Export::Impossible(format!(
+            "its export fails, probably for the list of types in the model {name}"
+        )),
+        _ => Export::Failed(error),
     })
-    .await?;
-    if changes.is_empty() {
-        return deploy().await;
-    }
-    let message = "When the stage moved, its deployment differed from the API's draft. The stage serves the deployment.";
-    item.report_all(
-        Level::Warning,
-        message,
-        changes,
-        "Review these parts before the next deployment, which publishes the draft.",
-    );
-    Ok(())
-}
-
-/// Names the parts in which a draft differs from an imported export. An export omits parts that
-/// nothing refers to, so their absence does not count.
-fn undeployed(draft: &Value, served: &Value) -> Vec<String> {
-    let settings = |it: &Value| without(&it["api"], &["name", "description", "version", "tags"]);
-    let settings = differences(&settings(draft), &settings(served));
-    let mut all: Vec<_> = settings
-        .iter()
-        .filter_map(|it| Some(format!("setting {}", it.split(' ').next()?)))
-        .collect();
-    let (draft, served) = (&draft["parts"], &served["parts"]);
-    let is_entry = |path: &str| {
-        path.contains("/methods/")
-            || path.starts_with("routes/")
-            || path.starts_with("gatewayresponses/")
-    };
-    let behavior = |part: &Value| without(part, &["description"]);
-    for (path, part) in members(draft).filter(|(path, _)| !path.starts_with(DOCUMENTATION)) {
-        match served.get(path) {
-            Some(other) if !is_same("", &behavior(part), &behavior(other)) => {
-                all.push(format!("{} differs", part_name(draft, path)))
-            }
-            None if is_entry(path) => {
-                all.push(format!("{} is only in the draft", part_name(draft, path)))
-            }
-            _ => {}
-        }
-    }
-    let extra = members(served).filter(|(path, _)| is_entry(path) && draft.get(path).is_none());
-    all.extend(
-        extra.map(|(path, _)| format!("{} is only in the deployment", part_name(served, path))),
-    );
-    all
 }
 
 /// Creates the documentation version that a stage names, from the stage's export.

@@ -4,9 +4,12 @@ mod stages;
 
 mod deployments;
 
+mod rebuild;
+
 mod draft;
 
 mod auto_deploy;
+mod losses;
 mod parts;
 mod version;
 
@@ -117,8 +120,8 @@ async fn read_api(
         run.options.skip_drafts && has_moved && stages.iter().all(|it| deployments.is_current(it));
     let mut draft = None;
     if !is_skipped {
-        draft = Some(parts::read(run.source, &place, api, about).await?);
-        deployments.read_source(run, &place, &stages, about).await?;
+        let draft = draft.insert(parts::read(run.source, &place, api, about).await?);
+        deployments.read_source(run, &place, draft, &stages, about).await?;
     }
     Ok(Api { place, name, stack, draft, stages, deployments, present })
 }

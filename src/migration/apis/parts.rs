@@ -13,6 +13,7 @@ use crate::run::Run;
 use crate::side::{GATEWAY, Side};
 use crate::tags::remove_system_tags;
 use turnpike_mapping::query::encoded;
+use turnpike_model::http::FEATURES_TAG;
 use turnpike_model::json::{members, take, text};
 
 // botocore: apigateway RestApi
@@ -131,7 +132,7 @@ pub(super) async fn read(side: &Side, place: &Place, api: Value, item: &Item) ->
     }
     match place.protocol {
         Protocol::Rest => reader.rest(item).await?,
-        Protocol::Http | Protocol::WebSocket => reader.v2().await?,
+        Protocol::Http | Protocol::WebSocket => reader.v2(&api).await?,
     }
     Ok(json!({"api": api, "parts": reader.parts}))
 }
@@ -142,6 +143,12 @@ pub(super) async fn read_cluster(run: &Run<'_>, place: &Place, item: &Item) -> R
         read(run.target, place, run.target.get(GATEWAY, &place.path()).await?, item).await?;
     crate::members::take_unknown(&mut draft);
     Ok(draft)
+}
+
+/// The names and the schemas of a draft's models.
+pub(super) fn models(draft: &Value) -> impl Iterator<Item = (&str, Value)> {
+    let models = members(&draft["parts"]).filter(|(path, _)| path.starts_with("models/"));
+    models.filter_map(|(_, it)| Some((text(&it["name"]), text(&it["schema"]).parse().ok()?)))
 }
 
 /// GetRestApi returns a policy with its quotes escaped once more.
@@ -187,9 +194,10 @@ impl Reader<'_> {
             .map(drop)
     }
 
-    async fn v2(&mut self) -> Result<()> {
+    async fn v2(&mut self, api: &Value) -> Result<()> {
         let is_websocket = self.place.protocol == Protocol::WebSocket;
-        if is_websocket {
+        // An HTTP API has models only in a cluster, and only with this tag.
+        if is_websocket || (self.side.is_cluster() && api["tags"].get(FEATURES_TAG).is_some()) {
             self.add("models", "modelId", V2_MODEL).await?;
         }
         self.add("authorizers", "authorizerId", V2_AUTHORIZER).await?;

@@ -1,20 +1,23 @@
 //! Whose credentials these are.
 
 use super::{Target, told};
-use turnpike_control::wire::Members;
 use turnpike_control::wire::query::Output;
+use turnpike_control::wire::{Answer, Error, Members};
+use turnpike_model::migration::RELEASE_HEADER;
 
 impl Target<'_> {
-    /// Terraform and the CLI begin with it. They ignore the cluster's ID, which is for migrations.
-    pub(super) fn get_caller_identity(&self) -> Output {
+    /// Terraform and the CLI begin with it. They ignore the cluster's ID and the release, which are
+    /// for migrations.
+    pub(super) fn get_caller_identity(&self) -> Result<Answer, Error> {
         let caller = &self.caller.principal;
-        Ok(Some(
-            Members::new()
-                .set("Arn", caller.arn.as_str())
-                .set("UserId", caller.id.as_str())
-                .set("Account", caller.account.as_str())
-                .set("TurnpikeCluster", format!("{:x}", self.control.catalog.cluster().cluster())),
-        ))
+        let members = Members::new()
+            .set("Arn", caller.arn.as_str())
+            .set("UserId", caller.id.as_str())
+            .set("Account", caller.account.as_str())
+            .set("TurnpikeCluster", format!("{:x}", self.control.catalog.cluster().cluster()));
+        let mut response = self.context.encode(members.into());
+        response.headers.push((RELEASE_HEADER, env!("CARGO_PKG_VERSION").to_owned()));
+        Ok(response)
     }
 
     /// Keys of other accounts are unknown here. Those of sessions are written down nowhere.
