@@ -83,7 +83,14 @@ impl Item {
         advice: &str,
     ) {
         let (resource, message, advice) = (self.label.clone(), message.into(), advice.to_owned());
-        self.findings.borrow_mut().push(Finding { level, resource, message, details, advice });
+        self.findings.borrow_mut().push(Finding {
+            level,
+            resource,
+            message,
+            details,
+            advice,
+            cause: String::new(),
+        });
     }
 
     /// Reports an error response as the failure of `part`, and returns `None` for it. Other errors
@@ -95,6 +102,9 @@ impl Item {
         };
         let advice = match error.status {
             401 | 403 => "Grant the permission, and run the command again.",
+            _ if error.message.contains("Timeout should be between") => {
+                "Start the nodes with a higher --max-integration-timeout-ms, and run the command again."
+            }
             _ => "Fix the cause and run the command again, or configure this part in the cluster.",
         };
         self.report(Level::Error, format!("{part} did not move: {error}"), advice);

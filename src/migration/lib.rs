@@ -22,6 +22,7 @@ mod run;
 mod tags;
 
 mod arns;
+mod causes;
 mod compare;
 mod item;
 mod members;

@@ -9,7 +9,7 @@ use crate::records::Records;
 use crate::report::{Level, Report};
 use crate::run::{Account, Options, Run};
 use crate::side::{GATEWAY, Side};
-use crate::{apis, domains, functions, keys, plans, supporting, usage, web_acls};
+use crate::{apis, causes, domains, functions, keys, plans, supporting, usage, web_acls};
 use turnpike_identity::policy::Wildcards;
 use turnpike_model::json::text;
 
@@ -66,6 +66,7 @@ impl Migration {
         // The records of a failed run still save the next run some work.
         copied.and(run.records.save(target).await)?;
         let mut report = run.report.into_inner();
+        causes::assign(&mut report.findings);
         report.findings.sort_by(|a, b| (a.level, &a.resource).cmp(&(b.level, &b.resource)));
         Ok(Report { source_calls: source.calls(), ..report })
     }

@@ -61,6 +61,9 @@ pub struct Finding {
     pub details: Vec<String>,
     /// The action for the user.
     pub advice: String,
+    /// For an error, the problem that it follows from. Errors with one cause have one remedy.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cause: String,
 }
 
 impl Report {

@@ -67,6 +67,8 @@ pub(crate) struct Run<'a> {
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Decision {
     Copy,
+    /// An earlier copy did not end, so changes in the cluster cannot be told from its remains.
+    Resume,
     /// Both sides are the same.
     Adopt,
     /// The source has not changed since the last copy.
@@ -93,9 +95,12 @@ impl Run<'_> {
         let record = self.records.get(&name);
         let decision = decide(item, &source, record.as_ref(), self.options.overwrite);
         let mut is_present = !matches!(decision, Decision::Clash | Decision::Deleted);
+        report_resumption(item, decision);
         match (decision, &item.target) {
-            (Decision::Copy, _) if self.options.dry_run => {}
-            (Decision::Copy, _) => is_present = self.copy(item, source, copy).await?,
+            (Decision::Copy | Decision::Resume, _) if self.options.dry_run => {}
+            (Decision::Copy | Decision::Resume, _) => {
+                is_present = self.copy(item, source, copy).await?
+            }
             (Decision::Adopt | Decision::Keep, Some(target)) => {
                 let old = record.unwrap_or_default();
                 let mut new = old.clone();
@@ -112,11 +117,8 @@ impl Run<'_> {
             }
             (Decision::Deleted, _) => {
                 let message = "The resource was deleted in the cluster, and was not copied again.";
-                item.report(
-                    Level::Warning,
-                    message,
-                    "Run the command with --overwrite to restore it.",
-                );
+                let advice = "Run the command with --overwrite to restore it.";
+                item.report(Level::Warning, message, advice);
             }
             (_, target) => {
                 let message = match decision {
@@ -135,7 +137,7 @@ impl Run<'_> {
         self.count(item.kind, |counts| match decision {
             _ if item.has_failed() => &mut counts.failed,
             Decision::Copy if item.target.is_none() => &mut counts.created,
-            Decision::Copy => &mut counts.updated,
+            Decision::Copy | Decision::Resume => &mut counts.updated,
             _ => &mut counts.unchanged,
         });
         self.add_findings(item);
@@ -229,12 +231,21 @@ fn decide(item: &Item, source: &str, record: Option<&Record>, overwrite: bool) -
     };
     let has_failed = record.findings.iter().any(|finding| finding.level == Level::Error);
     match (record.source == source, record.target == fingerprint(target)) {
-        _ if record.is_pending() => Decision::Copy,
+        _ if record.is_pending() => Decision::Resume,
         (true, true) if !has_failed => Decision::Keep,
         (_, true) => Decision::Copy,
         (_, false) if overwrite => Decision::Copy,
         (true, false) => Decision::Keep,
         (false, false) => Decision::Conflict,
+    }
+}
+
+fn report_resumption(item: &Item, decision: Decision) {
+    if let (Decision::Resume, Some(target)) = (decision, &item.target) {
+        let message = "An earlier run did not finish this resource, so the cluster's version was \
+                       replaced, including any changes that were made to it since.";
+        let advice = "If you have changed these members in the cluster, change them again.";
+        item.report_all(Level::Warning, message, differences(&item.source, target), advice);
     }
 }
 
@@ -262,7 +273,7 @@ mod tests {
         use Decision::*;
         let (value, print) = (|it: u8| json!({"a": it}), |it: u8| fingerprint(&json!({"a": it})));
         // The source, the target, their values after the last copy, and the decisions without and
-        // with --overwrite.
+        // with --overwrite. The values of an interrupted copy are zero.
         for (source, target, last, expected) in [
             (1, None, None, [Copy, Copy]),
             (1, None, Some((1, 1)), [Deleted, Copy]),
@@ -271,12 +282,13 @@ mod tests {
             (1, Some(2), Some((1, 2)), [Keep, Keep]),
             (2, Some(1), Some((1, 1)), [Copy, Copy]),
             (1, Some(2), Some((1, 1)), [Keep, Copy]),
+            (1, Some(2), Some((0, 0)), [Resume, Resume]),
             (2, Some(3), Some((1, 1)), [Conflict, Copy]),
         ] {
             let item = Item::new("kind", "id", "", value(source), target.map(value));
             let record = last.map(|(a, b)| Record {
                 source: print(a),
-                target: print(b),
+                target: if b == 0 { String::new() } else { print(b) },
                 findings: Vec::new(),
             });
             let found = [false, true].map(|it| decide(&item, &print(source), record.as_ref(), it));

@@ -241,7 +241,11 @@ async fn report_portals(run: &Run<'_>) -> Result<()> {
         let item = Item::about(kind, "list", "");
         match found(run.source.list(path).await) {
             Ok(Some(all)) if !all.is_empty() => {
-                let ids = all.iter().map(|it| text(&it[id]).to_owned()).collect();
+                let label = |it: &Value| {
+                    let name = &it.get("portalContent").unwrap_or(it)["displayName"];
+                    format!("{} ({})", text(name), text(&it[id]))
+                };
+                let ids = all.iter().map(label).collect();
                 item.report_all(
                     Level::Warning,
                     format!("These {kind}s did not move."),

@@ -14,15 +14,17 @@ pub(super) fn text(report: &Report) -> String {
         let counts = [created, updated, deleted, unchanged, failed].map(ToString::to_string);
         [(*kind).to_owned()].into_iter().chain(counts).collect()
     };
-    let head = ["RESOURCE", "CREATED", "UPDATED", "DELETED", "UNCHANGED", "FAILED"];
+    let head = if report.dry_run {
+        ["RESOURCE", "TO CREATE", "TO UPDATE", "TO DELETE", "UNCHANGED", "WOULD FAIL"]
+    } else {
+        ["RESOURCE", "CREATED", "UPDATED", "DELETED", "UNCHANGED", "FAILED"]
+    };
     let mut parts =
         vec![output::table(&head, &report.resources.iter().map(row).collect::<Vec<_>>())];
     let mut groups = BTreeMap::<_, Vec<&Finding>>::new();
     for finding in &report.findings {
-        groups
-            .entry((finding.level, &finding.message, &finding.details))
-            .or_default()
-            .push(finding);
+        let subject = if finding.cause.is_empty() { &finding.message } else { &finding.cause };
+        groups.entry((finding.level, subject)).or_default().push(finding);
     }
     parts.extend(groups.values().map(|group| describe(group)));
     if let Some(policy) = &report.node_policy {
@@ -34,23 +36,41 @@ pub(super) fn text(report: &Report) -> String {
     parts.join("\n\n")
 }
 
-/// Describes findings that differ only in their resources.
+/// Describes findings that have the same cause or the same message.
 fn describe(group: &[&Finding]) -> String {
-    let Finding { level, message, details, advice, .. } = group[0];
+    let first = group.iter().find(|it| it.message.ends_with(&it.cause)).unwrap_or(&group[0]);
+    let Finding { level, message, details, advice, cause, .. } = first;
     let level = match level {
         Level::Error => "error",
         Level::Warning => "warning",
         Level::Note => "note",
     };
-    let resources = listed(group.iter().map(|finding| &finding.resource));
+    let (same, others): (Vec<&Finding>, Vec<_>) =
+        group.iter().partition(|it| it.message == *message);
+    let resources = listed(same.iter().map(|finding| finding.resource.clone()).collect());
     let mut lines = vec![format!("{level}: {}", resources.join(", ")), format!("  {message}")];
-    lines.extend(listed(details.iter()).iter().map(|detail| format!("  - {detail}")));
+    let named =
+        same.iter().flat_map(|it| it.details.iter().map(|part| format!("{}: {part}", it.resource)));
+    let details = if same.iter().all(|it| it.details == *details) {
+        details.clone()
+    } else {
+        named.collect()
+    };
+    lines.extend(listed(details).iter().map(|detail| format!("  - {detail}")));
+    if !others.is_empty() {
+        lines.push("  These errors have the same cause:".to_owned());
+        let line = |it: &&Finding| {
+            format!("{}: {}", it.resource, it.message.split(": ").next().unwrap_or(cause))
+        };
+        lines
+            .extend(listed(others.iter().map(line).collect()).iter().map(|it| format!("  - {it}")));
+    }
     lines.push(format!("  {advice}"));
     output::lines(lines)
 }
 
-fn listed<'a>(all: impl ExactSizeIterator<Item = &'a String>) -> Vec<String> {
+fn listed(all: Vec<String>) -> Vec<String> {
     let more = all.len().saturating_sub(MAX_LISTED);
     let more = (more > 0).then(|| format!("and {more} more (see --output json)"));
-    all.take(MAX_LISTED).cloned().chain(more).collect()
+    all.into_iter().take(MAX_LISTED).chain(more).collect()
 }

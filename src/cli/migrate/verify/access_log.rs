@@ -50,6 +50,9 @@ pub(super) fn read(path: &Path) -> Result<String> {
 /// Adds the requests of a log. The first of `prefixes` that a path starts with is removed.
 pub(super) fn collect(text: &str, prefixes: &[&str], requests: &mut Requests) {
     let (mut log, mut rest) = (Log { prefixes, requests }, text.trim_start());
+    if log.table(rest) {
+        return;
+    }
     while !rest.is_empty() {
         // A JSON document can span many lines, and several can share a line.
         let length = if let Some((value, length)) = leading_json(rest) {
@@ -77,6 +80,31 @@ struct Log<'a> {
 }
 
 impl Log<'_> {
+    /// Reads a CSV export of CloudWatch Logs, whose columns the user chooses. Returns `false` if the
+    /// first line does not name a column with messages, or columns with methods and paths.
+    fn table(&mut self, text: &str) -> bool {
+        let first = text.lines().next().unwrap_or_default();
+        // Spreadsheets save with the separator of their locale.
+        let separator = first.bytes().find(|byte| b",;\t".contains(byte)).unwrap_or(b',');
+        let mut reader = csv::ReaderBuilder::new()
+            .delimiter(separator)
+            .flexible(true)
+            .from_reader(text.as_bytes());
+        let names = reader.headers().cloned().unwrap_or_default();
+        let column = |name: &str| names.iter().position(|it| it.trim().eq_ignore_ascii_case(name));
+        let message = column("@message").or_else(|| column("message"));
+        let has_fields = METHOD.iter().chain(&ROUTE).any(|name| column(name).is_some());
+        if first.starts_with(['{', '[']) || (message.is_none() && !has_fields) {
+            return false;
+        }
+        for row in reader.records().flatten() {
+            if !self.named(|name| row.get(column(name)?).filter(|cell| !cell.is_empty())) {
+                self.line(message.and_then(|at| row.get(at)).unwrap_or_default().trim(), 1);
+            }
+        }
+        true
+    }
+
     fn value(&mut self, value: &Value, depth: usize) {
         match value {
             _ if depth > MAX_DEPTH => self.unknown(),
