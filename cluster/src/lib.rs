@@ -7,6 +7,7 @@
 //! [`Cluster::settled`] waits for the other nodes. [`Cluster::send`] carries typed messages,
 //! [`Cluster::keep_blob`] stores what is too large for a document, and [`Cluster::backup`] and
 //! [`Cluster::restore`] export all documents and blobs and import them again.
+//! [`Cluster::fork`] makes a private copy on which transactions can be tried.
 //!
 //! The crate does not interpret documents. Keys that start with `cluster/` are reserved for its
 //! own.
@@ -68,6 +69,7 @@ mod store;
 mod clock;
 mod codec;
 mod disk;
+mod fork;
 mod frames;
 mod samples;
 mod shelf;
@@ -82,6 +84,7 @@ pub use cluster::Cluster;
 pub use config::{Config, RESERVE, Start, Timing, Tuning};
 pub use documents::Document;
 pub use feed::{Changed, ChangedKey, Kind, Watch, WatchError};
+pub use fork::Fork;
 pub use health::Health;
 pub use level::{LEVEL as RELEASE_LEVEL, level_of_data};
 pub use membership::{MemberStatus, MembershipError};

@@ -14,7 +14,7 @@ use crate::documents::{Document, Documents, Listing};
 use crate::feed::{ChangedKey, Kind};
 use crate::level::Level;
 use crate::raft::{Command, Outcome};
-use crate::transaction::{Change, Condition, Transaction};
+use crate::transaction::{Change, Condition, TransactError, Transaction};
 use crate::{Index, NodeId};
 
 /// Number of recent proposals whose outcomes are remembered, so that a proposal that arrives twice
@@ -87,6 +87,24 @@ impl State {
             command => self.apply_one((index, 0), command, &mut changed),
         };
         (outcome, changed)
+    }
+
+    /// A copy of the documents, without the state of proposals and members.
+    pub(crate) fn fork(&self) -> Self {
+        Self { documents: self.documents.fork(), applied: self.applied, ..Self::default() }
+    }
+
+    /// Applies a transaction that is in no log. Only a fork may do so.
+    pub(crate) fn apply_locally(
+        &mut self,
+        transaction: &Transaction,
+    ) -> Result<Index, TransactError> {
+        self.applied += 1;
+        if let Some((condition, key)) = self.violated(transaction) {
+            return Err(TransactError::Conflict { condition, key, index: self.applied });
+        }
+        self.change(self.applied, transaction);
+        Ok(self.applied)
     }
 
     fn apply_one(
@@ -267,6 +285,20 @@ mod tests {
         let index = state.applied() + 1;
         let since = state.applied();
         state.apply(index, &Command::Transact { id, since, transaction }).0
+    }
+
+    #[test]
+    fn a_fork_and_its_original_change_independently() {
+        let mut state = State::default();
+        transact(&mut state, 1, Transaction::new().put("a", "1"));
+        let mut fork = state.fork();
+        let claim =
+            Transaction::new().when(Condition::Absent("b".into())).put("b", "2").delete("a");
+        assert!(fork.apply_locally(&claim).is_ok());
+        assert!(matches!(fork.apply_locally(&claim), Err(TransactError::Conflict { .. })));
+        transact(&mut state, 2, Transaction::new().put("c", "3"));
+        let present = |state: &State| ["a", "b", "c"].map(|it| state.documents().get(it).is_some());
+        assert_eq!((present(&state), present(&fork)), ([true, false, true], [false, true, false]));
     }
 
     #[test]

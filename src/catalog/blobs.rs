@@ -2,6 +2,7 @@
 
 use std::io::Read;
 
+use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
 use turnpike_cluster::{Blob, BlobError, BlobId};
 
@@ -10,6 +11,10 @@ use super::Catalog;
 impl Catalog {
     /// Stores a blob; when this returns, a majority of voters has it on disk.
     pub async fn keep_blob(&self, bytes: Bytes) -> Result<BlobId, BlobError> {
+        if self.is_fork() {
+            let hashing = tokio::task::spawn_blocking(move || hex::encode(digest(&SHA256, &bytes)));
+            return hashing.await.ok().and_then(|hash| hash.parse().ok()).ok_or(BlobError::Stopped);
+        }
         self.cluster.keep_blob(std::io::Cursor::new(bytes)).await
     }
 
@@ -34,7 +39,7 @@ impl Catalog {
 
     /// Deletes a blob.
     pub async fn forget_blob(&self, id: BlobId) -> Result<(), BlobError> {
-        self.cluster.forget_blob(id).await
+        if self.is_fork() { Ok(()) } else { self.cluster.forget_blob(id).await }
     }
 
     /// The stored blobs.

@@ -59,7 +59,7 @@ impl Catalog {
 
     /// The estimated memory of the documents and of what is compiled from them, in bytes.
     pub fn memory(&self) -> u64 {
-        self.cluster.read(|view| view.memory()) + self.budget.charged.load(Relaxed)
+        self.read(|all| all.view.memory()) + self.budget.charged.load(Relaxed)
     }
 
     /// Counts memory that every node needs because of a document.
@@ -76,7 +76,7 @@ impl Catalog {
             return Ok(());
         }
         let (used, budget) = (self.memory(), self.budget());
-        if used >= budget && self.cluster.read(|view| grows(view, &transaction.changes)) {
+        if used >= budget && self.read(|all| grows(all.view, &transaction.changes)) {
             return Err(Error::Full { used, budget });
         }
         Ok(())

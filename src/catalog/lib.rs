@@ -31,7 +31,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use memchr::memmem::Finder;
-use turnpike_cluster::{Cluster, NoSpace, Settled, TransactError, View, Watch};
+use turnpike_cluster::{Cluster, Fork, NoSpace, Settled, TransactError, View, Watch};
 
 pub use api_keys::JoinError;
 pub use backup_secrets::SecretMismatch;
@@ -65,6 +65,8 @@ pub struct Catalog {
     /// Decides about guarded values that edits change; without one every change is made.
     guard: Option<Guard>,
     caught_up: Weak<AtomicBool>,
+    /// The private documents that replace the cluster's.
+    fork: Option<Arc<Fork>>,
 }
 
 /// Why the catalog could not be read or changed.
@@ -151,7 +153,20 @@ impl Catalog {
             budget: Arc::default(),
             guard: None,
             caught_up: Weak::new(),
+            fork: None,
         }
+    }
+
+    /// A catalog with a private copy of the documents. Its commits and blobs never reach the cluster.
+    pub fn fork(&self) -> Self {
+        let fork = Some(Arc::new(self.cluster.fork()));
+        // The cache of origins goes by revision, and a fork has its own revisions.
+        Self { fork, origins: Arc::default(), ..self.clone() }
+    }
+
+    /// Whether this catalog is a [fork](Self::fork).
+    pub fn is_fork(&self) -> bool {
+        self.fork.is_some()
     }
 
     /// The same catalog, whose edits change guarded values only if `guard` agrees.
@@ -182,7 +197,7 @@ impl Catalog {
     /// Reads documents, all as of one commit. `look` runs under a lock that writers wait for, so it
     /// must be quick.
     pub fn read<T>(&self, look: impl FnOnce(&Documents<'_>) -> T) -> T {
-        self.cluster.read(|view| look(&Documents { view }))
+        self.cluster.read_from(self.fork.as_deref(), |view| look(&Documents { view }))
     }
 
     /// Commits an edit, with what its [`Witness`] adds; returns the index of the commit.
@@ -191,6 +206,9 @@ impl Catalog {
         let transaction = witness::with_record(edit).and(added).into_transaction()?;
         self.check_secrets(&transaction)?;
         self.check_budget(&transaction)?;
+        if let Some(fork) = &self.fork {
+            return fork.transact(&transaction).map_err(Error::of);
+        }
         let committed = self.cluster.transact(transaction).await.map_err(Error::of)?;
         witness::committed();
         Ok(committed.index)
@@ -203,6 +221,9 @@ impl Catalog {
 
     /// Waits until every live node has processed all changes up to `index`.
     pub async fn settled(&self, index: u64, within: Duration) -> Settled {
+        if self.is_fork() {
+            return Settled { lagging: Vec::new(), absent: Vec::new() };
+        }
         self.cluster.settled(index, within).await
     }
 

@@ -113,7 +113,7 @@ impl Control {
     }
 
     /// Routes a call. Its input is still empty.
-    fn context(&self, call: &Call, caller: Arc<Caller>) -> Result<Context, Error> {
+    pub(crate) fn context(&self, call: &Call, caller: Arc<Caller>) -> Result<Context, Error> {
         let Registered { service, state } = self.registered(call)?.clone();
         Ok(Context {
             route: service.route(call)?,
@@ -167,7 +167,7 @@ impl Service {
 
 impl Context {
     /// Runs the call within one work budget.
-    fn run(mut self) -> LocalBoxFuture<'static, Result<Answer, Error>> {
+    pub(crate) fn run(mut self) -> LocalBoxFuture<'static, Result<Answer, Error>> {
         Box::pin(work::metered(async move {
             let (protocol, operation) = (self.service.protocol, self.route.operation);
             let input = protocol.parse(operation, &self.call);

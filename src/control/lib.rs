@@ -18,6 +18,7 @@ pub mod listener;
 mod permissions;
 pub mod protocols;
 mod public_url;
+mod rehearsal;
 mod service;
 pub mod system_tags;
 pub mod tag_limits;

@@ -50,7 +50,7 @@ pub fn handle<'r>(
 
 impl Control {
     /// Reads the body of a call, unless its head shows that the call will be rejected.
-    async fn body(&self, head: &Call, payload: &mut Payload) -> Result<Bytes, Error> {
+    pub(crate) async fn body(&self, head: &Call, payload: &mut Payload) -> Result<Bytes, Error> {
         let service = self.service_of(head)?;
         let own = service.route(head).ok().and_then(|route| route.operation.body);
         let expected = service.protocol.body(head, own.unwrap_or(service.body));

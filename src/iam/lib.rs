@@ -69,6 +69,13 @@ impl Iam {
         }))
     }
 
+    /// The same account with the identities of another catalog. `region` selects the partition.
+    #[must_use]
+    pub fn with_catalog(&self, catalog: Catalog, region: &str) -> Self {
+        let Inner { clock, account, root, .. } = &*self.0;
+        Self::new(catalog, clock.clone(), account, region, root.clone())
+    }
+
     /// A number that changes with every identity. A caller that was looked up before may have other
     /// permissions since.
     pub fn revision(&self) -> u64 {

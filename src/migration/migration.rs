@@ -3,15 +3,18 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 
 use crate::item::Item;
 use crate::records::Records;
 use crate::report::{Level, Report};
 use crate::run::{Account, Options, Run};
-use crate::side::{GATEWAY, Side};
+use crate::side::{GATEWAY, Rejected, Side};
 use crate::{apis, causes, domains, functions, keys, plans, supporting, usage, web_acls};
 use turnpike_identity::policy::Wildcards;
 use turnpike_model::json::text;
+
+const ROUTE: &str = "/_turnpike/migrations";
 
 /// A migration whose two sides have responded.
 pub struct Migration {
@@ -29,7 +32,7 @@ impl Migration {
     /// Asks both sides for their accounts.
     pub async fn connect(source: Side, target: Side) -> Result<Self> {
         let (mut to, cluster) = account(&target).await.context("can't identify the cluster")?;
-        let status = target.get(GATEWAY, "/_turnpike/migrations").await;
+        let status = target.get(GATEWAY, ROUTE).await;
         let status = status
             .context("can't use the cluster as a target; it must run release 0.3.0 or later")?;
         text(&status["region"]).clone_into(&mut to.region);
@@ -48,6 +51,44 @@ impl Migration {
 
     /// Copies everything that has changed. `progress` gets the name of each resource.
     pub async fn run(&self, options: &Options, progress: &dyn Fn(&str)) -> Result<Report> {
+        if !options.dry_run {
+            return self.copy(options, progress).await;
+        }
+        let id = match self.target.call(GATEWAY, "POST", ROUTE, &Value::Null).await {
+            Ok(begun) => text(&begun["id"]).to_owned(),
+            Err(error) => return self.compare(options, progress, error.downcast()?).await,
+        };
+        self.target.rehearsal.replace(Some(id.clone()));
+        let report = self.copy(&Options { dry_run: false, ..options.clone() }, progress).await;
+        self.target.rehearsal.take();
+        // If this fails, the node ends the rehearsal when it has been idle.
+        let _ = self
+            .target
+            .call(GATEWAY, "DELETE", &format!("{ROUTE}/rehearsals/{id}"), &Value::Null)
+            .await;
+        Ok(Report { dry_run: true, ..report? })
+    }
+
+    /// The dry run for a cluster that rejects a rehearsal.
+    async fn compare(
+        &self,
+        options: &Options,
+        progress: &dyn Fn(&str),
+        why: Rejected,
+    ) -> Result<Report> {
+        let mut report = self.copy(options, progress).await?;
+        let item = Item::about("account", &self.to.id, "");
+        let message = format!(
+            "The dry run only compared both sides, so the real run may have more errors: {why}"
+        );
+        let advice = "To have the cluster validate the changes, upgrade all nodes to 0.4.0, and allow \
+                      turnpike:ImportResources.";
+        item.report(Level::Warning, message, advice);
+        report.findings.extend(item.findings.take());
+        Ok(report)
+    }
+
+    async fn copy(&self, options: &Options, progress: &dyn Fn(&str)) -> Result<Report> {
         let Self { source, target, from, to, name } = self;
         let records = Records::read(target, name).await?;
         let report = Report { dry_run: options.dry_run, ..Report::default() }.into();

@@ -21,7 +21,8 @@ const OVERWRITE: &str =
 pub struct Options {
     /// The IDs or names of the APIs to move; empty for all.
     pub apis: Vec<String>,
-    /// Whether the cluster is only read.
+    /// Whether the cluster is left unchanged. Within a run, whether it is only read: a rehearsal
+    /// runs like a real migration.
     pub dry_run: bool,
     /// Whether resources are replaced that the cluster has from elsewhere, or has changed.
     pub overwrite: bool,

@@ -1,6 +1,6 @@
 //! A client for one side of a migration. The source's client is paced, and can only read.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, TARGET, query, xml
 use turnpike_http::client::{Proxy, Upstream, builder};
 use turnpike_identity::sigv4::{self, Credentials};
 use turnpike_model::json::text;
-use turnpike_model::migration::RELEASE_HEADER;
+use turnpike_model::migration::{REHEARSAL_ELSEWHERE, REHEARSAL_ENDED, RELEASE_HEADER};
 use turnpike_observe::clock::Clock;
 
 /// The name of both versions of API Gateway in endpoints and signatures.
@@ -26,6 +26,8 @@ const MAX_RESPONSE: usize = 32 << 20;
 /// Maximum number of attempts at a call that is throttled, and at one that fails otherwise.
 const MAX_THROTTLED: u32 = 12;
 const MAX_FAILED: u32 = 5;
+/// Maximum number of attempts to reach the node of a rehearsal through a load balancer.
+const MAX_MISDIRECTED: u32 = 200;
 /// The pause after the first failed attempt, which doubles up to the maximum.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 const MAX_PAUSE: Duration = Duration::from_secs(30);
@@ -52,6 +54,8 @@ pub struct Side {
     calls: Cell<u64>,
     is_cluster: Cell<bool>,
     has_documents: Cell<bool>,
+    /// The ID of the rehearsal to which all calls go.
+    pub(crate) rehearsal: RefCell<Option<String>>,
 }
 
 enum Access {
@@ -109,6 +113,7 @@ impl Side {
             calls: Cell::new(0),
             is_cluster: Cell::new(false),
             has_documents: Cell::new(false),
+            rehearsal: RefCell::default(),
         })
     }
 
@@ -197,6 +202,8 @@ impl Side {
             request.path
         );
         let (mut throttled, mut failed) = (0, 0);
+        let mut misdirected = 0;
+        let is_rehearsal = self.rehearsal.borrow().is_some();
         loop {
             self.wait_for_turn(&request).await;
             let signed = self.signed(service, &request).await?;
@@ -205,6 +212,14 @@ impl Side {
                 Err(failure) => failure,
             };
             match error.downcast_ref::<Rejected>() {
+                Some(it) if is_rehearsal && it.status == REHEARSAL_ENDED => bail!("{it}"),
+                Some(it) if is_rehearsal && it.status == REHEARSAL_ELSEWHERE => {
+                    misdirected += 1;
+                    let advice =
+                        "the dry run's calls reach other nodes; set --admin-url to one node";
+                    ensure!(misdirected < MAX_MISDIRECTED, advice);
+                    continue;
+                }
                 Some(it) if it.is_throttled() => throttled += 1,
                 Some(it) if it.status < 500 || it.status == 501 => return Err(error),
                 _ => failed += 1,
@@ -250,6 +265,12 @@ impl Side {
                 (endpoint.url(), endpoint.region.clone(), credentials, session.token.clone())
             }
         };
+        let rehearsal = self
+            .rehearsal
+            .borrow()
+            .as_ref()
+            .map(|id| format!("{url}/_turnpike/rehearsals/{id}/calls"));
+        let sent = rehearsal.unwrap_or_else(|| url.clone()) + &request.target();
         let url = reqwest::Url::parse(&(url + &request.target()))?;
         let hash = sigv4::hex_sha256(&request.body);
         let mut headers: Vec<_> =
@@ -257,7 +278,7 @@ impl Side {
         headers.extend(token.as_deref().map(|token| ("x-amz-security-token", token)));
         // Without this header, version 1 of API Gateway responds in another format (HAL).
         headers.extend((service == GATEWAY).then_some(("accept", "application/json")));
-        let builder = self.client.request(request.method.parse()?, url.clone()).timeout(TIMEOUT);
+        let builder = self.client.request(request.method.parse()?, sent).timeout(TIMEOUT);
         let builder = headers.iter().fold(builder, |all, (name, value)| all.header(*name, *value));
         headers.retain(|(name, _)| name.starts_with("x-amz-"));
         headers.push(("host", url.authority()));

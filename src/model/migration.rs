@@ -2,3 +2,7 @@
 
 /// The header in which a node's response to GetCallerIdentity names its release, since 0.4.0.
 pub const RELEASE_HEADER: &str = "x-turnpike-release";
+/// The status for a call whose rehearsal is on another node.
+pub const REHEARSAL_ELSEWHERE: u16 = 421;
+/// The status for a call whose rehearsal has ended.
+pub const REHEARSAL_ENDED: u16 = 410;

@@ -37,6 +37,7 @@ mod portal_host;
 mod portal_threads;
 mod portals;
 mod proxies;
+mod rehearsals;
 mod relay;
 mod reports;
 mod request_traces;
@@ -184,6 +185,7 @@ impl Node {
         let control = control(catalog, &clock, iam, (&reach, &plane), settings, functions.clone());
         let (control, stacks) = services::add(control, invoker, &plane, &options, admin);
         let shared = Shared {
+            rehearsals: Default::default(),
             management: plane.management(&config, &owner),
             service: service(&config, &cluster, &plane.connections, &clock),
             connection_limiter: plane.connection_limiter(&config),

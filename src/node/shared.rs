@@ -9,6 +9,7 @@ use super::encryption::Encryption;
 use super::feeds::Feeds;
 use super::figures::Figures;
 use super::memory::Budgets;
+use super::rehearsals::Rehearsals;
 use super::service::Service;
 use turnpike_cloudformation::Stacks;
 use turnpike_console::Console;
@@ -25,6 +26,7 @@ use turnpike_traffic::websocket::{self, ConnectionLimiter, Management, Registry}
 /// What the listeners' handlers work with.
 #[derive(Clone)]
 pub(super) struct Shared {
+    pub(super) rehearsals: Rehearsals,
     pub(super) control: Control,
     pub(super) stacks: Arc<Stacks>,
     pub(super) cluster: Cluster,

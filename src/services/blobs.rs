@@ -16,6 +16,9 @@ pub(crate) async fn settle(
     failed: fn(BlobError) -> Error,
 ) -> Result<(), Error> {
     let Ok(id) = hash.parse::<BlobId>() else { return Ok(()) };
+    if catalog.is_fork() {
+        return Ok(());
+    }
     for _ in 0..LOOKS {
         catalog.fresh().await?;
         let used = catalog.read(|documents| documents.count(&keys::function_code_users(hash))) > 0;

@@ -90,6 +90,13 @@ impl Documents {
         Self { pages: BTreeMap::new(), memory: 0, shelved, len: 0, numbers: 0, unpacked }
     }
 
+    /// A copy that shares the contents of pages. It has its own cache, because both give the same
+    /// numbers to their new pages.
+    pub(crate) fn fork(&self) -> Self {
+        let unpacked = Self::default().unpacked;
+        Self { pages: self.pages.clone(), shelved: self.shelved.clone(), unpacked, ..*self }
+    }
+
     /// Approximate memory of the documents without the cache, in bytes.
     pub(crate) fn memory(&self) -> usize {
         self.memory + self.shelved.memory()

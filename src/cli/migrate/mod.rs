@@ -30,7 +30,7 @@ pub(super) struct Arguments {
     /// Repeat it for several APIs [default: all].
     #[arg(long = "api", value_name = "API")]
     apis: Vec<String>,
-    /// Report what would move, and change nothing.
+    /// Have the cluster validate the whole move, and change nothing.
     #[arg(long)]
     dry_run: bool,
     /// Do not ask for confirmation.
@@ -96,7 +96,12 @@ impl Arguments {
         let progress = Progress::new();
         let report = migration.run(&options, &|line| progress.show_or_log(line)).await;
         drop(progress);
-        let report = report.context("the migration stopped, and the next run resumes it")?;
+        let stopped = if dry_run {
+            "the dry run stopped"
+        } else {
+            "the migration stopped, and the next run resumes it"
+        };
+        let report = report.context(stopped)?;
         self.output.print(&report, report::text(&report))?;
         if report.has_errors() {
             bail!(

@@ -63,7 +63,11 @@ pub(super) async fn copy(run: &Run<'_>, function: &Item, sources: &Versions) -> 
             if saved.is_none() {
                 let latest =
                     normalized(&run.target.get(LAMBDA, &path(name, "/configuration")).await?);
-                let package = download(run.target, &path(name, ""), &latest["CodeSha256"]).await?;
+                // A rehearsal does not store the packages that it receives.
+                let is_rehearsed = run.target.rehearsal.borrow().is_some()
+                    && latest["CodeSha256"] == function.source["Configuration"]["CodeSha256"];
+                let holder = if is_rehearsed { run.source } else { run.target };
+                let package = download(holder, &path(name, ""), &latest["CodeSha256"]).await?;
                 saved = Some((latest, package, run.mark_pending(&function.record_name()).await?));
             }
             let published = publish(run, name, number, &item.source).await?;

@@ -14,6 +14,7 @@ use futures_util::{StreamExt, stream};
 
 use crate::node::feeds::Messages;
 use crate::node::shared::Shared;
+use turnpike_catalog::Catalog;
 use turnpike_control::access::Need;
 use turnpike_control::bodies::Expected;
 use turnpike_control::wire::{Answer, Call, Error};
@@ -122,6 +123,7 @@ pub(super) async fn serve(
     let is_upload = matches!(handler, Handler::Upload(_));
     // The console has received its calls already.
     let given = request.extensions_mut().remove::<Call>();
+    let fork = request.extensions_mut().remove::<Catalog>();
     let has_body = given.is_some();
     let mut call = given.unwrap_or_else(|| listener::head(&request));
     let mut received = control.admit(&call);
@@ -137,7 +139,8 @@ pub(super) async fn serve(
         let user = caller.principal.clone();
         let (call, segments) = (Rc::clone(&call), call.segments());
         let warnings = Warnings::default();
-        let (own, _caught_up) = for_call(&shared, &call, permission, &warnings).await;
+        let (own, _caught_up) =
+            for_call(&shared, fork.as_ref(), &call, permission, &warnings).await;
         let context = Context { shared: own, call, caller, pattern, permission, segments };
         let finish = |it| listener::respond(warnings.attach(it, pattern, &context.caller));
         match handler {
@@ -155,6 +158,7 @@ pub(super) async fn serve(
         }
     };
     let audited = match permission {
+        _ if fork.is_some() && call.method != "GET" => None,
         Permission::Audited(action) => Some(Audited::own(action, &call.method, resource(&call))),
         Permission::Status(_)
         | Permission::Read(_)
@@ -169,11 +173,15 @@ pub(super) async fn serve(
 /// without a majority can ask to catch up at no cost.
 async fn for_call(
     shared: &Shared,
+    fork: Option<&Catalog>,
     call: &Call,
     permission: Permission,
     warnings: &Warnings,
 ) -> (Data<Shared>, Option<Arc<AtomicBool>>) {
     let (mut control, mut caught_up) = (shared.control.with_warnings(warnings), None);
+    if let Some(fork) = fork {
+        control = control.on_fork(fork);
+    }
     // `check` has caught up for every caller but the root user.
     if !matches!(permission, Permission::Status(_))
         && (control.needs_identities(call) || control.try_to_catch_up().await)

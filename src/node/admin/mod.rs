@@ -5,6 +5,7 @@ mod routes;
 mod layers;
 mod logs;
 mod members;
+mod rehearsal;
 mod rollouts;
 mod templates;
 mod traces;
@@ -22,6 +23,7 @@ use actix_web::{App, HttpMessage, HttpRequest, HttpResponse};
 
 use super::shared::Shared;
 use routes::{ROUTES, Route};
+use turnpike_catalog::Catalog;
 use turnpike_control::listener::{self, Https};
 use turnpike_control::wire::{Call, Error};
 use turnpike_http::server::Application;
@@ -75,6 +77,11 @@ fn prepared(mut request: ServiceRequest) -> ServiceRequest {
 
 /// Routes a call that this process makes while it serves `request` on a control thread.
 pub(super) async fn call(request: &HttpRequest, call: Call) -> HttpResponse {
+    call_on(request, call, None).await
+}
+
+/// Like [`call`], on a fork of the catalog if there is one.
+async fn call_on(request: &HttpRequest, call: Call, fork: Option<Catalog>) -> HttpResponse {
     let application = request.extensions().get::<Application>().cloned();
     let (Some(application), Ok(method), Ok(uri)) =
         (application, call.method.parse(), call.path.parse())
@@ -84,5 +91,8 @@ pub(super) async fn call(request: &HttpRequest, call: Call) -> HttpResponse {
     let mut inner = Request::new();
     (inner.head_mut().method, inner.head_mut().uri) = (method, uri);
     inner.extensions_mut().insert(call);
+    if let Some(fork) = fork {
+        inner.extensions_mut().insert(fork);
+    }
     application(inner).await.into()
 }

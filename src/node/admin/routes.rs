@@ -8,7 +8,7 @@ use serde_json::json;
 use super::guard::Context;
 use super::guard::Handler::{self, Buffered, Download, Feed, Live, Upload};
 use super::guard::Permission::{self, Audited, Delegated, Read, Service, Status};
-use super::{deployments, layers, logs, members, rollouts, templates, traces};
+use super::{deployments, layers, logs, members, rehearsal, rollouts, templates, traces};
 use crate::node::service::Order;
 use crate::node::shared::Shared;
 use crate::node::{
@@ -246,6 +246,14 @@ pub(super) const ROUTES: &[Route] = &[
     Signed(Put, "/_turnpike/migrations/{source}/usage/{plan}", IMPORT, Buffered(|it| {
         Box::pin(migration::import_usage(&it.shared.control, &it.call, it.name("source"), it.name("plan")))
     })),
+    Signed(Post, "/_turnpike/migrations", IMPORT, Buffered(|it| Box::pin(rehearsal::begin(it)))),
+    Signed(Delete, "/_turnpike/migrations/rehearsals/{id}", IMPORT, Buffered(|it| {
+        it.shared.rehearsals.end(it.name("id"));
+        Box::pin(ready(Ok(Answer::json(200, json!({})))))
+    })),
+    // Each call is authenticated and authorized as if it had its usual path.
+    Public(Place::Control, "/_turnpike/rehearsals/{id}/calls{path:.*}",
+        |request, payload, it| Box::pin(rehearsal::serve(request, payload, it))),
     Signed(Get, "/_turnpike/conversions/{api}", Read("ConvertApi"),
         Buffered(|it| Box::pin(conversion(&it.shared.control, &it.call, it.name("api"))))),
     Signed(Post, "/_turnpike/templates/eval", Read("TestTemplate"),

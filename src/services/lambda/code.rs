@@ -132,6 +132,16 @@ pub(super) async fn measure(bytes: Bytes) -> Result<u64, Error> {
     measured.map_err(|error| errors::invalid(error.to_string()))
 }
 
+/// The total size of a stored archive's files, in bytes. A fork of the catalog keeps no new archives,
+/// so it knows only their packed size.
+pub(super) async fn unpacked(control: &Control, code: &Code) -> Result<u64, Error> {
+    let is_stored = || code.sha256.parse().is_ok_and(|id| control.catalog.blobs().contains(&id));
+    if control.catalog.is_fork() && !is_stored() {
+        return Ok(code.size);
+    }
+    measure(download(control, code).await?.body).await
+}
+
 /// Responds with a stored archive.
 pub(super) async fn download(control: &Control, code: &Code) -> Result<Answer, Error> {
     let id: BlobId = code.sha256.parse().map_err(|_| Error::internal())?;

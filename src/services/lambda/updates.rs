@@ -71,8 +71,7 @@ impl Target<'_> {
         let (before, latest) = (&found.value.latest, &mut function.latest);
         let (layers, edit) = self.find_layers(&before.layers).await?;
         if !layers.is_empty() && layers != before.layers {
-            let archive = code::download(self.control, &before.code).await?.body;
-            attachment::check_size(&layers, code::measure(archive).await?)?;
+            attachment::check_size(&layers, code::unpacked(self.control, &before.code).await?)?;
         }
         latest.layers = layers;
         latest.runtime_problem = self.functions.runtime_problem(&latest.runtime).await;
