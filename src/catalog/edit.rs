@@ -73,6 +73,15 @@ impl Edit {
         self
     }
 
+    /// Writes or removes a document without decoding it. The guard does not see the change.
+    pub(super) fn set_encoded(mut self, key: &str, bytes: Option<Vec<u8>>) -> Self {
+        self.transaction = match bytes {
+            Some(bytes) => self.transaction.put(key, bytes),
+            None => self.transaction.delete(key),
+        };
+        self
+    }
+
     fn write<T: Document>(mut self, key: &Key<T>, value: &T, changes: Vec<GuardedChange>) -> Self {
         self.guarded.extend(changes.into_iter().map(|change| (key.as_str().to_owned(), change)));
         match value.encode() {

@@ -23,6 +23,7 @@ mod revisions;
 mod sealed;
 #[cfg(feature = "test-util")]
 mod test_catalog;
+mod transfer;
 mod witness;
 
 use std::collections::HashSet;
@@ -49,6 +50,7 @@ pub use revisions::Stamp;
 pub use sealed::{DataKeyId, Sealed};
 #[cfg(feature = "test-util")]
 pub use test_catalog::{Proposal, TestCatalog};
+pub use transfer::ExportedPage;
 pub use witness::{Witness, witnessed};
 
 use keyring::Keyring;

@@ -37,7 +37,12 @@ struct Key {
 
 /// Copies the keys of the moved plans and APIs, or all keys if all APIs move. Deletes the copies of
 /// keys that the source has deleted, because those are revoked.
-pub(crate) async fn copy(run: &Run<'_>, apis: &BTreeSet<String>, plans: &[Value]) -> Result<()> {
+pub(crate) async fn copy(
+    run: &Run<'_>,
+    apis: &BTreeSet<String>,
+    plans: &[Value],
+    portals: &BTreeSet<String>,
+) -> Result<()> {
     (run.progress)("reading the API keys");
     let mut plans: BTreeSet<_> = plans.iter().map(|plan| text(&plan["id"]).to_owned()).collect();
     let selected = plans.clone();
@@ -48,8 +53,10 @@ pub(crate) async fn copy(run: &Run<'_>, apis: &BTreeSet<String>, plans: &[Value]
     for id in run.records.ids(KIND).iter().filter(|id| !sources.contains_key(*id)) {
         revoke(run, id, targets.contains_key(id)).await?;
     }
-    let customers =
-        sources.extract_if(.., |_, key| key.members["tags"].get(PORTAL_TAG).is_some()).count();
+    let stays = |key: &Key| {
+        key.members["tags"][PORTAL_TAG].as_str().is_some_and(|it| !portals.contains(it))
+    };
+    let customers = sources.extract_if(.., |_, key| stays(key)).count();
     if customers > 0 {
         let item = Item::about("portal", "customers", "");
         let message =
@@ -57,7 +64,7 @@ pub(crate) async fn copy(run: &Run<'_>, apis: &BTreeSet<String>, plans: &[Value]
         item.report(
             Level::Warning,
             message,
-            "To move customers between clusters, restore a backup.",
+            "They move with their portals, in a run without --api and --leave-portals.",
         );
         run.add_findings(&item);
     }
@@ -72,8 +79,15 @@ pub(crate) async fn copy(run: &Run<'_>, apis: &BTreeSet<String>, plans: &[Value]
     let pairs = pairs.filter(|(target, _, source)| {
         is_selected(source) || target.as_ref().is_some_and(is_selected)
     });
-    let copies = stream::iter(pairs).map(|(target, id, source)| sync(run, id, source, target));
-    copies.buffer_unordered(CONCURRENCY).try_collect().await
+    // When a customer rolls an adopted key, another key gets its value, which must be free by then.
+    let (rolled, others): (Vec<_>, Vec<_>) = pairs.partition(|(target, _, source)| {
+        target.as_ref().is_some_and(|it| it.value != source.value)
+    });
+    for pairs in [rolled, others] {
+        let copies = stream::iter(pairs).map(|(target, id, source)| sync(run, id, source, target));
+        copies.buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
+    }
+    Ok(())
 }
 
 async fn read(side: &Side, plans: &BTreeSet<String>) -> Result<BTreeMap<String, Key>> {
@@ -103,7 +117,10 @@ fn normalized(key: Value) -> Key {
 async fn sync(run: &Run<'_>, id: String, source: Key, target: Option<Key>) -> Result<()> {
     let has_other_value = target.as_ref().is_some_and(|target| target.value != source.value);
     let mut target = target.map(|target| target.members);
-    if let Some(target) = target.as_mut().filter(|_| has_other_value) {
+    // If the description differs too, the record tells which side has changed the key.
+    let needs_mark =
+        |it: &&mut Value| has_other_value && it["description"] == source.members["description"];
+    if let Some(target) = target.as_mut().filter(needs_mark) {
         target["value"] = "another value".into();
     }
     let name = text(&source.members["name"]).replace(&source.value, "…");

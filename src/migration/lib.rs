@@ -9,12 +9,16 @@ mod migration;
 mod apis;
 mod domains;
 mod functions;
+mod inventory;
 mod keys;
 mod plans;
+mod pools;
+mod portals;
 mod supporting;
 mod web_acls;
 
 mod certificates;
+mod documents;
 mod usage;
 
 mod patch;

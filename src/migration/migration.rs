@@ -6,11 +6,14 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::item::Item;
+use crate::portals::Portals;
 use crate::records::Records;
 use crate::report::{Level, Report};
 use crate::run::{Account, Options, Run};
 use crate::side::{GATEWAY, Rejected, Side};
-use crate::{apis, causes, domains, functions, keys, plans, supporting, usage, web_acls};
+use crate::{
+    apis, causes, domains, functions, inventory, keys, plans, pools, supporting, usage, web_acls,
+};
 use turnpike_identity::policy::Wildcards;
 use turnpike_model::json::text;
 
@@ -92,17 +95,19 @@ impl Migration {
         let Self { source, target, from, to, name } = self;
         let records = Records::read(target, name).await?;
         let report = Report { dry_run: options.dry_run, ..Report::default() }.into();
-        let run = Run {
+        let mut run = Run {
             source,
             target,
             from,
             to,
             options,
+            has_documents: false,
             records,
             renames: Default::default(),
             report,
             progress,
         };
+        run.has_documents = inventory::check_access(&run).await?;
         let copied = Box::pin(copy_all(&run)).await;
         // The records of a failed run still save the next run some work.
         copied.and(run.records.save(target).await)?;
@@ -120,6 +125,7 @@ async fn copy_all(run: &Run<'_>) -> Result<()> {
     rename_patterns(run, &references);
     let definitions: Vec<_> = all.iter().flat_map(apis::Api::definitions).collect();
     Box::pin(functions::copy(run, &references, &definitions)).await?;
+    Box::pin(pools::copy(run, &definitions)).await?;
     Box::pin(supporting::copy(run, &definitions)).await?;
     Box::pin(web_acls::copy(run, &references)).await?;
     let mut moved = BTreeSet::new();
@@ -131,9 +137,18 @@ async fn copy_all(run: &Run<'_>) -> Result<()> {
     }
     Box::pin(domains::copy(run, &moved)).await?;
     let plans = plans::copy(run, &moved).await?;
-    keys::copy(run, &moved, &plans).await?;
+    let portals =
+        if run.moves_portals() { Box::pin(Portals::copy(run)).await? } else { Portals::default() };
+    run.target.moves_customers.set(!portals.moved.is_empty());
+    keys::copy(run, &moved, &plans, &portals.moved).await?;
+    run.target.moves_customers.set(false);
+    Box::pin(portals.copy_customers(run)).await?;
     // The source reports usage with a delay, so it is read last.
-    usage::copy(run, &plans).await
+    usage::copy(run, &plans).await?;
+    if run.has_documents && run.options.apis.is_empty() {
+        inventory::report(run).await?;
+    }
+    Ok(())
 }
 
 /// Returns a side's account, and its cluster ID, which is empty at AWS.

@@ -28,6 +28,8 @@ pub struct Options {
     pub overwrite: bool,
     /// Whether functions stay at AWS, even if the cluster runs functions.
     pub leave_functions: bool,
+    /// Whether another cluster's portals and their customers stay behind.
+    pub leave_portals: bool,
     /// Whether the drafts of APIs without a new deployment are not read.
     pub skip_drafts: bool,
 }
@@ -58,6 +60,8 @@ pub(crate) struct Run<'a> {
     pub(crate) from: &'a Account,
     pub(crate) to: &'a Account,
     pub(crate) options: &'a Options,
+    /// Whether both sides are clusters between which stored documents can move.
+    pub(crate) has_documents: bool,
     pub(crate) records: Records,
     pub(crate) renames: Renames,
     pub(crate) report: RefCell<Report>,
@@ -83,6 +87,11 @@ enum Decision {
 }
 
 impl Run<'_> {
+    /// Whether portals move. They belong to no single API.
+    pub(crate) fn moves_portals(&self) -> bool {
+        self.has_documents && self.options.apis.is_empty() && !self.options.leave_portals
+    }
+
     /// Copies an item if necessary, and reports it. `copy` makes the cluster's resource equal to
     /// `item.source`, and returns it as it then is. The result is `true` if the cluster has the
     /// source's resource, or would have it after a dry run.
@@ -167,7 +176,10 @@ impl Run<'_> {
                 Some(Record { source, target: fingerprint(&target), findings }),
             )
             .await?;
-        report_differences(item, &target);
+        // The errors already name the parts that are missing.
+        if !item.has_failed() {
+            report_differences(item, &target);
+        }
         Ok(true)
     }
 

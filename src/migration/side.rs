@@ -14,7 +14,9 @@ use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, TARGET, query, xml
 use turnpike_http::client::{Proxy, Upstream, builder};
 use turnpike_identity::sigv4::{self, Credentials};
 use turnpike_model::json::text;
-use turnpike_model::migration::{REHEARSAL_ELSEWHERE, REHEARSAL_ENDED, RELEASE_HEADER};
+use turnpike_model::migration::{
+    REHEARSAL_ELSEWHERE, REHEARSAL_ENDED, RELEASE_HEADER, REPORTED_HEADER,
+};
 use turnpike_observe::clock::Clock;
 
 /// The name of both versions of API Gateway in endpoints and signatures.
@@ -54,6 +56,8 @@ pub struct Side {
     calls: Cell<u64>,
     is_cluster: Cell<bool>,
     has_documents: Cell<bool>,
+    /// Whether changes to keys cause no events, because their customers move too.
+    pub(crate) moves_customers: Cell<bool>,
     /// The ID of the rehearsal to which all calls go.
     pub(crate) rehearsal: RefCell<Option<String>>,
 }
@@ -113,6 +117,7 @@ impl Side {
             calls: Cell::new(0),
             is_cluster: Cell::new(false),
             has_documents: Cell::new(false),
+            moves_customers: Cell::new(false),
             rehearsal: RefCell::default(),
         })
     }
@@ -276,6 +281,7 @@ impl Side {
         let mut headers: Vec<_> =
             request.headers.iter().map(|(name, it)| (&**name, &**it)).collect();
         headers.extend(token.as_deref().map(|token| ("x-amz-security-token", token)));
+        headers.extend(self.moves_customers.get().then_some((REPORTED_HEADER, "true")));
         // Without this header, version 1 of API Gateway responds in another format (HAL).
         headers.extend((service == GATEWAY).then_some(("accept", "application/json")));
         let builder = self.client.request(request.method.parse()?, sent).timeout(TIMEOUT);

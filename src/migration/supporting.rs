@@ -85,7 +85,7 @@ pub(crate) async fn copy(run: &Run<'_>, definitions: &[&Value]) -> Result<()> {
     rename_client_certificates(run, definitions).await?;
     report_log_destinations(run, definitions);
     copy_account(run).await?;
-    report_portals(run).await
+    if run.moves_portals() { Ok(()) } else { report_portals(run).await }
 }
 
 async fn copy_type(run: &Run<'_>, of: &Type, definitions: &[&Value]) -> Result<()> {

@@ -21,6 +21,8 @@ const ID_LENGTH: usize = 12;
 /// The tags by which an API key names its portal and its customer.
 const PORTAL_TAG: &str = "turnpike:portal";
 const CUSTOMER_TAG: &str = "turnpike:customer";
+/// The description of an account key whose value nobody knows.
+pub(crate) const ACCOUNT_KEY_DESCRIPTION: &str = "Holds the subscriptions of a portal customer";
 
 /// A customer, as read for one decision.
 pub(crate) struct Account {
@@ -213,7 +215,7 @@ impl Sales {
     pub(crate) fn account_key(&self, account: &Account) -> ApiKey {
         let new = || ApiKey {
             id: account.record.account_key.clone(),
-            description: Some("Holds the subscriptions of a portal customer".to_owned()),
+            description: Some(ACCOUNT_KEY_DESCRIPTION.to_owned()),
             enabled: !account.record.was_suspended,
             ..self.new_key(account, account.key_name())
         };

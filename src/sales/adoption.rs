@@ -3,7 +3,7 @@
 //! The key becomes the account key, so its ID, value, plans and usage stay as they are, and no
 //! request fails. When the customer rolls or revokes it, only its value is taken away.
 
-use crate::account::Account;
+use crate::account::{ACCOUNT_KEY_DESCRIPTION, Account};
 use crate::error::{Error, Result};
 use crate::records::Owner;
 use crate::sales::Sales;
@@ -81,7 +81,10 @@ impl Sales {
             |value: &str| keys::api_key_by_value(&self.catalog.fingerprint(value.as_bytes()));
         let secret = ApiKey::random_value();
         let value = self.catalog.seal_value(&secret);
-        let key = ApiKey { value, updated: self.clock.seconds(), ..found.value.clone() };
+        // A migration compares no values, and notices the change by the description.
+        let description = Some(ACCOUNT_KEY_DESCRIPTION.to_owned());
+        let key =
+            ApiKey { value, description, updated: self.clock.seconds(), ..found.value.clone() };
         account.record.holds_account_key = false;
         let mut edit = Edit::new()
             .update(&keys::api_key(&key.id), found, &key)

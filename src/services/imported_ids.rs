@@ -6,6 +6,7 @@ use turnpike_control::Context;
 use turnpike_control::access::Need;
 use turnpike_control::wire::Error;
 use turnpike_model::id::{ApiId, ResourceId};
+use turnpike_model::migration::REPORTED_HEADER;
 
 /// The query parameters for the ID, the ID of a REST API's root resource, and the creation time.
 const ID: &str = "turnpike-id";
@@ -19,6 +20,7 @@ const MAX_LENGTH: usize = 40;
 pub(crate) fn need(context: &Context) -> Option<Need> {
     let is_import =
         [ID, ROOT_ID, CREATED].iter().any(|name| context.call.parameter(name).is_some());
+    let is_import = is_import || context.call.header(REPORTED_HEADER).is_some();
     is_import.then(|| context.control.own_need("ImportResources", "/migrations"))
 }
 

@@ -42,6 +42,9 @@ pub(super) struct Arguments {
     /// Leave Lambda functions at AWS, and print the policy that the nodes need to invoke them.
     #[arg(long)]
     leave_functions: bool,
+    /// Do not copy another cluster's portals and their customers.
+    #[arg(long)]
+    leave_portals: bool,
     /// Do not read the draft or the functions of an API that has moved and has no new deployment.
     #[arg(long)]
     skip_drafts: bool,
@@ -91,8 +94,10 @@ impl Arguments {
         if !self.dry_run && !self.yes && !output::confirm("Continue?")? {
             bail!("nothing was copied");
         }
-        let Self { apis, dry_run, overwrite, leave_functions, skip_drafts, .. } = self;
-        let options = Options { apis, dry_run, overwrite, leave_functions, skip_drafts };
+        let Self { apis, dry_run, overwrite, leave_functions, leave_portals, skip_drafts, .. } =
+            self;
+        let options =
+            Options { apis, dry_run, overwrite, leave_functions, leave_portals, skip_drafts };
         let progress = Progress::new();
         let report = migration.run(&options, &|line| progress.show_or_log(line)).await;
         drop(progress);

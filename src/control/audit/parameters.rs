@@ -88,7 +88,8 @@ fn form(text: &str) -> Map<String, Value> {
 }
 
 fn members(call: &Call, audited: &Audited) -> Option<Map<String, Value>> {
-    if call.body.len() > MAX_READ {
+    // Stored documents have password hashes and secrets under names that do not say so.
+    if call.body.len() > MAX_READ || audited.name == "ImportDocuments" {
         return None;
     }
     let Some((service, operation)) = audited.row else {

@@ -9,6 +9,7 @@ mod rebuild;
 mod draft;
 
 mod auto_deploy;
+mod extensions;
 mod losses;
 mod parts;
 mod version;
@@ -19,7 +20,7 @@ use anyhow::{Result, ensure};
 use serde_json::Value;
 
 use crate::arns;
-use crate::compare::fingerprint;
+use crate::compare::{fingerprint, is_same};
 use crate::item::Item;
 use crate::report::Level;
 use crate::run::Run;
@@ -130,6 +131,7 @@ async fn read_api(
 pub(crate) async fn copy(run: &Run<'_>, api: Api) -> Result<bool> {
     let Api { place, name, stack, draft, stages, deployments, present } = api;
     let about = Item::about(place.protocol.kind(), &place.id, &name);
+    let mut has_same_draft = false;
     if let Some(mut source) = draft {
         run.renames.apply(&mut source);
         let target = match present {
@@ -142,8 +144,16 @@ pub(crate) async fn copy(run: &Run<'_>, api: Api) -> Result<bool> {
         let item = Item::new(about.kind, &place.id, &name, source, target);
         report_stack(&item, stack);
         report_endpoint(&item);
+        has_same_draft = item.target.as_ref().is_some_and(|it| is_same("", it, &item.source));
         let write = async || {
+            has_same_draft = true;
             draft::write(run, &item, &place, &item.source, item.target.clone()).await?;
+            if run.has_documents {
+                item.check(
+                    "The behavior version",
+                    extensions::copy_behavior(run, &item, &place).await,
+                )?;
+            }
             parts::read_cluster(run, &place, &item).await
         };
         if !run.sync(&item, write).await? {
@@ -158,6 +168,13 @@ pub(crate) async fn copy(run: &Run<'_>, api: Api) -> Result<bool> {
         run.count(about.kind, |counts| &mut counts.unchanged);
     }
     run.read(&about, stages::copy(run, &place, &name, stages, &deployments).await)?;
+    if has_same_draft && run.has_documents && !run.options.dry_run {
+        about.check(
+            "The details for reference pages",
+            extensions::copy_annotations(run, &place).await,
+        )?;
+        run.add_findings(&about);
+    }
     Ok(true)
 }
 

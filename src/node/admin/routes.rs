@@ -246,6 +246,12 @@ pub(super) const ROUTES: &[Route] = &[
     Signed(Put, "/_turnpike/migrations/{source}/usage/{plan}", IMPORT, Buffered(|it| {
         Box::pin(migration::import_usage(&it.shared.control, &it.call, it.name("source"), it.name("plan")))
     })),
+    Signed(Get, "/_turnpike/documents/kinds", Read("ExportDocuments"),
+        Buffered(|it| Box::pin(migration::inventory(&it.shared.control, &it.call)))),
+    Signed(Get, "/_turnpike/documents", Audited("ExportDocuments"),
+        Buffered(|it| Box::pin(migration::export_documents(&it.shared.control, &it.call)))),
+    Signed(Put, "/_turnpike/documents", Audited("ImportDocuments"),
+        Buffered(|it| Box::pin(migration::import_documents(&it.shared.control, &it.call)))),
     Signed(Post, "/_turnpike/migrations", IMPORT, Buffered(|it| Box::pin(rehearsal::begin(it)))),
     Signed(Delete, "/_turnpike/migrations/rehearsals/{id}", IMPORT, Buffered(|it| {
         it.shared.rehearsals.end(it.name("id"));

@@ -11,6 +11,7 @@ use turnpike_control::wire::{
     Answer, Error, Members, Op, Operation, any_of, as_boolean, operations, patched,
 };
 use turnpike_model::id::{ApiId, ApiKeyId, StageName};
+use turnpike_model::migration::REPORTED_HEADER;
 use turnpike_model::rest::{ApiKey, HolderValue, SealedValue};
 use turnpike_sales::Sales;
 
@@ -171,6 +172,9 @@ impl Target<'_> {
         before: &ApiKey,
         after: Option<&ApiKey>,
     ) -> Result<Edit, Error> {
+        if self.call.header(REPORTED_HEADER).is_some() {
+            return Ok(Edit::new());
+        }
         self.read(|documents| Ok(Sales::follow_key(documents, &self.control.clock, before, after)?))
     }
 }

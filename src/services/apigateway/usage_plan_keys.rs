@@ -7,7 +7,6 @@ use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::{ApiKey, UsagePlanKey};
-use turnpike_sales::Sales;
 
 const API_KEY: &str = "API_KEY";
 
@@ -27,7 +26,7 @@ impl Target<'_> {
             )));
         }
         let is_holder = self.is_token_holder(&key)?;
-        let (found, edit) = self.read(|documents| {
+        let (before, found, edit) = self.read(|documents| {
             let plan = usage_plans::find(documents, &id)?;
             let found = api_keys::find(documents, &key)?;
             let mut changed = found.value.clone();
@@ -37,11 +36,9 @@ impl Target<'_> {
             }
             let edit = edit.and(plan_stages::join(documents, &plan.value, &mut changed, &[])?);
             let edit = edit.update(&keys::api_key(&key), &found, &changed).joined_last(&id, &key);
-            let of_customer =
-                Sales::follow_key(documents, &self.control.clock, &found.value, Some(&changed))?;
-            Ok((changed, edit.and(of_customer)))
+            Ok((found.value, changed, edit))
         })?;
-        self.publish(edit).await?;
+        self.publish(edit.and(self.customer_change(&before, Some(&found))?)).await?;
         Ok(Answer::json(201, self.members(&found)))
     }
 

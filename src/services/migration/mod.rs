@@ -1,5 +1,6 @@
 //! The admin routes of `turnpike migrate`: the records of what it has copied, and imported usage.
 
+mod documents;
 mod usage;
 
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use turnpike_catalog::{Document, Edit, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Call, Error};
 
+pub use documents::{export_documents, import_documents, inventory};
 pub use usage::import_usage;
 
 /// Maximum number of records or API keys in one call.
