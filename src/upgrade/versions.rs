@@ -56,7 +56,7 @@ pub(crate) fn check(
         match after {
             BehaviorVersion::V0_2 => findings.add(KEPT, served.subject(), []),
             BehaviorVersion::V0_2Plus => findings.add(CARRIED, served.subject(), []),
-            BehaviorVersion::V0_3 => {}
+            BehaviorVersion::V0_3 | BehaviorVersion::V0_4 => {}
         }
         let certificates = places(Difference::CertificateFormat, served, domains);
         if release == Release::V0_2 && after == before && !certificates.is_empty() {
@@ -138,6 +138,11 @@ fn places(difference: Difference, served: &Served, domains: &[DomainName]) -> Ve
             routes(&|route| route.integration.insecure_skip_verification == Some(true))
         }
         Difference::Preflights => routes(&|route| route.matches_preflights),
+        Difference::EmptyTemplates => routes(&|route| {
+            let maps = route.integration.responses.values().flat_map(|it| &it.templates);
+            let mut templates = maps.flat_map(|map| map.values());
+            !served.is_http_api && templates.any(|text| text.as_deref().is_none_or(str::is_empty))
+        }),
     }
 }
 

@@ -24,6 +24,8 @@ spelled!(
         V0_2Plus = "0.2+",
         /// The behavior of 0.3.0.
         V0_3 = "0.3",
+        /// The behavior of 0.4.0.
+        V0_4 = "0.4",
     }
 );
 
@@ -49,6 +51,8 @@ pub enum Difference {
     CertificateNames,
     /// `ANY` and `$default` routes receive preflight requests.
     Preflights,
+    /// An empty response template passes the body through.
+    EmptyTemplates,
 }
 
 /// The description of a [`Difference`], in Markdown.
@@ -68,7 +72,7 @@ pub struct Row {
 }
 
 /// All differences, in the order of [`Difference`]. The manual's table is generated from this one.
-pub const DIFFERENCES: [Row; 9] = [
+pub const DIFFERENCES: [Row; 10] = [
     Row {
         difference: Difference::CertificateFormat,
         since: BehaviorVersion::V0_2Plus,
@@ -143,11 +147,19 @@ pub const DIFFERENCES: [Row; 9] = [
         after: "the integration responds",
         remedy: "Respond to `OPTIONS` with a 2xx status, or use routes for specific methods.",
     },
+    Row {
+        difference: Difference::EmptyTemplates,
+        since: BehaviorVersion::V0_4,
+        subject: "an empty response template of a REST API",
+        before: "the body is empty",
+        after: "the backend's body passes through, as at AWS",
+        remedy: "To hide the backend's body, use a template that has only a comment, such as `##`.",
+    },
 ];
 
 impl BehaviorVersion {
     /// The version of new APIs.
-    pub const NEWEST: Self = Self::V0_3;
+    pub const NEWEST: Self = Self::V0_4;
 
     /// Returns `true` if this version has the newer behavior.
     #[inline]

@@ -17,6 +17,7 @@ use crate::stage::{CompiledResponse, accepted};
 use turnpike_http::{Headers, Known};
 use turnpike_mapping::template::Template;
 use turnpike_model::rest::ContentHandling;
+use turnpike_model::rest::behavior::Difference;
 
 /// Converts the body, and transforms it by the response's template if one applies. Adds the
 /// template's content type to the `mapped` headers, unless they have one.
@@ -40,6 +41,13 @@ pub(super) async fn map(
         && let Ok(value) = HeaderValue::from_str(content_type)
     {
         mapped.append(Known::ContentType, value);
+    }
+    // AWS's console gives every new method such a template.
+    if matches!(&**template, Template::Literal(text) if text.is_empty())
+        && !(context.kind.is_websocket() || context.kind.is_http())
+        && context.behavior().has(Difference::EmptyTemplates)
+    {
+        return Ok(convert(body, &headers, handling, context)?.bytes);
     }
     // Templates write text, so a binary WebSocket message is decoded after them.
     let is_decoded_last = is_bytes(response, context);
