@@ -6,6 +6,7 @@
 
 mod api_keys;
 mod backup_secrets;
+mod backup_usage;
 mod blobs;
 mod budget;
 mod change_listener;

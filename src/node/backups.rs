@@ -40,7 +40,8 @@ pub(super) async fn send(shared: &Shared, call: &Call) -> Result<HttpResponse, E
         ))
     })?;
     let made = u64::try_from(shared.clock.seconds()).unwrap_or_default();
-    let backup = shared.cluster.backup_up_to(made, format).await.map_err(|error| match error {
+    let usage = shared.control.catalog.usage_without_leases(shared.clock.seconds()).await;
+    let backup = shared.cluster.backup_with(made, format, usage).await.map_err(|error| match error {
         BackupError::Read(_) => Error::unavailable(chain(&error)),
         BackupError::Restoring => Error::conflict(error.to_string()),
         BackupError::Blob(BlobError::Unknown(id)) => Error::unavailable(format!(

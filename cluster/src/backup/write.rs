@@ -69,15 +69,26 @@ impl Cluster {
         made: u64,
         format: u32,
     ) -> BoxFuture<'_, Result<Backup, BackupError>> {
+        self.backup_with(made, format, Vec::new())
+    }
+
+    /// Makes a backup like [`Cluster::backup_up_to`], in which some documents have other values.
+    /// A value for a document that does not exist is left out.
+    pub fn backup_with(
+        &self,
+        made: u64,
+        format: u32,
+        values: Vec<(String, Vec<u8>)>,
+    ) -> BoxFuture<'_, Result<Backup, BackupError>> {
         Box::pin(async move {
             self.fresh().await?;
             let cluster = self.cluster();
-            let (backup, ids) = self.read(|view| {
+            let (header, mut documents, ids) = self.read(|view| {
                 if view.get(RESTORE_MARKER).is_some() {
                     return Err(BackupError::Restoring);
                 }
                 // Documents are shared, not copied, so that the lock is held briefly.
-                let documents = view.state.documents().freeze();
+                let documents = view.state.documents().fork();
                 let header = Header {
                     cluster,
                     index: view.index(),
@@ -85,8 +96,15 @@ impl Cluster {
                     made,
                     release: env!("CARGO_PKG_VERSION").to_owned(),
                 };
-                Ok((Backup::new(header, documents), blobs::all_in(view)))
+                Ok((header, documents, blobs::all_in(view)))
             })?;
+            for (key, value) in values {
+                if let Some(mut document) = documents.get(&key) {
+                    document.value = value.into();
+                    documents.insert(&key.into(), document);
+                }
+            }
+            let backup = Backup::new(header, documents.freeze());
             let mut backup = backup.with_blobs(BlobParts::new(&self.inner.blobs, ids.clone()));
             if format >= WITH_SHARED && self.read(|view| view.state.level()) >= SHARED_VALUES {
                 backup = backup.with_shared_values();

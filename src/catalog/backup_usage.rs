@@ -1,0 +1,80 @@
+//! The usage for a backup. Stored usage includes the tokens that nodes have leased. No node of a
+//! restored cluster would return them, so customers would pay for requests that they never made.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::LocalBoxFuture;
+use time::Date;
+
+use super::{Catalog, Document, Error, keys};
+use turnpike_model::id::{ApiKeyId, UsagePlanId};
+use turnpike_model::rest::Usage;
+use turnpike_model::rest::usage::{Window, date};
+
+/// Number of documents that are read, and of keys that are measured, at a time.
+const BATCH: usize = 500;
+/// Maximum delay of a backup. The leases of the remaining keys count as used.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Encoded documents with their keys.
+type Values = Vec<(String, Vec<u8>)>;
+
+impl Catalog {
+    /// Returns the usage documents that have leases, without the unspent tokens. `now` is in seconds
+    /// since 1970.
+    pub fn usage_without_leases(&self, now: i64) -> LocalBoxFuture<'_, Values> {
+        Box::pin(async move {
+            let mut values = Values::new();
+            let result = tokio::time::timeout(TIMEOUT, self.deduct_leases(now, &mut values)).await;
+            if !matches!(result, Ok(Ok(()))) {
+                tracing::warn!(
+                    ?result,
+                    "failed to measure all usage; a backup counts leases as used"
+                );
+            }
+            values
+        })
+    }
+
+    async fn deduct_leases(&self, now: i64, values: &mut Values) -> Result<(), Error> {
+        let today = date(self.quota_time(now)?);
+        for (id, leased) in self.leased_keys(today).await {
+            let Some(plan) = self.read(|all| all.get(&keys::usage_plan(&id)))? else { continue };
+            for batch in leased.chunks(BATCH) {
+                let days = Window { first: today, last: today };
+                let measured = self.measure_usage(&plan.value, batch, days).await?;
+                for (key, record) in batch.iter().zip(&measured.records) {
+                    let key = keys::usage(&id, key, today);
+                    let Some(mut usage) = self.read(|all| all.get(&key))?.map(|it| it.value) else {
+                        continue;
+                    };
+                    usage.days.insert(today.day(), record.day(today));
+                    usage.held.retain(|node, _| measured.silent.contains(node));
+                    values.extend(usage.encode().map(|bytes| (key.as_str().to_owned(), bytes)));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn leased_keys(&self, today: Date) -> BTreeMap<UsagePlanId, Vec<ApiKeyId>> {
+        let mut leased = BTreeMap::<_, Vec<_>>::new();
+        let mut after = String::new();
+        loop {
+            let page: Vec<_> =
+                self.read(|all| all.view.scan_after("usage/", &after).take(BATCH).collect());
+            let Some((last, _)) = page.last() else { return leased };
+            after = last.to_string();
+            for (name, document) in &page {
+                if let Some((plan, key)) = keys::parse_usage(name)
+                    && keys::usage(&plan, &key, today).as_str() == &**name
+                    && Usage::decode(&document.value).is_ok_and(|usage| !usage.held.is_empty())
+                {
+                    leased.entry(plan).or_default().push(key);
+                }
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+}
