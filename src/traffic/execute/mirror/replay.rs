@@ -154,3 +154,38 @@ async fn run(
     let mapped = integration_response::map(answered, backends, outcome).await?;
     Ok(method_response::finish(mapped, outcome))
 }
+
+#[cfg(test)]
+mod tests {
+    /// The phases that copies skip. A new phase belongs here or in `run`.
+    const SKIPPED: [&str; 8] = [
+        // The original passed these before it was copied.
+        "endpoint::",
+        "web_acl::",
+        "compression::",
+        // A copy has a fixed side, and `token_holder::identify` also identifies keys.
+        "caller_side::choose",
+        "api_key::identify",
+        // A copy must not use up or fill anything of the callers.
+        "throttle::",
+        "quota::spend",
+        "cache::",
+    ];
+
+    /// The functions of other modules that a function calls, in their order.
+    fn phases<'a>(source: &'a str, start: &str, end: &str) -> Vec<&'a str> {
+        let body = source.split_once(start).unwrap().1.split_once(end).unwrap().0;
+        let paths = body.split(|it: char| !it.is_alphanumeric() && !"_:".contains(it));
+        let calls = paths.filter(|it| it.contains("::") && it.starts_with(char::is_lowercase));
+        calls.filter(|it| !SKIPPED.iter().any(|skipped| it.starts_with(skipped))).collect()
+    }
+
+    #[test]
+    fn a_copy_passes_the_phases_of_a_request() {
+        let source = include_str!("../mod.rs");
+        let mut expected = phases(source, "async fn run(", "\n    }\n");
+        expected.extend(phases(source, "async fn perform(", "\n}\n"));
+        assert!(expected.contains(&"access::admit"));
+        assert_eq!(phases(include_str!("replay.rs"), "async fn run(", "\n}\n"), expected);
+    }
+}
