@@ -61,7 +61,7 @@ class World:
         assert answer.status == 200, f"{path}: {answer.text}"
         if file := answer.headers["x-file-name"]:
             return {"result": html.escape(file + answer.body.decode("latin-1"))}
-        if "Pending changes to" in answer.text:
+        if "Pending changes to" in answer.text or "provider anyway" in answer.text:
             accepted = attribute(answer.json()["result"], "value")
             answer = self.visitor.post(target, sent | {"accepted": accepted})
         return answer.json()

@@ -8,7 +8,7 @@ import pytest
 
 import browser as browsers
 from conftest import Node, free_port
-from consoles import AXE, FAULTS, FLAGS, Tab
+from consoles import AXE, FAULTS, FLAGS, PICTURES, Tab
 from portal_accounts import PASSWORD, Store
 
 OPENID = AXE.parents[3] / "openid/node_modules/oidc-provider/lib/index.js"
@@ -16,6 +16,8 @@ WATCH = """window.violations = [];
     addEventListener("securitypolicyviolation", (it) => violations.push(it.blockedURI))"""
 FOREIGN = """performance.getEntriesByType("resource").map((it) => it.name)
     .filter((url) => new URL(url).origin !== location.origin)"""
+
+LOOKS = [(390, "dark"), *([(390, "light"), (1280, "dark")] if PICTURES else []), (1280, "light")]
 
 
 class Customer(Tab):
@@ -41,9 +43,9 @@ class Customer(Tab):
         """The faults of the current page on a phone and on a desktop."""
         self.page.evaluate(AXE.read_text() + ";0")
         found = []
-        for width in (390, 1280):
-            self.look(width, "light")
-            self.picture(f"portal {name} {width}")
+        for width, scheme in LOOKS:
+            self.look(width, scheme)
+            self.picture(f"portal {name} {width} {scheme}")
             found += self.page.evaluate(FAULTS)
             if self.page.evaluate("document.documentElement.scrollWidth > innerWidth"):
                 found.append(f"wider than {width}")
@@ -146,3 +148,47 @@ def test_sign_in_at_a_real_provider(browser: browsers.Browser, store: Store) -> 
             provider.kill()
     customer = store.admin("GET", f"customers/{invitation['customer']['id']}")
     assert customer["subscriptions"][0]["usage"]["used"] == 1 and tab.clicks <= 6
+
+
+def test_a_customer_reads_copies_and_goes_to_the_checkout(browser, store, backend):
+    if not AXE.exists():
+        pytest.skip("axe is missing: run tests/fetch-tools axe")
+    node, document = store.node, pathlib.Path(__file__).with_name("parcels.yaml")
+    name, stage = "Parcel service", ["--stage", "live"]
+    node.command("import", document, "--backend", f"http://{backend}", "--name", name, *stage)
+    assert node.command("portal", "publish", store.portal.id, "--api", name, *stage).returncode == 0
+    checkout = f"http://{backend}/pay?customer={{customer}}"
+    store.admin("PUT", f"offers/{store.pro}", price="$49 per month", checkoutUrl=checkout)
+    tab, invitation = Customer(browser, store), store.invite()
+    tab.page.call("Emulation.setFocusEmulationEnabled", enabled=True)
+    permissions = ["clipboardReadWrite", "clipboardSanitizedWrite"]
+    tab.page.call("Browser.grantPermissions", origin=tab.origin, permissions=permissions)
+
+    def copied(selector):
+        tab.page.evaluate(f"document.querySelector('{selector} + button').click()")
+        tab.sees("Copied", f"{selector} + button")
+        return tab.page.evaluate("navigator.clipboard.readText()")
+
+    tab.follow(name)
+    tab.check("overview", "Models")
+    backgrounds = set()
+    for scheme in ("dark", "light"):
+        tab.look(1280, scheme)
+        backgrounds.add(tab.page.evaluate("getComputedStyle(document.body).backgroundColor"))
+    assert len(backgrounds) == 2
+    tab.open(tab.page.evaluate("document.querySelector('.endpoint-list a').href"))
+    tab.check("endpoint", "Copy")
+    assert copied(".ref-panel .ref-code").startswith("curl ")
+
+    tab.open(invitation["url"])
+    tab.fill("Password", PASSWORD)
+    tab.follow("Save and continue")
+    tab.check("prices", "$49 per month")
+    tab.follow("Continue to checkout")
+    tab.sees(f"/pay?customer={invitation['customer']['id']}", "body")
+    store.admin(
+        "POST", f"customers/{invitation['customer']['id']}/subscriptions/{store.pro}/approve"
+    )
+    tab.open(f"{tab.origin}/account/keys")
+    tab.follow("Show key")
+    assert store.call(copied(".key-value")) == 200

@@ -69,6 +69,9 @@ def test_an_api_is_sold_as_the_guide_shows(tmp_path: pathlib.Path) -> None:
         self_signed(tmp_path / "developers.pem", tmp_path / "developers.key", name)
         (tmp_path / "secret.txt").write_text("the client's secret\n")
         script = 'eval "$(turnpike env)"\n' + block("seller_domain") + block("seller_provider")
+        # The guide's provider does not exist.
+        issuer = f"http://127.0.0.1:{free_port()} --force"
+        script = script.replace("https://login.example.com", issuer)
         assert f"published: http://{name}:{ports['4566']}\n" in run(script, tmp_path)
         page = Visitor(site.address, name).get("/sign-in")
         assert any(link.startswith("/sign-in/provider") for link in page.links)

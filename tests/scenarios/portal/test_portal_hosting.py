@@ -111,7 +111,7 @@ def test_a_site_shows_only_what_is_published(create, product: Product, api: str)
     ]:
         page = visitor.get(path)
         assert page.status == 200 and [it for it in texts if it not in page.text] == [], path
-        assert "<script" not in page.text and "payroll" not in page.text, path
+        assert page.text.count("<script") == 1 and "payroll" not in page.text, path
         assert page.headers["Content-Security-Policy"].startswith("default-src 'none'")
         assert page.headers["X-Content-Type-Options"] == "nosniff"
     downloads = [link for link in visitor.get(product.path).links if "/downloads/" in link]

@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import json
+import re
 from collections.abc import Iterator
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
@@ -27,6 +28,10 @@ class Provider(Issuer):
         if path == "/us-east-1_Pool/.well-known/jwks.json":
             return super().answer("/cognito/.well-known/jwks.json")
         found = super().answer(path)
+        if tenant := re.fullmatch(r"/([\w-]+)/v2.0/.well-known/openid-configuration", path):
+            # Entra ID's endpoint for all tenants has a placeholder in its issuer.
+            issuer = f"{self.url}/{tenant[1].replace('common', '{tenantid}')}/v2.0"
+            found = {"issuer": issuer, "jwks_uri": f"{self.url}/keys?p=sign_in"}
         names = ["authorization", "token", "userinfo"]
         return found and found | {f"{name}_endpoint": f"{self.url}/{name}" for name in names}
 
@@ -143,7 +148,7 @@ def test_only_a_verified_address_takes_an_invitation(
         "user info": (subject, subject | email),
         "user info of another person": (subject, {"sub": "another"} | email),
     }[source]
-    assert sign_in(client, claims, info, invitation["url"]).path == "/account/plans"
+    assert sign_in(client, claims, info).path == "/account/settings"
     status = store.admin("GET", f"customers/{invitation['customer']['id']}")["status"]
     assert client.is_signed_in() and status == ("active" if is_invited else "invited")
 
@@ -206,6 +211,8 @@ def test_a_user_pool_guards_all_pages(node: Node, provider: Provider) -> None:
     assert sign_in(client, {}, start=start).status == 403
     assert "250,000" in sign_in(client, {"iss": POOL_ISSUER}, start=start).text
     assert client.sent_to.startswith(f"{provider.url}/oauth2/authorize?")
+    updated = POOL_ISSUER.replace("//", "//issuer-")
+    assert "250,000" in sign_in(store.client(), {"iss": updated}, start=start).text
 
 
 def test_a_provider_does_not_open_a_portal(node: Node, provider: Provider) -> None:
@@ -219,3 +226,56 @@ def test_a_provider_does_not_open_a_portal(node: Node, provider: Provider) -> No
         client = store.client()
         sign_in(client, {"sub": email, "email": email, "email_verified": True})
         assert client.is_signed_in() == is_admitted, email
+
+
+@pytest.mark.parametrize(
+    ("has_link", "claims", "is_admitted"),
+    [
+        (True, {}, True),
+        (True, {"email": None}, True),
+        (False, {}, False),
+        (False, {"xms_edov": True}, True),
+        (False, {"xms_edov": True, "email_verified": False}, False),
+        (True, {"tid": "0" * 36}, False),
+    ],
+)
+def test_invitations_with_entra_id(node, provider, has_link, claims, is_admitted):
+    store = connect(Store(node), f"{provider.url}/common/v2.0")
+    invitation, tenant = store.invite(), "9188040d-6c67-4c5b-b112-36a304b66dad"
+    token = {"iss": f"{provider.url}/{tenant}/v2.0", "tid": tenant, "name": "Bo"}
+    token |= {"email": invitation["customer"]["email"]} | claims
+    start = invitation["url"] if has_link else "/sign-in/provider"
+    assert sign_in(store.client(), token, start=start).status == (200 if is_admitted else 403)
+    (customer,) = store.admin("GET", "customers")["customers"]
+    assert customer["name"] == ("Bo" if is_admitted else None)
+    assert sign_in(store.client(), token | {"sub": "another"}, start=start).status == 403
+    store.portal.delete()
+
+
+def test_the_name_of_a_token_and_the_address_of_user_info_are_combined(store):
+    client, info = store.client(), {"sub": "cy", "email": "cy@example.com", "email_verified": True}
+    sign_in(client, {"sub": "cy", "name": "Cy"}, info)
+    assert "scope=openid+email+profile&" in client.sent_to
+    assert store.admin("GET", "customers?email=cy")["customers"][0]["name"] == "Cy"
+    retry = sign_in(store.client(), {}, code=None, error="invalid_scope")
+    assert "scope=openid+email&" in retry.headers["Location"]
+
+
+def test_the_seller_learns_of_a_dead_issuer_and_a_wrong_secret(node, provider, tmp_path):
+    store, issuer, secret = Store(node), f"{provider.url}/own", tmp_path / "secret"
+    client, portal = store.customer(), store.portal
+    secret.write_text("wrong")
+    flags = ["--client-id", "client-1", "--client-secret-file", secret, "--issuer"]
+    set_issuer = lambda *words: node.command("portal", "provider", portal.id, *flags, *words)
+    for wrong, advice in [
+        (f"http://127.0.0.1:{free_port()}", "Check the URL"),
+        (f"{issuer}/.well-known/openid-configuration", f"The issuer is probably {issuer}."),
+    ]:
+        done = set_issuer(wrong)
+        assert done.returncode == 1 and advice in done.stderr and client.is_signed_in()
+    assert set_issuer(wrong, "--force").returncode == 0
+    assert f"{portal.url}/sign-in/callback" in set_issuer(issuer).stdout
+    assert sign_in(client, {}).status == 403
+    assert "invalid_grant" in node.command("portal", "settings", portal.id).stdout
+    assert "invalid_grant" in node.tail()
+    assert connect(store, issuer).admin("GET", "settings")["lastSignInError"] is None

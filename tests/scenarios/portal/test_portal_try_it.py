@@ -101,7 +101,7 @@ def test_the_backend_receives_the_values_and_nothing_else(site: Site) -> None:
     echo = received(send(visitor, site.pages["files"], fields))
     assert (echo["method"], echo["path"]) == ("PATCH", "/files/a/b?a=1&b=2")
     page = send(visitor, site.pages["say"], {"body": "<script>alert(1)</script>"})
-    assert "<script>alert(1)</script>" in result(page) and "<script" not in page.text
+    assert "<script>alert(1)</script>" in result(page) and page.text.count("<script") == 1
 
 
 def test_a_call_reaches_only_the_method_of_its_page(site: Site) -> None:

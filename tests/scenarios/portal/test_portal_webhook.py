@@ -145,5 +145,5 @@ def test_an_attempt_times_out(store: Store) -> None:
     with Receiver(store, None) as receiver:
         store.customer().act(f"/account/plans/{store.free}/subscribe")
         error = eventually(lambda: receiver.status()["lastError"])
-        assert error["message"] == "the receiver did not respond within 10 s"
+        assert error["message"] == "the receiver did not respond within 15 s"
         receiver.summary(1)

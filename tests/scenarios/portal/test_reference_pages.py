@@ -15,7 +15,9 @@ import yaml
 
 import browser
 import sockets
-from conftest import Node, fetch
+from conftest import KEY, SECRET, Node, fetch
+from identities import credentials
+from signatures import IAM, SCHEMES
 
 HERE = pathlib.Path(__file__).parent
 AXE = HERE.parents[2] / "target/tools/axe/node_modules/axe-core/axe.min.js"
@@ -182,3 +184,20 @@ def test_the_page_is_accessible(parcels: str, tmp_path: pathlib.Path) -> None:
             page.call("Emulation.setEmulatedMedia", features=features)
             assert page.evaluate(FAULTS) == []
             assert page.evaluate("document.documentElement.scrollWidth") <= width
+
+
+@pytest.mark.parametrize("language", ["curl", "Python"])
+def test_signed_samples_work_with_and_without_a_session(one, backend, language, monkeypatch):
+    document = {
+        "openapi": "3.0.3",
+        "info": {"title": "signed", "version": "1"},
+        "paths": {"/signed": {"get": dict(IAM)}},
+        "components": {"securitySchemes": SCHEMES},
+    }
+    code = sample(one, fetch(deploy(one, document, backend)).text, language)
+    monkeypatch.setenv("AWS_REGION", "us-east-1")
+    for keys in [(KEY, SECRET), credentials(one.client("sts").get_session_token()).values()]:
+        names = ["ACCESS_KEY_ID", "SECRET_ACCESS_KEY", "SESSION_TOKEN"]
+        for name, value in zip(names, keys, strict=False):
+            monkeypatch.setenv(f"AWS_{name}", value)
+        assert '"method": "GET"' in run(language, code)

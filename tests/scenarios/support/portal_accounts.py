@@ -53,6 +53,7 @@ class Store:
     def __init__(self, node: Node, **members: object) -> None:
         self.node, client = node, node.client()
         api, self.url = keyed_api(node)
+        self.api = api
         product = Product(node.client("apigatewayv2"))
         product.endpoint(api, "prod", "GET", "/pets", TryItState="ENABLED")
         self.portal = Portal(node, [product], **members).publish()
