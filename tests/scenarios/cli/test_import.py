@@ -218,3 +218,25 @@ def test_bad_input_is_explained(one, service, tmp_path):
         done = one.command("import", *words)
         assert done.returncode != 0 and expected in done.stderr, (words, done.stderr)
         assert "hidden" not in done.stderr
+
+
+def test_a_new_quota_and_a_wrong_port_are_reported(one, service):
+    words = ["import", f"{service}/openapi.json", "--name", "typo", "--stage", "live", "--yes"]
+    words += ["--backend", f"http://127.0.0.1:{free_port()}", "--quota"]
+    assert "cannot connect to the backend" in one.command(*words, "5/day").stderr
+    printed = one.command(*words, "7/day").stdout
+    assert "gets 7 requests per day instead of 5" in printed and "nothing to change" not in printed
+
+
+def test_apis_and_keys_need_no_other_tool(one, service):
+    words = ["--backend", service, "--name", "listed", "--stage", "live", "--quota", "5/day"]
+    imported(one, f"{service}/openapi.json", *words)
+    url = re.search(r"listed +REST +live +(\S+)", one.command("apis").stdout)[1]
+    keys, plan = lambda *words: one.command("keys", *words), ["--plan", "listed live"]
+    value = keys("create", "second buyer", *plan).stdout.strip()
+    status = lambda: fetch(f"{url}/health", headers={"x-api-key": value}).status
+    assert status() == 200 and value in keys("list", "--show-values").stdout
+    assert value not in keys("list", "--output", "json").stdout + keys("revoke", value).stderr
+    assert keys("revoke", "second buyer").returncode == 0 and status() == 403
+    assert re.search("second buyer +false +listed live", keys("list", *plan).stdout)
+    assert "--plan must be the name or ID" in keys("create", "third", "--plan", "typo").stderr
