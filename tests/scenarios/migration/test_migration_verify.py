@@ -155,6 +155,12 @@ def spreadsheet():
     return text.getvalue().encode()
 
 
+def with_columns(names, delimiter=","):
+    rows = [[line if "message" in name else "x" for name in names.split()] for line in LINES]
+    csv.writer(text := io.StringIO(), delimiter=delimiter).writerows([names.split(), *rows])
+    return text.getvalue().encode("utf-8-sig")
+
+
 FILES = {
     "bom": lambda: "\r\n".join(LINES).encode("utf-8-sig"),
     "utf16": lambda: "\r\n".join(LINES).encode("utf-16"),
@@ -166,6 +172,8 @@ FILES = {
     "lines": lambda: "\n".join(map(json.dumps, EVENTS)).encode(),
     "query": lambda: json.dumps({"results": QUERY}).encode(),
     "spreadsheet": spreadsheet,
+    "insights": lambda: with_columns("@timestamp @message @logStream @log"),
+    "semicolons": lambda: with_columns("timestamp message logStreamName", ";"),
 }
 
 
