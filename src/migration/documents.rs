@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
+use crate::compare::fingerprint;
 use crate::item::Item;
 use crate::run::Run;
 use crate::side::{GATEWAY, Side};
@@ -59,6 +60,25 @@ pub(crate) fn rename(run: &Run<'_>, bytes: &mut Vec<u8>) {
     }
 }
 
+/// A hash of a document, without the parts that a cluster changes by itself when a key expires or a
+/// quota is used. Those would look like a user's changes.
+fn hash(all: &Documents, key: &str) -> Option<String> {
+    match key.split('/').collect::<Vec<_>>()[..] {
+        ["apikeylinks", _] | ["sales", "expiries", _] => None,
+        ["sales", "portals", _, "customers", _] => {
+            let mut record = json(all, key);
+            if let Some(Value::Object(plans)) = record.get_mut("plans") {
+                plans.retain(|_, it| it["since"].is_i64() || it["ended"][0].is_object());
+                plans
+                    .values_mut()
+                    .for_each(|it| *it = json!({"since": it["since"], "ended": it["ended"]}));
+            }
+            Some(fingerprint(&record))
+        }
+        _ => Some(hex_sha256(&all[key])),
+    }
+}
+
 /// Copies one resource, like [`Run::sync`].
 pub(crate) async fn sync(
     run: &Run<'_>,
@@ -66,8 +86,9 @@ pub(crate) async fn sync(
     wanted: &Documents,
     present: Option<&Documents>,
 ) -> Result<bool> {
-    let hashes =
-        |all: &Documents| all.iter().map(|(key, it)| (key, hex_sha256(it))).collect::<Value>();
+    let hashes = |all: &Documents| {
+        all.keys().filter_map(|key| Some((key, hash(all, key)?))).collect::<Value>()
+    };
     let item = Item::new(kind, id, name, hashes(wanted), present.map(hashes));
     let copy = async || {
         write(run, wanted, present.unwrap_or(&Documents::new())).await?;

@@ -139,12 +139,12 @@ async fn copy_all(run: &Run<'_>) -> Result<()> {
     let plans = plans::copy(run, &moved).await?;
     let portals =
         if run.moves_portals() { Box::pin(Portals::copy(run)).await? } else { Portals::default() };
-    run.target.moves_customers.set(!portals.moved.is_empty());
+    run.target.moves_customers.set(Portals::has_copies(run));
     keys::copy(run, &moved, &plans, &portals.moved).await?;
     run.target.moves_customers.set(false);
     Box::pin(portals.copy_customers(run)).await?;
     // The source reports usage with a delay, so it is read last.
-    usage::copy(run, &plans).await?;
+    usage::copy(run, &plans, &portals.subscriptions()).await?;
     if run.has_documents && run.options.apis.is_empty() {
         inventory::report(run).await?;
     }

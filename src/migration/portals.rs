@@ -10,7 +10,8 @@ use crate::documents::{self, Documents, json};
 use crate::item::Item;
 use crate::report::Level;
 use crate::run::Run;
-use turnpike_model::json::text;
+use crate::usage::Subscriptions;
+use turnpike_model::json::{items, members, text};
 
 const PORTAL: &str = "portal";
 const PRODUCT: &str = "portal product";
@@ -60,13 +61,38 @@ impl Portals {
                     item.report(
                         Level::Note,
                         message,
-                        "Point the portal's name at the cluster in one step.",
+                        "Point the portal's name at the cluster in one step. Bill earlier months at the source.",
                     );
                 }
                 run.add_findings(&item);
             }
         }
         Ok(Self { source, target, moved })
+    }
+
+    /// Whether this run or an earlier one has moved a portal.
+    pub(crate) fn has_copies(run: &Run<'_>) -> bool {
+        !run.records.ids(PORTAL).is_empty()
+    }
+
+    /// The plans of the moved customers, including the deleted ones.
+    pub(crate) fn subscriptions(&self) -> Subscriptions {
+        let mut all = Subscriptions::new();
+        for key in self.source.keys() {
+            if let ["sales", "portals", portal, "customers" | "former", _] =
+                key.split('/').collect::<Vec<_>>()[..]
+                && self.moved.contains(portal)
+            {
+                let document = json(&self.source, key);
+                let record = document.get("record").unwrap_or(&document);
+                for (plan, history) in members(&record["plans"]) {
+                    let end = items(&history["ended"]).last().and_then(|it| it["end"].as_i64());
+                    let ended = end.map(|end| (text(&record["account_key"]).to_owned(), end));
+                    all.entry(plan.clone()).or_default().extend(ended);
+                }
+            }
+        }
+        all
     }
 
     /// Copies the customers of the moved portals, and deletes those that the source has deleted.

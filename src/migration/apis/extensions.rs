@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::version::Place;
 use crate::documents::{self, Documents};
 use crate::item::Item;
+use crate::records::Record;
 use crate::report::Level;
 use crate::run::Run;
 use crate::side::GATEWAY;
@@ -17,8 +18,15 @@ pub(super) async fn copy_behavior(run: &Run<'_>, item: &Item, place: &Place) -> 
     let path = format!("/_turnpike/behavior/{}", place.id);
     let source = run.source.get(GATEWAY, &path).await?;
     let version = &source["version"];
-    if *version != source["newest"] {
-        run.target.call(GATEWAY, "PUT", &path, &json!({"version": version})).await?;
+    // A version that was set in the cluster stays until the source's version changes.
+    let name = format!("behavior of API/{}", place.id);
+    let is_copied = run.records.get(&name).is_some_and(|record| *version == record.source);
+    if !is_copied || run.options.overwrite {
+        if run.target.get(GATEWAY, &path).await?["version"] != *version {
+            run.target.call(GATEWAY, "PUT", &path, &json!({"version": version})).await?;
+        }
+        let record = Record { source: text(version).to_owned(), ..Record::default() };
+        run.records.set(run.target, &name, Some(record)).await?;
     }
     let others = items(&source["stages"]).iter().filter(|stage| stage["version"] != *version);
     let others: Vec<_> = others.map(|stage| text(&stage["stage"]).to_owned()).collect();

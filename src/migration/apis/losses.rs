@@ -77,20 +77,21 @@ pub(super) fn is_export_of(draft: &Value, exported: &Value, is_complete: bool) -
     }
     keys(draft, exported).filter(|it| !ANNOTATIONS.contains(it)).all(|keyword| {
         match (keyword, &draft[keyword], &exported[keyword]) {
-            ("properties" | "patternProperties" | "definitions", a, b)
+            ("properties" | "patternProperties" | "definitions" | "dependencies", a, b)
                 if b.is_object() || keyword == "properties" =>
             {
                 keys(a, b).all(|name| is_export(&a[name], &b[name]))
             }
             ("type", Value::Null, b) => b == "object" && !is_complete,
             ("type", Value::Array(a), b) if !b.is_array() => {
-                !is_complete && (b.is_null() || a.contains(b))
+                !is_complete && (b.is_null() || a.iter().all(|it| it == b || it == "null"))
             }
             ("$ref", a, b) => text(a).rsplit('/').next() == text(b).rsplit('/').next(),
             ("type" | "required", a, b) => is_same("", a, b),
             ("enum", a, b) => {
                 items(a).len() == items(b).len() && items(a).iter().all(|it| items(b).contains(it))
             }
+            ("exclusiveMaximum" | "exclusiveMinimum" | "uniqueItems", a, b) => is_same("", a, b),
             (_, _, Value::Null) => !is_complete && !EXPORTED.contains(&keyword),
             (_, Value::Number(a), Value::Number(b)) => a.as_f64() == b.as_f64(),
             (_, a, b) => is_export(a, b),
@@ -105,7 +106,7 @@ fn keys<'a>(a: &'a Value, b: &'a Value) -> impl Iterator<Item = &'a str> {
 }
 
 /// Whether a part of an imported export equals the draft's part, but for what exports lose or add.
-pub(super) fn is_unchanged(draft: &Value, exported: &Value) -> bool {
+pub(super) fn is_unchanged(draft: &Value, exported: &Value, is_complete: bool) -> bool {
     // OpenAPI declares every variable of a path, and always as required.
     let without_variables = |mut part: Value| {
         if let Some(Value::Object(parameters)) = part.get_mut("requestParameters") {
@@ -113,12 +114,16 @@ pub(super) fn is_unchanged(draft: &Value, exported: &Value) -> bool {
         }
         part
     };
-    is_same("", &without_variables(draft.clone()), &without_variables(merged("", draft, exported)))
+    is_same(
+        "",
+        &without_variables(draft.clone()),
+        &without_variables(merged("", draft, exported, is_complete)),
+    )
 }
 
 /// Combines a part of the draft with the same part of an imported export. The export decides,
 /// except about the members that exports lose. `name` is the name of the values' member.
-pub(super) fn merged(name: &str, draft: &Value, exported: &Value) -> Value {
+pub(super) fn merged(name: &str, draft: &Value, exported: &Value, is_complete: bool) -> Value {
     let is_map = matches!(name, "requestTemplates" | "responseTemplates");
     if is_same(name, draft, exported) {
         return draft.clone();
@@ -129,12 +134,14 @@ pub(super) fn merged(name: &str, draft: &Value, exported: &Value) -> Value {
     for member in keys(draft, exported) {
         let own = draft.get(member);
         let theirs = exported.get(member);
-        let value = if is_unreliable(name, member, draft, exported) {
+        let is_known = is_map && is_complete && own.is_some() != theirs.is_some();
+        let value = if !is_known && is_unreliable(name, member, draft, exported) {
             own.cloned()
         } else if is_map || member.contains(['.', '/']) {
             theirs.cloned()
         } else {
-            Some(merged(member, &draft[member], &exported[member])).filter(|it| !it.is_null())
+            Some(merged(member, &draft[member], &exported[member], is_complete))
+                .filter(|it| !it.is_null())
         };
         result.extend(value.map(|value| (member.to_owned(), value)));
     }
@@ -148,6 +155,17 @@ fn is_unreliable(parent: &str, member: &str, draft: &Value, exported: &Value) ->
         ("responseTemplates", _) => both.iter().all(|template| text(template).is_empty()),
         ("requestTemplates", _) => {
             draft[member].is_null() && draft.get(member).is_some() && text(both[1]).is_empty()
+        }
+        // OpenAPI does not say whether a response header is required.
+        ("responseParameters", _) => both.iter().all(|it| it.is_boolean()),
+        // OpenAPI has one kind of parameter for one value and for several.
+        ("requestParameters", _) if member.starts_with("method.") => {
+            let single = member.replacen("request.multivalue", "request.", 1);
+            let several = single.replacen("request.", "request.multivalue", 1);
+            draft[&several].is_boolean()
+                && exported
+                    .get(&single)
+                    .is_some_and(|it| *it == draft[&several] || *it == draft[&single])
         }
         (_, "cacheNamespace") => items(&exported["cacheKeyParameters"]).is_empty(),
         (_, "authorizerResultTtlInSeconds") => {
@@ -178,6 +196,13 @@ mod tests {
             (json!({"minimum": 1}), json!({"minimum": 1.0, "properties": {}}), [true; 2]),
             (json!({"additionalProperties": false}), json!({}), [false; 2]),
             (json!({"properties": {"title": {}}}), json!({"properties": {}}), [false; 2]),
+            (json!({"uniqueItems": true}), json!({}), [false; 2]),
+            (json!({"type": ["string", "number"]}), json!({"type": "string"}), [false; 2]),
+            (
+                json!({"dependencies": {"id": ["a"]}}),
+                json!({"dependencies": {"id": []}}),
+                [false; 2],
+            ),
             (json!({}), json!({"maxLength": 3}), [false; 2]),
             (json!({"patternProperties": {"a": {}}}), json!({}), [true, false]),
         ] {
@@ -191,8 +216,10 @@ mod tests {
         let templates = json!({"application/json": null});
         let draft = json!({"uri": "new", "apiKeyRequired": true, "responseTemplates": templates});
         let expected = json!({"uri": "old", "responseTemplates": templates});
-        assert_eq!(merged("", &draft, &json!({"uri": "old"})), expected);
+        assert_eq!(merged("", &draft, &json!({"uri": "old"}), false), expected);
         let draft = json!({"responseTemplates": {"application/json": "undeployed"}});
-        assert!(is_same("", &merged("", &draft, &json!({})), &json!({})));
+        assert!(is_same("", &merged("", &draft, &json!({}), false), &json!({})));
+        let draft = json!({"requestTemplates": templates});
+        assert_eq!([false, true].map(|it| is_unchanged(&draft, &json!({}), it)), [true, false]);
     }
 }

@@ -148,12 +148,6 @@ pub(crate) async fn copy(run: &Run<'_>, api: Api) -> Result<bool> {
         let write = async || {
             has_same_draft = true;
             draft::write(run, &item, &place, &item.source, item.target.clone()).await?;
-            if run.has_documents {
-                item.check(
-                    "The behavior version",
-                    extensions::copy_behavior(run, &item, &place).await,
-                )?;
-            }
             parts::read_cluster(run, &place, &item).await
         };
         if !run.sync(&item, write).await? {
@@ -166,6 +160,10 @@ pub(crate) async fn copy(run: &Run<'_>, api: Api) -> Result<bool> {
         }
     } else {
         run.count(about.kind, |counts| &mut counts.unchanged);
+    }
+    if run.has_documents && !run.options.dry_run {
+        about
+            .check("The behavior version", extensions::copy_behavior(run, &about, &place).await)?;
     }
     run.read(&about, stages::copy(run, &place, &name, stages, &deployments).await)?;
     if has_same_draft && run.has_documents && !run.options.dry_run {

@@ -58,12 +58,13 @@ pub(super) async fn rebuild(
 ) -> Result<()> {
     let mut export = export.clone();
     run.renames.apply(&mut export);
+    let is_complete = run.source.is_cluster();
     let changes = borrowing_draft(run, item, place, async |draft| {
-        let unchanged = prepare_models(&mut export, draft, run.source.has_documents());
+        let unchanged = prepare_models(&mut export, draft, is_complete);
         let responses = export["x-amazon-apigateway-gateway-responses"].clone();
         let warnings = import(run, item, place, draft, export).await?;
         let imported = parts::read_cluster(run, place, item).await?;
-        let parts = served(&draft["parts"], &imported["parts"], &unchanged);
+        let parts = served(&draft["parts"], &imported["parts"], &unchanged, is_complete);
         let mut served = json!({"api": imported["api"], "parts": parts});
         let changes = undeployed(draft, &served);
         if changes.is_empty() {
@@ -147,7 +148,12 @@ async fn import(
 }
 
 /// The parts of the deployment. `unchanged` names the models to take from the draft.
-fn served(draft: &Value, imported: &Value, unchanged: &BTreeSet<String>) -> Map<String, Value> {
+fn served(
+    draft: &Value,
+    imported: &Value,
+    unchanged: &BTreeSet<String>,
+    is_complete: bool,
+) -> Map<String, Value> {
     let is_model = |path: &str| path.starts_with("models/");
     let mut parts = Map::new();
     // A model of the draft may refer to one that the export omits.
@@ -162,8 +168,12 @@ fn served(draft: &Value, imported: &Value, unchanged: &BTreeSet<String>) -> Map<
         if is_model(path) && unchanged.contains(text(&part["name"])) {
             continue;
         }
-        let own = draft.get(path).filter(|own| losses::is_unchanged(own, part)).cloned();
-        parts.insert(path.clone(), own.unwrap_or_else(|| losses::merged("", &draft[path], part)));
+        let own =
+            draft.get(path).filter(|own| losses::is_unchanged(own, part, is_complete)).cloned();
+        parts.insert(
+            path.clone(),
+            own.unwrap_or_else(|| losses::merged("", &draft[path], part, is_complete)),
+        );
     }
     parts
 }

@@ -45,6 +45,7 @@ pub async fn import_usage(
     if reported.values().any(|days| days.len() > MAX_DAYS) {
         return Err(Error::bad_request(format!("A key can have at most {MAX_DAYS} days.")));
     }
+    let with_deleted = call.parameter("withDeletedKeys").as_deref() == Some("true");
     let attempt = async || {
         control.catalog.fresh().await?;
         let plan = control.catalog.read(|documents| documents.get(&keys::usage_plan(&id)))?;
@@ -53,6 +54,9 @@ pub async fn import_usage(
         for (key, reported) in &reported {
             let (key, days) =
                 (ApiKeyId::new(key), days(plan.value.quota.as_ref(), first, reported));
+            if !with_deleted && !control.catalog.read(|all| all.exists(&keys::api_key(&key))) {
+                continue;
+            }
             let added = control.catalog.read(|all| add(all, source, (&id, &key), &days))?;
             changed += usize::from(added.keys().next().is_some());
             edit = edit.and(added);
@@ -83,7 +87,7 @@ fn days(quota: Option<&Quota>, first: Date, reported: &Reported) -> Vec<(Date, D
     dates.zip(reported).map(day).collect()
 }
 
-/// The edit for one key. It is empty if nothing has changed, or if the key does not exist.
+/// The edit for one key. It is empty if nothing has changed.
 fn add(
     documents: &Documents<'_>,
     source: &str,
@@ -91,9 +95,6 @@ fn add(
     days: &[(Date, Day)],
 ) -> Result<Edit, Error> {
     let mut edit = Edit::new();
-    if !documents.exists(&keys::api_key(key)) {
-        return Ok(edit);
-    }
     for days in days.chunk_by(|a, b| month(a.0) == month(b.0)) {
         let first = month(days[0].0);
         let (document, record) = (
@@ -121,7 +122,7 @@ fn add(
                 Some(found) => edit.update(&document, found, &usage),
                 None => edit.create(&document, &usage),
             };
-            edit = edit.require(&keys::api_key(key)).put(&record, &imported);
+            edit = edit.put(&record, &imported);
         }
     }
     Ok(edit)

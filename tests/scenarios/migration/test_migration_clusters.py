@@ -1,12 +1,13 @@
 """Between two clusters, Turnpike's own resources move too, or are reported."""
 
+import datetime
 import json
 import pathlib
 
 import pytest
 
 from billing import Billing
-from conftest import eventually, fetch, free_port
+from conftest import eventually, fetch, free_port, replace
 from identities import statement, user
 from migrations import migrate, pair
 from plans import ask, make_key, used
@@ -107,3 +108,31 @@ def test_the_routes_for_documents_reach_no_identities_or_keys(one):
         assert signed(f"{url}?prefix={prefix}", service="apigateway").json()["item"] == []
     body = json.dumps({"identity/users/eve": "e30="}).encode()
     assert signed(url, method="PUT", body=body, service="apigateway").status == 400
+
+
+@pytest.mark.parametrize("has_earlier_runs", [False, True])
+def test_ended_subscriptions_are_billed_after_a_move(both, has_earlier_runs):
+    (source, target), store = both, Store(both[0])
+    patch = replace("/quota/period", "DAY")
+    source.client().update_usage_plan(usagePlanId=store.free, patchOperations=patch)
+    canceled, switched, deleted = customers = [store.customer() for _ in range(3)]
+    for customer in customers:
+        customer.act(f"/account/plans/{store.free}/subscribe")
+    if has_earlier_runs:
+        migrate(source.admin, target)
+    assert [store.call(it.value(it.keys()[0])) for it in customers] == [200] * 3
+    # Requests on the month's first day.
+    key = store.admin("GET", f"customers/{canceled.id}")["accountKeyId"]
+    first = datetime.datetime.now(datetime.UTC).date().replace(day=1)
+    url = f"{source.admin}/_turnpike/migrations/other/usage/{store.free}?startDate={first}"
+    signed(url, method="PUT", body=json.dumps({key: [[2, 3]]}).encode(), service="apigateway")
+    canceled.act(f"/account/plans/{store.free}/cancel")
+    source.command("portal", "change-plan", "Shop", switched.id, store.pro)
+    store.admin("DELETE", f"customers/{deleted.id}")
+    if has_earlier_runs:
+        migrate(source.admin, target, "--api", store.api)
+    migrate(source.admin, target)
+    old, new = [
+        json.loads(it.command("portal", "usage", "Shop", "--output", "json").stdout) for it in both
+    ]
+    assert old == new and sorted(it["requests"] for it in new["usage"]) == [0, 1, 1, 3]

@@ -28,9 +28,19 @@ def deploy(node, backend, model):
     """Builds a method as AWS's console does, and validates its body. Returns the method's IDs."""
     client = node.client()
     integration = {"type": "HTTP", "integrationHttpMethod": "POST", "uri": f"http://{backend}/old"}
-    api, resource = build(client, backend, path="{pet}", verb="POST", integration=integration)
+    api, resource = build(
+        client,
+        backend,
+        path="{pet}",
+        verb="POST",
+        integration=integration,
+        parameters={"method.request.multivaluequerystring.tag": True},
+    )
     method = {"restApiId": api, "resourceId": resource, "httpMethod": "POST"}
-    client.put_method_response(**method, statusCode="200", responseModels={JSON: "Empty"})
+    headers = {"method.response.header.Access-Control-Allow-Origin": True}
+    client.put_method_response(
+        **method, statusCode="200", responseModels={JSON: "Empty"}, responseParameters=headers
+    )
     client.put_integration_response(**method, statusCode="200", responseTemplates={JSON: ""})
     client.create_model(restApiId=api, name="Pet", contentType=JSON, schema=model)
     validator = client.create_request_validator(restApiId=api, name="all", validateRequestBody=True)
@@ -84,3 +94,7 @@ def test_an_empty_template_hides_the_body_only_in_an_older_behavior_version(both
     source.client().create_deployment(restApiId=api, stageName="prod")
     migrate(source.admin, both[1], "--api", api)
     assert list(map(body, both)) == [b"", b""]
+    source.command("upgrade", "api", api, "--yes")
+    source.client().create_deployment(restApiId=api, stageName="prod")
+    migrate(source.admin, both[1], "--api", api)
+    assert b"/old" in body(both[1])
