@@ -77,11 +77,13 @@ pub fn plain_text(markdown: &str) -> String {
 /// The first paragraph of Markdown, as [`plain_text`] returns it. Without one, the whole text.
 pub fn summary(markdown: &str) -> String {
     let mut events = parser(markdown);
-    if events.any(|event| event == Event::Start(Tag::Paragraph)) {
-        text_until(&mut events, Some(TagEnd::Paragraph))
-    } else {
-        plain_text(markdown)
+    while events.any(|event| event == Event::Start(Tag::Paragraph)) {
+        let text = text_until(&mut events, Some(TagEnd::Paragraph));
+        if !text.is_empty() {
+            return text;
+        }
     }
+    plain_text(markdown)
 }
 
 /// The targets that a page cannot show: images that are not embedded, and links to other files.
@@ -90,6 +92,9 @@ pub fn unresolved_targets(markdown: &str) -> Vec<String> {
     let targets = parser(markdown).filter_map(|event| match event {
         Event::Start(Tag::Image { dest_url, .. }) if !is_embedded_image(&dest_url) => {
             Some(dest_url)
+        }
+        Event::Html(html) | Event::InlineHtml(html) if html.contains("<img ") => {
+            Some("<img>".into())
         }
         Event::Start(Tag::Link { link_type: LinkType::Email, .. }) => None,
         Event::Start(Tag::Link { dest_url, .. }) if is_file(&dest_url) => Some(dest_url),
@@ -103,6 +108,8 @@ fn text_until(events: &mut Parser<'_>, end: Option<TagEnd>) -> String {
     while let Some(event) = events.next() {
         match event {
             Event::End(tag) if Some(tag) == end => break,
+            // Descriptions often start with a row of badges.
+            Event::Start(Tag::Image { .. }) if end.is_some() => drop(inner_text(events)),
             Event::Text(part) | Event::Code(part) => text.push_str(&part),
             Event::InlineHtml(part) => text.push_str(&without_comments(&part)),
             Event::Start(Tag::HtmlBlock) => text.push_str(&without_comments(&inner_text(events))),

@@ -5,7 +5,8 @@
 /// The parser's own option would also remove text between two rules in the middle of a page.
 pub fn without_front_matter(text: &str) -> &str {
     let text = text.trim_start_matches('\u{feff}');
-    let start = text.trim_start_matches(['\r', '\n']);
+    let license = text.strip_prefix("<!--").and_then(|rest| rest.split_once("-->"));
+    let start = license.map_or(text, |(_, rest)| rest).trim_start_matches(['\r', '\n']);
     let mut lines = start.split_inclusive('\n');
     let first = lines.next().unwrap_or_default();
     let (separator, ends) = match first.trim_end() {
@@ -21,8 +22,12 @@ pub fn without_front_matter(text: &str) -> &str {
             let is_empty = length == first.len() + line.len();
             return if has_field || is_empty { &start[length..] } else { text };
         }
-        has_field |= line.split_once(separator).is_some_and(|(name, _)| !name.trim().contains(' '));
-        if !has_field && !line.trim().is_empty() && !line.starts_with('#') {
+        let is_field = line
+            .split_once(separator)
+            .is_some_and(|(name, _)| has_field || !name.trim().contains(' '));
+        has_field |= is_field;
+        let continues = has_field && !line.starts_with(char::is_alphabetic);
+        if !(is_field || continues || line.trim().is_empty() || line.starts_with('#')) {
             break;
         }
     }

@@ -101,6 +101,7 @@ fn files_are_read_as_people_save_them() {
         "---\ntitle: Start\nsidebar_position: 1\n---\n",
         "\u{feff}---\n# comment\ntags:\n  - x\n\n...\n\n",
         "---\n---\n",
+        "<!-- license -->\n---\ntitle: Start\n---\n",
         "+++\ntitle = \"Start\"\n+++\n",
         "<!-- note\n\nto self -->\n",
         "<!--><!-- note -->\n",
@@ -120,6 +121,7 @@ fn text_that_only_resembles_a_note_is_kept() {
         "---\nkept between rules\n\n---",
         "---\n# kept\n---",
         "---\nkept: no end",
+        "---\nWarning: keys expire.\n\nThis is kept.\n\n---",
         "a\n\n---\nkept: b\n---",
         "`<!-- kept -->`",
         "```\n<!-- kept -->\n```",
@@ -133,4 +135,9 @@ fn text_that_only_resembles_a_note_is_kept() {
 fn images_and_links_to_files_are_unresolved() {
     let text = "![a](https://b/a.png) [c](auth.md) [d](#e) [f](/g) [h](https://i) <j@k.example>";
     assert_eq!(unresolved_targets(text), ["https://b/a.png", "auth.md"]);
+}
+
+#[test]
+fn a_summary_skips_badges() {
+    assert_eq!(summary("[![ci](a.svg)](b) ![c](d.svg)\n\nSells tea."), "Sells tea.");
 }

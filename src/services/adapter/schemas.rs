@@ -194,6 +194,16 @@ fn convert_newer(keywords: &mut Keywords, changes: &mut Vec<String>) {
 
 /// Converts exclusive bounds. The import drops `exclusiveMinimum`, so `not` excludes that value.
 fn convert_bounds(keywords: &mut Keywords, keep_minimum: bool, changes: &mut Vec<String>) {
+    for name in ["minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum"] {
+        // Without `keep_minimum`, the import accepts and drops any `exclusiveMinimum`.
+        let is_needed = keep_minimum || name != "exclusiveMinimum";
+        if let Some(bound) =
+            keywords.get(name).filter(|it| is_needed && it.is_string()).and_then(as_number)
+        {
+            changes.push(format!("converted {name} to the number {bound}"));
+            keywords[name] = bound;
+        }
+    }
     let number = |keywords: &Keywords, name: &str| keywords.get(name).and_then(Value::as_f64);
     if let Some(limit) = number(keywords, "exclusiveMaximum") {
         let is_tighter = number(keywords, "maximum").is_none_or(|maximum| limit <= maximum);

@@ -22,6 +22,7 @@ fn schemas_are_converted_to_draft_4() {
             json!({"maximum": "1.5", "maxLength": 1.5, "title": "1"}),
             json!({"maximum": 1.5, "title": "1"}),
         ),
+        (json!({"exclusiveMinimum": "0"}), json!({"minimum": 0, "not": {"enum": [0]}})),
         (json!({"const": 1}), json!({"enum": [1]})),
         (json!({"exclusiveMaximum": 5}), json!({"maximum": 5, "exclusiveMaximum": true})),
         (json!({"exclusiveMinimum": 5}), json!({"minimum": 5, "not": {"enum": [5]}})),
