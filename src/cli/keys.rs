@@ -38,7 +38,7 @@ enum Command {
         #[arg(long)]
         plan: Option<String>,
     },
-    /// List keys with their usage plans.
+    /// List keys with their usage plans. A portal customer's own keys use that customer's plans.
     List {
         /// Show only the keys in this usage plan: its ID, or its name if it is unique.
         #[arg(long)]
@@ -71,7 +71,7 @@ impl Arguments {
     }
 }
 
-/// The ID of the plan that is wanted, or of the only plan.
+/// The ID of the named plan, or of the only plan.
 fn choose_plan(plans: &[Value], wanted: Option<&str>) -> anyhow::Result<String> {
     let found = match (wanted, plans) {
         (_, []) => bail!("there is no usage plan; create one with `turnpike import --quota`"),
@@ -131,6 +131,7 @@ async fn list(remote: &Remote, plan: Option<&str>, shows_values: bool) -> Outcom
         ("NAME", "/name"),
         ("ENABLED", "/enabled"),
         ("PLANS", "/usagePlanNames"),
+        ("CUSTOMER", "/customerId"),
         ("CREATED", "/createdDate"),
     ];
     columns.extend(shows_values.then_some(("VALUE", "/value")));
@@ -142,6 +143,10 @@ async fn revoke(remote: &Remote, key: &str) -> Outcome {
     let id = api_key(remote, key).await?;
     let body =
         json!({"patchOperations": [{"op": "replace", "path": "/enabled", "value": "false"}]});
-    let key = remote.call("PATCH", &format!("/apikeys/{id}"), Some(body)).await?;
+    let key =
+        remote.call("PATCH", &format!("/apikeys/{id}?turnpike-revoke=true"), Some(body)).await?;
+    if key["enabled"] == true {
+        output::mention("the key's ID still holds the subscriptions of its portal customer");
+    }
     Ok((key, format!("revoked the key {id}")))
 }

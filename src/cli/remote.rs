@@ -60,7 +60,10 @@ impl Refused {
                 "{reason} ({status} from {url}; check your credentials and their permissions, and \
                  that this is the {listener} address)"
             )
-        } else if status == StatusCode::NOT_FOUND && reason.starts_with("Invalid ") {
+        } else if status == StatusCode::NOT_FOUND
+            && reason.starts_with("Invalid ")
+            && !reason.contains(": ")
+        {
             // AWS's "Invalid API identifier specified" does not name the identifier; the URL does.
             format!("{reason} (nothing exists at {url}; check the IDs and names in the command)")
         } else if status == StatusCode::INTERNAL_SERVER_ERROR {

@@ -43,6 +43,10 @@ impl Failure {
         )
     }
 
+    pub(crate) fn is_conflict(&self) -> bool {
+        self.status == StatusCode::CONFLICT
+    }
+
     /// The message as a banner above a form.
     pub(crate) fn banner(&self) -> Markup {
         html! { p .notice.error role="alert" { (self.message) } }

@@ -6,6 +6,7 @@
 use crate::account::{ACCOUNT_KEY_DESCRIPTION, Account};
 use crate::error::{Error, Result};
 use crate::records::Owner;
+use crate::sales::Change;
 use crate::sales::Sales;
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_model::id::ApiKeyId;
@@ -46,6 +47,26 @@ impl Sales {
         Ok(edit.and(events))
     }
 
+    /// Revokes the value of an account key, because disabling the key would suspend its customer.
+    /// Returns `false` for any other key.
+    pub async fn revoke_account_key(&self, id: &ApiKeyId) -> Result<bool> {
+        self.change(|| {
+            let Some(mut account) = self.indexed_account(&keys::account_owner(id))? else {
+                return Ok(Change::new(Edit::new(), false));
+            };
+            let Some(key) = account.key.clone().filter(|_| account.record.holds_account_key) else {
+                let Owner { portal, customer } = account.owner();
+                return Err(Error::Conflict(format!(
+                    "API key {id} only holds a customer's subscriptions. Revoke the customer's own \
+                     keys, or run `turnpike portal suspend {portal} {customer}`."
+                )));
+            };
+            let edit = self.take_value(&mut account, &key, None);
+            Ok(Change::new(account.save(edit), true))
+        })
+        .await
+    }
+
     fn obstacle(&self, account: &Account, key: &ApiKey) -> Result<Option<&'static str>> {
         let has_owner = self.catalog.read(|all| {
             all.exists(&keys::account_owner::<Owner>(&key.id))
@@ -53,7 +74,11 @@ impl Sales {
         });
         let value = self.catalog.unseal_value(&key.value);
         let obstacles = [
-            (has_owner, "It already belongs to a customer of a portal."),
+            (
+                has_owner,
+                "It already belongs to a customer of a portal. If that customer has never signed in, \
+                 deleting the customer frees the key.",
+            ),
             (!key.enabled, "It is disabled. Enable it first."),
             (value.is_none(), "Its value cannot be decrypted."),
             (

@@ -86,6 +86,9 @@ impl Sales {
     }
 
     pub(crate) fn deletion(&self, mut account: Account) -> Result<Edit> {
+        // A mistyped invitation must not cost the key's real holder their access.
+        let CustomerRecord { holds_account_key, password_hash, identity, .. } = &account.record;
+        let returns_key = *holds_account_key && password_hash.is_none() && identity.is_none();
         let mut edit = account.end_invitation(Edit::new());
         edit = edit.and(self.catalog.read(|all| account.follow(all, &self.clock, None))?);
         for request in self.requests(&account)? {
@@ -93,7 +96,7 @@ impl Sales {
         }
         edit = edit.and(self.event(EventType::CustomerDeleted, &account, None, json!({}))?);
         let Account { portal, record, found, .. } = &account;
-        if !record.plans.is_empty() {
+        if !record.plans.is_empty() && !returns_key {
             let record = CustomerRecord {
                 email: String::new(),
                 owns_email: false,
@@ -105,7 +108,7 @@ impl Sales {
             let former = FormerCustomer { deleted: self.clock.seconds(), record };
             edit = edit.put(&keys::former_customer(portal, &former.name()), &former);
         }
-        for id in record.keys.iter().chain([&record.account_key]) {
+        for id in record.keys.iter().chain((!returns_key).then_some(&record.account_key)) {
             if let Some(key) = self.get(&keys::api_key(id))? {
                 edit = edit.and(self.catalog.delete_api_key(&key)?);
             }

@@ -92,7 +92,7 @@ impl Sales {
         let is_subscribed = account.key.is_some() && self.is_member(account, id);
         let mut periods = history.ended;
         periods.extend(is_subscribed.then_some(Period { start: history.since, end: None }));
-        periods.retain(|period| period.overlaps(days));
+        periods.retain(|period| period.overlaps(days) && account.record.created < end(days));
         Ok(UsageRow {
             customer: account.customer(),
             plan: id.clone(),

@@ -17,6 +17,7 @@
 //! | `sign_in` | `invite`, `invitation`, `accept_invitation`, `set_password_hash`, `knows_identity`, `sign_in_with_provider`, `sign_out` |
 //! | `subscriptions` | `subscriptions`, `subscribe`, `cancel`, `pending`, `approve`, `reject`, `rejection`, `change_plan` |
 //! | `customer_keys` | `keys`, `key_value`, `create_key`, `rename_key`, `roll_key`, `revoke_key` |
+//! | `adoption` | `revoke_account_key` |
 //! | `usage` | `usage` |
 //! | `export` | `export_usage` |
 //! | `lifecycle` | `follow_key`, `end_subscriptions` |

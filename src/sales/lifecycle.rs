@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::account::Account;
 use crate::error::Result;
-use crate::records::{CustomerRecord, Owner, PlanHistory, Request};
+use crate::records::{CustomerRecord, Owner, PlanHistory, Request, Shop};
 use crate::sales::{Change, Sales};
 use crate::types::Period;
 use crate::webhook::{EventType, Outbox};
@@ -65,9 +65,10 @@ impl Account {
             edit = edit.and(outbox.event(EventType::Canceled, &self.record, Some(plan), data));
         }
         let replaces: Vec<_> = left.iter().map(|plan| &plan.value.id).collect();
+        let is_adoption = before.is_none() && self.record.holds_account_key;
         for plan in &joined {
             self.record.plans.entry(plan.id.clone()).or_default().since = Some(now);
-            let data = json!({"replaces": replaces});
+            let data = json!({"replaces": replaces, "existingKey": is_adoption});
             edit = edit
                 .discard(&keys::customer_request::<Request>(
                     &self.portal,
@@ -131,14 +132,39 @@ impl Sales {
         Ok(Edit::new().leave_plan(plan, &mut key).and(self.change_account_key(account, &key)?))
     }
 
-    /// Ends all customers' subscriptions to a plan that is about to be deleted.
+    async fn reject_all(&self, portal: &str, plan: &UsagePlanId) -> Result<()> {
+        let mut after: Option<String> = None;
+        loop {
+            let batch = self.change(|| {
+                let page =
+                    self.page::<Request>(&keys::portal_requests(portal), after.as_deref(), BATCH)?;
+                let mut edit = Edit::new();
+                for request in page.items.iter().filter(|request| request.plan == *plan) {
+                    let Some(account) = self.find_account(portal, &request.customer)? else {
+                        continue;
+                    };
+                    let rejection = self.request_ended(EventType::Rejected, &account, plan)?;
+                    edit = account.save(edit.and(rejection));
+                }
+                Ok(Change::new(edit, page.position))
+            });
+            let Some(position) = batch.await? else { return Ok(()) };
+            after = Some(position);
+        }
+    }
+
+    /// Ends all customers' requests for and subscriptions to a plan that is about to be deleted.
     pub fn end_subscriptions<'a>(
         &'a self,
         plan: &'a UsagePlanId,
     ) -> LocalBoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let has_shops = self.catalog.read(|all| all.has_at_least(&keys::shops::<()>(), 1));
-            let mut next = has_shops.then(String::new);
+            let shops =
+                self.catalog.read(|all| all.piece(&keys::shops::<Shop>(), None, usize::MAX));
+            for shop in &shops {
+                self.reject_all(shop.name(), plan).await?;
+            }
+            let mut next = (!shops.is_empty()).then(String::new);
             while let Some(position) = next {
                 let after = Some(position.as_str()).filter(|it| !it.is_empty());
                 let batch = self.change(|| {

@@ -213,6 +213,12 @@ impl Sales {
             Some(None) => true,
             None => false,
         };
+        // A new account would lack the invited customer's subscriptions.
+        if identity.invitation.is_some() {
+            let message =
+                "This invitation has expired, or was used or replaced. Request a new one.";
+            return Err(Error::Denied(message.to_owned()));
+        }
         let settings = self.settings(portal)?;
         if !(settings.open_sign_up || (settings.admits_user_pool && identity.is_from_user_pool)) {
             return Err(Error::Denied(

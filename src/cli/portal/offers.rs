@@ -30,7 +30,8 @@ pub(super) struct Offer {
 /// The terms of an offer.
 #[derive(Args)]
 pub(super) struct Terms {
-    /// Start subscriptions only after `turnpike portal approve` [default: immediately].
+    /// Start subscriptions only after `turnpike portal approve` [default: immediately; unchanged
+    /// with --price or --checkout-url].
     #[arg(long)]
     requires_approval: bool,
     /// The price that the site shows, such as '$49 per month'. An empty text removes it.
@@ -45,7 +46,7 @@ pub(super) struct Terms {
 impl Offer {
     pub(super) async fn put(&self, remote: &Remote, terms: &Terms) -> Outcome {
         let body = without_nulls(json!({
-            "requiresApproval": terms.requires_approval,
+            "requiresApproval": terms.requires_approval.then_some(true),
             "price": terms.price,
             "checkoutUrl": terms.checkout_url,
         }));

@@ -43,7 +43,14 @@ pub(crate) async fn serve_sign_in(
     if let Err(Failure { cause: Some(cause), .. }) = &result {
         provider::report(visit, Some(cause.clone())).await;
     }
-    result.unwrap_or_else(|failure| failure.page(visit, "Sign-in failed", ("/sign-in", "Sign in")))
+    result.unwrap_or_else(|failure| {
+        let invitation = provider::open_invitation(visit).filter(|_| !failure.is_conflict());
+        failure.page(
+            visit,
+            "Sign-in failed",
+            (invitation.as_deref().unwrap_or("/sign-in"), "Sign in"),
+        )
+    })
 }
 
 async fn with_password(visit: &Visit<'_>, path: &[&str]) -> Result {

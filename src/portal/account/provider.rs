@@ -52,6 +52,14 @@ pub(super) async fn report(visit: &Visit<'_>, error: Option<String>) {
     }
 }
 
+/// The link of the invitation with which a sign-in began, if it can be tried again.
+pub(super) fn open_invitation(visit: &Visit<'_>) -> Option<String> {
+    let kept = || visit.jar().get::<(Started, String, String)>(&ATTEMPT)?.0.invitation;
+    let token = visit.request.parameters().last("token").map(str::to_owned).or_else(kept)?;
+    visit.sales.invitation(&visit.site.portal, &token).ok()??;
+    Some(format!("{}{token}", turnpike_sales::INVITATION_PATH))
+}
+
 /// The node's client of the portals' providers.
 pub(crate) struct Providers {
     issuers: Issuers,

@@ -139,6 +139,12 @@ impl Target<'_> {
     pub(super) async fn update_api_key(&self, key: &str) -> Result<Answer, Error> {
         let key = ApiKeyId::new(key);
         let operations = operations(self.body, "updateApiKeyInput")?;
+        if self.call.parameter("turnpike-revoke").as_deref() == Some("true")
+            && self.with_sales(async |sales| sales.revoke_account_key(&key).await).await?
+        {
+            let found = self.read(|documents| find(documents, &key))?;
+            return Ok(Answer::json(200, members(&found.value, None, Shown::Always)));
+        }
         let (found, mut changed, edit) = self.read(|documents| {
             let found = find(documents, &key)?;
             let changed = patched(&found.value, &operations, patch)?;
@@ -164,6 +170,18 @@ impl Target<'_> {
         let kept = self.customer_change(&found.value, None)?;
         self.publish(self.control.catalog.delete_api_key(&found)?.and(kept)).await?;
         Ok(Answer::empty(202))
+    }
+
+    /// Makes a change to the customers of portals.
+    pub(super) async fn with_sales<T>(
+        &self,
+        change: impl AsyncFnOnce(&Sales) -> Result<T, turnpike_sales::Error>,
+    ) -> Result<T, Error> {
+        let sales = Sales::new(self.control.catalog.clone(), self.control.clock.clone());
+        change(&sales).await.map_err(|error| match error {
+            turnpike_sales::Error::Catalog(error) => error.into(),
+            other => Error::conflict(other.to_string()),
+        })
     }
 
     /// The edit that records a key's change for the portal customer who owns it, if there is one.

@@ -11,7 +11,6 @@ use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members, Page, operations};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{ApiStage, Quota, Strings, Throttle, UsagePlan};
-use turnpike_sales::Sales;
 
 /// AWS's message for a plan that there isn't.
 pub(super) const MISSING: &str = "Invalid Usage Plan ID specified";
@@ -128,11 +127,7 @@ impl Target<'_> {
             }
             Ok(found)
         })?;
-        let sales = Sales::new(self.control.catalog.clone(), self.control.clock.clone());
-        sales.end_subscriptions(&id).await.map_err(|error| match error {
-            turnpike_sales::Error::Catalog(error) => error.into(),
-            other => Error::conflict(other.to_string()),
-        })?;
+        self.with_sales(async |sales| sales.end_subscriptions(&id).await).await?;
         // The keys that were in it are left as they are: what they know of it leads nowhere.
         let edit = Edit::new()
             .delete(&key, &found)

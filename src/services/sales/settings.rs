@@ -41,7 +41,7 @@ struct WebhookInput {
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
 struct OfferInput {
-    requires_approval: bool,
+    requires_approval: Option<bool>,
     price: Option<String>,
     checkout_url: Option<String>,
     dry_run: bool,
@@ -131,13 +131,18 @@ impl SellerCall<'_> {
     pub(super) async fn offer(&self, sales: &Sales) -> Outcome {
         self.authorize_plan(&self.plan)?;
         let OfferInput { requires_approval, price, checkout_url, dry_run } = self.body()?;
+        let mut is_kept = false;
         if price.is_some() || checkout_url.is_some() {
+            // A new price must not give a paid plan away.
+            let offers = sales.offers(self.portal)?;
+            is_kept = offers.iter().any(|it| it.plan.id == self.plan && it.terms.requires_approval);
             self.require_upgraded("an offer's price and checkout URL").await?;
         }
         let warning = self.check_plan()?;
         if dry_run {
             return Ok(with_warning(json!({}), warning));
         }
+        let requires_approval = requires_approval.unwrap_or(is_kept);
         let terms = Terms { requires_approval, price, checkout_url };
         Ok(with_warning(show::offer(&sales.offer(self.portal, &self.plan, &terms).await?), warning))
     }

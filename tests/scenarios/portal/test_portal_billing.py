@@ -75,13 +75,13 @@ def test_every_change_sends_an_event(store):
 
 def test_deleting_a_plan_or_a_portal_ends_its_subscriptions(node):
     store, client = Store(node), node.client()
-    subscriber(store)
+    subscriber(store).act(f"/account/plans/{store.pro}/subscribe")
     command(store, "change-plan", subscriber(store).id, store.pro)
     with Billing(store, events=["subscription.*"]) as billing:
         removal = {"op": "remove", "path": "/apiStages", "value": f"{store.api}:prod"}
         client.update_usage_plan(usagePlanId=store.pro, patchOperations=[removal])
         client.delete_usage_plan(usagePlanId=store.pro)
-        assert billing.expect(CANCELED)["plan"]["id"] == store.pro
+        assert billing.expect("subscription.rejected", CANCELED)["plan"]["id"] == store.pro
         assert [it["planId"] for it in export(store) if it["planDeleted"]] == [store.pro]
         store.portal.delete()
         assert billing.expect(CANCELED)["plan"]["id"] == store.free
@@ -126,6 +126,8 @@ def test_a_plan_has_a_price_a_checkout_or_a_message(store):
     page = customer.act(f"/account/plans/{store.free}/subscribe")
     assert url.format(customer=customer.id, email=quote(customer.email)) in page.links
     assert store.call(customer.value(customer.keys()[0])) == 403
+    # A new price leaves the need for approval as it is.
+    command(store, "offer", store.pro, "--price", "$59").check_returncode()
     with Billing(store) as billing:
         customer.act(f"/account/plans/{store.pro}/subscribe", message="Order\r\n17")
         assert billing.expect(REQUESTED)["message"] == "Order 17"
@@ -156,6 +158,22 @@ def test_an_existing_key_keeps_its_value_and_its_usage(store, action, status):
     statuses = [store.call(it) for it in [value] + [second] * 4]
     assert (statuses[0], statuses.count(200), statuses[-1]) == (status, 3, 429)
     assert used(client, store.free, key) == [[5, 0]]
+
+
+def test_the_seller_can_correct_an_invitation_and_revoke_its_key(store):
+    key, value = make_key(store.node.client(), store.pro)
+    with Billing(store) as billing:
+        command(store, "invite", "typo@example.com", "--key", key)
+        assert billing.expect(ACTIVATED)["existingKey"]
+    command(store, "delete-customer", "typo@example.com").check_returncode()
+    assert store.call(value) == 200
+    customer = store.customer()
+    second = customer.value(customer.act("/account/keys", name="second").path)
+    command(store, "invite", customer.email, "--key", key).check_returncode()
+    assert [it["requests"] for it in export(store)] == [1]
+    store.node.command("keys", "revoke", key).check_returncode()
+    assert [store.call(value), store.call(second)] == [403, 200]
+    assert "portal suspend" in store.node.command("keys", "revoke", key).stderr
 
 
 def test_giving_away_a_key_needs_permissions_for_the_key(store):

@@ -279,3 +279,13 @@ def test_the_seller_learns_of_a_dead_issuer_and_a_wrong_secret(node, provider, t
     assert "invalid_grant" in node.command("portal", "settings", portal.id).stdout
     assert "invalid_grant" in node.tail()
     assert connect(store, issuer).admin("GET", "settings")["lastSignInError"] is None
+
+
+def test_a_stale_link_or_a_retry_creates_no_second_account(store):
+    stale, link = [store.admin("POST", "invitations", email="di@example.com")["url"] for _ in "ab"]
+    client, claims = store.client(), {"sub": "di", "email": "di@example.com"}
+    assert "was used or replaced" in sign_in(client, claims, start=stale).text
+    failure = sign_in(client, claims, start=link, code=None)
+    sign_in(client, claims, start=failure.links[-1])
+    (customer,) = store.admin("GET", "customers?email=di")["customers"]
+    assert customer["status"] == "active"

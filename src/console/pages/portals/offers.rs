@@ -35,7 +35,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.offer(withdraw.with(json!({"planId": visit.on()})));
     let approval = Flag
         .of("requiresApproval", "Requires approval")
-        .hint("Without approval, a subscription starts immediately.");
+        .hint("Without approval, a subscription starts immediately. A new price or URL never turns approval off.");
     let price = Line.of("price", "Price").hint("Such as $49 per month. If empty, it is unchanged.");
     let checkout = Line.of("checkoutUrl", "Checkout URL").hint(
         "Your payment page, which implies approval. It can have the placeholders {customer}, \
