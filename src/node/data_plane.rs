@@ -16,7 +16,6 @@ use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::Recorder;
 use turnpike_rollouts::{Conductor, Rollouts};
 use turnpike_traffic::balancers::Balancers;
-use turnpike_traffic::execute::invoke::Invoker;
 use turnpike_traffic::execute::{BodyMemory, Monitor, Owner, Reach};
 use turnpike_traffic::integration::ClusterServices;
 use turnpike_traffic::integration::lambda::{Lambda, Roles};
@@ -180,18 +179,6 @@ fn balancers(config: &Config, catalog: &Catalog, clock: &Clock, tls: &Upstream) 
     let (checked, tls) = (balancers.clone(), Arc::clone(tls.plain()));
     Arbiter::new().spawn_fn(|| drop(actix_web::rt::spawn(checked.check_health(tls))));
     balancers
-}
-
-/// What carries out test invocations.
-pub(super) fn invoker(
-    config: &Config,
-    tls: &Upstream,
-    reach: &Reach,
-    clock: &Clock,
-    owner: &Arc<Owner>,
-) -> Invoker {
-    let (reach, clock, owner) = (reach.clone(), clock.clone(), Arc::clone(owner));
-    Invoker::new(tls.clone(), reach, clock, owner, config.limits)
 }
 
 /// What integrations call: backends by HTTP, services of AWS, and functions, here or at AWS. The

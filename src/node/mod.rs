@@ -71,7 +71,7 @@ use turnpike_traffic::execute::{Owner, Reach};
 use turnpike_traffic::usage::PlanRegistry;
 use turnpike_traffic::websocket::{DisconnectCoordinator, OrphanedConnections, Registry};
 
-use data_plane::{DataPlane, invoker, reach};
+use data_plane::{DataPlane, reach};
 use departure::Departure;
 use encryption::Encryption;
 use feeds::Feeds;
@@ -181,9 +181,8 @@ impl Node {
         let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
         let (settings, owner) = (settings(&config, &root, &ports)?, owner(&config));
         let (reach, functions) = reach(&config, &catalog, &clock, &plane, &iam, &ports)?;
-        let invoker = invoker(&config, &plane.tls, &reach, &clock, &owner);
         let control = control(catalog, &clock, iam, (&reach, &plane), settings, functions.clone());
-        let (control, stacks) = services::add(control, invoker, &plane, &options, admin);
+        let (control, stacks) = services::add(control, &config, &reach, &plane, &options, admin);
         let shared = Shared {
             rehearsals: Default::default(),
             management: plane.management(&config, &owner),

@@ -9,22 +9,27 @@ use turnpike_services::{
     acm, apigateway, apigatewayv2, cloudtrail, cloudwatch, ecr, elbv2, events, iam, lambda, logs,
     s3, ssm, sts, wafv2, xray,
 };
+use turnpike_traffic::execute::Reach;
 use turnpike_traffic::execute::invoke::Invoker;
 use turnpike_traffic::stage::{review_methods, review_routes};
 
-use super::Options;
 use super::data_plane::DataPlane;
+use super::{Config, Options, owner};
 
 /// Adds all services to the control plane. A service takes precedence over those above it.
 pub(super) fn add(
     mut control: Control,
-    invoker: Invoker,
+    config: &Config,
+    reach: &Reach,
     plane: &DataPlane,
     options: &Options,
     admin: SocketAddr,
 ) -> (Control, Arc<Stacks>) {
     control.review = Review { methods: review_methods, routes: review_routes };
     control.aws_rejections = options.aws_rejections;
+    let clock = control.clock.clone();
+    let invoker =
+        Invoker::new(plane.tls.clone(), reach.clone(), clock, owner(config), config.limits);
     let balancers = plane.balancers.clone();
     let waf =
         wafv2::State::start(&control.catalog, plane.waf.clone(), options.stores_unenforced_rules);
