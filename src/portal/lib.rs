@@ -1,4 +1,4 @@
-//! The websites of developer portals. Pages are rendered on the server and have no JavaScript.
+//! The websites of developer portals. Pages are rendered on the server and need no JavaScript.
 //!
 //! The node finds a request's site in the [`Directory`] and passes the request to
 //! [`Portals::serve`]. `router` has the table of paths.
