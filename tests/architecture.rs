@@ -411,7 +411,7 @@ fn the_root_holds_what_a_visitor_expects() {
 
 /// Where the pages are that say how AWS behaves, and what that is known from. In two pieces, so
 /// that this is no pointer itself.
-const EVIDENCE: &str = concat!("docs/", "aws-behaviour/");
+const EVIDENCE: &str = concat!("docs/", "internals/aws/");
 
 #[test]
 fn comments_point_to_evidence_that_is_there() {

@@ -1,7 +1,7 @@
 //! Encoding of messages between nodes and of what this crate stores: bincode, with limits.
 //!
 //! bincode encodes fields and variants by position: other releases read these bytes, so neither are
-//! reordered, retyped or removed. `docs/contributing.md` says how they change.
+//! reordered, retyped or removed. `docs/internals/contributing.md` says how they change.
 
 use bincode::Options;
 use serde::Serialize;

@@ -2,7 +2,7 @@
 //! releases change what nodes send and store.
 //!
 //! A release that changes either has a higher level than the one before it. A node that meets
-//! something of a higher level than its own stops with [`TooNew`]. `docs/contributing.md` says how
+//! something of a higher level than its own stops with [`TooNew`]. `docs/internals/contributing.md` says how
 //! to make such a change.
 
 use std::fs::File;

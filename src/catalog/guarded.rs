@@ -1,5 +1,5 @@
 //! Values that not everybody may change who may change their document: policies ask for permissions
-//! of their own (docs/aws-behaviour/control-plane.md#permissions).
+//! of their own (docs/internals/aws/control-plane.md#permissions).
 //!
 //! An [`Edit`](super::Edit) knows which of them it changes, whether it comes from a single call, a
 //! patch or an import. [`Catalog::guarded_by`](super::Catalog::guarded_by) has a guard decide.

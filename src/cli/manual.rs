@@ -11,7 +11,7 @@ use turnpike_model::rest::behavior::{DIFFERENCES, Row};
 use turnpike_observe::metrics;
 
 /// Everything below this line of a page is generated; what stands above is written by hand.
-const MARK: &str = "<!-- generated from here on; see contributing.md -->\n";
+const MARK: &str = "<!-- generated from here on; see internals/contributing.md -->\n";
 
 #[test]
 fn the_page_of_settings_is_complete() {

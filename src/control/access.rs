@@ -1,5 +1,5 @@
 //! The permissions that a call needs, and their check against the caller's policies
-//! (docs/aws-behaviour/control-plane.md#permissions).
+//! (docs/internals/aws/control-plane.md#permissions).
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

@@ -1,5 +1,5 @@
 //! Managed policies of AWS's, which every account has
-//! (docs/aws-behaviour/identities.md#aws-managed-policies).
+//! (docs/internals/aws/identities.md#aws-managed-policies).
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

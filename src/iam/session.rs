@@ -122,7 +122,7 @@ impl Iam {
     }
 
     /// Who a session acts for, with the permissions that it has now. It ends with its user or role,
-    /// and when that is renamed (docs/aws-behaviour/identities.md#sessions).
+    /// and when that is renamed (docs/internals/aws/identities.md#sessions).
     fn of_session(&self, session: &Session) -> Result<(Principal, Permissions), Refusal> {
         let found = self.0.catalog.read(|documents| {
             let found = match &session.of {

@@ -1,4 +1,4 @@
-//! The limit of how deep JSON is read (docs/aws-behaviour/requests.md#bodies).
+//! The limit of how deep JSON is read (docs/internals/aws/requests.md#bodies).
 
 /// Maximum number of arrays and objects in each other that are read: serde_json's limit. What is
 /// nested deeper is passed over.

@@ -1,5 +1,5 @@
 //! `$input`: the body and parameters of a request in mapping templates
-//! (docs/aws-behaviour/templates.md#input).
+//! (docs/internals/aws/templates.md#input).
 
 use std::borrow::Cow;
 use std::cell::{Cell, OnceCell};
@@ -57,7 +57,7 @@ pub struct Input {
     /// The parameters, computed on first use.
     parameters: OnceCell<Rc<Parameters>>,
     /// The body as JSON, parsed on first use. One that is no JSON is a string
-    /// (docs/aws-behaviour/templates.md#input).
+    /// (docs/internals/aws/templates.md#input).
     document: OnceCell<Result<Rc<Document>, TooDeep>>,
     /// The body as a serde_json value, for paths that search all of it.
     json: OnceCell<Json>,

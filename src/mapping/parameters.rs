@@ -164,7 +164,7 @@ impl From<Unread> for BodyError {
 
 /// Evaluates a body expression: strings unquoted, everything else as JSON. An empty body counts as
 /// an empty object; a body that does not start like JSON yields nothing. Source:
-/// docs/aws-behaviour/requests.md#parameter-mappings.
+/// docs/internals/aws/requests.md#parameter-mappings.
 pub fn in_body(body: &[u8], path: Option<&Path>) -> Result<Option<String>, BodyError> {
     let text = if body.is_empty() { Cow::Borrowed("{}") } else { String::from_utf8_lossy(body) };
     let Some(path) = path else { return Ok(Some(text.into_owned())) };

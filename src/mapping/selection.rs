@@ -2,7 +2,7 @@
 //! WebSocket APIs.
 //!
 //! Source: "WebSocket selection expressions" in the developer guide
-//! (docs/aws-behaviour/websocket.md#selection-expressions).
+//! (docs/internals/aws/websocket.md#selection-expressions).
 
 use std::borrow::Cow;
 

@@ -2,7 +2,7 @@
 //! templates of gateway responses, which are not Velocity.
 //!
 //! Source: "Gateway responses in API Gateway" in the developer guide
-//! (docs/aws-behaviour/responses.md#templates-of-gateway-responses).
+//! (docs/internals/aws/responses.md#templates-of-gateway-responses).
 
 use super::parameters::Source;
 use turnpike_model::rest::Strings;

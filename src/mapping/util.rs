@@ -1,4 +1,4 @@
-//! `$util`: functions for mapping templates (docs/aws-behaviour/templates.md#util).
+//! `$util`: functions for mapping templates (docs/internals/aws/templates.md#util).
 
 use std::borrow::Cow;
 use std::fmt::Write;

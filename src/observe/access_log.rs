@@ -2,7 +2,7 @@
 //!
 //! A line goes to the stage's log group, and is an event of the node's log with the target `access`.
 //! Source: "Set up CloudWatch logging" in the developer guide
-//! (docs/aws-behaviour/logs.md#access-logs).
+//! (docs/internals/aws/logs.md#access-logs).
 
 use std::sync::Arc;
 

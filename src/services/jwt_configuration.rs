@@ -1,5 +1,5 @@
 //! What a `JWT` authorizer trusts, as JSON: the same in calls, patches and OpenAPI documents
-//! (docs/aws-behaviour/authorization.md#jwt-authorizers).
+//! (docs/internals/aws/authorization.md#jwt-authorizers).
 
 use std::collections::BTreeSet;
 

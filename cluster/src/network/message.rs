@@ -400,7 +400,7 @@ mod tests {
     }
 
     /// Other releases read these bytes. A checksum that changes breaks clusters whose nodes are
-    /// being replaced: undo the change, or make another message (`docs/contributing.md`).
+    /// being replaced: undo the change, or make another message (`docs/internals/contributing.md`).
     #[test]
     fn encodings_are_those_of_release_e5a54ed() {
         let hello = Hello { cluster: Some(1), node: 2 };

@@ -87,7 +87,7 @@ fn by_name(
     let own = Query::parse(own);
     let has_parameters = !mapped.is_empty() || own.iter().next().is_some();
     // Where a service reads both forms, parameters are in the query or in the body
-    // (docs/aws-behaviour/integrations.md#actions).
+    // (docs/internals/aws/integrations.md#actions).
     let json = service.json.filter(|_| service.query.is_none() || has_body && !has_parameters);
     let mut written = String::new();
     query::append(&mut written, "Action", name);

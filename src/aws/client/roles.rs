@@ -15,7 +15,7 @@ use super::sts::{Role, Sts};
 
 /// Maximum number of cached sessions. Those that were not used for longest are dropped first.
 const MAX_SESSIONS: usize = 1000;
-/// API Gateway's name for its sessions (docs/aws-behaviour/integrations.md#credentials).
+/// API Gateway's name for its sessions (docs/internals/aws/integrations.md#credentials).
 const SESSION_NAME: &str = "BackplaneAssumeRoleSession";
 
 /// The sessions of this node.

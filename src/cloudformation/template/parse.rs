@@ -37,7 +37,7 @@ pub(crate) fn parse(text: &str) -> Result<Value, Error> {
 }
 
 /// Replaces trailing commas with spaces, because AWS accepts them
-/// (docs/aws-behaviour/stacks.md#templates). Errors keep their positions.
+/// (docs/internals/aws/stacks.md#templates). Errors keep their positions.
 fn without_trailing_commas(text: &str) -> Vec<u8> {
     let mut bytes = text.as_bytes().to_vec();
     let (mut is_quoted, mut is_escaped) = (false, false);

@@ -1,5 +1,5 @@
 //! The parts of a violation's message that depend on the service or on the value
-//! (docs/aws-behaviour/constraints.md#messages).
+//! (docs/internals/aws/constraints.md#messages).
 
 use serde_json::Value;
 

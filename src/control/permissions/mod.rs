@@ -1,5 +1,5 @@
 //! The permissions for the values that an edit stores, which are checked when it is committed
-//! (docs/aws-behaviour/control-plane.md#permissions).
+//! (docs/internals/aws/control-plane.md#permissions).
 
 mod invocations;
 

@@ -234,7 +234,7 @@ fn boolean(value: &Value) -> Result<bool, Error> {
     }
 }
 
-/// AWS's words for a value of a wrong type (docs/aws-behaviour/control-plane.md#constraint-errors),
+/// AWS's words for a value of a wrong type (docs/internals/aws/control-plane.md#constraint-errors),
 /// its article included.
 fn mismatch(value: &Value, wanted: &str) -> Error {
     let class = match value {

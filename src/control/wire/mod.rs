@@ -13,7 +13,7 @@ pub mod query;
 pub mod typed;
 
 /// Maximum size of a call's body, in bytes: AWS's limit for an imported file
-/// (docs/aws-behaviour/openapi.md#imports).
+/// (docs/internals/aws/openapi.md#imports).
 pub const MAX_BODY: usize = 6 * 1024 * 1024;
 
 pub use answer::{Answer, BodyStream, Members};

@@ -1,5 +1,5 @@
 //! Names of header fields, which keep the spelling that they were given
-//! (docs/aws-behaviour/requests.md#headers, docs/aws-behaviour/responses.md#headers).
+//! (docs/internals/aws/requests.md#headers, docs/internals/aws/responses.md#headers).
 
 use std::borrow::Cow;
 use std::fmt;

@@ -16,7 +16,7 @@ impl Headers {
     }
 
     /// Spells names as in a caller's request: some have one spelling only, and all fields of a name
-    /// have that of the first (docs/aws-behaviour/requests.md#headers).
+    /// have that of the first (docs/internals/aws/requests.md#headers).
     pub(crate) fn spell_as_received(&mut self) {
         let Some(List { lines, fields, .. }) = self.0.as_deref_mut() else { return };
         let mut seen = 0;

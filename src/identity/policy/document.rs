@@ -1,5 +1,5 @@
 //! Checks documents before they are stored, with AWS's messages in the order in which AWS finds
-//! errors (docs/aws-behaviour/authorization.md#documents). What passes can be evaluated.
+//! errors (docs/internals/aws/authorization.md#documents). What passes can be evaluated.
 //! Where AWS's message names no cause, the position or the element follows it.
 
 use std::collections::BTreeSet;

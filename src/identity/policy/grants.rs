@@ -1,5 +1,5 @@
 //! All policies that decide what a caller may do, and their decision together
-//! (docs/aws-behaviour/authorization.md#iam-policies).
+//! (docs/internals/aws/authorization.md#iam-policies).
 
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 //!
 //! A document is parsed once and evaluated often. Parsing is strict: a document with elements that
 //! have no meaning here is refused. Source: "IAM JSON policy reference"
-//! (docs/aws-behaviour/authorization.md#iam-policies). Principals count in the policies of
+//! (docs/internals/aws/authorization.md#iam-policies). Principals count in the policies of
 //! resources alone ([`ResourcePolicy`]): any other policy belongs to a single caller. [`Grants`]
 //! evaluates all policies of a caller together.
 

@@ -203,7 +203,7 @@ impl ArnPattern {
 
     /// Whether the value of a condition key matches. There a pattern that lacks parts must begin
     /// with `arn:` itself, and `*` matches nothing
-    /// (docs/aws-behaviour/authorization.md#iam-policies).
+    /// (docs/internals/aws/authorization.md#iam-policies).
     pub(super) fn matches_value(&self, value: &str, context: Context<'_>) -> bool {
         let arn = Arn::new(value);
         let is_arn = match self.parts.as_ref() {

@@ -1,7 +1,7 @@
 //! Where the statements of a document stand in its text.
 
 /// A place in a text, just behind a brace: so AWS counts in simulations
-/// (docs/aws-behaviour/authorization.md#simulation).
+/// (docs/internals/aws/authorization.md#simulation).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Position {
     /// The line, from 1.

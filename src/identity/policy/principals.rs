@@ -1,5 +1,5 @@
 //! The principals of statements: whom a policy of a resource names, and how
-//! (docs/aws-behaviour/authorization.md#principals).
+//! (docs/internals/aws/authorization.md#principals).
 
 use std::collections::BTreeMap;
 

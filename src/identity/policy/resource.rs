@@ -1,5 +1,5 @@
 //! Policies of resources, whose statements name the principals that they apply to
-//! (docs/aws-behaviour/authorization.md#principals).
+//! (docs/internals/aws/authorization.md#principals).
 
 use std::collections::BTreeMap;
 

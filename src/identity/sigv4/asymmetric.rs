@@ -1,5 +1,5 @@
 //! SigV4a: an ECDSA signature that is valid in a set of regions. The canonical request is SigV4's
-//! (docs/aws-behaviour/authorization.md#sigv4a).
+//! (docs/internals/aws/authorization.md#sigv4a).
 
 use aws_lc_rs::agreement::{ECDH_P256, PrivateKey};
 use aws_lc_rs::hmac;

@@ -46,7 +46,7 @@ impl Refusal {
     }
 
     /// The message to callers of APIs, who are told what their signature should have covered
-    /// (docs/aws-behaviour/authorization.md#signatures).
+    /// (docs/internals/aws/authorization.md#signatures).
     pub fn explained(&self) -> String {
         let Self::Mismatch(compared) = self else { return self.to_string() };
         let Compared { canonical, to_sign } = &**compared;

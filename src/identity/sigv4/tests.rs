@@ -24,7 +24,7 @@ fn check(
     signature.check(request, secret)
 }
 
-/// Signatures that AWS's own SDK makes (docs/aws-behaviour/authorization.md#signatures).
+/// Signatures that AWS's own SDK makes (docs/internals/aws/authorization.md#signatures).
 #[test]
 fn signatures_are_those_of_the_aws_sdk() {
     let host = ("host", "abc123.execute-api.us-east-1.amazonaws.com");

@@ -1,4 +1,4 @@
-//! CloudWatch Logs' filter patterns (docs/aws-behaviour/logs.md#filter-patterns).
+//! CloudWatch Logs' filter patterns (docs/internals/aws/logs.md#filter-patterns).
 
 mod condition;
 mod delimited;

@@ -1,5 +1,5 @@
 //! Regular expressions: in Java's syntax for integration responses, authorizers and templates, and
-//! in that of ECMA 262 for models (docs/aws-behaviour/patterns.md#patterns).
+//! in that of ECMA 262 for models (docs/internals/aws/patterns.md#patterns).
 //!
 //! Most are matched by the crate `regex`, in linear time. The others run in a matcher of our own
 //! that counts its steps, because callers send the texts: the crates that backtrack count only

@@ -76,7 +76,7 @@ pub(super) fn order(left: &Value, right: &Value) -> Option<Ordering> {
 }
 
 /// Numbers are compared by value, values of one type by content, and everything else as text. Null
-/// equals the empty string (docs/aws-behaviour/templates.md#missing-values).
+/// equals the empty string (docs/internals/aws/templates.md#missing-values).
 pub(super) fn equal(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Text(left), Value::Text(right)) => left == right,

@@ -5,7 +5,7 @@
 //! verifies. Where API Gateway is known to differ, its behaviour is implemented:
 //!
 //! - What can't be resolved renders as nothing, and equals `null` and the empty text
-//!   (docs/aws-behaviour/templates.md#missing-values).
+//!   (docs/internals/aws/templates.md#missing-values).
 //! - `#set` to nothing makes the variable nothing, instead of leaving it as it was.
 //! - `#include`, `#parse` and `#evaluate` are plain text.
 //! - A macro's arguments are evaluated once, at the call.

@@ -116,7 +116,7 @@ impl GatewayResponseType {
     }
 
     /// The default status; the `DEFAULT_…` types use that of the refusal. Source:
-    /// docs/aws-behaviour/responses.md#gateway-responses.
+    /// docs/internals/aws/responses.md#gateway-responses.
     pub fn default_status(self) -> Option<&'static str> {
         match self {
             Self::Default4xx | Self::Default5xx => None,

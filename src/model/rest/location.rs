@@ -1,7 +1,7 @@
 //! Locations of documentation parts, and the inheritance by which parts apply to an element, the
 //! most specific first.
 //!
-//! Source: docs/aws-behaviour/openapi.md#documentation-parts; the API Gateway developer guide,
+//! Source: docs/internals/aws/openapi.md#documentation-parts; the API Gateway developer guide,
 //! "Documentation part types".
 
 use super::{DocumentationPart, Location, LocationType, Verb};

@@ -1,5 +1,5 @@
 //! Verifies the certificates of callers by the trust store of a custom domain name
-//! (docs/aws-behaviour/certificates.md#mutual-tls).
+//! (docs/internals/aws/certificates.md#mutual-tls).
 
 use std::sync::Arc;
 

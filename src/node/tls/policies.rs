@@ -1,6 +1,6 @@
 //! Security policies of custom domain names: the versions of TLS and the cipher suites that AWS's
 //! names stand for, as far as rustls has them
-//! (docs/aws-behaviour/certificates.md#security-policies).
+//! (docs/internals/aws/certificates.md#security-policies).
 
 use std::sync::Arc;
 

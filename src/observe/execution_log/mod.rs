@@ -2,7 +2,7 @@
 //! in this folder.
 //!
 //! Sources: logs of test invocations and execution logs that users published
-//! (docs/aws-behaviour/logs.md#execution-logs).
+//! (docs/internals/aws/logs.md#execution-logs).
 
 mod access;
 mod connection;

@@ -1,4 +1,4 @@
-//! The permissions of ACM's operations (docs/aws-behaviour/control-plane.md#permissions).
+//! The permissions of ACM's operations (docs/internals/aws/control-plane.md#permissions).
 
 use super::{Target, tags};
 use turnpike_control::access::{Need, Needs};

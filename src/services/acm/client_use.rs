@@ -1,5 +1,5 @@
 //! The requirements for a certificate that API Gateway presents to backends
-//! (docs/aws-behaviour/certificates.md#client-certificates-from-acm).
+//! (docs/internals/aws/certificates.md#client-certificates-from-acm).
 
 use super::details::Details;
 use turnpike_identity::certificate::read_chain;

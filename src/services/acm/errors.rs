@@ -1,5 +1,5 @@
 //! The service's errors.
-//! Source: docs/aws-behaviour/certificates.md#errors.
+//! Source: docs/internals/aws/certificates.md#errors.
 
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;

@@ -123,7 +123,7 @@ fn unreadable(member: &str, problem: Problem) -> Error {
 }
 
 /// The certificate is valid now, the key is its own, and each certificate of the chain has signed
-/// the one before it (docs/aws-behaviour/certificates.md#what-can-be-imported).
+/// the one before it (docs/internals/aws/certificates.md#what-can-be-imported).
 fn check(given: &Given, now: i64) -> Result<(), Error> {
     let leaf = parse("Certificate", given.body.as_bytes())?;
     let [leaf] = leaf.as_slice() else {

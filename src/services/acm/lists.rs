@@ -13,7 +13,7 @@ const MAX_ITEMS: usize = 1000;
 /// Maximum number of host names of a certificate in a list.
 const MAX_NAMES: usize = 100;
 /// The kinds of keys that are listed if the caller names none
-/// (docs/aws-behaviour/certificates.md#lists).
+/// (docs/internals/aws/certificates.md#lists).
 const LISTED_KEYS: [&str; 2] = ["RSA_1024", "RSA_2048"];
 
 /// Which certificates are listed.

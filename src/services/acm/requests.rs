@@ -1,5 +1,5 @@
 //! RequestCertificate: a certificate that the cluster gets from an authority and renews
-//! (docs/aws-behaviour/certificates.md#requested-certificates). The node that leads does the work.
+//! (docs/internals/aws/certificates.md#requested-certificates). The node that leads does the work.
 
 use uuid::Uuid;
 

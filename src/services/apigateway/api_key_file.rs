@@ -1,5 +1,5 @@
 //! Files of API keys: CSV in AWS's format, and as spreadsheets write it
-//! (docs/aws-behaviour/control-plane.md#api-key-files).
+//! (docs/internals/aws/control-plane.md#api-key-files).
 
 use std::collections::HashMap;
 

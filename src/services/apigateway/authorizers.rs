@@ -73,7 +73,7 @@ impl Target<'_> {
         let edit = self.read(|documents| {
             if !documents.exists(&keys::rest_api(api)) {
                 // AWS's words, whatever it means by them
-                // (docs/aws-behaviour/control-plane.md#unknown-apis).
+                // (docs/internals/aws/control-plane.md#unknown-apis).
                 return Err(Error::conflict(
                     "Unable to complete operation due to concurrent modification. Please try again later.",
                 ));

@@ -73,7 +73,7 @@ pub(super) fn check(domain: &DomainName) -> Result<(), Error> {
 }
 
 /// Security policy, access mode and mutual TLS go together
-/// (docs/aws-behaviour/control-plane.md#security-policies).
+/// (docs/internals/aws/control-plane.md#security-policies).
 fn check_transport(domain: &DomainName) -> Result<(), Error> {
     let policy = domain.security_policy.as_str();
     let is_enhanced = policy.starts_with("SecurityPolicy_");

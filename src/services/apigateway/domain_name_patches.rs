@@ -1,5 +1,5 @@
 //! What of a domain name can be patched, and how: the table of UpdateDomainName
-//! (docs/aws-behaviour/control-plane.md#domain-name-updates).
+//! (docs/internals/aws/control-plane.md#domain-name-updates).
 
 use super::domain_certificates::{check_arn, check_name};
 use super::domain_name_checks::POLICIES;

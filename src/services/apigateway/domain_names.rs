@@ -2,7 +2,7 @@
 //! DeleteDomainName.
 //!
 //! Certificates are uploaded, imported before, or only named, and nothing has to spread: a domain
-//! name is available at once. Source: docs/aws-behaviour/control-plane.md#domain-names.
+//! name is available at once. Source: docs/internals/aws/control-plane.md#domain-names.
 
 use super::domain_name_checks::{DEFAULT_POLICY, check};
 use super::domain_name_lookup::find;

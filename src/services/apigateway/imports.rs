@@ -112,7 +112,7 @@ impl Target<'_> {
     }
 
     /// The name of an API whose document has no title
-    /// (docs/aws-behaviour/openapi.md#names).
+    /// (docs/internals/aws/openapi.md#names).
     pub(crate) fn untitled(&self) -> String {
         format!("Imported on {}", rfc3339(self.control.clock.seconds()))
     }

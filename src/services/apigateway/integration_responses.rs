@@ -16,7 +16,7 @@ const NO_METHOD_RESPONSE: &str = "Invalid mapping expression specified: Validati
 
 impl Target<'_> {
     /// Replaces a response with the same status. The method must have a response of that status
-    /// only if this one maps headers (docs/aws-behaviour/responses.md#mapped-headers).
+    /// only if this one maps headers (docs/internals/aws/responses.md#mapped-headers).
     pub(super) async fn put_integration_response(
         &self,
         place: &Place,
@@ -134,7 +134,7 @@ pub(super) fn check_expression(response: &IntegrationResponse) -> Result<(), Err
 }
 
 /// What must be true of a selection pattern that is set: it can be used, and an integration has one
-/// response without a pattern (docs/aws-behaviour/responses.md#selection).
+/// response without a pattern (docs/internals/aws/responses.md#selection).
 fn check_pattern(
     before: Option<&Integration>,
     status: &str,

@@ -57,7 +57,7 @@ impl Target<'_> {
     pub(super) async fn update_integration(&self, place: &Place) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateIntegrationInput")?;
         // Names the integration where the method is missing
-        // (docs/aws-behaviour/control-plane.md#unknown-apis).
+        // (docs/internals/aws/control-plane.md#unknown-apis).
         let found = self.read(|documents| place.look_up(documents))?;
         let found = found.ok_or_else(|| Error::not_found(MISSING))?;
         let mut changed = found.value.clone();

@@ -9,7 +9,7 @@ const MAX_DEPTH: usize = 10;
 const MAX_LENGTH: usize = 100 * 1024;
 
 /// The template of a schema, whose references point into itself. Source:
-/// docs/aws-behaviour/control-plane.md#model-templates.
+/// docs/internals/aws/control-plane.md#model-templates.
 pub(crate) fn of(schema: &Value) -> String {
     let mut writer = Writer { root: schema, text: String::new(), loops: 0 };
     writer.text.push_str("#set($inputRoot = $input.path('$'))\n");

@@ -15,7 +15,7 @@ pub(super) fn untaken<T>(mut random: impl FnMut() -> T, is_taken: impl Fn(&T) ->
 }
 
 /// Ids for the documentation parts of an import, in its order: lists are in the order of ids
-/// (docs/aws-behaviour/openapi.md#documentation-parts).
+/// (docs/internals/aws/openapi.md#documentation-parts).
 pub(super) fn of_documentation<'a>(
     number: usize,
     known: impl Iterator<Item = &'a DocumentationPartId>,

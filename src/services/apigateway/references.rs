@@ -30,7 +30,7 @@ impl Used {
 }
 
 /// All methods of an API, those furthest from the root first: of several that use something AWS
-/// names one of these (docs/aws-behaviour/control-plane.md#references).
+/// names one of these (docs/internals/aws/control-plane.md#references).
 pub(super) fn methods(documents: &Documents<'_>, api: &ApiId) -> Result<Vec<Used>, Error> {
     let tree = Tree::read(documents, api)?;
     let mut all = Vec::new();

@@ -20,7 +20,7 @@ pub(crate) const DEPLOYED_TAGS: [(&str, &[&str]); 2] =
     [(BEHAVIOR_TAG, BehaviorVersion::NAMES), (TRANSFER_MODE_TAG, TransferMode::NAMES)];
 
 /// Whether an answer has `tags` when there are none: AWS's operations differ
-/// (docs/aws-behaviour/control-plane.md#tags).
+/// (docs/internals/aws/control-plane.md#tags).
 #[derive(Clone, Copy)]
 pub(super) enum Shown {
     Always,

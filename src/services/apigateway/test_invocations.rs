@@ -2,7 +2,7 @@
 //!
 //! They are requests to an API as it is now, by the data plane's own phases; what is answered is
 //! what happened, so that the call itself succeeds even where the request does not. Source:
-//! docs/aws-behaviour/control-plane.md#test-invocations.
+//! docs/internals/aws/control-plane.md#test-invocations.
 
 use serde_json::{Map, Value};
 

@@ -1,6 +1,6 @@
 //! Trust stores for the certificates of a domain name's callers: read from S3, or uploaded to the
 //! cluster and then named like objects of S3, so that AWS's clients pass their addresses on
-//! (docs/aws-behaviour/certificates.md#mutual-tls).
+//! (docs/internals/aws/certificates.md#mutual-tls).
 //!
 //! A domain name has a copy of its own, which is made when it is told to use the trust store: nodes
 //! need no access to S3 for handshakes.

@@ -2,7 +2,7 @@
 //! name stays as it is.
 //!
 //! Creating is the same: a thing with all defaults is made first, and then told what the body says.
-//! Source: docs/aws-behaviour/control-plane.md#updates-in-version-2.
+//! Source: docs/internals/aws/control-plane.md#updates-in-version-2.
 
 use std::collections::BTreeMap;
 

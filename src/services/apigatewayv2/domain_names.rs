@@ -3,7 +3,7 @@
 //!
 //! They are the same as V1's, in other words: an endpoint with its certificate is a configuration
 //! here. Private domain names are V1's alone. Source:
-//! docs/aws-behaviour/control-plane.md#domain-names.
+//! docs/internals/aws/control-plane.md#domain-names.
 
 use super::changes::{Changes, bounded, not_one_of};
 use super::{Target, date};

@@ -1,6 +1,6 @@
 //! Checks of the expressions of WebSocket APIs, so that what is stored can be compiled.
 //!
-//! Source: docs/aws-behaviour/websocket.md#selection-expressions.
+//! Source: docs/internals/aws/websocket.md#selection-expressions.
 
 use crate::definition::expressions::is_name;
 use turnpike_control::wire::Error;

@@ -1,5 +1,5 @@
 //! What portals, products and pages share: their ARNs, how products are found, and structures of
-//! texts (docs/aws-behaviour/control-plane.md#portals).
+//! texts (docs/internals/aws/control-plane.md#portals).
 
 use std::ops::RangeInclusive;
 

@@ -1,5 +1,5 @@
 //! The conditions of routing rules, as calls and answers have them
-//! (docs/aws-behaviour/requests.md#routing-rules).
+//! (docs/internals/aws/requests.md#routing-rules).
 
 use http::HeaderName;
 use serde_json::{Value, json};

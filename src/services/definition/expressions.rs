@@ -8,7 +8,7 @@ const REQUEST_SOURCES: [&str; 5] =
     ["path.", "querystring.", "multivaluequerystring.", "header.", "multivalueheader."];
 
 /// An expression that may fill a value of an integration's request. What it takes of the method's
-/// request, the method must declare (docs/aws-behaviour/requests.md#parameter-mappings).
+/// request, the method must declare (docs/internals/aws/requests.md#parameter-mappings).
 pub(crate) fn check_request(target: &str, source: &str, declared: &Flags) -> Result<(), Error> {
     check_request_form(target, source)?;
     let place = source.strip_prefix("method.request.").unwrap_or_default();

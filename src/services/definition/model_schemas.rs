@@ -9,7 +9,7 @@ use turnpike_model::id::ApiId;
 use turnpike_model::rest::Model;
 use turnpike_model::rest::schema::{Reference, references};
 
-/// Maximum size of a schema without white space, in bytes (docs/aws-behaviour/openapi.md#schemas).
+/// Maximum size of a schema without white space, in bytes (docs/internals/aws/openapi.md#schemas).
 pub(crate) const MAX_SCHEMA: usize = 400 * 1024;
 /// Maximum number of models of a REST API.
 pub(crate) const MAX_MODELS: u64 = 4000;

@@ -1,5 +1,5 @@
 //! What the caller of an operation must be allowed to do: the action with the operation's name, on
-//! the ARN of what it is about (docs/aws-behaviour/identities.md#required-permissions).
+//! the ARN of what it is about (docs/internals/aws/identities.md#required-permissions).
 
 use super::entities::{Bounded, Entity, Tagged};
 use super::subject::Subject;

@@ -1,4 +1,4 @@
-//! IAM's errors, in its words (docs/aws-behaviour/identities.md#errors).
+//! IAM's errors, in its words (docs/internals/aws/identities.md#errors).
 
 use turnpike_control::wire::Error;
 

@@ -1,4 +1,4 @@
-//! IAM's quotas (docs/aws-behaviour/identities.md#quotas).
+//! IAM's quotas (docs/internals/aws/identities.md#quotas).
 
 use super::errors;
 use turnpike_control::wire::Error;

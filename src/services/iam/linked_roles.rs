@@ -1,4 +1,4 @@
-//! Roles of services (docs/aws-behaviour/identities.md#service-linked-roles). Nothing here uses them:
+//! Roles of services (docs/internals/aws/identities.md#service-linked-roles). Nothing here uses them:
 //! they are there because configurations create them.
 
 use serde_json::json;

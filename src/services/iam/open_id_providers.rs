@@ -1,4 +1,4 @@
-//! OpenID Connect providers (docs/aws-behaviour/identities.md#web-identities).
+//! OpenID Connect providers (docs/internals/aws/identities.md#web-identities).
 
 use serde_json::json;
 

@@ -1,5 +1,5 @@
 //! What policies would say about calls that nobody makes
-//! (docs/aws-behaviour/authorization.md#simulation).
+//! (docs/internals/aws/authorization.md#simulation).
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -1,6 +1,6 @@
 //! The principals of trust policies. Like AWS, roles trust the user or role that there was when the
 //! policy was written, and nobody who gets the same name later
-//! (docs/aws-behaviour/identities.md#trust-policies).
+//! (docs/internals/aws/identities.md#trust-policies).
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! What calls for Lambda need: `lambda:{Operation}` on the function that they name, which the
-//! function's own policy may allow as well (docs/aws-behaviour/control-plane.md#permissions).
+//! function's own policy may allow as well (docs/internals/aws/control-plane.md#permissions).
 
 use std::sync::Arc;
 

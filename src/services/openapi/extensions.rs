@@ -1,4 +1,4 @@
-//! The names of API Gateway's extensions of OpenAPI (docs/aws-behaviour/openapi.md#extensions).
+//! The names of API Gateway's extensions of OpenAPI (docs/internals/aws/openapi.md#extensions).
 
 /// What every extension of API Gateway's starts with.
 pub(crate) const PREFIX: &str = "x-amazon-apigateway-";

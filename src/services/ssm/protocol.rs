@@ -1,5 +1,5 @@
 //! SSM's two protocols. SDKs use JSON. An `AWS` integration with an action and query parameters uses
-//! the query protocol (docs/aws-behaviour/integrations.md#actions).
+//! the query protocol (docs/internals/aws/integrations.md#actions).
 
 use serde_json::{Map, Value};
 

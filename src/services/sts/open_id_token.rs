@@ -1,5 +1,5 @@
 //! Verifies the tokens of the account's OpenID Connect providers
-//! (docs/aws-behaviour/identities.md#web-identities).
+//! (docs/internals/aws/identities.md#web-identities).
 
 use serde_json::Value;
 

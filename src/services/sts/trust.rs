@@ -1,5 +1,5 @@
 //! Whether a role's trust policy and the caller's policies let the caller assume the role
-//! (docs/aws-behaviour/identities.md#trust-policies).
+//! (docs/internals/aws/identities.md#trust-policies).
 
 use super::Target;
 use turnpike_control::access::Conditions;

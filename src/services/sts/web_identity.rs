@@ -1,5 +1,5 @@
 //! `AssumeRoleWithWebIdentity`: the one operation whose caller has a token instead of a signature
-//! (docs/aws-behaviour/identities.md#web-identities).
+//! (docs/internals/aws/identities.md#web-identities).
 
 use super::role_request::RoleRequest;
 use super::verified::{Verified, invalid};

@@ -2,7 +2,7 @@
 //! later phases.
 //!
 //! Source: "Output from an API Gateway Lambda authorizer"
-//! (docs/aws-behaviour/authorization.md#authorizer-responses).
+//! (docs/internals/aws/authorization.md#authorizer-responses).
 
 use std::fmt;
 

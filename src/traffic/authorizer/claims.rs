@@ -2,8 +2,8 @@
 //! `JWT` authorizer has verified as JSON.
 //!
 //! Sources: an event that a user published
-//! (docs/aws-behaviour/authorization.md#cognito-user-pools), and
-//! docs/aws-behaviour/authorization.md#jwt-authorizers.
+//! (docs/internals/aws/authorization.md#cognito-user-pools), and
+//! docs/internals/aws/authorization.md#jwt-authorizers.
 
 use std::borrow::Cow;
 use std::fmt::Write;

@@ -66,7 +66,7 @@ impl Denied {
         ))
     }
 
-    /// The status of the response (docs/aws-behaviour/authorization.md#rejected-requests).
+    /// The status of the response (docs/internals/aws/authorization.md#rejected-requests).
     pub fn status(&self) -> u16 {
         match self {
             Self::Missing(_)

@@ -1,5 +1,5 @@
 //! Tokens of the issuers that a `JWT` authorizer trusts: all checks but the signature's
-//! (docs/aws-behaviour/authorization.md#jwt-authorizers).
+//! (docs/internals/aws/authorization.md#jwt-authorizers).
 
 use serde_json::Value;
 
@@ -25,7 +25,7 @@ impl TrustedIssuers {
         Self { configuration: configuration.clone(), is_http_api: false }
     }
 
-    /// The same in an HTTP API (docs/aws-behaviour/http-apis.md#authorizers).
+    /// The same in an HTTP API (docs/internals/aws/http-apis.md#authorizers).
     pub fn of_http_api(configuration: &JwtConfiguration) -> Self {
         Self { is_http_api: true, ..Self::new(configuration) }
     }

@@ -2,7 +2,7 @@
 //! fetched for a token that is refused anyway.
 //!
 //! Source: "Control access to REST APIs using Amazon Cognito user pools"
-//! (docs/aws-behaviour/authorization.md#cognito-user-pools).
+//! (docs/internals/aws/authorization.md#cognito-user-pools).
 
 use super::{Claims, Denied, Expression};
 use turnpike_aws::client::issuers::user_pool_issuer;

@@ -37,7 +37,7 @@ pub(super) enum Found {
     Nothing(Accepted, Option<Reservation>),
 }
 
-/// Looks for a cached response. Source: docs/aws-behaviour/responses.md#caching.
+/// Looks for a cached response. Source: docs/internals/aws/responses.md#caching.
 pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Found, Refusal> {
     let Some(policy) = &accepted.routed.method.staged.cache else {
         return Ok(Found::Nothing(accepted, None));
@@ -217,7 +217,7 @@ fn wants_fresh(context: &Context) -> bool {
 }
 
 /// Whether the caller has signed the request and may invalidate what is cached for it
-/// (docs/aws-behaviour/responses.md#caching).
+/// (docs/internals/aws/responses.md#caching).
 fn may_invalidate(routed: &Routed, context: &Context) -> bool {
     let Some(caller) = context.caller.as_ref() else { return false };
     let arn = policy::method_arn(context, &routed.path);

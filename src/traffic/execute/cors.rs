@@ -1,4 +1,4 @@
-//! Answers browsers for an HTTP API with a CORS configuration (docs/aws-behaviour/http-apis.md#cors).
+//! Answers browsers for an HTTP API with a CORS configuration (docs/internals/aws/http-apis.md#cors).
 
 use http::StatusCode;
 

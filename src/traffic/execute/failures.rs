@@ -42,7 +42,7 @@ fn network_cause(error: &io::Error) -> Cause {
     }
 }
 
-/// The refusal for a failed call of an endpoint (docs/aws-behaviour/failures.md#integration-failures).
+/// The refusal for a failed call of an endpoint (docs/internals/aws/failures.md#integration-failures).
 pub(crate) fn refuse(error: http1::Error) -> Refusal {
     match error {
         http1::Error::UnknownHost(_) => {

@@ -2,7 +2,7 @@
 //! callers.
 //!
 //! The spaces differ on purpose: some of AWS's default bodies have one after the colon, some have
-//! none (docs/aws-behaviour/responses.md#gateway-responses).
+//! none (docs/internals/aws/responses.md#gateway-responses).
 
 use bytes::Bytes;
 use http::header::{SEC_WEBSOCKET_VERSION, UPGRADE};
@@ -18,7 +18,7 @@ use turnpike_model::rest::GatewayResponseType;
 use turnpike_model::rest::behavior::Difference;
 
 /// A refusal with the status and the message that its kind of API has. Phases use those of REST APIs;
-/// HTTP APIs say less (docs/aws-behaviour/http-apis.md#errors).
+/// HTTP APIs say less (docs/internals/aws/http-apis.md#errors).
 pub(super) fn reword(refusal: Refusal, context: &Context) -> Refusal {
     use GatewayResponseType as Type;
     if !context.kind.is_http() {

@@ -28,7 +28,7 @@ pub(crate) fn mark_mapped_addresses(request: &Head, cluster: u32, headers: &mut 
 }
 
 /// Whether a caller's header is passed on to an `HTTP_PROXY` backend
-/// (docs/aws-behaviour/requests.md#headers).
+/// (docs/internals/aws/requests.md#headers).
 ///
 /// Headers of the connection never are, whatever AWS documents.
 #[inline]
@@ -49,7 +49,7 @@ pub(crate) fn is_for_gateway(name: &Name<'_>) -> bool {
 }
 
 /// Whether API Gateway removes a header from requests, so that no mapping and no backend sees it
-/// (docs/aws-behaviour/requests.md#headers).
+/// (docs/internals/aws/requests.md#headers).
 #[inline]
 pub(crate) fn is_taken_off(name: Option<Known>) -> bool {
     let Some(name) = name else { return false };

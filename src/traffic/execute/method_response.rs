@@ -1,7 +1,7 @@
 //! Finishes the headers that the caller sees: some are renamed, some dropped, some added.
 //!
 //! Source: the table of remapped headers in "Amazon API Gateway important notes", corrected by
-//! recordings (docs/aws-behaviour/responses.md#headers).
+//! recordings (docs/internals/aws/responses.md#headers).
 
 use super::headers::is_of_hop;
 use super::monitoring::log_lines;

@@ -69,7 +69,7 @@ pub struct CachePolicy {
 
 impl CachePolicy {
     /// How a stage caches the responses of a method. None if it does not. Source:
-    /// docs/aws-behaviour/responses.md#caching.
+    /// docs/internals/aws/responses.md#caching.
     pub(super) fn of(
         cache: &Arc<Cache>,
         settings: &MethodSettings,
@@ -87,7 +87,7 @@ impl CachePolicy {
         let ttl = u64::try_from(setting.cache_ttl_seconds).ok().filter(|seconds| *seconds > 0)?;
         let integration = method.integration.as_ref()?;
         // Streamed responses are never cached
-        // (docs/aws-behaviour/integrations.md#response-streaming).
+        // (docs/internals/aws/integrations.md#response-streaming).
         if integration.transfer_mode == Some(TransferMode::Stream) {
             return None;
         }

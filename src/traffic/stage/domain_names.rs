@@ -1,6 +1,6 @@
 //! Finds what a path of a custom domain name leads to, by host, rule and base path, without a lock.
 //!
-//! Source: docs/aws-behaviour/requests.md#base-paths.
+//! Source: docs/internals/aws/requests.md#base-paths.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

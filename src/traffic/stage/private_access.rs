@@ -1,5 +1,5 @@
 //! The callers that may use a private domain name
-//! (docs/aws-behaviour/authorization.md#private-domain-names).
+//! (docs/internals/aws/authorization.md#private-domain-names).
 
 use turnpike_identity::policy::ResourcePolicy;
 use turnpike_model::rest::{AccessAssociation, DomainName};

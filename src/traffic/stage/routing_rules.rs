@@ -1,5 +1,5 @@
 //! The routing rules of a domain name, ready to be compared with requests
-//! (docs/aws-behaviour/requests.md#routing-rules).
+//! (docs/internals/aws/requests.md#routing-rules).
 
 use super::path_start::split_decoded;
 use crate::message::Head;

@@ -369,7 +369,7 @@ impl KeyAccess {
     }
 
     /// Takes a token of the method's rate if the plan has one for it, else of the key's own.
-    /// Source: docs/aws-behaviour/requests.md#throttling.
+    /// Source: docs/internals/aws/requests.md#throttling.
     pub async fn pass(&self, resource: &str, verb: Verb) -> Result<(), Exceeded> {
         let Some(tokens) = self.tokens(resource, verb) else { return Ok(()) };
         if self.plan_key.limiter.take(tokens).await {

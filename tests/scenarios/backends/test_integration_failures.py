@@ -19,7 +19,7 @@ from lambda_api import Reply, uri
 from targets import Target, hanging
 from telemetry import access_log, set_stage
 
-PAGE = pathlib.Path(__file__).parents[3] / "docs/aws-behaviour" / "failures.md"
+PAGE = pathlib.Path(__file__).parents[3] / "docs/internals/aws" / "failures.md"
 CELLS = [line.replace("`", "").strip("| ").split(" | ") for line in PAGE.read_text().splitlines()]
 # The status, the message, the response type, the integration's status and its error.
 EXPECTED = {(row[0], row[1]): row[2:7] for row in CELLS if row[1:2] in (["REST"], ["HTTP"])}

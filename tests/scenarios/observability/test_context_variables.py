@@ -24,7 +24,7 @@ from targets import Target
 from telemetry import access_log, set_stage
 from tls_clients import REGIONAL, connected
 
-PAGE = pathlib.Path(__file__).parents[3] / "docs/aws-behaviour" / "context.md"
+PAGE = pathlib.Path(__file__).parents[3] / "docs/internals/aws" / "context.md"
 KINDS = {"R": "REST", "H": "HTTP", "W": "WebSocket"}
 # A variable; where it has a value; the request that gives it one; and the form of the value.
 # An uppercase letter is the access log of a kind of API. A lowercase letter is its templates, or an

@@ -1,5 +1,5 @@
 """Draws the dashboards of helm/dashboards/ with figures of three nodes at work, as
-docs/dashboards/*.png. docs/contributing.md says how to run it.
+docs/dashboards/*.png. docs/internals/contributing.md says how to run it.
 
 It takes six minutes. With `--again` it asks the Prometheus of the last run once more, and starts no
 nodes: for changes of the dashboards, or of the drawing.

@@ -1,5 +1,5 @@
 //! AWS's query protocol, which IAM, STS and CloudFormation speak: parameters in a form, answers in XML
-//! (docs/aws-behaviour/identities.md#the-query-protocol).
+//! (docs/internals/aws/identities.md#the-query-protocol).
 
 mod answer;
 

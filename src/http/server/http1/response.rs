@@ -135,7 +135,7 @@ impl<'c, S: Socket> Writer<'c, S> {
             headers.remove(Known::ContentLength);
         }
         out.extend_from_slice(headers.lines());
-        // AWS says so in HTTP/1.1, too (docs/aws-behaviour/responses.md#headers).
+        // AWS says so in HTTP/1.1, too (docs/internals/aws/responses.md#headers).
         if !terms.is_last {
             out.extend_from_slice(b"Connection: keep-alive\r\n");
         }

@@ -269,7 +269,7 @@ fn roles_must_trust_who_assumes_them() {
     }
 }
 
-/// At AWS some are not limited so (docs/aws-behaviour/identities.md#trust-policies).
+/// At AWS some are not limited so (docs/internals/aws/identities.md#trust-policies).
 #[test]
 fn limits_of_callers_limit_which_roles_they_assume() {
     for (boundary, of_session, expected) in [

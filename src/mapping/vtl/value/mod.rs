@@ -116,7 +116,7 @@ pub enum Style {
     #[default]
     Java,
     /// Lists as JSON, maps as Java's: values from a JSON body
-    /// (docs/aws-behaviour/templates.md#input).
+    /// (docs/internals/aws/templates.md#input).
     Json,
     /// Empty: the maps in `$context`.
     Silent,

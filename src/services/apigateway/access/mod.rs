@@ -341,7 +341,7 @@ impl View {
     }
 
     /// What a GET of the path is answered with. The tags of all that contains a thing count for it,
-    /// too; its own go before (docs/aws-behaviour/control-plane.md#permissions).
+    /// too; its own go before (docs/internals/aws/control-plane.md#permissions).
     fn resource(&self) -> &Value {
         self.resource.get_or_init(|| {
             let segments = portals::without_deed(self.context.call.segments());

@@ -1,5 +1,5 @@
 //! What calls about portals need: actions with the names of their operations, in the place of verbs
-//! (docs/aws-behaviour/control-plane.md#portals).
+//! (docs/internals/aws/control-plane.md#portals).
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! The settings of an API after an import (docs/aws-behaviour/openapi.md#imports).
+//! The settings of an API after an import (docs/internals/aws/openapi.md#imports).
 
 use super::super::rest_apis;
 use super::Mode;

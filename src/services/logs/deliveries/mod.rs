@@ -1,5 +1,5 @@
 //! Deliveries of execution logs, and the code that sources, destinations and deliveries share
-//! (docs/aws-behaviour/logs.md#deliveries).
+//! (docs/internals/aws/logs.md#deliveries).
 
 mod destinations;
 mod pairs;

@@ -2,7 +2,7 @@
 //! an extension.
 //!
 //! Of several parts about the same thing the most specific one is used: the longest path first,
-//! then the status code, then the verb. Source: docs/aws-behaviour/openapi.md#documentation-parts.
+//! then the status code, then the verb. Source: docs/internals/aws/openapi.md#documentation-parts.
 
 use serde_json::{Map, Value};
 

@@ -1,4 +1,4 @@
-//! An HTTP API as a document of OpenAPI 3.0 (docs/aws-behaviour/openapi.md#exports-of-http-apis).
+//! An HTTP API as a document of OpenAPI 3.0 (docs/internals/aws/openapi.md#exports-of-http-apis).
 //!
 //! What callers see is written as for a REST API; this adds what only HTTP APIs have.
 

@@ -1,4 +1,4 @@
-//! What a deployment holds, as an OpenAPI document. Source: docs/aws-behaviour/openapi.md#exports.
+//! What a deployment holds, as an OpenAPI document. Source: docs/internals/aws/openapi.md#exports.
 //!
 //! With all extensions a document says everything about an API that an import can take: importing
 //! it makes the same API. Swagger 2.0 has one body and one answer per status for all media types;

@@ -92,7 +92,7 @@ impl Writer<'_> {
         Value::Object(operation)
     }
 
-    /// Parameters in headers, paths and queries (docs/aws-behaviour/openapi.md#exports).
+    /// Parameters in headers, paths and queries (docs/internals/aws/openapi.md#exports).
     fn parameters(&self, place: Place<'_>, method: &Method) -> Vec<Value> {
         let mut declared: Vec<_> = method.request_parameters.iter().collect();
         map_order::sort_sized(&mut declared);

@@ -2,7 +2,7 @@
 //!
 //! A model that is referred to and missing is left out of an answer with a warning, as nothing is
 //! checked against it. A request without its model is refused, as at AWS
-//! (docs/aws-behaviour/openapi.md#errors-and-warnings).
+//! (docs/internals/aws/openapi.md#errors-and-warnings).
 
 use super::{Dialect, Node, Reader};
 use turnpike_model::rest::{Method, Strings, Verb};

@@ -1,5 +1,5 @@
 //! Documentation parts: of the descriptions all over a document, and of the extension that lists
-//! them (docs/aws-behaviour/openapi.md#documentation-parts).
+//! them (docs/internals/aws/openapi.md#documentation-parts).
 
 use serde_json::{Map, Value, json};
 

@@ -35,14 +35,14 @@ use turnpike_model::rest::{
 use turnpike_model::work;
 
 /// What is wrong with a document that can't be read at all
-/// (docs/aws-behaviour/openapi.md#errors-and-warnings).
+/// (docs/internals/aws/openapi.md#errors-and-warnings).
 const INVALID: &str = "Invalid OpenAPI input.";
 /// What is wrong with a document that doesn't say which version it is of.
 const NO_VERSION: &str = "Unable to determine OAS/Swagger version";
 /// What is wrong with a file that has nothing in it.
 const EMPTY: &str = "Invalid swagger definition - request body was empty";
 
-/// What becomes of `basePath` (docs/aws-behaviour/openapi.md#base-paths).
+/// What becomes of `basePath` (docs/internals/aws/openapi.md#base-paths).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum BasePath {
     /// Nothing.

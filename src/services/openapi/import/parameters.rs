@@ -69,7 +69,7 @@ impl<'a> Reader<'a> {
             flags.insert(format!("method.request.{place}.{name}"), required);
         }
         // AWS declares the variables of a path, but for a greedy one. No expression can name one
-        // with a colon (docs/aws-behaviour/openapi.md#path-parameters).
+        // with a colon (docs/internals/aws/openapi.md#path-parameters).
         for part in path.split('/') {
             if let PathPart::Variable(name) = PathPart::parse(part)
                 && !name.contains(':')

@@ -236,7 +236,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The segments that come before every path (docs/aws-behaviour/openapi.md#base-paths).
+    /// The segments that come before every path (docs/internals/aws/openapi.md#base-paths).
     pub(super) fn base_path(&mut self) -> Vec<String> {
         use super::BasePath;
         if self.options.base_path == BasePath::Ignore {

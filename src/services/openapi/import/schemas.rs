@@ -12,7 +12,7 @@ use turnpike_model::rest::Model;
 use turnpike_model::rest::schema::address;
 use turnpike_model::work;
 
-/// Keywords that AWS drops (docs/aws-behaviour/openapi.md#schemas), and those of OpenAPI that no
+/// Keywords that AWS drops (docs/internals/aws/openapi.md#schemas), and those of OpenAPI that no
 /// JSON Schema has.
 pub(crate) const DROPPED: &[&str] = &[
     "deprecated",

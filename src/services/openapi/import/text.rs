@@ -101,7 +101,7 @@ fn told(error: &DeserializeError, text: &str) -> String {
     }
 }
 
-/// The variables that AWS knows in imported documents (docs/aws-behaviour/openapi.md#imports).
+/// The variables that AWS knows in imported documents (docs/internals/aws/openapi.md#imports).
 fn substitute(text: &str, options: &Options) -> String {
     let partition = match options.region.split('-').next() {
         Some("cn") => "aws-cn",

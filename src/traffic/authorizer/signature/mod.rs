@@ -1,5 +1,5 @@
 //! The signatures of requests to APIs and of `@connections` calls
-//! (docs/aws-behaviour/authorization.md#signatures).
+//! (docs/internals/aws/authorization.md#signatures).
 //!
 //! A signature is read and verified in two steps, so that the body of a stranger is not read.
 

@@ -1,7 +1,7 @@
 //! Identifies the API key of a request. A method that requires one is open to keys in a usage plan
 //! for the stage.
 //!
-//! Source: docs/aws-behaviour/requests.md#api-keys.
+//! Source: docs/internals/aws/requests.md#api-keys.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //! Lambda.
 //!
 //! Sources: "Use API Gateway Lambda authorizers"
-//! (docs/aws-behaviour/authorization.md#lambda-authorizers) and logs that users published.
+//! (docs/internals/aws/authorization.md#lambda-authorizers) and logs that users published.
 
 use std::sync::Arc;
 use std::time::Duration;

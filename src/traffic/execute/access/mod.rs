@@ -165,7 +165,7 @@ pub(super) async fn identify(
 }
 
 /// The refusal of a caller whom the authorizer does not let pass
-/// (docs/aws-behaviour/authorization.md#rejected-requests).
+/// (docs/internals/aws/authorization.md#rejected-requests).
 fn refused(denied: &Denied) -> Refusal {
     let (response, status, error_type, message) = match denied {
         Denied::Missing(_) | Denied::Mismatch(_) | Denied::Unfit(_) | Denied::Unknown => (

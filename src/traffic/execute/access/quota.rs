@@ -17,7 +17,7 @@ use turnpike_observe::execution_log::AccessLine;
 /// Maximum number of times that a waiting request follows its key to another plan.
 const MAX_MOVES: u8 = 16;
 
-/// Counts the request. Source: docs/aws-behaviour/requests.md#quotas.
+/// Counts the request. Source: docs/internals/aws/requests.md#quotas.
 pub(crate) async fn spend(
     keyed: Keyed,
     keys: &KeyCache,

@@ -1,5 +1,5 @@
 //! Evaluates the API's resource policy, by itself or together with the policy of an authorizer
-//! (docs/aws-behaviour/authorization.md#resource-policies).
+//! (docs/internals/aws/authorization.md#resource-policies).
 
 use std::borrow::Cow;
 

@@ -1,5 +1,5 @@
 //! Callers who sign their requests (`AWS_IAM`): verifies the signature, and asks the caller's
-//! policies (docs/aws-behaviour/authorization.md#signed-callers).
+//! policies (docs/internals/aws/authorization.md#signed-callers).
 
 use std::borrow::Cow;
 use std::rc::Rc;

@@ -11,7 +11,7 @@ use crate::usage::{Exceeded, KeyAccess};
 use turnpike_model::rest::GatewayResponseType;
 
 /// Takes a token from the plan's bucket, then one from the stage's. Source:
-/// docs/aws-behaviour/requests.md#throttling.
+/// docs/internals/aws/requests.md#throttling.
 pub(crate) async fn pass(keyed: Keyed, outcome: &mut Outcome) -> Result<Keyed, Refusal> {
     let keyed = pass_plan(keyed, outcome).await?;
     let routed = &keyed.admitted.0;

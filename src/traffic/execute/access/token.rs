@@ -1,5 +1,5 @@
-//! Verifies the tokens of user pools (docs/aws-behaviour/authorization.md#cognito-user-pools), and of
-//! the issuers that `JWT` authorizers trust (docs/aws-behaviour/authorization.md#jwt-authorizers).
+//! Verifies the tokens of user pools (docs/internals/aws/authorization.md#cognito-user-pools), and of
+//! the issuers that `JWT` authorizers trust (docs/internals/aws/authorization.md#jwt-authorizers).
 
 use std::sync::Arc;
 use std::time::Duration;

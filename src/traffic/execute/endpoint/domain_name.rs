@@ -108,7 +108,7 @@ fn check_connection(base_paths: &BasePaths, request: &Request) -> Result<(), Ref
 }
 
 /// The refusal of a request on a connection that was opened for another host
-/// (docs/aws-behaviour/certificates.md#connections-for-another-host).
+/// (docs/internals/aws/certificates.md#connections-for-another-host).
 fn misdirected(client: Option<&TlsClient>) -> Refusal {
     let refusal = Refusal::forbidden(
         "the connection was opened for another host, which is not allowed for a domain name with \

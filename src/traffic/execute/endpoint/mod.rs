@@ -59,7 +59,7 @@ pub(super) fn locate(
         ambiguity::check_base_path(directory, &base_paths, &stage, &request).map_err(|it| {
             it.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior)
         })?;
-        // As AWS does it (docs/aws-behaviour/requests.md#headers).
+        // As AWS does it (docs/internals/aws/requests.md#headers).
         if base_paths.has_levels() {
             request.head_mut().headers.spell_small();
         }
@@ -205,7 +205,7 @@ fn check_form(limits: &Limits, request: &Request) -> Result<(), Refusal> {
 }
 
 /// Refuses requests to WebSocket APIs that don't ask for a connection
-/// (docs/aws-behaviour/websocket.md#handshakes).
+/// (docs/internals/aws/websocket.md#handshakes).
 pub(super) fn of_methods(located: &Located) -> Result<(), Refusal> {
     match located.stage.base.routes {
         None => Ok(()),

@@ -19,7 +19,7 @@ pub(crate) fn is_path(path: &str) -> bool {
 }
 
 /// Whether a query has valid characters only. AWS wants `|`, `{` and `}` encoded
-/// (docs/aws-behaviour/requests.md#query-strings); all other ASCII characters pass, and are encoded
+/// (docs/internals/aws/requests.md#query-strings); all other ASCII characters pass, and are encoded
 /// for the backend.
 pub(crate) fn is_query(query: &str) -> bool {
     query.bytes().all(|byte| byte.is_ascii_graphic() && !matches!(byte, b'|' | b'{' | b'}'))

@@ -72,7 +72,7 @@ pub(crate) fn not_taken(answer: &http1::Answer, payload: &[u8], outcome: &mut Ou
     }
 }
 
-/// The refusal for an invocation that Lambda rejected (docs/aws-behaviour/functions.md#failures).
+/// The refusal for an invocation that Lambda rejected (docs/internals/aws/functions.md#failures).
 fn failed(status: StatusCode, payload: &[u8]) -> Refusal {
     match status {
         StatusCode::TOO_MANY_REQUESTS => Refusal::configuration("Rate Exceeded."),

@@ -1,5 +1,5 @@
 //! By whose rights an integration calls a function: the node's own, a role's, or the caller's
-//! (docs/aws-behaviour/integrations.md#caller-permissions).
+//! (docs/internals/aws/integrations.md#caller-permissions).
 
 use crate::authorizer::decide;
 use crate::execute::Backends;

@@ -1,5 +1,5 @@
 //! The events that functions get of a request, to the byte as AWS sends them
-//! (docs/aws-behaviour/functions.md#events, docs/aws-behaviour/authorization.md#events).
+//! (docs/internals/aws/functions.md#events, docs/internals/aws/authorization.md#events).
 //!
 //! Members have AWS's order. Header names are sorted without regard to case, as AWS sorts them.
 

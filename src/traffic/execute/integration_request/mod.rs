@@ -148,7 +148,7 @@ async fn mocked(
     let said = match transform(&mock.templates, &content, document, context, overrides).await? {
         Some(rendered) => status_code(&rendered),
         // Without templates and a body there is no status, and the default response applies
-        // (docs/aws-behaviour/integrations.md#mock-integrations).
+        // (docs/internals/aws/integrations.md#mock-integrations).
         None if content.bytes.is_empty() && may_lack_status => return Ok(None),
         None => {
             let read = |body: &[u8]| status_code(&String::from_utf8_lossy(body));

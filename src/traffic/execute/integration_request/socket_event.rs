@@ -1,5 +1,5 @@
 //! The events that functions get of a WebSocket connection, to the byte as AWS sends them
-//! (docs/aws-behaviour/websocket.md#events).
+//! (docs/internals/aws/websocket.md#events).
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! The responses of an HTTP API's proxy integrations (docs/aws-behaviour/http-apis.md#function-responses).
+//! The responses of an HTTP API's proxy integrations (docs/internals/aws/http-apis.md#function-responses).
 
 use bytes::Bytes;
 use futures_util::stream;

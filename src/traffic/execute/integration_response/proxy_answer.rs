@@ -2,7 +2,7 @@
 //! as strictly as by AWS.
 //!
 //! Source: "Output format of a Lambda function for proxy integration", corrected by recordings
-//! (docs/aws-behaviour/functions.md#responses).
+//! (docs/internals/aws/functions.md#responses).
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;

@@ -10,7 +10,7 @@ use crate::message::{Refusal, members};
 use crate::stage::{CompiledResponse, Selector};
 
 /// The response that a result selects: `selected_by`, which is a function's error message, or the
-/// status if there is none (docs/aws-behaviour/responses.md#selection).
+/// status if there is none (docs/internals/aws/responses.md#selection).
 pub(super) fn select<'r>(
     responses: &'r [CompiledResponse],
     selected_by: Option<&str>,
@@ -94,7 +94,7 @@ pub(super) fn declared(status: StatusCode, routed: &Routed) -> Result<StatusCode
 }
 
 /// The text that selects among the responses of a function: its error message, or an empty text
-/// (docs/aws-behaviour/responses.md#selection).
+/// (docs/internals/aws/responses.md#selection).
 pub(super) fn error_message(body: &[u8]) -> String {
     const MESSAGE: &str = "errorMessage";
     match members(body, &[MESSAGE]).and_then(|mut answer| answer.remove(MESSAGE)) {

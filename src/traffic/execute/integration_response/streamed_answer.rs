@@ -1,7 +1,7 @@
 //! Streamed responses of functions: a JSON head, eight NUL bytes, then the body.
 //!
 //! Source: "Configure a Lambda proxy integration with payload response streaming"
-//! (docs/aws-behaviour/integrations.md#response-streaming).
+//! (docs/internals/aws/integrations.md#response-streaming).
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Renders the error messages for refused WebSocket messages, to AWS's bytes
-//! (docs/aws-behaviour/websocket.md#error-frames). The connection stays open.
+//! (docs/internals/aws/websocket.md#error-frames). The connection stays open.
 
 use std::fmt::Write;
 

@@ -1,5 +1,5 @@
 //! Decides whether a WebSocket connection may be opened: AWS's checks in AWS's order, then the
-//! response of the `$connect` route's integration (docs/aws-behaviour/websocket.md#handshakes).
+//! response of the `$connect` route's integration (docs/internals/aws/websocket.md#handshakes).
 
 use std::rc::Rc;
 use std::sync::Arc;

@@ -149,7 +149,7 @@ impl Execute {
 }
 
 /// The route that the API's expression selects for a message
-/// (docs/aws-behaviour/websocket.md#message-routing).
+/// (docs/internals/aws/websocket.md#message-routing).
 fn select(routes: Option<&Routes>, outcome: &mut Outcome) -> Result<Arc<CompiledRoute>, Refusal> {
     let routes = routes.ok_or_else(|| Refusal::forbidden("the stage has no routes"))?;
     let (route, key, compared) = {

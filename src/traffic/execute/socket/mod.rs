@@ -2,7 +2,7 @@
 //!
 //! An event goes through the same phases as a request, from the integration request on, because a
 //! route is compiled into a method. The modules here do the checks before that, in AWS's order
-//! (docs/aws-behaviour/websocket.md#handshakes, docs/aws-behaviour/websocket.md#messages), and turn
+//! (docs/internals/aws/websocket.md#handshakes, docs/internals/aws/websocket.md#messages), and turn
 //! the result into an accepted connection, a message, or nothing.
 
 mod disconnect;

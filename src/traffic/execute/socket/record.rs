@@ -1,5 +1,5 @@
 //! Records the metrics of events, on every way out. The metrics have
-//! CloudWatch's names (docs/aws-behaviour/websocket.md#metrics).
+//! CloudWatch's names (docs/internals/aws/websocket.md#metrics).
 
 use bytes::Bytes;
 use http::StatusCode;

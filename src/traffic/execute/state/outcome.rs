@@ -294,7 +294,7 @@ impl Outcome {
     }
 
     /// Notes Lambda's response to an invocation. Its X-Ray trace ID is the caller's, completed
-    /// (docs/aws-behaviour/responses.md#headers).
+    /// (docs/internals/aws/responses.md#headers).
     pub(crate) fn invoked(&mut self, answer: &http1::Answer) {
         self.has_function_failed = answer.headers.last_text(FUNCTION_ERROR).is_some();
         if let Some(trace) = answer.headers.last_text(Known::TraceId) {

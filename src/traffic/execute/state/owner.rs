@@ -1,5 +1,5 @@
 //! The account and region of the gateway, and the networks whose callers reach private APIs
-//! (docs/aws-behaviour/authorization.md#private-apis).
+//! (docs/internals/aws/authorization.md#private-apis).
 
 use std::net::IpAddr;
 use std::str::FromStr;

@@ -1,5 +1,5 @@
 //! An event of a WebSocket connection, with its `$context` variables
-//! (docs/aws-behaviour/websocket.md#context).
+//! (docs/internals/aws/websocket.md#context).
 
 use std::borrow::Cow;
 use std::rc::Rc;

@@ -2,7 +2,7 @@
 //! bodies compressed if API and caller want it.
 //!
 //! Source: "Payload compression for REST APIs" in the developer guide
-//! (docs/aws-behaviour/requests.md#compression).
+//! (docs/internals/aws/requests.md#compression).
 
 use std::io::{self, Write};
 use std::pin::Pin;
@@ -229,7 +229,7 @@ pub(crate) fn inflated(body: &[u8], coding: Coding, limit: u64) -> Result<Bytes,
 pub(crate) async fn deflate(reply: &mut Reply, context: &Context) -> Result<(), Refusal> {
     let minimum = context.deployed().and_then(|deployed| deployed.minimum_compression);
     // Streamed responses are not compressed
-    // (docs/aws-behaviour/integrations.md#response-streaming).
+    // (docs/internals/aws/integrations.md#response-streaming).
     let streams = context.method().is_some_and(|method| method.integration.streams());
     let Some(minimum) = minimum.filter(|_| !streams) else { return Ok(()) };
     let coding = context.head().headers.last_text(Known::AcceptEncoding).and_then(preferred);

@@ -1,7 +1,7 @@
 //! Converts bodies between text and binary, as content handling says.
 //!
 //! Source: the tables of "Content type conversions in API Gateway" in the developer guide, checked
-//! by recordings (docs/aws-behaviour/integrations.md#binary-bodies).
+//! by recordings (docs/internals/aws/integrations.md#binary-bodies).
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;

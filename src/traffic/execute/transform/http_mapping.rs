@@ -1,4 +1,4 @@
-//! Evaluates the parameter mappings of HTTP APIs (docs/aws-behaviour/http-apis.md#parameter-mapping).
+//! Evaluates the parameter mappings of HTTP APIs (docs/internals/aws/http-apis.md#parameter-mapping).
 
 use std::borrow::Cow;
 

@@ -160,7 +160,7 @@ impl Lambda {
     }
 
     /// Makes an invocation. Source of the header fields:
-    /// docs/aws-behaviour/functions.md#invocations.
+    /// docs/internals/aws/functions.md#invocations.
     pub fn prepare(&self, function: &Function, wish: Wish<'_>) -> Result<Invocation, Error> {
         let length = wish.payload.len() as u64;
         if length > MAX_PAYLOAD {

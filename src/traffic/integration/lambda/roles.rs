@@ -16,7 +16,7 @@ use turnpike_iam::{Caller, Iam};
 use turnpike_identity::circumstances::Circumstances;
 use turnpike_identity::policy::AccessRequest;
 
-/// The name of API Gateway's sessions (docs/aws-behaviour/integrations.md#credentials).
+/// The name of API Gateway's sessions (docs/internals/aws/integrations.md#credentials).
 pub(crate) const SESSION: &str = "BackplaneAssumeRoleSession";
 /// Duration of a session, in seconds. Its credentials are only used to look up its policies.
 const SESSION_SECONDS: i64 = 3600;

@@ -133,7 +133,7 @@ impl CompiledCall {
 }
 
 /// Whether mapping this header makes every call fail
-/// (docs/aws-behaviour/requests.md#headers-that-cannot-be-mapped).
+/// (docs/internals/aws/requests.md#headers-that-cannot-be-mapped).
 pub(super) fn breaks_every_call(header: &str, kind: IntegrationType) -> bool {
     let any =
         ["content-length", "transfer-encoding", "x-amzn-trace-id", "x-amzn-apigateway-api-id"];
@@ -143,7 +143,7 @@ pub(super) fn breaks_every_call(header: &str, kind: IntegrationType) -> bool {
 }
 
 /// Whether mappings of this header are accepted and ignored
-/// (docs/aws-behaviour/requests.md#headers-that-cannot-be-mapped).
+/// (docs/internals/aws/requests.md#headers-that-cannot-be-mapped).
 fn is_never_sent(header: &str, kind: IntegrationType) -> bool {
     let any = ["connection", "expect", "proxy-authenticate", "te", "via"];
     let is = |name: &&str| header.eq_ignore_ascii_case(name);

@@ -148,7 +148,7 @@ impl CompiledMethod {
     }
 
     /// The model for bodies of a content type. None if they are not checked. Source:
-    /// docs/aws-behaviour/requests.md#bodies.
+    /// docs/internals/aws/requests.md#bodies.
     pub fn model(&self, content_type: Option<&str>) -> Option<&BodyModel> {
         if self.models.is_empty() {
             return None;

@@ -1,5 +1,5 @@
 //! Finds the `$context` variables of response mappings that have a value only after the integration
-//! has responded (docs/aws-behaviour/context.md#response-mappings). Other methods never compute them.
+//! has responded (docs/internals/aws/context.md#response-mappings). Other methods never compute them.
 
 use turnpike_model::http::SnapshotIntegration;
 use turnpike_model::rest::Integration;

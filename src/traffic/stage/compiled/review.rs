@@ -1,5 +1,5 @@
 //! Finds the settings of a deployment that AWS accepts but that cannot work
-//! (docs/aws-behaviour/control-plane.md#settings-that-cannot-work).
+//! (docs/internals/aws/control-plane.md#settings-that-cannot-work).
 //!
 //! A value that contains a stage variable is not judged, because any stage may serve the deployment.
 //! Findings never quote a URI, a mapping's value or a template: these may contain secrets.

@@ -5,7 +5,7 @@ use turnpike_aws::client::As;
 use turnpike_mapping::uri::Uri;
 use turnpike_model::rest::Strings;
 
-/// By whose rights a service is called (docs/aws-behaviour/integrations.md#credentials).
+/// By whose rights a service is called (docs/internals/aws/integrations.md#credentials).
 #[derive(Clone, Debug, PartialEq)]
 pub enum Rights {
     /// The node's own. The default.

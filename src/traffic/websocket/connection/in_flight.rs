@@ -21,7 +21,7 @@ const MAX_IN_FLIGHT: usize = 16;
 /// The memory that processing a message takes without the message, in bytes.
 const STATE: usize = 8 << 10;
 
-/// Processes messages concurrently (docs/aws-behaviour/websocket.md#frames). Replies are sent in
+/// Processes messages concurrently (docs/internals/aws/websocket.md#frames). Replies are sent in
 /// the order in which they become available.
 pub(super) struct InFlightMessages {
     execute: Rc<Execute>,

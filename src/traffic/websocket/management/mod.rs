@@ -2,7 +2,7 @@
 //! AWS's.
 //!
 //! Any node answers, whichever node has the connection. Sources:
-//! docs/aws-behaviour/websocket.md#connection-management and botocore's model of
+//! docs/internals/aws/websocket.md#connection-management and botocore's model of
 //! `apigatewaymanagementapi`. The operations beyond AWS's are in [`groups`] and [`listing`]; they
 //! are signed in the same way.
 

@@ -1,4 +1,4 @@
-//! Reads the document of an HTTP API (docs/aws-behaviour/openapi.md#imports-of-http-apis).
+//! Reads the document of an HTTP API (docs/internals/aws/openapi.md#imports-of-http-apis).
 //!
 //! Each part becomes the body of the call that would create it, so the code that checks single
 //! calls checks imports too.

@@ -1,5 +1,5 @@
 //! The events that the functions of an HTTP API get, in both payload formats
-//! (docs/aws-behaviour/http-apis.md#events).
+//! (docs/internals/aws/http-apis.md#events).
 
 use std::collections::BTreeMap;
 

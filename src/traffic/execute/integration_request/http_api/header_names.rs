@@ -1,5 +1,5 @@
 //! The capitalization of header names in events of payload format 1.0
-//! (docs/aws-behaviour/http-apis.md#header-names).
+//! (docs/internals/aws/http-apis.md#header-names).
 
 use std::collections::BTreeMap;
 

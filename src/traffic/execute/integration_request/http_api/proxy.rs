@@ -1,4 +1,4 @@
-//! The call of an `HTTP_PROXY` integration (docs/aws-behaviour/http-apis.md#http-backends).
+//! The call of an `HTTP_PROXY` integration (docs/internals/aws/http-apis.md#http-backends).
 
 use std::borrow::Cow;
 use std::net::IpAddr;

@@ -1,5 +1,5 @@
 //! The `$context` variables of the three phases of access control: `authenticate`, `authorizer` and
-//! `authorize` (docs/aws-behaviour/context.md#phases-of-access-control).
+//! `authorize` (docs/internals/aws/context.md#phases-of-access-control).
 //!
 //! Statuses and errors follow from how the request ended, so no phase records them.
 

@@ -1,5 +1,5 @@
 //! The line of a request in its stage's access log: `$context` variables, and some about the
-//! response that only access logs have (docs/aws-behaviour/logs.md#access-logs).
+//! response that only access logs have (docs/internals/aws/logs.md#access-logs).
 
 mod access_variables;
 
@@ -209,7 +209,7 @@ fn response_type(context: &Context, refusal: &Refusal) -> Option<&'static str> {
     Some(refusal.response?.as_str())
 }
 
-/// `$context.integration.error` (docs/aws-behaviour/failures.md#integration-failures).
+/// `$context.integration.error` (docs/internals/aws/failures.md#integration-failures).
 fn integration_error<'r>(outcome: &Outcome, refusal: &'r Refusal) -> Option<&'r str> {
     let target = outcome.context().method()?.target().map(|target| &target.kind);
     match (refusal.cause(), target) {

@@ -77,7 +77,7 @@ const NOT_OF_EVENTS: [&str; 6] =
 /// Further variables of callers of private APIs.
 const NETWORK: &[&str] = &["identity.vpceId", "identity.vpcId"];
 
-/// `$context.protocol`, for HTTP/2 as well (docs/aws-behaviour/requests.md#http2).
+/// `$context.protocol`, for HTTP/2 as well (docs/internals/aws/requests.md#http2).
 pub(crate) const PROTOCOL: &str = "HTTP/1.1";
 
 impl Context {
