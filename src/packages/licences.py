@@ -124,7 +124,7 @@ def standard_library(documents: pathlib.Path) -> dict[str, str]:
 
 def console_libraries() -> list[tuple[str, str, str, dict[str, str]]]:
     """The name, licence, authors and notices of each npm package that the console includes."""
-    text = read(TOP / "src/console/assets/vendor/licenses.txt")
+    text = read(TOP / "src/control/console/assets/vendor/licenses.txt")
     _, *parts = re.split(r"^=== (.+) \((.+)\)$", text, flags=re.MULTILINE)
     entries = zip(parts[::3], parts[1::3], parts[2::3], strict=True)
     return [(name, licence, "", {"LICENSE": text.strip()}) for name, licence, text in entries]

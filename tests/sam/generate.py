@@ -2,8 +2,8 @@
 
 `python tests/sam/generate.py` writes anew:
 
-- src/sam/tables/*.txt: policy templates, connector profiles, the paths of managed policies and
-  what Globals may have. src/sam/tables.rs says what they mean.
+- src/stacks/sam/tables/*.txt: policy templates, connector profiles, the paths of managed policies and
+  what Globals may have. src/stacks/sam/tables.rs says what they mean.
 - tests/sam/*.expected: for each template of tests/sam/*.yaml three lines: its name, the template
   as JSON, and the translator's output or error message.
 """
@@ -23,7 +23,7 @@ from samtranslator.translator.transform import transform
 from samtranslator.yaml_helper import yaml_parse
 
 HERE = pathlib.Path(__file__).parent
-TABLES = HERE.parents[1] / "src/sam/tables"
+TABLES = HERE.parents[1] / "src/stacks/sam/tables"
 CREDIT = (
     f"# Made by tests/sam/generate.py from the data of aws-sam-translator"
     f" {samtranslator.__version__}.\n"

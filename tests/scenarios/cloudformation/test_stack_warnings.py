@@ -12,7 +12,7 @@ from consoles import Visitor, words
 from stacks import Stack, failing, mock_api, pool, ref, resource, rule, stored, upload, web_acl
 
 ROOT = pathlib.Path(__file__).parents[3]
-TABLE = ROOT / "src/cloudformation/resources/services/skipped/types.txt"
+TABLE = ROOT / "src/stacks/cloudformation/resources/services/skipped/types.txt"
 ROWS = [line.split() for line in TABLE.read_text().splitlines() if line[:1].isalpha()]
 BOARD = resource("CloudWatch::Dashboard", DashboardName="board", DashboardBody="{}")
 CODE = {"Runtime": "python3.12", "Handler": "index.handler"}

@@ -24,7 +24,9 @@ from functions import package
 from identities import statement, user
 
 PROJECT = pathlib.Path(__file__).parents[3]
-ROUTES = re.findall(r'^    "(/.*)" => ', (PROJECT / "src/console/pages/mod.rs").read_text(), re.M)
+ROUTES = re.findall(
+    r'^    "(/.*)" => ', (PROJECT / "src/control/console/pages/mod.rs").read_text(), re.M
+)
 # What is the same on all pages, or in all rows: axe's time grows with the number of elements.
 REPEATED = "#menu div, tbody tr:nth-child(n + 9)"
 LOOKS = [(1360, "light"), (390, "dark")]

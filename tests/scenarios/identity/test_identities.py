@@ -18,7 +18,7 @@ from releases import FIRST, needs_first
 from terraform import configurations
 from workload import leader_of
 
-OPERATIONS = pathlib.Path(__file__).parents[3] / "src/services/iam/operations.rs"
+OPERATIONS = pathlib.Path(__file__).parents[3] / "src/control/services/iam/operations.rs"
 ALL = statement("*")
 ADMINISTRATOR = "arn:aws:iam::aws:policy/AdministratorAccess"
 

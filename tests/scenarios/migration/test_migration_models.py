@@ -16,7 +16,7 @@ CONSTANT = re.compile(
 
 
 def test_the_lists_of_members_cover_botocores_shapes():
-    text = "".join(file.read_text() for file in (ROOT / "src/migration").rglob("*.rs"))
+    text = "".join(file.read_text() for file in (ROOT / "src/control/migration").rglob("*.rs"))
     constants = CONSTANT.findall(text)
     assert len(constants) == len(re.findall(r"const \w+: Members\b", text)) > 0
     missing = {}

@@ -111,7 +111,7 @@ def test_each_phase_is_a_span(url: Url, to: Receivers, backend: str, protocol: s
     names = [phase.name for phase in phases]
     assert names[:2] == ["endpoint", "route"]
     assert names[-3:] == ["integration_request", "integration", "method_response"]
-    code = pathlib.Path(__file__).parents[3] / "src/traffic/execute"
+    code = pathlib.Path(__file__).parents[3] / "src/gateway/traffic/execute"
     assert set(names) <= {path.stem for path in code.rglob("*")}
     assert {phase.parent_span_id for phase in phases} == {request.span_id}
     assert len({span.span_id for span in spans}) == len(spans)

@@ -1,8 +1,8 @@
 """Generates the table of input constraints from botocore's models, for all served operations.
 
-`python tests/scenarios/support/constraint_table.py` writes src/control/constraints/table.json.
+`python tests/scenarios/support/constraint_table.py` writes src/control/frame/constraints/table.json.
 `table.rs` in that folder describes the format, and `exceptions.toml` lists where the table differs
-from the models. The script also writes src/model/waf_shapes.json for `waf_shapes.rs`.
+from the models. The script also writes src/base/model/waf_shapes.json for `waf_shapes.rs`.
 """
 
 import json
@@ -14,8 +14,8 @@ import botocore
 import botocore.loaders
 
 SOURCE = pathlib.Path(__file__).parents[3] / "src"
-TABLE = SOURCE / "control/constraints/table.json"
-WAF_SHAPES = SOURCE / "model/waf_shapes.json"
+TABLE = SOURCE / "control/frame/constraints/table.json"
+WAF_SHAPES = SOURCE / "base/model/waf_shapes.json"
 #: The WAFv2 operations whose inputs contain a definition.
 WAF_DEFINITIONS = re.compile(
     "(Create|Update)(WebACL|RuleGroup|IPSet|RegexPatternSet)|CheckCapacity"
@@ -38,8 +38,8 @@ CHILDREN = {"member": "[]", "key": "{key}", "value": "{value}"}
 
 def table_of(service):
     """The source of a service's table."""
-    file = f"services/{service}/operations.rs"
-    file = "cloudformation/operations/table.rs" if service == "cloudformation" else file
+    file = f"control/services/{service}/operations.rs"
+    file = "stacks/cloudformation/operations/table.rs" if service == "cloudformation" else file
     return (SOURCE / file).read_text()
 
 

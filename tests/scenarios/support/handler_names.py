@@ -15,18 +15,26 @@ ITEMS = {"fn", "const", "static", "struct"}
 #: Functions whose first argument is a member of the response.
 WRITERS = {"set", "some", "some_map", "unless_empty", "insert"}
 #: Code that reads input for several services.
-SHARED = ["services/*.rs", "control/wire/page.rs", "control/wire/patch.rs", "control/wire/typed.rs"]
+SHARED = [
+    "control/services/*.rs",
+    "control/frame/wire/page.rs",
+    "control/frame/wire/patch.rs",
+    "control/frame/wire/typed.rs",
+]
 FOLDERS = {
-    "apigateway": ["services/apigateway/*.rs", "services/apigateway/merge/*.rs"],
-    "apigatewayv2": ["services/apigatewayv2/**/*.rs", "services/apigateway/tag*.rs"],
-    "cloudformation": [
-        "cloudformation/operations/**/*.rs",
-        "cloudformation/*.rs",
-        "control/wire/query/mod.rs",
+    "apigateway": ["control/services/apigateway/*.rs", "control/services/apigateway/merge/*.rs"],
+    "apigatewayv2": [
+        "control/services/apigatewayv2/**/*.rs",
+        "control/services/apigateway/tag*.rs",
     ],
-    "cloudwatch": ["services/cloudwatch/*.rs", "cloudwatch/**/*.rs"],
-    "iam": ["services/iam/*.rs", "control/wire/query/mod.rs"],
-    "sts": ["services/sts/*.rs", "services/iam/tags.rs"],
+    "cloudformation": [
+        "stacks/cloudformation/operations/**/*.rs",
+        "stacks/cloudformation/*.rs",
+        "control/frame/wire/query/mod.rs",
+    ],
+    "cloudwatch": ["control/services/cloudwatch/*.rs", "telemetry/cloudwatch/**/*.rs"],
+    "iam": ["control/services/iam/*.rs", "control/frame/wire/query/mod.rs"],
+    "sts": ["control/services/sts/*.rs", "control/services/iam/tags.rs"],
 }
 
 
@@ -84,7 +92,7 @@ def items_of(path):
 def index(service):
     """The items that a service's handlers can use, by name."""
     found = {}
-    for pattern in FOLDERS.get(service, [f"services/{service}/**/*.rs"]) + SHARED:
+    for pattern in FOLDERS.get(service, [f"control/services/{service}/**/*.rs"]) + SHARED:
         for path in sorted(SOURCE.glob(pattern)):
             if not {path.stem, path.parent.name} & {"tests", "fuzz"}:
                 for item in items_of(path):

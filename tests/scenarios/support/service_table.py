@@ -1,7 +1,7 @@
 """Makes the table of AWS's services from botocore's models: names, protocols, hosts.
 
-`python tests/scenarios/support/service_table.py` writes src/aws/client/services.json.
-src/aws/client/services.rs says what the table means.
+`python tests/scenarios/support/service_table.py` writes src/base/aws/client/services.json.
+src/base/aws/client/services.rs says what the table means.
 """
 
 import itertools
@@ -14,7 +14,7 @@ import botocore.endpoint_provider
 import botocore.exceptions
 import botocore.session
 
-TABLE = pathlib.Path(__file__).parents[3] / "src/aws/client/services.json"
+TABLE = pathlib.Path(__file__).parents[3] / "src/base/aws/client/services.json"
 #: Services whose models name only the JSON protocol, and which API Gateway calls by query. The
 #: value says whether JSON is spoken as well.
 BY_QUERY = {"sqs": False, "ssm": True}
