@@ -10,24 +10,9 @@ use std::collections::BTreeSet;
 
 use workspace::Import;
 
-/// Imports that may close a cycle, by the ends of their modules' paths.
-///
-/// API Gateway's operations import and export OpenAPI documents, whose extensions in turn hold the
-/// same JSON as the operations' input and output, and are read and written by the same functions.
-const EXEMPT: &[(&str, &str)] = &[
-    ("openapi::export::http", "apigatewayv2::cors"),
-    ("openapi::import::authorizers", "apigateway::authorizers"),
-    ("openapi::import::integrations", "apigateway::integrations"),
-];
-
 #[test]
 fn no_sibling_modules_import_each_other() {
-    let mut imports = workspace::imports(workspace::sources());
-    for (importer, imported) in EXEMPT {
-        let count = imports.len();
-        imports.retain(|(from, to)| !(from.ends_with(importer) && to.ends_with(imported)));
-        assert_eq!(count - imports.len(), 1, "{importer} -> {imported} must exempt one import");
-    }
+    let imports = workspace::imports(workspace::sources());
     let cycles = cycles(&imports);
     assert!(cycles.is_empty(), "modules that import each other:\n{}", cycles.join("\n"));
 }

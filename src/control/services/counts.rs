@@ -27,3 +27,17 @@ pub(crate) fn check_count(whole: &str, count: usize, most: usize, what: &str) ->
 fn message(whole: &str, most: impl Display, what: &str) -> String {
     format!("{whole} may have at most {most} {what}")
 }
+
+/// Refuses texts and names over a limit, in characters.
+pub(crate) fn bounded(
+    text: Option<String>,
+    what: &str,
+    limit: usize,
+) -> Result<Option<String>, Error> {
+    match text {
+        Some(text) if text.chars().count() > limit => {
+            Err(Error::bad_request(format!("Invalid {what}, can be at most {limit} characters.")))
+        }
+        text => Ok(text),
+    }
+}

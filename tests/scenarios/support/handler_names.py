@@ -22,10 +22,15 @@ SHARED = [
     "control/frame/wire/typed.rs",
 ]
 FOLDERS = {
-    "apigateway": ["control/services/apigateway/*.rs", "control/services/apigateway/merge/*.rs"],
+    "apigateway": [
+        "control/services/apigateway/*.rs",
+        "control/services/apigateway/merge/*.rs",
+        "control/services/definition/integrations.rs",
+    ],
     "apigatewayv2": [
         "control/services/apigatewayv2/**/*.rs",
         "control/services/apigateway/tag*.rs",
+        "control/services/definition/cors.rs",
     ],
     "cloudformation": [
         "stacks/cloudformation/operations/**/*.rs",

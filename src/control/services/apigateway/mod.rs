@@ -64,6 +64,7 @@ mod usage_plan_quotas;
 mod usage_plans;
 mod vpc_links;
 
+use crate::counts::bounded;
 use crate::gateway_call::GatewayCall;
 use turnpike_catalog::{Document, Documents, Edit, Prefix, Stored, keys};
 use turnpike_control::Service;
@@ -206,16 +207,6 @@ impl Place {
         find_resource(documents, &self.api, &self.resource)?;
         let Some(verb) = Verb::parse(&self.verb) else { return Ok(None) };
         Ok(documents.get(&keys::method(&self.api, &self.resource, verb))?)
-    }
-}
-
-/// Refuses texts and names over a limit, in characters.
-fn bounded(text: Option<String>, what: &str, limit: usize) -> Result<Option<String>, Error> {
-    match text {
-        Some(text) if text.chars().count() > limit => {
-            Err(Error::bad_request(format!("Invalid {what}, can be at most {limit} characters.")))
-        }
-        text => Ok(text),
     }
 }
 

@@ -1,8 +1,9 @@
 //! APIs: CreateApi, GetApis, GetApi, UpdateApi, DeleteApi.
 
 use super::changes::{Changes, check_length, missing, not_one_of};
-use super::{Target, cors, date, expressions, find_api, quick_create};
+use super::{Target, date, expressions, find_api, quick_create};
 use crate::apigateway::{kinds, mappings, plan_stages, tagging};
+use crate::definition::cors;
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members};

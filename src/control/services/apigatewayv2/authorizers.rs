@@ -4,8 +4,8 @@
 use super::changes::{Changes, check_length, missing, not_one_of};
 use super::references::routes_using;
 use super::{Target, check_number, expressions, find_api, find_in, http_authorizers, http_routes};
-use crate::apigateway::authorizers::{check_function, check_validation};
 use crate::counts::check_count;
+use crate::definition::authorizers::{check_function, check_validation};
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{Api, Authorizer, Protocol};

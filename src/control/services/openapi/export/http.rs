@@ -97,7 +97,7 @@ fn add_settings(document: &mut Value, snapshot: &Snapshot) {
         document["tags"] = tags.collect();
     }
     if let Some(cors) = &api.cors {
-        document[CORS] = crate::apigatewayv2::cors::members(cors).into();
+        document[CORS] = crate::definition::cors::members(cors).into();
     }
     document[IMPORT_EXPORT_VERSION] = "1.0".into();
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::super::extensions::{AUTH, AUTHORIZER, AUTHTYPE};
 use super::{Dialect, Node, Reader};
-use crate::apigateway::authorizers::{self, MAX_AUTHORIZERS, auth_type};
+use crate::definition::authorizers::{self, MAX_AUTHORIZERS, auth_type};
 use crate::definition::expressions::is_name;
 use crate::jwt_configuration;
 use turnpike_control::wire::{Error, Input};

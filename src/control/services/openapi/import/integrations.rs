@@ -5,8 +5,8 @@ use serde_json::{Map, Value, json};
 
 use super::methods::{MAX_RESPONSES, is_status};
 use super::{Node, Reader};
-use crate::apigateway::integrations;
 use crate::definition::content_types;
+use crate::definition::integrations;
 use turnpike_control::wire::{Error, Input};
 use turnpike_model::rest::{Integration, IntegrationResponse, Method, Verb};
 
