@@ -97,11 +97,14 @@ const LAYERS: &[(&str, &[&str])] = &[
 
 /// Crates, and a crate that they must not depend on, directly or through others.
 const INDEPENDENT: &[(&str, &str)] = &[
+    ("turnpike-assets", "turnpike-traffic"),
     ("turnpike-cloudformation", "turnpike-traffic"),
     ("turnpike-control", "turnpike-traffic"),
     ("turnpike-exporters", "turnpike-traffic"),
+    ("turnpike-lambda", "turnpike-traffic"),
     ("turnpike-portal", "turnpike-control"),
     ("turnpike-portal", "turnpike-traffic"),
+    ("turnpike-services", "turnpike-traffic"),
     ("turnpike-traffic", "turnpike-control"),
 ];
 
@@ -273,9 +276,9 @@ fn back_doors_to_the_data_plane_are_found() {
         ("apigateway::test_invocations", "execute::invoke::Invoker", 0),
         ("apigateway::test_invocations", "execute::invoke::Stage", 1),
         ("apigateway::test_invocations", "stage::Stage", 1),
-        ("s3", "execute::invoke::Invoker", 1),
+        ("sdk", "execute::invoke::Invoker", 1),
     ] {
-        let module = format!("turnpike_services::{module}");
+        let module = format!("turnpike_apigateway::{module}");
         let text = format!("use turnpike_traffic::{path};");
         let others = ["turnpike_traffic", "turnpike_traffic::execute", "turnpike_traffic::stage"];
         let sources = others.map(|other| (other, "")).into_iter();
@@ -287,7 +290,7 @@ fn back_doors_to_the_data_plane_are_found() {
 /// Lists the services' imports of the data plane, except [`INVOKE`] in API Gateway's test
 /// invocations.
 fn uses_of_the_data_plane(imports: &[Import]) -> Vec<String> {
-    imports_from_other_crates("turnpike_services", imports)
+    imports_from_other_crates("turnpike_apigateway", imports)
         .filter(|(_, to)| child_of("turnpike_traffic", to).is_some())
         .filter(|(from, to)| !(from.ends_with("::test_invocations") && to == INVOKE))
         .map(|(from, to)| format!("{from} -> {to}"))

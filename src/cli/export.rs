@@ -8,8 +8,8 @@ use clap::{Args, ValueEnum};
 use super::endpoint::Admin;
 use super::output;
 use super::remote::encoded;
+use turnpike_apigateway::openapi::export::Extensions;
 use turnpike_import::apis::{ApiType, find_typed};
-use turnpike_services::openapi::export::Extensions;
 
 /// Export a stage's deployment as an OpenAPI document.
 ///

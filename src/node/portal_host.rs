@@ -8,11 +8,11 @@ use tokio::task::spawn_blocking;
 
 use super::portal_calls::PortalCalls;
 use super::shared::Shared;
+use turnpike_apigateway::sdk::{self, Language};
 use turnpike_control::Settings;
 use turnpike_model::portal::EndpointPage;
 use turnpike_model::portal_site::PublishedStage;
 use turnpike_portal::{Call, CallResponse, Download, Host, Requirements, Unavailable};
-use turnpike_services::sdk::{self, Language};
 
 /// The host of one portal thread.
 pub(super) struct PortalHost {

@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use turnpike_apigateway::{apigateway, apigatewayv2};
+use turnpike_assets::{ecr, s3, ssm};
 use turnpike_cloudformation::Stacks;
 use turnpike_control::{Control, Review};
-use turnpike_services::{
-    acm, apigateway, apigatewayv2, cloudtrail, cloudwatch, ecr, elbv2, events, iam, lambda, logs,
-    s3, ssm, sts, wafv2, xray,
-};
+use turnpike_lambda::{events, lambda};
+use turnpike_services::{acm, cloudtrail, cloudwatch, elbv2, iam, logs, sts, wafv2, xray};
 use turnpike_traffic::execute::Reach;
 use turnpike_traffic::execute::invoke::Invoker;
 use turnpike_traffic::stage::{review_methods, review_routes};

@@ -6,6 +6,8 @@ use std::time::Duration;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use turnpike_apigateway::apigatewayv2;
+use turnpike_assets::ssm;
 use turnpike_audit::Audit;
 use turnpike_aws::client::issuers::Issuers;
 use turnpike_aws::client::{Aws, Environment};
@@ -21,7 +23,7 @@ use turnpike_iam::Iam;
 use turnpike_identity::sigv4::Credentials;
 use turnpike_logs::Logs;
 use turnpike_observe::clock::Clock;
-use turnpike_services::{apigatewayv2, elbv2, iam, ssm, wafv2};
+use turnpike_services::{elbv2, iam, wafv2};
 
 const ACCOUNT: &str = "000000000000";
 const REGION: &str = "us-east-1";

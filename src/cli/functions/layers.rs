@@ -9,7 +9,7 @@ use crate::cli::output::{self, Output, Progress};
 use crate::cli::remote::{Remote, encoded};
 use turnpike_functions::archive;
 use turnpike_identity::sigv4::hex_sha256;
-use turnpike_services::lambda::supplied_layers::MAX_ARCHIVE;
+use turnpike_lambda::lambda::supplied_layers::MAX_ARCHIVE;
 
 const LAYERS: &str = "/_turnpike/layers";
 

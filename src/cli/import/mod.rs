@@ -13,11 +13,11 @@ use super::output::{self, Output};
 use super::remote::Remote;
 use super::rollout_wait::Wait;
 pub(super) use next_steps::first_steps;
+use turnpike_apigateway::adapter::Repair;
 use turnpike_http::client::Destinations;
 use turnpike_import::source::Source;
 use turnpike_import::{Imported, Options, Plan, backend};
 use turnpike_model::json::{items, text};
-use turnpike_services::adapter::Repair;
 
 /// Create or update an API from an OpenAPI document.
 ///

@@ -10,11 +10,11 @@ use crate::options::{BasePath, EndpointType, Mode, Options, word};
 use crate::publish::{self, Published};
 use crate::source::Source;
 use crate::{protection, usage_plan};
+use turnpike_apigateway::adapter::{self, Document, Operation, Repair};
+use turnpike_apigateway::openapi;
 use turnpike_control::text_file;
 use turnpike_model::http::{DEFAULT, FEATURES_TAG};
 use turnpike_model::json::{items, text};
-use turnpike_services::adapter::{self, Document, Operation, Repair};
-use turnpike_services::openapi;
 
 /// The call that imports a document.
 struct Import {

@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use crate::apis::ApiType;
 use crate::client::{Client, all};
+use turnpike_apigateway::adapter::{Guard, Operation};
 use turnpike_model::json::{members, text};
-use turnpike_services::adapter::{Guard, Operation};
 
 /// Describes each loss, such as `GET /orders (API key)`.
 pub(crate) async fn losses(

@@ -7,11 +7,11 @@ use crate::apis::ApiType;
 use crate::client::Client;
 use crate::fate::{self, Fate};
 use crate::usage_plan::{self, Access, Quota};
+use turnpike_apigateway::adapter::{Guard, Operation};
 use turnpike_control::stage_path;
 use turnpike_mapping::query::encoded;
 use turnpike_model::json::text;
 use turnpike_model::rest::ROLLOUT_TAG;
-use turnpike_services::adapter::{Guard, Operation};
 
 /// A deployed stage.
 pub struct Published {

@@ -2,9 +2,9 @@
 
 use super::guard::Context;
 use super::rollouts;
+use turnpike_apigateway::undeployed::Undeployed;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_services::undeployed::Undeployed;
 
 /// Compares two deployments of an API, or the current API with one stage or with all stages.
 pub(super) async fn compare(context: &Context) -> Result<Answer, Error> {

@@ -6,7 +6,7 @@ use super::guard::Context;
 use turnpike_control::listener;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_identity::sigv4::hex_sha256;
-use turnpike_services::lambda::supplied_layers::{self, MAX_ARCHIVE};
+use turnpike_lambda::lambda::supplied_layers::{self, MAX_ARCHIVE};
 
 /// Reads an archive, compares it with the `signed` SHA-256, and stores it.
 pub(super) async fn supply(

@@ -22,7 +22,7 @@ pub(super) async fn start(context: &Context) -> Result<Answer, Error> {
     shared.control.catalog.fresh().await?;
     let behavior = shared.control.catalog.behavior_of(&api, &DeploymentId::new(deployment))?;
     let start = read_start(&body, call.caller(), behavior).map_err(refused)?;
-    turnpike_services::apigateway::check_stage_variables(&start.variables)?;
+    turnpike_apigateway::apigateway::check_stage_variables(&start.variables)?;
     shared.control.authorize_stage_variables(caller, (&api, &stage), &start.variables).await?;
     if let Some(setting) = start.plan.newest_setting() {
         require_upgraded(&shared.cluster, setting).await.map_err(Error::conflict)?;

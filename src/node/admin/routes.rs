@@ -17,14 +17,16 @@ use crate::node::{
 };
 use Method::{Any, Delete, Get, Post, Put};
 use Route::{Public, Signed};
+use turnpike_apigateway::apigatewayv2::add_portal_stage;
+use turnpike_apigateway::conversion::conversion;
+use turnpike_apigateway::sales::{SellerCall, SellerOperation as Seller};
+use turnpike_apigateway::{apigateway, behavior};
 use turnpike_control::wire::{Answer, Error};
+use turnpike_lambda::lambda;
+use turnpike_lambda::lambda::supplied_layers;
 use turnpike_model::id::{ApiId, UsagePlanId};
-use turnpike_services::apigatewayv2::add_portal_stage;
-use turnpike_services::conversion::conversion;
-use turnpike_services::lambda::supplied_layers;
 use turnpike_services::migration;
-use turnpike_services::sales::{SellerCall, SellerOperation as Seller};
-use turnpike_services::{apigateway, behavior, lambda, wafv2};
+use turnpike_services::wafv2;
 
 /// A route. One that is not explicitly public has a permission.
 pub(super) enum Route {

@@ -14,7 +14,7 @@ from identities import policy, statement, user
 from signatures import signed
 
 SOURCE = pathlib.Path(__file__).parents[3] / "src"
-TABLES = {path.parent.name: path for path in SOURCE.glob("control/services/*/operations.rs")}
+TABLES = {path.parent.name: path for path in SOURCE.glob("*/*/*/operations.rs")}
 TABLES["cloudformation"] = SOURCE / "stacks/cloudformation/operations/table.rs"
 #: Operations that need no permission at AWS either.
 OPEN = {"GetCallerIdentity", "GetSessionToken", "AssumeRoleWithSAML", "AssumeRoleWithWebIdentity"}

@@ -829,7 +829,7 @@ def test_only_who_signs_for_lambda_may_call(node):
 
 
 def test_every_operation_that_is_served_is_botocores():
-    source = pathlib.Path(__file__).parents[3] / "src/control/services/lambda/operations.rs"
+    source = pathlib.Path(__file__).parents[3] / "src/lambda/service/lambda/operations.rs"
     ours = set(re.findall(r'^    (\w+): \w+ (\w+) "([^"]+)"', source.read_text(), re.MULTILINE))
     folder = pathlib.Path(botocore.__file__).parent / "data" / "lambda" / "2015-03-31"
     model = json.loads(gzip.decompress((folder / "service-2.json.gz").read_bytes()))

@@ -36,11 +36,17 @@ RULES = ("min", "max", "pattern", "enum")
 CHILDREN = {"member": "[]", "key": "{key}", "value": "{value}"}
 
 
+def folder_of(service):
+    """The folder of a service's operations, relative to src/."""
+    [table] = SOURCE.glob(f"*/*/{service}/operations.rs")
+    return table.parent.relative_to(SOURCE)
+
+
 def table_of(service):
     """The source of a service's table."""
-    file = f"control/services/{service}/operations.rs"
-    file = "stacks/cloudformation/operations/table.rs" if service == "cloudformation" else file
-    return (SOURCE / file).read_text()
+    if service == "cloudformation":
+        return (SOURCE / "stacks/cloudformation/operations/table.rs").read_text()
+    return (SOURCE / folder_of(service) / "operations.rs").read_text()
 
 
 def served(service):

@@ -8,7 +8,7 @@ import functools
 import re
 from dataclasses import dataclass
 
-from constraint_table import SOURCE
+from constraint_table import SOURCE, folder_of
 
 TOKEN = re.compile(r"""//[^\n]*|r#".*?"#|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])'|\w+|::|\S""", re.DOTALL)
 ITEMS = {"fn", "const", "static", "struct"}
@@ -16,21 +16,21 @@ ITEMS = {"fn", "const", "static", "struct"}
 WRITERS = {"set", "some", "some_map", "unless_empty", "insert"}
 #: Code that reads input for several services.
 SHARED = [
-    "control/services/*.rs",
+    "control/apigateway/*.rs",
     "control/frame/wire/page.rs",
     "control/frame/wire/patch.rs",
     "control/frame/wire/typed.rs",
 ]
 FOLDERS = {
     "apigateway": [
-        "control/services/apigateway/*.rs",
-        "control/services/apigateway/merge/*.rs",
-        "control/services/definition/integrations.rs",
+        "control/apigateway/apigateway/*.rs",
+        "control/apigateway/apigateway/merge/*.rs",
+        "control/apigateway/definition/integrations.rs",
     ],
     "apigatewayv2": [
-        "control/services/apigatewayv2/**/*.rs",
-        "control/services/apigateway/tag*.rs",
-        "control/services/definition/cors.rs",
+        "control/apigateway/apigatewayv2/**/*.rs",
+        "control/apigateway/apigateway/tag*.rs",
+        "control/apigateway/definition/cors.rs",
     ],
     "cloudformation": [
         "stacks/cloudformation/operations/**/*.rs",
@@ -97,7 +97,7 @@ def items_of(path):
 def index(service):
     """The items that a service's handlers can use, by name."""
     found = {}
-    for pattern in FOLDERS.get(service, [f"control/services/{service}/**/*.rs"]) + SHARED:
+    for pattern in (FOLDERS.get(service) or [f"{folder_of(service)}/**/*.rs"]) + SHARED:
         for path in sorted(SOURCE.glob(pattern)):
             if not {path.stem, path.parent.name} & {"tests", "fuzz"}:
                 for item in items_of(path):

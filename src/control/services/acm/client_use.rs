@@ -11,7 +11,7 @@ const KEY_ALGORITHMS: [&str; 6] =
     ["RSA_2048", "RSA_3072", "RSA_4096", "EC_prime256v1", "EC_secp384r1", "EC_secp521r1"];
 
 /// Returns the reason why a certificate can't be a client certificate at the time `now`.
-pub(crate) fn check(certificate: &ImportedCertificate, now: i64) -> Result<(), String> {
+pub fn check(certificate: &ImportedCertificate, now: i64) -> Result<(), String> {
     let details = Details::read(certificate).ok_or("it has not been issued")?;
     if now < details.facts.not_before {
         return Err("it is not yet valid".to_owned());

@@ -4,7 +4,7 @@
 //! Source: the service model `acm/2015-12-08`.
 
 mod access;
-pub(crate) mod client_use;
+pub mod client_use;
 mod details;
 mod errors;
 mod imports;

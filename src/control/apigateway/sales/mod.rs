@@ -158,7 +158,8 @@ impl<'a> SellerCall<'a> {
         if !matches!(operation, SellerOperation::Offer | SellerOperation::Invite) {
             return Ok(());
         }
-        let outdated = crate::wafv2::outdated_nodes(self.control.catalog.cluster()).await;
+        let outdated =
+            turnpike_services::wafv2::outdated_nodes(self.control.catalog.cluster()).await;
         outdated.first().map_or(Ok(()), |node| {
             Err(Error::conflict(format!(
                 "Node {node} runs a release without portals, and would reject customers' keys. \

@@ -10,13 +10,13 @@ use rcgen::{
 };
 
 use super::{Target, bounded, patch_description};
-use crate::acm::client_use;
 use turnpike_catalog::{Documents, Edit, Guarded, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Members, Page, operations, patched};
 use turnpike_model::arn;
 use turnpike_model::id::{ApiId, ClientCertificateId, StageName};
 use turnpike_model::rest::ClientCertificate;
+use turnpike_services::acm::client_use;
 
 /// AWS's message for a certificate that there isn't.
 pub(super) const MISSING: &str = "Invalid Client Certificate identifier specified";

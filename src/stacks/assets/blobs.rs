@@ -10,7 +10,7 @@ const LOOKS: u32 = 5;
 
 /// Keeps a blob as long as something uses it. After every change of who uses it this is called, so
 /// that of two calls at the same time the later one sees what the other did.
-pub(crate) async fn settle(
+pub async fn settle(
     catalog: &Catalog,
     hash: &str,
     failed: fn(BlobError) -> Error,

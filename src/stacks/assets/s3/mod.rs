@@ -23,7 +23,7 @@ mod xml;
 
 use bytes::Bytes;
 
-pub(crate) use address::Address;
+pub use address::Address;
 use payload::Payload;
 use records::{Bucket, Object};
 use turnpike_catalog::{Stored, keys};
@@ -33,7 +33,7 @@ use turnpike_control::{Context, Control, Service, is_listed};
 use turnpike_identity::sigv4;
 
 /// Maximum size of an object, in bytes: a node has it in memory while it takes it in.
-pub(super) const MAX_OBJECT: usize = 128 << 20;
+pub const MAX_OBJECT: usize = 128 << 20;
 /// Maximum size of all other bodies, in bytes: enough for a thousand of the longest keys.
 const MAX_DOCUMENT: usize = 2 << 20;
 
@@ -50,7 +50,7 @@ pub const SERVICE: Service = Service {
 
 /// The bytes of an object, for a caller of another service who may get it. A bucket that the
 /// cluster does not have may be an emulator's. Errors are S3's.
-pub(super) async fn read(context: &Context, address: Address) -> Result<Bytes, Error> {
+pub async fn read(context: &Context, address: Address) -> Result<Bytes, Error> {
     let target = Target { context, control: &context.control, call: &context.call, address };
     target.authorize("GetObject")?;
     if target.find_bucket()?.is_none()

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use percent_encoding::percent_decode_str;
 
-use crate::s3;
+use turnpike_assets::s3;
 use turnpike_catalog::{Guarded, keys};
 use turnpike_control::Context;
 use turnpike_model::arn;

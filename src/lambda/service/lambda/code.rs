@@ -7,7 +7,7 @@ use bytes::Bytes;
 use turnpike_cluster::BlobId;
 
 use super::{Target, errors};
-use crate::{blobs, s3};
+use turnpike_assets::{blobs, s3};
 use turnpike_catalog::{Catalog, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input};
 use turnpike_control::{Authentication, Control};

@@ -13,7 +13,7 @@ use turnpike_model::function::Code;
 use turnpike_model::layer::{Content, LayerArn};
 
 /// Maximum size of a supplied archive, in bytes: the limit of a package in a bucket.
-pub const MAX_ARCHIVE: usize = crate::s3::MAX_OBJECT;
+pub const MAX_ARCHIVE: usize = turnpike_assets::s3::MAX_OBJECT;
 /// Maximum number of supplied layers.
 const MAX_SUPPLIED: u64 = 1000;
 

@@ -12,13 +12,13 @@ pub(super) const OWN_PATHS: [&str; 3] = ["_console", "_turnpike", "docs"];
 
 /// A bucket or an object.
 #[derive(Clone)]
-pub(crate) struct Address {
+pub struct Address {
     /// Empty in a call about all buckets.
-    pub(crate) bucket: String,
+    pub bucket: String,
     /// Empty in a call about a bucket.
-    pub(crate) key: String,
+    pub key: String,
     /// The version that is asked for.
-    pub(crate) version: Option<String>,
+    pub version: Option<String>,
 }
 
 /// Only its signature says that a call is for S3. Such a signature is good for none of the node's

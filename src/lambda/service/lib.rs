@@ -1,0 +1,4 @@
+//! Lambda's control plane, and the relay for the EventBridge rules that invoke its functions.
+
+pub mod events;
+pub mod lambda;
