@@ -17,7 +17,6 @@ static IMPORTS: LazyLock<Vec<Import>> = LazyLock::new(|| workspace::imports(work
 /// The children of a module, from the top down: each imports only from the lines below its own.
 /// `self` stands for the items that the module itself defines.
 const LAYERS: &[(&str, &[&str])] = &[
-    ("turnpike", &["cli", "node", "self"]),
     (
         "turnpike_traffic",
         &[

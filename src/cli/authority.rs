@@ -8,9 +8,9 @@ use clap::builder::NonEmptyStringValueParser;
 
 use super::headings::TLS;
 use super::secrets::contents;
-use crate::node::{Authority, ExternalAccount};
 use turnpike_aws::client::issuers::check_url;
 use turnpike_control::text_file;
+use turnpike_node::{Authority, ExternalAccount};
 
 /// The certificate authority that issues requested certificates.
 #[derive(Args)]

@@ -7,7 +7,7 @@ use clap::Args;
 use rustix::process::{Resource, getrlimit};
 
 use super::headings::BACKENDS;
-use crate::node::Backends;
+use turnpike_node::Backends;
 
 /// The default limit of requests in flight to one pool, on a node with enough files.
 const MAX_REQUESTS: u32 = 8192;

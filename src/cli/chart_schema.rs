@@ -22,12 +22,12 @@ fn the_chart_accepts_exactly_the_flags_of_serve() {
     assert!(
         schema == committed,
         "helm/values.schema.json is out of date: `TURNPIKE_WRITE_EXPECTED=1 tests/cargo test \
-         -p turnpike --lib cli::` regenerates it"
+         -p turnpike-cli` regenerates it"
     );
 }
 
 fn path(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("helm").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../helm").join(name)
 }
 
 fn read(name: &str) -> Value {

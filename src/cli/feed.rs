@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::output;
 use super::remote::{Refused, Remote};
-use crate::node::feeds::{MAX_MESSAGE, PING_INTERVAL};
+use turnpike_node::feeds::{MAX_MESSAGE, PING_INTERVAL};
 
 /// Minimum time between two handshakes.
 const RECONNECT: Duration = Duration::from_secs(10);

@@ -12,10 +12,10 @@ use super::endpoint::Admin;
 use super::feed::Feed;
 use super::output::{self, Output};
 use super::remote::{Refused, Remote, encoded};
-use crate::node::log_tail::{self, Batch, Event, Page, Tail};
 use turnpike_import::apis::{ApiType, find_any};
 use turnpike_model::duration;
 use turnpike_model::logs::{rest_execution_group, socket_execution_group};
+use turnpike_node::log_tail::{self, Batch, Event, Page, Tail};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::log_event::Destination;
 

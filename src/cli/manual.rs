@@ -47,7 +47,7 @@ fn the_page_of_behavior_versions_is_complete() {
 
 /// Compares the generated part of a page; rewrites it first where the environment asks for that.
 fn compare(page: &str, generated: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(page);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(page);
     let text = fs::read_to_string(&path).expect("the page can be read");
     let (written, committed) = text.split_once(MARK).expect("the page has the mark");
     if std::env::var_os("TURNPIKE_WRITE_EXPECTED").is_some() {
@@ -57,8 +57,8 @@ fn compare(page: &str, generated: &str) {
     }
     assert!(
         committed.trim() == generated.trim(),
-        "docs/{page} is out of date: `TURNPIKE_WRITE_EXPECTED=1 tests/cargo test -p turnpike --lib \
-         cli::manual` regenerates it"
+        "docs/{page} is out of date: `TURNPIKE_WRITE_EXPECTED=1 tests/cargo test -p turnpike-cli \
+         manual` regenerates it"
     );
 }
 

@@ -22,13 +22,13 @@ use super::remote::Remote;
 use super::secrets::Secrets;
 use super::unflagged::{ROOT_ACCESS_KEY_ID, ROOT_SECRET_ACCESS_KEY, Unflagged};
 use super::{default_data, emulator, log, output, petstore, serve, settings};
-use crate::node::{Config, Connections, Limits, Node, Tls};
 use turnpike_console::Console;
 use turnpike_control::PublicUrl;
 use turnpike_functions::{CredentialsOf, Settings};
 use turnpike_http::client::Destinations;
 use turnpike_identity::sigv4::Credentials;
 use turnpike_model::arn;
+use turnpike_node::{Config, Connections, Limits, Node, Tls};
 use turnpike_observe::clock::Clock;
 use turnpike_traffic::execute::PrivateNetwork;
 

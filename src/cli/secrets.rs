@@ -17,10 +17,10 @@ use super::unflagged::{
     ADMIN_AUTH, CLUSTER_SECRET, ENCRYPTION_KEY, JOIN_TOKEN, NEXT_CLUSTER_SECRET,
     ROOT_ACCESS_KEY_ID, ROOT_SECRET_ACCESS_KEY, Unflagged,
 };
-use crate::node::{KeyCommand, KeySource};
 use turnpike_catalog::OperatorKeys;
 use turnpike_control::text_file;
 use turnpike_identity::sigv4::Credentials;
+use turnpike_node::{KeyCommand, KeySource};
 
 /// Maximum size of a file with a secret, in bytes.
 const MAX_SIZE: u64 = 64 << 10;

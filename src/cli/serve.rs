@@ -10,10 +10,10 @@ use turnpike_cluster::Start;
 use super::secrets::Secrets;
 use super::settings_file::SettingsFile;
 use super::{log, output};
-use crate::node::{Config, Limits, Node, Options, Proxies, Tls};
 use turnpike_console::Console;
 use turnpike_functions::Settings;
 use turnpike_http::server::TrustedProxies;
+use turnpike_node::{Config, Limits, Node, Options, Proxies, Tls};
 
 pub(super) use super::serve_flags::Arguments;
 
@@ -206,16 +206,16 @@ impl Arguments {
 
     /// The settings that are not part of [`Config`].
     fn options(&self) -> Options {
-        Options {
-            shed_delay: Duration::from_millis(self.shed_delay_ms),
-            stores_unenforced_rules: self.web_acl_unsupported == "store",
-            aws_rejections: self.aws_rejections,
-            callers_memory: self.callers_mib.map(|mib| mib << 20),
-            catalog_memory: self.catalog_mib.map(|mib| mib << 20),
-            bootstrap_wait: Duration::from_millis(self.bootstrap_wait_ms),
-            shutdown_delay: Duration::from_secs(self.shutdown_delay_seconds),
-            may_bootstrap: self.bootstrap && !self.learner,
-        }
+        let mut options = Options::default();
+        options.shed_delay = Duration::from_millis(self.shed_delay_ms);
+        options.stores_unenforced_rules = self.web_acl_unsupported == "store";
+        options.aws_rejections = self.aws_rejections;
+        options.callers_memory = self.callers_mib.map(|mib| mib << 20);
+        options.catalog_memory = self.catalog_mib.map(|mib| mib << 20);
+        options.bootstrap_wait = Duration::from_millis(self.bootstrap_wait_ms);
+        options.shutdown_delay = Duration::from_secs(self.shutdown_delay_seconds);
+        options.may_bootstrap = self.bootstrap && !self.learner;
+        options
     }
 
     /// The proxies in front of the listeners.

@@ -87,7 +87,7 @@ mod tests {
         let path = path.to_str().expect("a name").to_owned();
         let words = ["turnpike"].iter().chain(words).map(|word| word.replace("FILE", &path));
         let words = words.map(OsString::from).collect();
-        let completed = complete(&crate::cli::Command::command(), words).expect("a right file");
+        let completed = complete(&crate::Command::command(), words).expect("a right file");
         let words = completed.words.into_iter().skip(1);
         words.map(|word| word.to_string_lossy().replace(&path, "FILE")).collect()
     }

@@ -281,7 +281,7 @@ mod tests {
     use super::*;
     use clap::Args;
 
-    use crate::cli::serve;
+    use crate::serve;
 
     fn flags() -> Command {
         serve::Arguments::augment_args(Command::new("serve"))

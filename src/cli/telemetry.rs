@@ -8,10 +8,10 @@ use clap::{Args, value_parser};
 
 use super::headings::TELEMETRY;
 use super::secrets::contents;
-use crate::node::TelemetryConfig;
 use turnpike_control::text_file;
 use turnpike_exporters::{LogDestination, OtelEnvironment, TraceDestination, collectors};
 use turnpike_http::client::Origin;
+use turnpike_node::TelemetryConfig;
 
 /// The retention and export of logs, traces, metrics and the audit trail.
 #[derive(Args)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 use super::headings::WEBSOCKET;
-use crate::node::Connections;
+use turnpike_node::Connections;
 
 /// The limits of WebSocket connections. Where AWS has a limit, it is the default.
 #[derive(Args)]

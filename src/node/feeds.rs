@@ -24,9 +24,9 @@ use turnpike_http::server::Inbound;
 use turnpike_identity::principal::{Kind, Principal};
 
 /// Maximum size of a message to a client, in bytes.
-pub(crate) const MAX_MESSAGE: usize = 4 << 20;
+pub const MAX_MESSAGE: usize = 4 << 20;
 /// Interval between two pings.
-pub(crate) const PING_INTERVAL: Duration = Duration::from_secs(10);
+pub const PING_INTERVAL: Duration = Duration::from_secs(10);
 /// Number of pings without a pong after which a client is dropped.
 const MAX_UNANSWERED: u8 = 2;
 /// Maximum number of bytes from a client between two pings. It has only control frames to send.

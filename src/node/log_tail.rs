@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use turnpike_observe::clock::Clock;
 
 /// The operation that searches a group.
-pub(crate) const OPERATION: &str = "Logs_20140328.FilterLogEvents";
+pub const OPERATION: &str = "Logs_20140328.FilterLogEvents";
 /// Pause between two searches for new events.
-pub(crate) const INTERVAL: Duration = Duration::from_millis(500);
+pub const INTERVAL: Duration = Duration::from_millis(500);
 /// Milliseconds before the latest event that are read again, since the clocks of nodes differ.
 const OVERLAP: i64 = 2000;
 /// Size at which a batch is full, in bytes.
@@ -21,21 +21,21 @@ const BATCH: usize = 64 << 10;
 /// A log event.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Event {
+pub struct Event {
     /// Milliseconds since 1970.
-    pub(crate) timestamp: i64,
+    pub timestamp: i64,
     #[serde(default)]
     log_group_name: String,
     log_stream_name: String,
     event_id: String,
     /// The text.
-    pub(crate) message: String,
+    pub message: String,
 }
 
 /// The result of a search.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(crate) struct Page {
+pub struct Page {
     events: VecDeque<Event>,
     next_token: Option<String>,
     missing_nodes: Vec<u64>,
@@ -44,15 +44,15 @@ pub(crate) struct Page {
 /// New events, in the order of their times. This is also the message of a feed.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Batch {
+pub struct Batch {
     /// The events.
-    pub(crate) events: Vec<Event>,
+    pub events: Vec<Event>,
     /// The nodes that did not respond to the last searches.
-    pub(crate) missing_nodes: Vec<u64>,
+    pub missing_nodes: Vec<u64>,
 }
 
 /// A position in several groups.
-pub(crate) struct Tail {
+pub struct Tail {
     readers: Vec<Reader>,
     filter: Option<String>,
     clock: Clock,
@@ -71,7 +71,7 @@ struct Reader {
 
 impl Tail {
     /// Follows each group from its start time.
-    pub(crate) fn new(
+    pub fn new(
         groups: impl Iterator<Item = (String, i64)>,
         filter: Option<String>,
         clock: Clock,
@@ -81,12 +81,12 @@ impl Tail {
     }
 
     /// Each group, with the time from which another reader continues without a gap.
-    pub(crate) fn starts(&self) -> impl Iterator<Item = (&str, i64)> {
+    pub fn starts(&self) -> impl Iterator<Item = (&str, i64)> {
         self.readers.iter().map(|reader| (&*reader.group, reader.start))
     }
 
     /// Whether all events that the last searches have found were returned.
-    pub(crate) fn is_at_end(&self) -> bool {
+    pub fn is_at_end(&self) -> bool {
         self.readers.iter().all(|it| it.page.events.is_empty() && it.page.next_token.is_none())
     }
 
@@ -96,7 +96,7 @@ impl Tail {
     }
 
     /// The next events. `search` calls [`OPERATION`]; no event is lost if it fails.
-    pub(crate) async fn next<E>(
+    pub async fn next<E>(
         &mut self,
         search: impl AsyncFn(Value) -> Result<Page, E>,
     ) -> Result<Batch, E> {
@@ -132,12 +132,12 @@ impl Tail {
     }
 
     /// Makes the next searches begin anew, from the last events that were returned.
-    pub(crate) fn discard_pages(&mut self) {
+    pub fn discard_pages(&mut self) {
         self.readers.iter_mut().for_each(|reader| reader.page = Page::default());
     }
 
     /// Advances past a batch from a feed, and removes the events that were returned before.
-    pub(crate) fn merge(&mut self, mut batch: Batch) -> Batch {
+    pub fn merge(&mut self, mut batch: Batch) -> Batch {
         let now = self.clock.millis();
         for reader in &mut self.readers {
             batch.events.retain(|it| it.log_group_name != reader.group || reader.note(it, now));

@@ -5,7 +5,7 @@
 const PARTS: &[(&str, &str)] = &[
     (
         "server",
-        "turnpike_traffic::ingress turnpike_http::server turnpike_http::client_stream turnpike::",
+        "turnpike_traffic::ingress turnpike_http::server turnpike_http::client_stream turnpike_node",
     ),
     ("server: HTTP/1.1", "turnpike_http::server::http1"),
     ("server: HTTP/2", "turnpike_http::server::http2 h2:: hyper"),

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::api::{Api, Outcome, items, text};
 use super::target::{Target, addresses};
-use crate::cli::output;
+use crate::output;
 use turnpike_model::balancer::{PoolSettings, attribute};
 use turnpike_model::json::{members, without_nulls};
 

@@ -3,8 +3,8 @@
 use anyhow::Context;
 use serde_json::{Value, json};
 
-use crate::cli::endpoint::Admin;
-use crate::cli::remote::{Refused, Remote};
+use crate::endpoint::Admin;
+use crate::remote::{Refused, Remote};
 pub(super) use turnpike_model::json::{items, text};
 
 const VERSION: &str = "2015-12-01";

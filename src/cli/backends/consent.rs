@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal};
 
 use clap::Args;
 
-use crate::cli::output;
+use crate::output;
 
 /// Whether the operator has agreed in advance.
 #[derive(Args)]

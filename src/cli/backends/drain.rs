@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::api::{Api, Outcome, items, node_list};
 use super::consent::Consent;
 use super::target::{Target, addresses};
-use crate::cli::output::Progress;
+use crate::output::Progress;
 
 /// The interval between checks of the progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

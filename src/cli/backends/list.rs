@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::api::{Api, Outcome, items, node_list, text};
-use crate::cli::output;
+use crate::output;
 use turnpike_model::json::scalar;
 
 /// Lists one pool, or all pools.

@@ -6,7 +6,7 @@ use rustls::pki_types::UnixTime;
 
 use super::Finding;
 use super::files::private;
-use crate::node::tls::certificates::{Certificate, Directory, Error, date};
+use turnpike_node::tls::certificates::{Certificate, Directory, Error, date};
 
 /// Time before its expiry from which a certificate is reported, in seconds: two weeks.
 const SOON: i64 = 14 * 24 * 60 * 60;

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use turnpike_cluster::{RELEASE_LEVEL, level_of_data};
 
 use super::Finding;
-use crate::cli::output;
-use crate::node::Config;
+use crate::output;
+use turnpike_node::Config;
 
 /// Time for a sync of the disk from which on it delays every change.
 const SLOW: Duration = Duration::from_millis(100);

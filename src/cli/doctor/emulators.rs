@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::Finding;
-use crate::node::Config;
 use turnpike_aws::client::{Aws, Environment};
 use turnpike_http::client::Upstream;
+use turnpike_node::Config;
 use turnpike_observe::clock::Clock;
 
 const CHECK: &str = "AWS emulator";

@@ -1,7 +1,7 @@
 //! The operator's key: whether the node can read it.
 
 use super::Finding;
-use crate::node::Config;
+use turnpike_node::Config;
 
 const CHECK: &str = "encryption key";
 

@@ -6,9 +6,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use super::Finding;
-use crate::cli::secrets::{Place, Secrets};
-use crate::cli::settings_file::{READABLE_BY_ALL, SettingsFile};
-use crate::cli::unflagged::Unflagged;
+use crate::secrets::{Place, Secrets};
+use crate::settings_file::{READABLE_BY_ALL, SettingsFile};
+use crate::unflagged::Unflagged;
 
 /// The file in which a node keeps the cluster's secret if it was not given one.
 const KEPT_SECRET: &str = "cluster.secret";

@@ -22,7 +22,7 @@ use turnpike_cluster::Start;
 use super::output::{self, Output};
 use super::settings_file::SettingsFile;
 use super::{block_on, serve};
-use crate::node::Config;
+use turnpike_node::Config;
 
 /// Check a node's configuration and host for common problems.
 ///

@@ -7,7 +7,7 @@ use tokio::time::timeout;
 use turnpike_cluster::Start;
 
 use super::Finding;
-use crate::node::Config;
+use turnpike_node::Config;
 
 /// Timeout for a name's addresses, and for a connection to one of them.
 const TIMEOUT: Duration = Duration::from_secs(3);

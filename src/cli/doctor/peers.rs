@@ -8,9 +8,9 @@ use turnpike_cluster::RELEASE_LEVEL;
 use turnpike_identity::sigv4::Credentials;
 
 use super::{Finding, web_acls};
-use crate::cli::remote::{Remote, STATUS};
-use crate::cli::{cluster_status, secret_rotation, throttles};
-use crate::node::Config;
+use crate::remote::{Remote, STATUS};
+use crate::{cluster_status, secret_rotation, throttles};
+use turnpike_node::Config;
 
 /// Difference of two clocks, in milliseconds, from which on quotas are counted for the wrong day
 /// for a while.
@@ -147,7 +147,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::cli::doctor::State;
+    use crate::doctor::State;
 
     #[test]
     fn clocks_may_differ_a_little() {

@@ -7,7 +7,7 @@ use std::net::{SocketAddr, TcpListener};
 use rustix::process::{Resource, getrlimit};
 
 use super::Finding;
-use crate::node::Config;
+use turnpike_node::Config;
 
 /// A socket that listens, in `/proc/net/tcp`.
 const LISTENS: &str = "0A";

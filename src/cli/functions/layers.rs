@@ -5,8 +5,8 @@ use std::path::Path;
 use anyhow::Context;
 use serde_json::Value;
 
-use crate::cli::output::{self, Output, Progress};
-use crate::cli::remote::{Remote, encoded};
+use crate::output::{self, Output, Progress};
+use crate::remote::{Remote, encoded};
 use turnpike_functions::archive;
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_lambda::lambda::supplied_layers::MAX_ARCHIVE;

@@ -10,8 +10,8 @@ use rustix::fs::Mode;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::cli::default_data;
-use crate::cli::output::{self, Output};
+use crate::default_data;
+use crate::output::{self, Output};
 use turnpike_functions::{Settings, sdks};
 
 /// The packages below `@aws-sdk/` that are always installed. Lambda includes several hundred

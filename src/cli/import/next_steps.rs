@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::cli::remote::Remote;
+use crate::remote::Remote;
 use turnpike_import::Client;
 use turnpike_import::apis::ApiType;
 use turnpike_model::json::{items, text};
@@ -45,7 +45,7 @@ pub(super) async fn of(remote: &Remote, kind: ApiType, id: &str, existed: bool) 
 }
 
 /// Two lines that say how an API without stages is deployed and called.
-pub(in crate::cli) async fn first_steps(remote: &Remote, kind: ApiType, id: &str) -> String {
+pub(crate) async fn first_steps(remote: &Remote, kind: ApiType, id: &str) -> String {
     let address = remote.address(id).await;
     let (deploy, stage) = match kind {
         ApiType::Rest => {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::cli::output;
+use crate::output;
 use turnpike_migration::{Counts, Finding, Level, Report};
 
 /// Maximum number of a finding's details, and of resources with the same finding, in the text.

@@ -4,8 +4,8 @@ use anyhow::Context;
 use clap::Args;
 use serde_json::Value;
 
-use crate::cli::items::choose;
-use crate::cli::remote::Remote;
+use crate::items::choose;
+use crate::remote::Remote;
 use turnpike_import::all;
 
 /// A command's result as JSON and as text.

@@ -5,9 +5,9 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::api::{Outcome, Portal};
-use crate::cli::items::{api_key, choose, plan, table, time};
-use crate::cli::output;
-use crate::cli::remote::{Remote, encoded};
+use crate::items::{api_key, choose, plan, table, time};
+use crate::output;
+use crate::remote::{Remote, encoded};
 use turnpike_import::all;
 use turnpike_model::json::{items, text, without_nulls};
 

@@ -4,8 +4,8 @@ use clap::Args;
 use serde_json::json;
 
 use super::api::{Outcome, Portal};
-use crate::cli::items::{plan, table};
-use crate::cli::remote::Remote;
+use crate::items::{plan, table};
+use crate::remote::Remote;
 use turnpike_model::json::{items, without_nulls};
 
 const COLUMNS: [(&str, &str); 7] = [

@@ -7,9 +7,9 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::api::{Outcome, Portal};
-use crate::cli::items::time;
-use crate::cli::remote::Remote;
-use crate::cli::{output, secrets};
+use crate::items::time;
+use crate::remote::Remote;
+use crate::{output, secrets};
 use turnpike_model::json::{members, text, without_nulls};
 
 /// The arguments of `settings`.

@@ -5,9 +5,9 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::api::{Outcome, Portal, portals};
-use crate::cli::items::table;
-use crate::cli::output::{self, Progress};
-use crate::cli::remote::{Remote, encoded};
+use crate::items::table;
+use crate::output::{self, Progress};
+use crate::remote::{Remote, encoded};
 use turnpike_console::selling::new_portal;
 use turnpike_import::apis::find_any;
 use turnpike_model::json::text;

@@ -3,10 +3,10 @@
 use serde_json::json;
 
 use super::api::{Outcome, Portal};
-use crate::cli::items::table;
-use crate::cli::output::Progress;
-use crate::cli::remote::Remote;
-use crate::cli::usage::Days;
+use crate::items::table;
+use crate::output::Progress;
+use crate::remote::Remote;
+use crate::usage::Days;
 use turnpike_console::selling::usage_csv;
 use turnpike_import::all;
 

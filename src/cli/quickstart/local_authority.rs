@@ -17,7 +17,7 @@ use rcgen::{
 };
 use time::{Duration, OffsetDateTime};
 
-use crate::cli::output;
+use crate::output;
 use turnpike_identity::certificate::{Facts, read_chain, with_key};
 
 /// The file in the data directory that clients must trust.

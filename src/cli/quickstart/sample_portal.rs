@@ -11,7 +11,7 @@ use anyhow::Context;
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 
-use crate::cli::remote::{Refused, Remote};
+use crate::remote::{Refused, Remote};
 use turnpike_console::selling::new_portal;
 use turnpike_model::json::text;
 

@@ -6,9 +6,9 @@ use clap::builder::PossibleValuesParser;
 use serde_json::{Value, json};
 
 use super::listed;
-use crate::cli::endpoint::Admin;
-use crate::cli::output::{self, Output};
-use crate::cli::remote::encoded;
+use crate::endpoint::Admin;
+use crate::output::{self, Output};
+use crate::remote::encoded;
 use turnpike_model::json::{items, text};
 use turnpike_model::rest::behavior::BehaviorVersion;
 

@@ -13,11 +13,11 @@ use serde_json::{Value, json};
 use turnpike_cluster::backup;
 
 use super::listed;
-use crate::cli::backup::download;
-use crate::cli::endpoint::Admin;
-use crate::cli::output::{self, Output};
-use crate::cli::remote::{Remote, STATUS};
-use crate::cli::{block_on, serve};
+use crate::backup::download;
+use crate::endpoint::Admin;
+use crate::output::{self, Output};
+use crate::remote::{Remote, STATUS};
+use crate::{block_on, serve};
 use turnpike_model::json::{items, text};
 use turnpike_upgrade::{Evidence, Finding, Inventory, Outbound, Release, Severity, Subject};
 

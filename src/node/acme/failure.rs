@@ -2,7 +2,7 @@
 
 use instant_acme::Problem;
 
-use crate::node::errors::chain;
+use crate::errors::chain;
 
 /// What the types of an authority's problems begin with (RFC 8555, 6.7).
 const PROBLEMS: &str = "urn:ietf:params:acme:error:";

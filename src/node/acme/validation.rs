@@ -15,13 +15,13 @@ use turnpike_catalog::{Catalog, keys};
 use turnpike_model::certificate::AcmeChallenge;
 
 /// The protocol that handshakes for a validation name.
-pub(in crate::node) const PROTOCOL: &[u8] = b"acme-tls/1";
+pub(crate) const PROTOCOL: &[u8] = b"acme-tls/1";
 /// What the paths of requests for a validation begin with.
 const PATH: &str = "/.well-known/acme-challenge/";
 
 /// The body of the answer to a request, if it is for a validation that is under way. All other
 /// requests are for APIs, whatever their paths.
-pub(in crate::node) fn answer(host: &str, path: &str, catalog: &Catalog) -> Option<String> {
+pub(crate) fn answer(host: &str, path: &str, catalog: &Catalog) -> Option<String> {
     // Every request passes here, and few paths begin with a dot.
     if !matches!(path.as_bytes(), [_, b'.', ..]) {
         return None;
@@ -32,12 +32,12 @@ pub(in crate::node) fn answer(host: &str, path: &str, catalog: &Catalog) -> Opti
 }
 
 /// Whether a handshake is for a validation.
-pub(in crate::node) fn is_validation(hello: &ClientHello<'_>) -> bool {
+pub(crate) fn is_validation(hello: &ClientHello<'_>) -> bool {
     hello.alpn().is_some_and(|mut protocols| protocols.any(|protocol| protocol == PROTOCOL))
 }
 
 /// The settings for a handshake that validates a host, if that is under way.
-pub(in crate::node) fn settings(catalog: &Catalog, host: &str) -> Option<Arc<ServerConfig>> {
+pub(crate) fn settings(catalog: &Catalog, host: &str) -> Option<Arc<ServerConfig>> {
     let made = proof(&challenge(catalog, host)?);
     let made = made.inspect_err(|error| tracing::error!(host, %error, "TLS-ALPN-01 setup failed"));
     made.ok().map(Arc::new)

@@ -12,8 +12,8 @@ use actix_web::{HttpMessage, HttpRequest, HttpResponse};
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, stream};
 
-use crate::node::feeds::Messages;
-use crate::node::shared::Shared;
+use crate::feeds::Messages;
+use crate::shared::Shared;
 use turnpike_catalog::Catalog;
 use turnpike_control::access::Need;
 use turnpike_control::bodies::Expected;

@@ -6,8 +6,8 @@ use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
 
 use super::guard::Context;
-use crate::node::feeds::Messages;
-use crate::node::log_tail::{self, Batch, Page, Tail};
+use crate::feeds::Messages;
+use crate::log_tail::{self, Batch, Page, Tail};
 use turnpike_catalog::{Edit, Witness};
 use turnpike_control::wire::{Call, Error};
 

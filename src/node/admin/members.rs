@@ -8,9 +8,9 @@ use serde_json::json;
 use turnpike_cluster::NodeId;
 
 use super::guard::Context;
-use crate::node::service::Order;
-use crate::node::shared::Shared;
-use crate::node::{backups, drains, health};
+use crate::service::Order;
+use crate::shared::Shared;
+use crate::{backups, drains, health};
 use turnpike_catalog::Edit;
 use turnpike_control::wire::{Answer, Error};
 

@@ -9,7 +9,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde_json::json;
 
 use super::guard::Context;
-use crate::node::shared::Shared;
+use crate::shared::Shared;
 use turnpike_control::bodies::Expected;
 use turnpike_control::listener;
 use turnpike_control::wire::{Answer, Call, Error};

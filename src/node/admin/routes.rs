@@ -9,9 +9,9 @@ use super::guard::Context;
 use super::guard::Handler::{self, Buffered, Download, Feed, Live, Upload};
 use super::guard::Permission::{self, Audited, Delegated, Read, Service, Status};
 use super::{deployments, layers, logs, members, rehearsal, rollouts, templates, traces};
-use crate::node::service::Order;
-use crate::node::shared::Shared;
-use crate::node::{
+use crate::service::Order;
+use crate::shared::Shared;
+use crate::{
     activity, audit, backends, backups, clocks, functions, health, request_traces, runbooks,
     stacks, throttling,
 };
@@ -41,7 +41,7 @@ type PublicHandler =
 
 /// The thread that serves a route.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::node) enum Place {
+pub(crate) enum Place {
     /// The thread of an admin or edge listener. Its handlers must never block.
     Listener,
     /// The thread of a metrics listener.

@@ -1,8 +1,8 @@
 //! The routes of request traces and recent failures.
 
 use super::guard::Context;
-use crate::node::shared::Shared;
-use crate::node::{failures, request_traces};
+use crate::shared::Shared;
+use crate::{failures, request_traces};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_observe::failures::Failure;
 

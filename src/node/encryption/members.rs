@@ -9,7 +9,7 @@ use tokio::sync::Mutex;
 use turnpike_cluster::{Cluster, Message, NodeId, SendError};
 
 use super::source::{KeySource, SourceError};
-use crate::node::errors::chain;
+use crate::errors::chain;
 use turnpike_catalog::{Catalog, OperatorKeys};
 
 /// Timeout for a node's answer.

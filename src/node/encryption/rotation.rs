@@ -108,7 +108,7 @@ pub(super) fn advice(error: &WrongSecret) -> &'static str {
 
 impl Encryption {
     /// The progress of a rotation for the cluster's status, or null if none was ever begun.
-    pub(in crate::node) async fn secret_status(&self) -> Result<Value, turnpike_catalog::Error> {
+    pub(crate) async fn secret_status(&self) -> Result<Value, turnpike_catalog::Error> {
         let Holder { cluster, catalog, .. } = &self.holder;
         let secrets = cluster.secret_state();
         if !secrets.is_recorded && secrets.held.len() == 1 {
@@ -122,7 +122,7 @@ impl Encryption {
     }
 
     /// Switches the cluster to the next secret, if all members have it.
-    pub(in crate::node) async fn rotate_secret(&self) -> Result<Answer, Refusal> {
+    pub(crate) async fn rotate_secret(&self) -> Result<Answer, Refusal> {
         let Holder { cluster, catalog, .. } = &self.holder;
         catalog.fresh().await?;
         let secrets = cluster.secret_state();

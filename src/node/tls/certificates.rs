@@ -21,11 +21,11 @@ const DEFAULT: [&str; 2] = ["default", "tls"];
 
 /// A certificate with its chain and its private key.
 #[derive(Clone, Debug)]
-pub(crate) struct Certificate {
+pub struct Certificate {
     /// The host names that it is for, in small letters. The first label may be `*`.
-    pub(crate) names: Vec<String>,
+    pub names: Vec<String>,
     /// When it expires, in seconds since 1970.
-    pub(crate) expires: i64,
+    pub expires: i64,
     /// When its renewal is overdue, in seconds since 1970.
     pub(super) overdue: i64,
     /// What clients are shown, and signatures are made with.
@@ -109,14 +109,14 @@ type Pair = [Option<PathBuf>; 2];
 
 /// What a directory has, by the files' names without their extensions.
 #[derive(Debug, Default)]
-pub(crate) struct Directory {
+pub struct Directory {
     pairs: BTreeMap<String, Pair>,
 }
 
 impl Directory {
     /// Lists a directory. Files that are neither certificates nor keys don't matter, and hidden
     /// ones are Kubernetes's own.
-    pub(crate) fn list(directory: &Path) -> Result<Self, Error> {
+    pub fn list(directory: &Path) -> Result<Self, Error> {
         let failed = |error| Error::Read(directory.to_owned(), error);
         let mut pairs: BTreeMap<String, Pair> = BTreeMap::new();
         for entry in fs::read_dir(directory).map_err(failed)? {
@@ -141,20 +141,17 @@ impl Directory {
     }
 
     /// All files.
-    pub(crate) fn files(&self) -> impl Iterator<Item = &Path> {
+    pub fn files(&self) -> impl Iterator<Item = &Path> {
         self.pairs.values().flatten().flatten().map(PathBuf::as_path)
     }
 
     /// The files with private keys.
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &Path> {
+    pub fn keys(&self) -> impl Iterator<Item = &Path> {
         self.pairs.values().filter_map(|[_, key]| key.as_deref())
     }
 
     /// Reads all certificates as of this time, each with its file's name.
-    pub(crate) fn read(
-        &self,
-        now: i64,
-    ) -> impl Iterator<Item = (&str, Result<Certificate, Error>)> {
+    pub fn read(&self, now: i64) -> impl Iterator<Item = (&str, Result<Certificate, Error>)> {
         self.pairs.iter().map(move |(name, pair)| (name.as_str(), Certificate::read(pair, now)))
     }
 }
@@ -198,7 +195,7 @@ fn file(path: &Path) -> String {
 }
 
 /// The day of a time.
-pub(crate) fn date(seconds: i64) -> String {
+pub fn date(seconds: i64) -> String {
     OffsetDateTime::from_unix_timestamp(seconds)
         .map_or_else(|_| "an unknown date".to_owned(), |time| time.date().to_string())
 }

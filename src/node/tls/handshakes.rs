@@ -13,7 +13,7 @@ use tokio_rustls::LazyConfigAcceptor;
 
 use super::rejections;
 use super::settings::Settings;
-use crate::node::acme;
+use crate::acme;
 use turnpike_http::client_stream::ClientStream;
 use turnpike_http::memory::{self, Holder, Pace, Places};
 
@@ -25,7 +25,7 @@ const MAX_HANDSHAKES: usize = 4096;
 const MEMORY: usize = 48 << 10;
 
 /// Turns sockets into connections with TLS.
-pub(in crate::node) struct Handshakes {
+pub(crate) struct Handshakes {
     settings: Arc<Settings>,
     room: Places<IpAddr>,
     /// Held by the handshake that is computing.
@@ -34,13 +34,13 @@ pub(in crate::node) struct Handshakes {
 
 impl Handshakes {
     /// Handshakes with these settings.
-    pub(in crate::node) fn new(settings: Arc<Settings>) -> Self {
+    pub(crate) fn new(settings: Arc<Settings>) -> Self {
         Self { settings, room: Places::new(MAX_HANDSHAKES), turn: Mutex::new(()) }
     }
 
     /// Completes the handshake on a new socket. What is no TLS, too slow or too much is an error,
     /// and the socket is closed. The `client` address selects among private domain names.
-    pub(in crate::node) async fn complete(
+    pub(crate) async fn complete(
         &self,
         socket: TcpStream,
         client: Option<IpAddr>,

@@ -1,7 +1,7 @@
 //! TLS on the node's listeners: certificates from a directory, which are read again when they
 //! change, those of custom domain names, and the handshakes of clients.
 
-pub(crate) mod certificates;
+pub mod certificates;
 mod chosen;
 mod clients;
 mod domains;

@@ -9,7 +9,7 @@ use rustls::server::ClientHello;
 use super::chosen::Chosen;
 use super::domains::Domains;
 use super::expiry::report;
-use crate::node::acme;
+use crate::acme;
 use turnpike_catalog::Catalog;
 use turnpike_traffic::execute::Owner;
 use turnpike_traffic::stage::DomainNames;
@@ -23,7 +23,7 @@ struct Served {
 }
 
 /// Chooses the settings of each handshake.
-pub(in crate::node) struct Settings {
+pub(crate) struct Settings {
     /// For hosts that are no domain names.
     general: Arc<ServerConfig>,
     files: Option<Arc<Chosen>>,
@@ -37,12 +37,7 @@ impl Settings {
     }
 
     /// Has the catalog's domain names served, with their certificates.
-    pub(in crate::node) fn serve_domains(
-        &self,
-        catalog: &Catalog,
-        names: &DomainNames,
-        owner: &Arc<Owner>,
-    ) {
+    pub(crate) fn serve_domains(&self, catalog: &Catalog, names: &DomainNames, owner: &Arc<Owner>) {
         if self.files.is_none() {
             tracing::info!(
                 "--tls-certificates is not set: TLS works only for custom domain names that have a \

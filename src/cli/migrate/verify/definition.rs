@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::headers::header;
 use super::requests::{NO_PATH, NO_VALUE, Request, Requests};
-use crate::cli::remote::{Remote, encoded};
+use crate::remote::{Remote, encoded};
 use turnpike_import::apis::{ApiType, find_typed};
 use turnpike_mapping::query;
 use turnpike_model::json::text;

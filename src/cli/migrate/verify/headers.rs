@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 
-use crate::cli::endpoint::variable;
+use crate::endpoint::variable;
 use turnpike_control::text_file;
 
 /// Maximum size of a file with headers, in bytes.

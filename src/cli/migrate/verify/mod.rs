@@ -15,8 +15,8 @@ use anyhow::{bail, ensure};
 use clap::{ArgGroup, Args};
 use reqwest::header::{HeaderMap, HeaderName};
 
-use crate::cli::endpoint::Admin;
-use crate::cli::output::{self, Output, Progress};
+use crate::endpoint::Admin;
+use crate::output::{self, Output, Progress};
 use endpoints::{Endpoint, Pair};
 use report::{Outcome, Report};
 use requests::Requests;

@@ -4,7 +4,7 @@ use indexmap::IndexMap;
 use serde::Serialize;
 
 use super::requests::Skipped;
-use crate::cli::output;
+use crate::output;
 use turnpike_observe::mirror_figures::{Difference, Kind};
 use turnpike_traffic::execute::compare::Round;
 

@@ -8,7 +8,7 @@ use reqwest::Method;
 use reqwest::header::{HeaderName, HeaderValue};
 use serde::Serialize;
 
-use crate::cli::remote::encoded;
+use crate::remote::encoded;
 
 /// Maximum number of distinct requests that are kept for selection.
 pub(super) const MAX_DISTINCT: usize = 100_000;
