@@ -16,12 +16,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use turnpike_cluster::{RESERVE, Start};
 
-use super::isolation::{IsolationFlags, NamedPaths};
 use super::ports::Ports;
 use super::remote::Remote;
 use super::secrets::Secrets;
 use super::unflagged::{ROOT_ACCESS_KEY_ID, ROOT_SECRET_ACCESS_KEY, Unflagged};
 use super::{default_data, emulator, log, output, petstore, serve, settings};
+use crate::serve::isolation::{IsolationFlags, NamedPaths};
 use turnpike_console::Console;
 use turnpike_control::PublicUrl;
 use turnpike_functions::{CredentialsOf, Settings};
@@ -191,7 +191,7 @@ fn config(arguments: &Arguments, console: Console) -> anyhow::Result<Config> {
         follows_regions: true,
         aws_endpoint: arguments.aws_endpoint.clone(),
         workers: serve::processors(),
-        backends: super::backend_flags::defaults(),
+        backends: serve::backend_flags::defaults(),
         limits: Limits { bodies: serve::memory_for_bodies(), ..Limits::default() },
         connections: Connections::default(),
         control_bodies: serve::memory_for_control_bodies(None),

@@ -8,8 +8,8 @@ use turnpike_cluster::RELEASE_LEVEL;
 use turnpike_identity::sigv4::Credentials;
 
 use super::{Finding, web_acls};
+use crate::cluster::{cluster_status, secret_rotation, throttles};
 use crate::remote::{Remote, STATUS};
-use crate::{cluster_status, secret_rotation, throttles};
 use turnpike_node::Config;
 
 /// Difference of two clocks, in milliseconds, from which on quotas are counted for the wrong day

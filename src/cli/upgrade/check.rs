@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use turnpike_cluster::backup;
 
 use super::listed;
-use crate::backup::download;
+use crate::cluster::backup::download;
 use crate::endpoint::Admin;
 use crate::output::{self, Output};
 use crate::remote::{Remote, STATUS};

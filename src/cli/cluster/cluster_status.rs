@@ -2,9 +2,10 @@
 
 use serde_json::Value;
 
-use super::output::Output;
-use super::remote::{Remote, STATUS};
-use super::{encryption, output, secret_rotation};
+use super::{encryption, secret_rotation};
+use crate::output;
+use crate::output::Output;
+use crate::remote::{Remote, STATUS};
 use turnpike_model::duration;
 use turnpike_model::json::{items, text};
 
@@ -23,7 +24,7 @@ const HEAD: [&str; 12] = [
     "DISK FREE",
 ];
 
-pub(super) fn table(answer: &Value) -> String {
+pub(crate) fn table(answer: &Value) -> String {
     let text = |value: &Value| match value {
         Value::Null => "-".to_owned(),
         Value::String(text) => text.clone(),
@@ -80,7 +81,7 @@ fn resources(member: &Value) -> [String; 3] {
 }
 
 /// The round-trip time to a member, if the node has measured it.
-pub(super) fn round_trip(member: &Value) -> Option<String> {
+pub(crate) fn round_trip(member: &Value) -> Option<String> {
     Some(format!("{:.1} ms", member["roundTripMilliseconds"].as_f64()?))
 }
 
@@ -88,7 +89,7 @@ pub(super) fn round_trip(member: &Value) -> Option<String> {
 const MAX_BEHIND: u64 = 1000;
 
 /// The reasons why the node cannot commit changes.
-pub(super) fn problems(status: &Value) -> Vec<String> {
+pub(crate) fn problems(status: &Value) -> Vec<String> {
     match status["health"]["problems"].as_array() {
         Some(problems) => problems.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
         // A node before 0.3.0 reports only this.
@@ -98,7 +99,7 @@ pub(super) fn problems(status: &Value) -> Vec<String> {
 }
 
 /// Fails if the cluster is unhealthy.
-pub(super) fn check(status: &Value) -> anyhow::Result<()> {
+pub(crate) fn check(status: &Value) -> anyhow::Result<()> {
     let members = status["members"].as_array().into_iter().flatten();
     let furthest = members.clone().filter_map(|member| member["applied"].as_u64()).max();
     let mut problems = problems(status);
@@ -110,7 +111,7 @@ pub(super) fn check(status: &Value) -> anyhow::Result<()> {
 }
 
 /// Prints the status, and fails unless a voter can be restarted safely.
-pub(super) async fn require_voters(
+pub(crate) async fn require_voters(
     remote: &Remote,
     expected: usize,
     output: Output,

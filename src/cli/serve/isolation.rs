@@ -7,8 +7,8 @@ use anyhow::bail;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
-use super::headings::FUNCTIONS;
-use super::unflagged::Unflagged;
+use crate::headings::FUNCTIONS;
+use crate::unflagged::Unflagged;
 use turnpike_functions::isolation::{Isolation, Mode, OUTPUT};
 
 /// The shared configuration files of the AWS SDKs: the variable, and the default.
@@ -29,7 +29,7 @@ const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io";
 
 /// The flags for the isolation of functions.
 #[derive(Args)]
-pub(super) struct IsolationFlags {
+pub(crate) struct IsolationFlags {
     /// Whether the kernel confines functions.
     ///
     /// A confined function can't read the node's data and secrets, other functions' files or other
@@ -58,7 +58,7 @@ pub(super) struct IsolationFlags {
 impl IsolationFlags {
     /// The settings, with all paths that are hidden. If the node may print the root credentials,
     /// the file that receives its output is one of them.
-    pub(super) fn settings(
+    pub(crate) fn settings(
         &self,
         named: &NamedPaths,
         prints_credentials: bool,
@@ -109,7 +109,7 @@ fn expand_home(path: std::ffi::OsString) -> PathBuf {
 /// therefore hidden from functions by default.
 ///
 /// This must be the first field of a command, because clap removes each value that it reads.
-pub(super) struct NamedPaths(Vec<PathBuf>);
+pub(crate) struct NamedPaths(Vec<PathBuf>);
 
 /// The arguments of a command, and the values in those of the form `--flag=VALUE`.
 fn possible_paths(command: &str) -> Vec<PathBuf> {

@@ -1,5 +1,14 @@
 //! `turnpike cluster …`: the members, and changes of them; backups.
 
+pub(super) mod backup;
+mod backup_series;
+pub(super) mod cluster_status;
+mod drain;
+mod encryption;
+mod members;
+pub(super) mod secret_rotation;
+pub(super) mod throttles;
+
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
@@ -9,9 +18,6 @@ use turnpike_cluster::{MAX_VALIDITY, Repaired};
 use super::endpoint::Admin;
 use super::output::Output;
 use super::remote::{Remote, STATUS};
-use super::{
-    backup, backup_series, cluster_status, drain, encryption, members, secret_rotation, throttles,
-};
 use turnpike_identity::sigv4;
 use turnpike_model::json::text;
 

@@ -6,15 +6,15 @@ use anyhow::Context;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
-use super::headings::TLS;
-use super::secrets::contents;
+use crate::headings::TLS;
+use crate::secrets::contents;
 use turnpike_aws::client::issuers::check_url;
 use turnpike_control::text_file;
 use turnpike_node::{Authority, ExternalAccount};
 
 /// The certificate authority that issues requested certificates.
 #[derive(Args)]
-pub(super) struct AcmeAuthority {
+pub(crate) struct AcmeAuthority {
     /// ACME directory URL of a certificate authority.
     ///
     /// For example, `https://acme-v02.api.letsencrypt.org/directory`. This authority issues the
@@ -55,7 +55,7 @@ pub(super) struct AcmeAuthority {
 
 impl AcmeAuthority {
     /// The authority, if there is one. Fails if the file with the HMAC key is unusable.
-    pub(super) fn authority(self) -> anyhow::Result<Option<Authority>> {
+    pub(crate) fn authority(self) -> anyhow::Result<Option<Authority>> {
         let Some(directory) = self.acme_directory else { return Ok(None) };
         let read = |(key_id, file): (String, PathBuf)| {
             let account = contents(&file).and_then(|bytes| {

@@ -3,15 +3,15 @@
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::remote::Remote;
+use crate::remote::Remote;
 
 /// The admin route of the settings.
-pub(super) const PATH: &str = "/_turnpike/cluster/throttles";
+pub(crate) const PATH: &str = "/_turnpike/cluster/throttles";
 
 /// The changes to make.
 #[derive(Args)]
 #[group(skip)]
-pub(super) struct Arguments {
+pub(crate) struct Arguments {
     /// Apply throttles and reserved concurrency to all nodes together (cluster), or to each node
     /// separately (node).
     #[arg(long, value_parser = ["cluster", "node"])]
@@ -34,7 +34,7 @@ fn rate(text: &str) -> Result<f64, &'static str> {
 }
 
 /// Makes the changes, if there are any. Returns the settings.
-pub(super) async fn run(remote: &Remote, arguments: &Arguments) -> anyhow::Result<Value> {
+pub(crate) async fn run(remote: &Remote, arguments: &Arguments) -> anyhow::Result<Value> {
     let Arguments { scope, account_rate, account_burst, no_account_limit } = arguments;
     if scope.is_none() && account_rate.is_none() && !no_account_limit {
         return remote.call("GET", PATH, None).await;
@@ -45,7 +45,7 @@ pub(super) async fn run(remote: &Remote, arguments: &Arguments) -> anyhow::Resul
 }
 
 /// Describes the settings in one line.
-pub(super) fn describe(settings: &Value) -> String {
+pub(crate) fn describe(settings: &Value) -> String {
     let scope = match settings["scope"].as_str() {
         Some("cluster") => "throttles apply to all nodes together",
         _ => "throttles apply to each node separately",

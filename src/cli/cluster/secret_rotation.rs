@@ -5,7 +5,7 @@ use serde_json::Value;
 use turnpike_model::json::{items, text};
 
 /// The result of `turnpike cluster rotate-secret`.
-pub(super) fn rotated(response: &Value) -> String {
+pub(crate) fn rotated(response: &Value) -> String {
     let result = match response["changed"].as_bool() {
         Some(true) => "switched to the next cluster secret",
         _ => "no change was needed",
@@ -15,13 +15,13 @@ pub(super) fn rotated(response: &Value) -> String {
 
 /// The lines for the cluster's status, each after a line break. There are none if no rotation was
 /// ever begun.
-pub(super) fn lines(secret: &Value) -> String {
+pub(crate) fn lines(secret: &Value) -> String {
     let Some(state) = state(secret) else { return String::new() };
     next_step(secret).map_or(format!("\n{state}"), |step| format!("\n{state}\nnext step: {step}"))
 }
 
 /// The secret in use, and what a rotation waits for.
-pub(super) fn state(secret: &Value) -> Option<String> {
+pub(crate) fn state(secret: &Value) -> Option<String> {
     let mut parts = vec![format!("the cluster secret has the ID {}", secret["id"].as_str()?)];
     parts.extend(secret["next"].as_str().map(|next| format!("the next secret has the ID {next}")));
     let waiting = items(&secret["waiting"]).iter();
@@ -32,7 +32,7 @@ pub(super) fn state(secret: &Value) -> Option<String> {
 }
 
 /// What the operator has to do to continue a rotation.
-pub(super) fn next_step(secret: &Value) -> Option<&'static str> {
+pub(crate) fn next_step(secret: &Value) -> Option<&'static str> {
     match secret["state"].as_str()? {
         "distributing" => {
             Some("set next-cluster-secret on all nodes and restart them one at a time")

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use super::headings::AUTHORIZATION;
+use crate::headings::AUTHORIZATION;
 use turnpike_control::AwsCallers;
 use turnpike_model::arn;
 
@@ -11,7 +11,7 @@ const MAX_AUDIENCE: usize = 253;
 
 /// The AWS identities that can assume the cluster's roles.
 #[derive(Args)]
-pub(super) struct CallersAtAws {
+pub(crate) struct CallersAtAws {
     /// AWS account whose users and roles can assume the cluster's roles.
     ///
     /// The role's trust policy must also allow the caller. The node verifies the caller's identity
@@ -31,7 +31,7 @@ pub(super) struct CallersAtAws {
 
 impl CallersAtAws {
     /// The callers, if there are any.
-    pub(super) fn trusted(self) -> Option<AwsCallers> {
+    pub(crate) fn trusted(self) -> Option<AwsCallers> {
         Some(AwsCallers { accounts: self.aws_caller_account, audience: self.aws_caller_audience? })
     }
 }

@@ -18,8 +18,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use turnpike_cluster::backup::{self, Summary};
 
-use super::output::{self, Progress};
-use super::remote::{Remote, STATUS};
+use crate::output::{self, Progress};
+use crate::remote::{Remote, STATUS};
 use turnpike_model::json::items;
 
 const BACKUP: &str = "/_turnpike/cluster/backup";
@@ -32,7 +32,7 @@ const PIECE: usize = 64 * 1024;
 const LOOK: Duration = Duration::from_millis(500);
 
 /// Makes a backup. The file has its name only when it is whole, was verified, and is on the disk.
-pub(super) async fn make(remote: &Remote, file: &Path, force: bool) -> anyhow::Result<Value> {
+pub(crate) async fn make(remote: &Remote, file: &Path, force: bool) -> anyhow::Result<Value> {
     let refuse_to_replace = || {
         if !force && file.exists() {
             bail!(
@@ -59,7 +59,7 @@ pub(super) async fn make(remote: &Remote, file: &Path, force: bool) -> anyhow::R
 }
 
 /// Downloads a backup, and passes each piece to `take`.
-pub(super) async fn download(
+pub(crate) async fn download(
     remote: &Remote,
     mut take: impl FnMut(&[u8]) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
@@ -79,13 +79,13 @@ pub(super) async fn download(
 }
 
 /// Verifies a backup.
-pub(super) fn verify(file: &Path) -> anyhow::Result<Value> {
+pub(crate) fn verify(file: &Path) -> anyhow::Result<Value> {
     let summary = check(file).with_context(|| format!("invalid backup {}", file.display()))?;
     Ok(describe(file, &summary))
 }
 
 /// Restores a backup that was verified here, and is verified again by the node.
-pub(super) async fn restore(
+pub(crate) async fn restore(
     remote: &Remote,
     file: &Path,
     allow_different_secret: bool,
@@ -177,7 +177,7 @@ fn describe(file: &Path, summary: &Summary) -> Value {
 }
 
 /// A backup, for people.
-pub(super) fn table(backup: &Value) -> String {
+pub(crate) fn table(backup: &Value) -> String {
     let text = |name: &str| backup[name].as_str().unwrap_or("-").to_owned();
     let row = vec![
         backup["index"].to_string(),
@@ -191,7 +191,7 @@ pub(super) fn table(backup: &Value) -> String {
 }
 
 /// A restore, for people.
-pub(super) fn restored(answer: &Value) -> String {
+pub(crate) fn restored(answer: &Value) -> String {
     let backup = &answer["backup"];
     let mut told = format!(
         "restored {} documents of cluster {} from the backup of {}",
@@ -251,7 +251,7 @@ impl<R: Read> Read for Hashed<R> {
 }
 
 /// The name that a partial file would have received; `None` for any other file.
-pub(super) fn target_of_partial(name: &str) -> Option<&str> {
+pub(crate) fn target_of_partial(name: &str) -> Option<&str> {
     let (target, _process) = name.strip_prefix('.')?.strip_suffix(".part")?.rsplit_once('.')?;
     Some(target)
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use rustix::process::{Resource, getrlimit};
 
-use super::headings::BACKENDS;
+use crate::headings::BACKENDS;
 use turnpike_node::Backends;
 
 /// The default limit of requests in flight to one pool, on a node with enough files.
@@ -17,7 +17,7 @@ const SHARE_OF_FILES: u64 = 4;
 const DNS_PORT: u16 = 53;
 
 #[derive(Args)]
-pub(super) struct BackendFlags {
+pub(crate) struct BackendFlags {
     /// Time after which an idle backend connection is closed.
     ///
     /// A shorter timeout in the backend's `Keep-Alive` header takes precedence. 0 disables
@@ -43,7 +43,7 @@ pub(super) struct BackendFlags {
 
 impl BackendFlags {
     /// The settings of the node's pools.
-    pub(super) fn settings(self) -> Backends {
+    pub(crate) fn settings(self) -> Backends {
         let default = defaults();
         Backends {
             idle_timeout: Duration::from_secs(self.backend_idle_timeout),
@@ -55,7 +55,7 @@ impl BackendFlags {
 }
 
 /// The settings of a node that is given none.
-pub(super) fn defaults() -> Backends {
+pub(crate) fn defaults() -> Backends {
     let files = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX) / SHARE_OF_FILES;
     let max_requests = u32::try_from(files).map_or(MAX_REQUESTS, |files| files.min(MAX_REQUESTS));
     Backends { max_requests, ..Backends::default() }

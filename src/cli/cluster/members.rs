@@ -6,11 +6,11 @@ use std::net::IpAddr;
 use anyhow::bail;
 use serde_json::Value;
 
-use super::remote::{Remote, STATUS};
+use crate::remote::{Remote, STATUS};
 use turnpike_model::json::items;
 
 /// The number of the member that is meant. Only names are looked up.
-pub(super) async fn find(remote: &Remote, name: &str) -> anyhow::Result<u64> {
+pub(crate) async fn find(remote: &Remote, name: &str) -> anyhow::Result<u64> {
     match name.parse() {
         Ok(number) => Ok(number),
         Err(_) => choose(name, &remote.call("GET", STATUS, None).await?["members"]),

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
-use super::headings::WEBSOCKET;
+use crate::headings::WEBSOCKET;
 use turnpike_node::Connections;
 
 /// The limits of WebSocket connections. Where AWS has a limit, it is the default.
 #[derive(Args)]
-pub(super) struct WebSocket {
+pub(crate) struct WebSocket {
     /// Maximum size of a frame from a client.
     ///
     /// A larger frame closes the connection with code 1009.
@@ -93,7 +93,7 @@ enum Binary {
 
 impl WebSocket {
     /// The first flag whose value is not AWS's, with that value.
-    pub(super) fn beyond_aws(&self) -> Option<String> {
+    pub(crate) fn beyond_aws(&self) -> Option<String> {
         let numbers = [
             ("--websocket-frame-kib", self.websocket_frame_kib, 32),
             ("--websocket-message-kib", self.websocket_message_kib, 128),
@@ -109,7 +109,7 @@ impl WebSocket {
     }
 
     /// The same as limits.
-    pub(super) fn limits(&self) -> Connections {
+    pub(crate) fn limits(&self) -> Connections {
         let mut limits = Connections::default();
         limits.wire.frame = bytes(self.websocket_frame_kib);
         limits.wire.message = bytes(self.websocket_message_kib);

@@ -2,12 +2,12 @@
 
 use clap::Args;
 
-use super::headings::{AUTHORIZATION, BACKENDS};
+use crate::headings::{AUTHORIZATION, BACKENDS};
 use turnpike_http::client::{Destinations, Network};
 
 /// Restrictions on outgoing connections.
 #[derive(Args)]
-pub(super) struct Outbound {
+pub(crate) struct Outbound {
     /// Networks that integrations, token issuers and webhooks may use.
     ///
     /// Connections to all other networks are denied. Link-local addresses are denied unless an
@@ -28,12 +28,12 @@ pub(super) struct Outbound {
     /// This applies when a node's address is in a private network. Anyone who can edit an API can
     /// then expose those private APIs.
     #[arg(long, help_heading = AUTHORIZATION, env = "TURNPIKE_INTEGRATIONS_REACH_PRIVATE_APIS")]
-    pub(super) integrations_reach_private_apis: bool,
+    pub(crate) integrations_reach_private_apis: bool,
 }
 
 impl Outbound {
     /// The rules that the flags describe.
-    pub(super) fn destinations(self) -> Destinations {
+    pub(crate) fn destinations(self) -> Destinations {
         Destinations::new(self.allowed_destinations, self.denied_destinations)
     }
 }

@@ -1,5 +1,15 @@
 //! `turnpike serve`: a node of a cluster.
 
+mod authority;
+mod aws_callers;
+pub(super) mod backend_flags;
+pub(super) mod isolation;
+mod outbound;
+mod serve_console;
+mod serve_flags;
+mod telemetry;
+mod websocket;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,7 +25,7 @@ use turnpike_functions::Settings;
 use turnpike_http::server::TrustedProxies;
 use turnpike_node::{Config, Limits, Node, Options, Proxies, Tls};
 
-pub(super) use super::serve_flags::Arguments;
+pub(super) use serve_flags::Arguments;
 
 /// The default of `--ephemeral-timeout-seconds`.
 const EPHEMERAL_TIMEOUT: Duration = Duration::from_secs(120);

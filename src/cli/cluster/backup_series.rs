@@ -11,7 +11,7 @@ use time::macros::format_description;
 use time::{Duration, OffsetDateTime, PrimitiveDateTime};
 
 use super::backup;
-use super::remote::Remote;
+use crate::remote::Remote;
 use turnpike_model::json::items;
 use turnpike_observe::clock::Clock;
 
@@ -22,7 +22,7 @@ const STAMP: &[BorrowedFormatItem<'_>] =
 const ABANDONED: Duration = Duration::DAY;
 
 /// Creates the next backup of the series `prefix`. If that succeeds, deletes all but `keep` of them.
-pub(super) async fn make(
+pub(crate) async fn make(
     remote: &Remote,
     prefix: &Path,
     force: bool,
@@ -49,7 +49,7 @@ pub(super) async fn make(
 }
 
 /// The new backup and the deleted files, for people.
-pub(super) fn table(made: &Value) -> String {
+pub(crate) fn table(made: &Value) -> String {
     let deleted = items(&made["deleted"]).iter().filter_map(Value::as_str);
     deleted.fold(backup::table(made), |table, file| format!("{table}\ndeleted {file}"))
 }

@@ -7,8 +7,8 @@ use anyhow::bail;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::output::Progress;
-use super::remote::Remote;
+use crate::output::Progress;
+use crate::remote::Remote;
 
 /// Between two looks at how far it is.
 const LOOK: Duration = Duration::from_millis(250);
@@ -20,7 +20,7 @@ const LAST: Duration = Duration::from_secs(60);
 const USUAL: u32 = 3600;
 
 /// Drains a node, and returns when it has no connections any more.
-pub(super) async fn make(remote: &Remote, node: u64, over: Option<u32>) -> anyhow::Result<Value> {
+pub(crate) async fn make(remote: &Remote, node: u64, over: Option<u32>) -> anyhow::Result<Value> {
     let place = place(node);
     let asked = over.map_or_else(|| json!({}), |seconds| json!({"overSeconds": seconds}));
     let began = Instant::now();
@@ -50,12 +50,12 @@ pub(super) async fn make(remote: &Remote, node: u64, over: Option<u32>) -> anyho
 }
 
 /// Lets a node serve again.
-pub(super) async fn undo(remote: &Remote, node: u64) -> anyhow::Result<Value> {
+pub(crate) async fn undo(remote: &Remote, node: u64) -> anyhow::Result<Value> {
     remote.call("DELETE", &place(node), None).await
 }
 
 /// What came of it, in words.
-pub(super) fn told(answer: &Value) -> String {
+pub(crate) fn told(answer: &Value) -> String {
     let node = &answer["node"];
     match answer["closed"].as_u64() {
         None => format!("node {node} is in service"),

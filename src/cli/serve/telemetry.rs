@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, value_parser};
 
-use super::headings::TELEMETRY;
-use super::secrets::contents;
+use crate::headings::TELEMETRY;
+use crate::secrets::contents;
 use turnpike_control::text_file;
 use turnpike_exporters::{LogDestination, OtelEnvironment, TraceDestination, collectors};
 use turnpike_http::client::Origin;
@@ -15,7 +15,7 @@ use turnpike_node::TelemetryConfig;
 
 /// The retention and export of logs, traces, metrics and the audit trail.
 #[derive(Args)]
-pub(super) struct TelemetryFlags {
+pub(crate) struct TelemetryFlags {
     /// Maximum size of the log events stored on the node.
     ///
     /// With 0, the node stores no log events.
@@ -79,7 +79,7 @@ pub(super) struct TelemetryFlags {
 
 impl TelemetryFlags {
     /// The settings; an error if the file with headers can't be used.
-    pub(super) fn config(self) -> anyhow::Result<TelemetryConfig> {
+    pub(crate) fn config(self) -> anyhow::Result<TelemetryConfig> {
         let Self { logs_mib, logs_days, mut logs_to, mut traces_to, otlp_headers_file, .. } = self;
         let flagged: Vec<_> =
             collectors(&mut logs_to, &mut traces_to).map(|it| it.clone()).collect();

@@ -5,7 +5,7 @@ use serde_json::Value;
 use turnpike_model::json::{items, text};
 
 /// What came of a change of the key, in words.
-pub(super) fn rekeyed(answer: &Value) -> String {
+pub(crate) fn rekeyed(answer: &Value) -> String {
     let key = text(&answer["key"]);
     let told = match answer["changed"].as_bool() {
         Some(true) => {
@@ -24,7 +24,7 @@ pub(super) fn rekeyed(answer: &Value) -> String {
 }
 
 /// A line for the status of a cluster, if it has such a key.
-pub(super) fn state(encryption: &Value) -> Option<String> {
+pub(crate) fn state(encryption: &Value) -> Option<String> {
     let key = encryption["key"].as_str()?;
     let unreadable = encryption["unreadable"].as_u64().filter(|count| *count > 0);
     let unreadable = unreadable.map(|count| {

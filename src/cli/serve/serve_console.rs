@@ -4,13 +4,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::headings::CONSOLE;
+use crate::headings::CONSOLE;
 use turnpike_aws::client::issuers::check_url;
 use turnpike_console::OpenId;
 
 /// The console's OpenID provider.
 #[derive(Args)]
-pub(super) struct ConsoleProvider {
+pub(crate) struct ConsoleProvider {
     /// URL of the OpenID Connect provider for console sign-in.
     ///
     /// The provider must also be registered in IAM. Use the same value on all nodes.
@@ -37,7 +37,7 @@ pub(super) struct ConsoleProvider {
 
 impl ConsoleProvider {
     /// The provider, if there is one.
-    pub(super) fn open_id(self) -> Option<OpenId> {
+    pub(crate) fn open_id(self) -> Option<OpenId> {
         Some(OpenId {
             issuer: self.console_issuer?,
             client: self.console_client_id?,
