@@ -23,7 +23,7 @@ pub(super) fn start(shared: &Shared, destinations: Destinations) {
         cluster: shared.cluster.clone(),
         catalog: shared.control.catalog.clone(),
         clock: shared.clock.clone(),
-        metrics: shared.control.metrics.clone(),
+        metrics: shared.metrics.clone(),
         notifier: Box::new(Actions {
             aws: shared.reach.aws.clone(),
             client,

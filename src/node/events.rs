@@ -5,7 +5,7 @@ use std::time::Duration;
 use actix::Arbiter;
 use tokio::sync::oneshot;
 
-use turnpike_control::Control;
+use super::shared::Shared;
 use turnpike_events::assignment::Assigner;
 use turnpike_events::pollers::Pollers;
 use turnpike_events::triggers::Triggers;
@@ -24,14 +24,14 @@ pub(super) struct Events {
 
 impl Events {
     /// Starts to claim and run jobs.
-    pub(super) fn start(control: &Control) -> Self {
-        let (catalog, functions) = (control.catalog.clone(), control.functions().cloned());
+    pub(super) fn start(Shared { control, reach, monitor, .. }: &Shared) -> Self {
+        let (catalog, functions) = (control.catalog.clone(), reach.lambda.functions().cloned());
         let services = functions.clone().map(|functions| Services {
             catalog: catalog.clone(),
             clock: control.clock.clone(),
             aws: control.aws.clone(),
             iam: control.iam.clone(),
-            logs: control.logs.queue(),
+            logs: monitor.logs.clone(),
             functions,
         });
         // Parsing and filtering large batches must not delay a listener.

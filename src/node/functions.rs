@@ -45,7 +45,7 @@ fn own_lines(functions: Option<&Functions>, name: &FunctionName) -> Vec<Line> {
 /// The lines of a function, from all nodes, in the order of their times.
 pub(super) async fn log(shared: &Shared, name: &str) -> Result<Answer, Error> {
     let cluster = &shared.cluster;
-    let mut lines = own_lines(shared.control.functions(), &FunctionName::new(name));
+    let mut lines = own_lines(shared.reach.lambda.functions(), &FunctionName::new(name));
     let others = cluster
         .members()
         .await

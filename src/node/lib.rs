@@ -175,13 +175,13 @@ impl Node {
     /// one that is taken is found before anything is made.
     pub async fn start_with(config: Config, options: Options) -> Result<Self, Error> {
         let (recorder, ports) = (Recorder::install()?, listeners::bind(&config, &options)?);
-        let (clock, admin) = (Clock::system(), ports.admin_address()?);
+        let (clock, admin, owner) = (Clock::system(), ports.admin_address()?, owner(&config));
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
-        let (settings, owner) = (settings(&config, &root, &ports)?, owner(&config));
         let (reach, functions) = reach(&config, &catalog, &clock, &plane, &iam, &ports)?;
-        let control = control(catalog, &clock, iam, (&reach, &plane), settings, functions.clone());
+        let control =
+            control(catalog, &clock, iam, &reach, &plane, settings(&config, &root, &ports)?);
         let (control, stacks) = services::add(control, &config, &reach, &plane, &options, admin);
         let shared = Shared {
             rehearsals: Default::default(),
@@ -190,6 +190,7 @@ impl Node {
             connection_limiter: plane.connection_limiter(&config),
             monitor: plane.monitor(&cluster, &clock),
             figures: plane.figures(recorder, &cluster, &control.catalog, &clock),
+            metrics: plane.telemetry.metrics.clone(),
             control,
             stacks,
             cluster: cluster.clone(),
@@ -346,7 +347,7 @@ fn open(
     start_tasks(shared, config, orphans);
     let (servers, addresses) = listeners::serve(sockets, shared.clone(), config, options)?;
     shared.service.begin();
-    Ok((servers, addresses, events::Events::start(&shared.control)))
+    Ok((servers, addresses, events::Events::start(shared)))
 }
 
 /// Starts the work that no request asks for.
@@ -354,7 +355,7 @@ fn start_tasks(shared: &Shared, config: &Config, orphans: OrphanedConnections) {
     actix_web::rt::spawn(orphans.run(shared.execute()));
     actix_web::rt::spawn(shared.figures.clone().upkeep());
     actix_web::rt::spawn(Arc::clone(&shared.stacks).run(shared.cluster.clone()));
-    functions::tell(&shared.cluster, shared.control.functions());
+    functions::tell(&shared.cluster, shared.reach.lambda.functions());
     let outbound = turnpike_upgrade::Outbound {
         destinations: config.destinations.clone(),
         reaches_private_apis: config.integrations_reach_private_apis,
@@ -391,13 +392,12 @@ fn control(
     catalog: Catalog,
     clock: &Clock,
     iam: Iam,
-    (reach, plane): (&Reach, &DataPlane),
+    reach: &Reach,
+    plane: &DataPlane,
     settings: Settings,
-    functions: Option<Functions>,
 ) -> Control {
-    let (clients, stores) =
-        ((reach.aws.clone(), reach.issuers.clone()), plane.telemetry.stores.clone());
-    Control::new(catalog, clock.clone(), iam, clients, stores, settings, functions)
+    let clients = (reach.aws.clone(), reach.issuers.clone());
+    Control::new(catalog, clock.clone(), iam, clients, plane.telemetry.audit.clone(), settings)
 }
 
 /// The control plane's settings.
@@ -415,6 +415,7 @@ fn settings(config: &Config, root: &Root, sockets: &listeners::Sockets) -> Resul
         body_memory: config.control_bodies,
         settle_within: config.settle_within,
         aws_callers: config.aws_callers.clone(),
+        runs_functions: config.functions.is_some(),
         has_authority: config.authority.is_some(),
     })
 }

@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use turnpike_apigateway::{apigateway, apigatewayv2};
+use turnpike_apigateway::{Review, apigateway, apigatewayv2};
 use turnpike_assets::{ecr, s3, ssm};
 use turnpike_cloudformation::Stacks;
-use turnpike_control::{Control, Review};
+use turnpike_control::Control;
 use turnpike_lambda::{events, lambda};
 use turnpike_services::{acm, cloudtrail, cloudwatch, elbv2, iam, logs, sts, wafv2, xray};
 use turnpike_traffic::execute::Reach;
@@ -25,7 +25,6 @@ pub(super) fn add(
     options: &Options,
     admin: SocketAddr,
 ) -> (Control, Arc<Stacks>) {
-    control.review = Review { methods: review_methods, routes: review_routes };
     control.aws_rejections = options.aws_rejections;
     let clock = control.clock.clone();
     let invoker =
@@ -35,17 +34,17 @@ pub(super) fn add(
         wafv2::State::start(&control.catalog, plane.waf.clone(), options.stores_unenforced_rules);
     let control = control
         .with(&apigateway::SERVICE, invoker)
-        .with(&apigatewayv2::SERVICE, ())
-        .with(&lambda::SERVICE, ())
+        .with(&apigatewayv2::SERVICE, Review { methods: review_methods, routes: review_routes })
+        .with(&lambda::SERVICE, reach.lambda.functions().cloned())
         .with(&sts::SERVICE, ())
         .with(&iam::SERVICE, ())
         .with(&acm::SERVICE, ())
         .with(&cloudtrail::SERVICE, ())
-        .with(&cloudwatch::SERVICE, ())
+        .with(&cloudwatch::SERVICE, plane.telemetry.metrics.clone())
         .with(&ecr::SERVICE, ())
         .with(&elbv2::SERVICE, elbv2::State::new(Arc::new(move || balancers.statuses())))
-        .with(&events::SERVICE, ())
-        .with(&logs::SERVICE, ())
+        .with(&events::SERVICE, reach.lambda.functions().cloned())
+        .with(&logs::SERVICE, plane.telemetry.logs.clone())
         .with(&ssm::SERVICE, ())
         .with(&wafv2::SERVICE, waf)
         .with(&xray::SERVICE, ())

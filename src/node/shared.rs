@@ -41,6 +41,7 @@ pub(super) struct Shared {
     pub(super) reach: Reach,
     pub(super) rollouts: Rollouts,
     pub(super) undeployed: Undeployed,
+    pub(super) metrics: turnpike_cloudwatch::Metrics,
     pub(super) figures: Figures,
     /// Keys and usage plans.
     pub(super) plans: PlanRegistry,

@@ -9,7 +9,6 @@ use turnpike_audit::Audit;
 use turnpike_aws::client::{Aws, Environment};
 use turnpike_catalog::Catalog;
 use turnpike_cloudwatch::Metrics;
-use turnpike_control::Stores;
 use turnpike_exporters::{Exporters, Printer, Source, TraceDestination};
 use turnpike_functions::Settings as FunctionSettings;
 use turnpike_http::client::Upstream;
@@ -25,7 +24,9 @@ const HEADROOM: u64 = 128 << 20;
 /// What a node records. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Telemetry {
-    pub(super) stores: Stores,
+    pub(super) logs: Logs,
+    pub(super) metrics: Metrics,
+    pub(super) audit: Audit,
     pub(super) sampler: Sampler,
     /// None unless traces have a destination.
     tracer: Option<Tracer>,
@@ -80,14 +81,14 @@ impl Telemetry {
             Tracer { sampler: sampler.clone(), queues: queues.chain([exemplars]).collect() }
         });
         let printer = Printer::start();
-        Self { stores: Stores { logs, metrics, audit }, sampler, tracer, aws, exporters, printer }
+        Self { logs, metrics, audit, sampler, tracer, aws, exporters, printer }
     }
 
     /// Where the records of requests go.
     pub(super) fn monitor(&self, explain: Explain, clock: &Clock) -> Monitor {
         Monitor {
             explain,
-            logs: self.stores.logs.queue(),
+            logs: self.logs.queue(),
             printed: self.printer.queue.clone(),
             tracer: self.tracer.clone(),
             clock: clock.clone(),
@@ -101,7 +102,7 @@ impl Telemetry {
             _ => None,
         });
         Some(FunctionSettings {
-            logs: Some(self.stores.logs.queue()),
+            logs: Some(self.logs.queue()),
             xray_daemon,
             ..config.functions.clone()?
         })
@@ -109,7 +110,7 @@ impl Telemetry {
 
     /// Writes and sends what is queued.
     pub(super) async fn stop(&self) {
-        let Stores { logs, metrics, audit } = &self.stores;
+        let Self { logs, metrics, audit, .. } = self;
         tokio::join!(logs.sync(), metrics.stop(), audit.flush(), self.printer.flush());
         self.exporters.stop().await;
     }

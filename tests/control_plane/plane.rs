@@ -14,14 +14,12 @@ use turnpike_aws::client::{Aws, Environment};
 use turnpike_aws::protocol::{Request, ServiceError, query, xml};
 use turnpike_catalog::Catalog;
 use turnpike_cloudformation::Stacks;
-use turnpike_cloudwatch::Metrics;
 use turnpike_cluster::Cluster;
 use turnpike_control::wire::{Answer, Call};
-use turnpike_control::{Authentication, Control, Settings, Stores};
+use turnpike_control::{Authentication, Control, Settings};
 use turnpike_http::client::{Destinations, Upstream};
 use turnpike_iam::Iam;
 use turnpike_identity::sigv4::Credentials;
-use turnpike_logs::Logs;
 use turnpike_observe::clock::Clock;
 use turnpike_services::{elbv2, iam, wafv2};
 
@@ -48,7 +46,7 @@ impl Plane {
     pub(crate) async fn start(service: Service) -> Self {
         let data = TempDir::new().expect("a directory");
         let cluster = Cluster::start_alone(data.path()).await;
-        let mut control = control(cluster, &data);
+        let mut control = control(cluster);
         // The tables have AWS's errors.
         control.aws_rejections = true;
         Self { control: with_services(control), service, _data: data }
@@ -141,8 +139,8 @@ pub(crate) fn merged(base: &Value, change: Value) -> Value {
     members.into()
 }
 
-fn control(cluster: Cluster, data: &TempDir) -> Control {
-    let (catalog, clock) = (Catalog::new(cluster.clone()), Clock::system());
+fn control(cluster: Cluster) -> Control {
+    let (catalog, clock) = (Catalog::new(cluster), Clock::system());
     let root = Credentials { access_key_id: "root".into(), secret_access_key: "secret".into() };
     let iam = Iam::new(catalog.clone(), clock.clone(), ACCOUNT, REGION, root);
     let tls = Arc::clone(Upstream::of_this_machine().expect("TLS settings").plain());
@@ -150,15 +148,7 @@ fn control(cluster: Cluster, data: &TempDir) -> Control {
     let environment = Environment::from([("AWS_EC2_METADATA_DISABLED", "true")]);
     let aws = Aws::new(environment, REGION, clock.clone(), tls);
     let issuers = Issuers::new(clock.clone(), Vec::new(), Destinations::default());
-    let directory = data.path().join("logs");
-    let logs = turnpike_logs::Settings { directory, bytes: STORE_BYTES, days: 1, free: 0 };
-    let directory = data.path().to_owned();
-    let metrics = turnpike_cloudwatch::Settings { directory, size: STORE_BYTES, reserve: 0 };
-    let stores = Stores {
-        logs: Logs::start(logs, &cluster, catalog.clone(), clock.clone(), Vec::new()),
-        metrics: Metrics::start(cluster, clock.clone(), metrics),
-        audit: Audit::new(catalog.clone(), 1000),
-    };
+    let audit = Audit::new(catalog.clone(), 1000);
     let settings = Settings {
         account: ACCOUNT.to_owned(),
         region: REGION.to_owned(),
@@ -170,10 +160,11 @@ fn control(cluster: Cluster, data: &TempDir) -> Control {
         longest_integration: Duration::from_secs(29),
         body_memory: STORE_BYTES,
         settle_within: Duration::from_secs(10),
+        runs_functions: false,
         has_authority: false,
         aws_callers: None,
     };
-    Control::new(catalog, clock, iam, (aws, issuers), stores, settings, None)
+    Control::new(catalog, clock, iam, (aws, issuers), audit, settings)
 }
 
 /// Adds the services that the tables call, directly or through a stack.

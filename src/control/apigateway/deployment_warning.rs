@@ -1,5 +1,6 @@
 //! The warning about the settings of a deployment that cannot work.
 
+use turnpike_control::Control;
 use turnpike_control::wire::Answer;
 use turnpike_model::id::ApiId;
 use turnpike_model::work::Meter;
@@ -9,9 +10,24 @@ const MAX_LISTED: usize = 10;
 /// Maximum length of a finding, in characters.
 const MAX_FINDING: usize = 300;
 
+/// Functions that list the settings of a deployment that cannot work. Only the data plane knows
+/// them, so the node supplies these functions.
+#[derive(Clone, Copy)]
+pub struct Review {
+    /// Reviews a REST API.
+    pub methods: fn(&turnpike_model::rest::Snapshot) -> Vec<String>,
+    /// Reviews an HTTP or WebSocket API.
+    pub routes: fn(&turnpike_model::http::Snapshot) -> Vec<String>,
+}
+
 /// Runs a review on another thread and with a work budget of its own, so that it cannot fail the
 /// deployment. Returns `None` if it finds nothing.
-pub(crate) async fn of(review: impl FnOnce() -> Vec<String> + Send + 'static) -> Option<String> {
+pub(crate) async fn of(
+    control: &Control,
+    review: impl FnOnce(Review) -> Vec<String> + Send + 'static,
+) -> Option<String> {
+    let functions = *control.state::<Review>()?;
+    let review = move || review(functions);
     let findings = tokio::task::spawn_blocking(|| Meter::default().run(review)).await.ok()?;
     // The warning becomes a header value.
     let printable = |sign: char| if sign == ' ' || sign.is_ascii_graphic() { sign } else { '?' };

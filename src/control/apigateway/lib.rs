@@ -21,3 +21,5 @@ mod publication;
 pub mod sales;
 pub mod sdk;
 pub mod undeployed;
+
+pub use deployment_warning::Review;

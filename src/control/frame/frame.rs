@@ -45,6 +45,11 @@ impl Control {
         }
     }
 
+    /// The state of this type that a service was added with, for work outside that service's calls.
+    pub fn state<T: 'static>(&self) -> Option<&T> {
+        self.services.iter().find_map(|registered| registered.state.downcast_ref())
+    }
+
     /// All services.
     pub fn services(&self) -> impl Iterator<Item = &'static Service> {
         self.services.iter().map(|registered| registered.service)

@@ -38,15 +38,10 @@ use turnpike_audit::Audit;
 use turnpike_aws::client::Aws;
 use turnpike_aws::client::issuers::Issuers;
 use turnpike_catalog::Catalog;
-use turnpike_cloudwatch::Metrics;
-use turnpike_functions::Functions;
 use turnpike_iam::Iam;
 use turnpike_identity::sigv4::Credentials;
-use turnpike_logs::Logs;
 use turnpike_model::portal_site::{PublishedStage, Slot, StageAddress, default_host};
-use turnpike_model::rest::{ROLLOUT_TAG, Strings};
 use turnpike_observe::clock::Clock;
-use turnpike_rollouts::ROLLOUT_LEVEL;
 
 pub use audit::{Audited, vouched_for};
 pub use condition_keys::is_listed;
@@ -72,46 +67,17 @@ pub struct Control {
     pub aws: Aws,
     /// The keys of token issuers.
     pub issuers: Issuers,
-    /// CloudWatch's metrics.
-    pub metrics: Metrics,
     /// The audit trail.
     pub audit: Audit,
     /// The memory for request bodies.
     pub bodies: Bodies,
     /// Settings.
     pub settings: Settings,
-    /// What runs functions, where that is wanted.
-    functions: Option<Functions>,
-    /// Finds the settings of a deployment that cannot work.
-    pub review: Review,
     /// Whether harmless inputs that AWS rejects are rejected too.
     pub aws_rejections: bool,
-    /// The events of log groups.
-    pub logs: Logs,
     services: Arc<[frame::Registered]>,
     /// The warnings of the call that this handle belongs to, if there is one.
     warnings: Option<Warnings>,
-}
-
-/// Functions that list the settings of a deployment that cannot work. Only the data plane knows
-/// them, so the node supplies these functions.
-#[derive(Clone, Copy)]
-pub struct Review {
-    /// Reviews a REST API.
-    pub methods: fn(&turnpike_model::rest::Snapshot) -> Vec<String>,
-    /// Reviews an HTTP or WebSocket API.
-    pub routes: fn(&turnpike_model::http::Snapshot) -> Vec<String>,
-}
-
-/// What a node keeps of what has happened. Cheap to clone.
-#[derive(Clone)]
-pub struct Stores {
-    /// The events of log groups.
-    pub logs: Logs,
-    /// CloudWatch's metrics.
-    pub metrics: Metrics,
-    /// The audit trail.
-    pub audit: Audit,
 }
 
 /// Settings of the control plane.
@@ -139,6 +105,8 @@ pub struct Settings {
     pub settle_within: Duration,
     /// Whether the cluster gets requested certificates from an authority.
     pub has_authority: bool,
+    /// Whether this node runs functions.
+    pub runs_functions: bool,
     /// The callers at AWS who can ask for sessions of roles, if any can.
     pub aws_callers: Option<AwsCallers>,
 }
@@ -212,15 +180,14 @@ pub enum Authentication {
 }
 
 impl Control {
-    /// A control plane without services or a [`Review`]; see [`Control::with`].
+    /// A control plane without services; see [`Control::with`].
     pub fn new(
         catalog: Catalog,
         clock: Clock,
         iam: Iam,
         (aws, issuers): (Aws, Issuers),
-        Stores { logs, metrics, audit }: Stores,
+        audit: Audit,
         settings: Settings,
-        functions: Option<Functions>,
     ) -> Self {
         Self {
             catalog,
@@ -228,22 +195,13 @@ impl Control {
             iam,
             aws,
             issuers,
-            metrics,
             audit,
             bodies: Bodies::new(settings.body_memory),
             settings,
-            functions,
-            review: Review { methods: |_| Vec::new(), routes: |_| Vec::new() },
             aws_rejections: false,
-            logs,
             services: Arc::default(),
             warnings: None,
         }
-    }
-
-    /// What runs functions, where that is wanted.
-    pub fn functions(&self) -> Option<&Functions> {
-        self.functions.as_ref()
     }
 
     /// Whether the node has an emulator for a service outside the cluster.
@@ -255,12 +213,6 @@ impl Control {
     /// for all other services, so it serves local work.
     pub fn signs_certificates(&self) -> bool {
         !self.settings.has_authority && self.aws.emulated().all
-    }
-
-    /// Whether new deployments of a stage with these tags are rolled out step by step. Nodes of
-    /// earlier releases would forget what is rolled out, so they have to be replaced first.
-    pub fn rolls_out(&self, tags: &Strings) -> bool {
-        tags.contains_key(ROLLOUT_TAG) && self.catalog.level() >= ROLLOUT_LEVEL
     }
 
     /// Waits until every live node has dealt with a commit: from then on it serves what was

@@ -3,7 +3,6 @@
 //! They are not part of the call, so they need no permission and no policy sees them in
 //! `aws:TagKeys`. They are stored with the other tags, but do not count toward any limit.
 
-use turnpike_catalog::Catalog;
 use turnpike_model::rest::Strings;
 
 /// The start of their keys.
@@ -16,11 +15,6 @@ tokio::task_local! {
 /// Runs `work`, and gives these system tags to the resources that its calls create.
 pub async fn scope<T>(tags: Strings, work: impl Future<Output = T>) -> T {
     OF_NEW.scope(tags, work).await
-}
-
-/// Returns `false` while a member runs a release that rejects updates of resources with such tags.
-pub async fn are_supported(catalog: &Catalog) -> bool {
-    turnpike_rollouts::check_releases(catalog.cluster()).await.is_ok()
 }
 
 /// The tags to store for a new resource: the validated tags of the call, and those of [`scope`].

@@ -45,6 +45,7 @@ pub use leftovers::release;
 pub use rollout::{Present, Standing};
 pub use rollouts::{Rollouts, Start};
 pub use start::Started;
+pub use start::rolls_out;
 pub use turn::Order;
 pub use view::shown;
 pub use warnings::Warning;

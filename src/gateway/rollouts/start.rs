@@ -1,7 +1,9 @@
 //! Starts rollouts, after checking what the new deployment would break.
 
 use futures_util::future::BoxFuture;
+use turnpike_catalog::Catalog;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
+use turnpike_model::rest::{ROLLOUT_TAG, Strings};
 
 use crate::ROLLOUT_LEVEL;
 use crate::error::Error;
@@ -55,4 +57,10 @@ impl Rollouts {
             Ok(Started { index: Some(index.await?), warnings })
         })
     }
+}
+
+/// Whether new deployments of a stage with these tags are rolled out step by step. Nodes of
+/// earlier releases would forget what is rolled out, so they have to be replaced first.
+pub fn rolls_out(catalog: &Catalog, tags: &Strings) -> bool {
+    tags.contains_key(ROLLOUT_TAG) && catalog.level() >= ROLLOUT_LEVEL
 }

@@ -133,7 +133,7 @@ pub(super) const ROUTES: &[Route] = &[
         Upload(|it, body, hash| Box::pin(backups::receive(&it.shared, &it.call, body, hash)))),
 
     Signed(Get, "/_turnpike/activity", Status("GetActivity"),
-        Live(|it| Box::pin(async { Ok(activity::answer(&it.shared.control.metrics).await) }))),
+        Live(|it| Box::pin(async { Ok(activity::answer(&it.shared.metrics).await) }))),
     Signed(Get, "/_turnpike/web-acls", Service("wafv2:GetWebACL"),
         Buffered(|it| Box::pin(async { wafv2::status(&it.shared.control.catalog).await }))),
     Signed(Get, "/_turnpike/backends", Service("elasticloadbalancing:DescribeTargetHealth"),

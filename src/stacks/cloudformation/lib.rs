@@ -40,6 +40,7 @@ use handler::ResourceType;
 use store::Store;
 use turnpike_control::Control;
 use turnpike_control::wire::Error;
+use turnpike_functions::Functions;
 use turnpike_model::id::ApiId;
 
 pub use signals::{MAX_SIGNAL, SIGNAL_PATH};
@@ -64,6 +65,11 @@ impl Stacks {
     pub fn new(control: Control, admin: SocketAddr, deploy: Deploy) -> Self {
         let store = Store { catalog: control.catalog.clone(), clock: control.clock.clone() };
         Self { control, store, admin, deploy, turns: turns::Turns::default() }
+    }
+
+    /// The node's functions, unless they are disabled.
+    fn functions(&self) -> Option<&Functions> {
+        self.control.state::<Option<Functions>>()?.as_ref()
     }
 
     /// The ARN of something in the cluster's account and region.

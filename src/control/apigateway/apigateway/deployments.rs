@@ -78,8 +78,8 @@ impl Target<'_> {
         if name.is_some() {
             self.control.settle(index).await;
         }
-        let review = self.control.review.methods;
-        let warning = deployment_warning::of(move || review(&snapshot)).await;
+        let warning =
+            deployment_warning::of(self.control, move |review| (review.methods)(&snapshot)).await;
         Ok(deployment_warning::attach(warning, api, Answer::json(201, members(&deployment))))
     }
 

@@ -202,8 +202,7 @@ async fn review(control: &Control, api: &ApiId) -> Result<Option<String>, Error>
         found.map(|found| deployments::current(documents, found.value)).transpose()
     })?;
     let Some(snapshot) = snapshot else { return Ok(None) };
-    let review = control.review.routes;
-    Ok(deployment_warning::of(move || review(&snapshot)).await)
+    Ok(deployment_warning::of(control, move |review| (review.routes)(&snapshot)).await)
 }
 
 /// The stages of an API that deploy by themselves.

@@ -221,7 +221,7 @@ pub(super) fn rolled_out(control: &Control, stage: &Stage, wanted: &Stage) -> St
         after.canary = None;
     }
     let Served { deployment, canary, variables } =
-        before.changed(after, control.rolls_out(&wanted.tags));
+        before.changed(after, turnpike_rollouts::rolls_out(&control.catalog, &wanted.tags));
     Stage { deployment, canary, variables, ..wanted.clone() }
 }
 

@@ -42,7 +42,7 @@ impl Control {
             catalog: self.catalog.clone(),
             iam: self.iam.clone(),
             scope: ArnScope { account, region },
-            runs_functions: self.functions.is_some(),
+            runs_functions: self.settings.runs_functions,
         }
     }
 

@@ -50,8 +50,7 @@ impl Target<'_> {
     pub(super) async fn list_metrics(&self) -> Result<Value, Error> {
         let hours = if self.input.0["RecentlyActive"] == "PT3H" { 3 } else { 14 * 24 };
         let after = self.page(PAGE)?.after().unwrap_or_default().to_owned();
-        let mut found =
-            self.control.metrics.list(self.input.whole()?, hours * 3600, after, PAGE + 1).await;
+        let mut found = self.metrics.list(self.input.whole()?, hours * 3600, after, PAGE + 1).await;
         let next = (found.len() > PAGE).then(|| Page::position(&found[PAGE - 1].key()));
         found.truncate(PAGE);
         Ok(json!({"Metrics": found, "NextToken": next}))
@@ -81,7 +80,7 @@ impl Target<'_> {
             .collect::<Result<Vec<_>, _>>()
             .map_err(refused)?;
         let unit = unit(self.input)?;
-        let found = self.control.metrics.points(vec![(metric.key(), window)]).await?.found;
+        let found = self.metrics.points(vec![(metric.key(), window)]).await?.found;
         let point = |(time, values): (&i64, &Summary)| {
             let mut point = json!({"Timestamp": time, "Unit": values.unit.as_str()});
             for (name, statistic) in names.iter().zip(&statistics) {
@@ -111,7 +110,7 @@ impl Target<'_> {
             self.range()?,
             self.control.clock.seconds(),
         )?;
-        let Gathered { found, silent } = queries.run(&self.control.metrics).await?;
+        let Gathered { found, silent } = queries.run(self.metrics).await?;
         let direction = if self.is_ascending() { 1 } else { -1 };
         let ranks =
             found.iter().flat_map(|(_, series)| series.points.keys()).map(|time| time * direction);
@@ -155,7 +154,7 @@ impl Target<'_> {
             Ok((Metric { namespace: namespace.clone(), ..datum.whole()? }, time, summary(&datum)?))
         };
         let values = data.into_iter().map(Typed).map(read).collect::<Result<_, Error>>()?;
-        self.control.metrics.put(values).await.map_err(refused)?;
+        self.metrics.put(values).await.map_err(refused)?;
         Ok(json!({}))
     }
 }

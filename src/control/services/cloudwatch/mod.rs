@@ -12,6 +12,7 @@ mod protocol;
 use serde_json::Value;
 
 use protocol::Protocol;
+use turnpike_cloudwatch::Metrics;
 use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::typed::Typed;
@@ -72,6 +73,7 @@ impl turnpike_control::Protocol for Negotiated {
 struct Target<'a> {
     context: &'a Context,
     control: &'a Control,
+    metrics: &'a Metrics,
     operation: &'a str,
     input: &'a Typed,
 }
@@ -79,7 +81,13 @@ struct Target<'a> {
 impl<'a> Target<'a> {
     fn new(context: &'a Context) -> Result<Self, Error> {
         let input = context.input.members.typed();
-        Ok(Self { context, control: &context.control, operation: context.operation(), input })
+        Ok(Self {
+            context,
+            control: &context.control,
+            metrics: context.state()?,
+            operation: context.operation(),
+            input,
+        })
     }
 
     /// The page of this size that `NextToken` asks for.

@@ -16,7 +16,7 @@ impl Target<'_> {
         let (is_backward, after) = self.direction(false)?;
         let (scope, time) = (self.stream().await?, start..=end - 1);
         let query = Query { scope, time, pattern: String::new(), is_backward, after, limit };
-        let (mut page, missing) = self.control.logs.search(&query).await;
+        let (mut page, missing) = self.logs.search(&query).await;
         let here = after.unwrap_or(Position::before(start));
         let near = page.events.first().map_or(here, |event| event.position);
         let far = page.end.or(page.events.last().map(|event| event.position)).unwrap_or(here);
@@ -38,11 +38,11 @@ impl Target<'_> {
         let pattern = self.body.text("filterPattern")?.unwrap_or_default();
         Pattern::parse(&pattern).map_err(|error| Error::bad_request(error.to_string()))?;
         input::exclusive(self.body, "logStreamNames", "logStreamNamePrefix")?;
-        let mut scope = self.control.logs.scope(&self.group()?.value)?;
+        let mut scope = self.logs.scope(&self.group()?.value)?;
         scope.names = self.body.texts("logStreamNames")?.unwrap_or_default();
         scope.prefix = self.body.text("logStreamNamePrefix")?.unwrap_or_default();
         let query = Query { scope, time: start..=end, pattern, is_backward, after, limit };
-        let (page, missing) = self.control.logs.search(&query).await;
+        let (page, missing) = self.logs.search(&query).await;
         let shown = |event: &Event| -> Value {
             shown(event)
                 .set("logStreamName", &*event.stream)

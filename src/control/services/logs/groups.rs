@@ -65,7 +65,7 @@ impl Target<'_> {
                 && names.as_ref().is_none_or(|names| names.contains(name))
         };
         let (groups, next) = self.page_of_groups(|group| is_wanted(&group.name))?;
-        let sizes = self.control.logs.sizes(&groups).await;
+        let sizes = self.logs.sizes(&groups).await;
         let shown = groups.iter().zip(sizes).map(|(group, size)| self.shown(group, size));
         let shown = shown.collect::<Result<Vec<_>, _>>()?;
         Ok(Members::new().set("logGroups", shown).some("nextToken", next))

@@ -22,6 +22,7 @@ use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::{Error, Input, Members};
 use turnpike_control::{Context, Control, Service};
 use turnpike_identity::sigv4;
+use turnpike_logs::Logs;
 use turnpike_model::logs::LogGroup;
 
 /// This service.
@@ -43,6 +44,7 @@ fn exists_already(kind: &str) -> Error {
 struct Target<'a> {
     context: &'a Context,
     control: &'a Control,
+    logs: &'a Logs,
     body: &'a Input,
     about: About,
     /// What the ARNs of all groups begin with.
@@ -53,7 +55,7 @@ impl<'a> Target<'a> {
     fn new(context: &'a Context) -> Result<Self, Error> {
         let (body, arns) = (&context.input.members, context.arn("log-group:"));
         let about = About::read(context.operation(), body, &arns)?;
-        Ok(Self { context, control: &context.control, body, about, arns })
+        Ok(Self { context, control: &context.control, logs: context.state()?, body, about, arns })
     }
 
     /// Either of the two actions for tagging allows a new group's tags.

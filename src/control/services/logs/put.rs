@@ -46,7 +46,7 @@ impl Target<'_> {
                 "The batch of log events in a single PutLogEvents request cannot span more than 24 hours.",
             ));
         }
-        let written = self.control.logs.put(scope, self.about.stream.clone(), taken).await;
+        let written = self.logs.put(scope, self.about.stream.clone(), taken).await;
         written.map_err(|error| {
             Error::unavailable(format!("Unable to store the log events: {error}."))
         })?;

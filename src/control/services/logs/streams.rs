@@ -32,7 +32,7 @@ impl Target<'_> {
 
     /// Hides a stream's events. They share their files with others, and go when these do.
     pub(super) async fn delete_stream(&self) -> Result<Members, Error> {
-        let (group, name, logs) = (&self.about.group, &self.about.stream, &self.control.logs);
+        let (group, name, logs) = (&self.about.group, &self.about.stream, self.logs);
         let stream = logs.streams(&self.stream_scope()?).await?.remove(name);
         let ingested =
             stream.ok_or_else(|| input::missing("stream"))?.times.map_or(0, |it| it.ingested);
@@ -61,9 +61,9 @@ impl Target<'_> {
     pub(super) async fn describe_streams(&self) -> Result<Members, Error> {
         let (page, is_by_time) = (input::page(self.body)?, self.is_by_time()?);
         let is_descending = self.body.boolean("descending")?.unwrap_or_default();
-        let mut scope = self.control.logs.scope(&self.group()?.value)?;
+        let mut scope = self.logs.scope(&self.group()?.value)?;
         scope.prefix = self.body.text("logStreamNamePrefix")?.unwrap_or_default();
-        let streams = self.control.logs.streams(&scope).await?;
+        let streams = self.logs.streams(&scope).await?;
         let keyed = streams.iter().map(|(name, stream)| {
             let time = stream.times.filter(|_| is_by_time).map_or(0, |times| times.last);
             (format!("{time:020}{name}"), name, stream)
@@ -108,7 +108,7 @@ impl Target<'_> {
     }
 
     fn stream_scope(&self) -> Result<Scope, Error> {
-        let mut scope = self.control.logs.scope(&self.group()?.value)?;
+        let mut scope = self.logs.scope(&self.group()?.value)?;
         scope.names = vec![self.about.stream.clone()];
         Ok(scope)
     }
@@ -116,6 +116,6 @@ impl Target<'_> {
     async fn has_stream(&self, scope: &Scope) -> Result<bool, Error> {
         let key = keys::log_stream(&self.about.group, &self.about.stream);
         Ok(self.control.catalog.read(|it| it.exists(&key))
-            || !self.control.logs.streams(scope).await?.is_empty())
+            || !self.logs.streams(scope).await?.is_empty())
     }
 }

@@ -22,6 +22,7 @@ use turnpike_control::protocols::Json;
 use turnpike_control::wire::aws_json::{self, told};
 use turnpike_control::wire::{Call, Error};
 use turnpike_control::{Context, Control, Service};
+use turnpike_functions::Functions;
 use turnpike_identity::sigv4;
 use turnpike_model::json::{items, text};
 
@@ -59,6 +60,7 @@ fn bus_name(given: &Value) -> &str {
 struct Target<'a> {
     context: &'a Context,
     control: &'a Control,
+    functions: Option<&'a Functions>,
     body: &'a Value,
     /// The region that the call is signed for. The emulator has separate rules for each region.
     region: String,
@@ -67,7 +69,8 @@ struct Target<'a> {
 impl<'a> Target<'a> {
     fn new(context: &'a Context) -> Result<Self, Error> {
         let (control, body) = (&context.control, &context.input.members.typed().0);
-        Ok(Self { context, control, body, region: control.region_of(&context.call) })
+        let functions = context.state::<Option<Functions>>()?.as_ref();
+        Ok(Self { context, control, functions, body, region: control.region_of(&context.call) })
     }
 
     /// The name of the bus that the call is about. A call may give its ARN instead.

@@ -128,7 +128,7 @@ impl Target<'_> {
             ..triggers::Target::default()
         };
         let is_queue = |arn: &String| Resource::parse(arn).is_some_and(|it| it.kind == Kind::Queue);
-        let problem = match (self.control.functions(), &target.role) {
+        let problem = match (self.functions, &target.role) {
             (None, _) => "the node does not deliver events; start it with --functions on".into(),
             _ if target.id.is_empty() => "Id is required".into(),
             _ if given.to_string().len() > MAX_SIZE => format!("it exceeds {MAX_SIZE} bytes"),

@@ -97,7 +97,7 @@ struct Target<'a> {
 impl<'a> Target<'a> {
     fn new(context: &'a Context) -> Result<Self, Error> {
         let Context { control, call, input, .. } = context;
-        let functions = control.functions().ok_or_else(|| {
+        let functions = context.state::<Option<Functions>>()?.as_ref().ok_or_else(|| {
             Error::unknown_operation(
                 "Functions are disabled on this node. Start it with --functions DIR, or with \
                  TURNPIKE_FUNCTIONS=on in its environment.",

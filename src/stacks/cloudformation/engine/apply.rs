@@ -210,7 +210,9 @@ impl<'a> Phase<'a> {
 
     /// The tags that identify a new resource's stack, if its type can be tagged.
     async fn system_tags(&self, name: &str, shape: &Shape) -> Strings {
-        let is_supported = || system_tags::are_supported(&self.store.catalog);
+        // Earlier releases reject updates of resources with such tags.
+        let is_supported =
+            async || turnpike_rollouts::check_releases(self.store.catalog.cluster()).await.is_ok();
         if shape.of("Tags").is_none() || !*self.has_system_tags.get_or_init(is_supported).await {
             return Strings::new();
         }

@@ -137,6 +137,11 @@ impl Lambda {
         Self { aws, functions: functions.map(|(functions, roles)| (functions, Arc::new(roles))) }
     }
 
+    /// The node's own functions, unless they are disabled.
+    pub fn functions(&self) -> Option<&Functions> {
+        self.functions.as_ref().map(|(functions, _)| functions)
+    }
+
     /// The endpoint that invocations go to. AWS's is also that of the node's own functions, for
     /// which the endpoint for all services does not count.
     pub fn endpoint(&self, region: &str) -> Result<Arc<Endpoint>, AwsError> {

@@ -80,7 +80,7 @@ pub(super) fn is_local_rule(stacks: &Stacks, declared: &Declared<'_>) -> bool {
         && EVENTS.endpoint(stacks).is_err()
         && !properties["ScheduleExpression"].is_null()
         && properties["EventPattern"].is_null()
-        && (stacks.control.functions().is_some() && !cloud_control::is_configured(stacks)
+        && (stacks.functions().is_some() && !cloud_control::is_configured(stacks)
             || items(&properties["Targets"]).iter().any(is_own))
 }
 

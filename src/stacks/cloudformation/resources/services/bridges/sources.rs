@@ -61,7 +61,7 @@ fn is_cluster_log_group(step: &Step<'_>, target: &str) -> bool {
     let (stacks, name) = (step.context.stacks, LogGroup::name_in(target).unwrap_or_default());
     step.kind == RULE
         && arn::service(target) == Some("logs")
-        && stacks.control.functions().is_some()
+        && stacks.functions().is_some()
         && stacks.store.catalog.read(|all| all.exists(&keys::log_group(name)))
 }
 

@@ -22,7 +22,7 @@ fn call(method: &str, function: &str, rest: &str) -> Request {
 
 /// The ARN of a version or an alias of the function that the step's properties name.
 fn qualified_arn(step: &Step<'_>, qualifier: &str) -> Result<String, Error> {
-    let functions = step.context.stacks.control.functions().ok_or_else(Error::internal)?;
+    let functions = step.context.stacks.functions().ok_or_else(Error::internal)?;
     let name = functions.arn_scope().parse(step.text("FunctionName"), None)?.name;
     Ok(functions.scope_of(&name).arn(&name, Some(qualifier)))
 }
@@ -30,5 +30,5 @@ fn qualified_arn(step: &Step<'_>, qualifier: &str) -> Result<String, Error> {
 fn require_functions(stacks: &Stacks, declared: &Declared<'_>) -> Result<(), Error> {
     let off =
         || refusal(declared, "functions are disabled. Start every node with TURNPIKE_FUNCTIONS=on");
-    stacks.control.functions().map(drop).ok_or_else(off)
+    stacks.functions().map(drop).ok_or_else(off)
 }

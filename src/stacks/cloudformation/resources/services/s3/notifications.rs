@@ -58,7 +58,7 @@ async fn require_permission(step: &Step<'_>, function: &str, bucket: &str) -> Re
     let stacks = step.context.stacks;
     let is_checked = bridges::is_cluster_function(stacks, function)
         && step.properties["SkipDestinationValidation"] != true;
-    let Some(functions) = stacks.control.functions().filter(|_| is_checked) else { return Ok(()) };
+    let Some(functions) = stacks.functions().filter(|_| is_checked) else { return Ok(()) };
     let caller = Caller { principal: "s3.amazonaws.com".to_owned(), source_arn: bucket.to_owned() };
     let invocation = Invocation {
         function: function.to_owned(),
