@@ -52,11 +52,27 @@ pub(super) fn start(default: &str) {
 /// Modules that became crates of their own, by the names that filters may still have for them:
 /// `turnpike::traffic` is `turnpike_traffic`.
 fn with_crates(filter: &str) -> String {
-    const CRATES: [&str; 8] =
-        ["catalog", "control", "functions", "identity", "mapping", "model", "observe", "traffic"];
-    CRATES.iter().fold(filter.to_owned(), |filter, name| {
+    const CRATES: [&str; 10] = [
+        "catalog",
+        "cli",
+        "control",
+        "functions",
+        "identity",
+        "mapping",
+        "model",
+        "node",
+        "observe",
+        "traffic",
+    ];
+    let filter = CRATES.iter().fold(filter.to_owned(), |filter, name| {
         filter.replace(&format!("turnpike::{name}"), &format!("turnpike_{name}"))
-    })
+    });
+    // These crates were part of `turnpike_services`.
+    let services = filter.split(',').filter_map(|it| it.strip_prefix("turnpike_services"));
+    let added = services.flat_map(|rest| {
+        ["apigateway", "assets", "lambda"].map(|name| format!("turnpike_{name}{rest},"))
+    });
+    added.chain([filter.clone()]).collect()
 }
 
 /// Turns openraft's log off unless the filter names it. openraft logs every failed request, several
@@ -74,7 +90,11 @@ mod tests {
         for (asked, expected) in [
             ("turnpike=debug", "turnpike=debug"),
             ("info,turnpike::traffic::stage=trace", "info,turnpike_traffic::stage=trace"),
-            ("turnpike::node=debug,access=off", "turnpike::node=debug,access=off"),
+            ("turnpike::node=debug,access=off", "turnpike_node=debug,access=off"),
+            (
+                "turnpike_services::s3",
+                "turnpike_apigateway::s3,turnpike_assets::s3,turnpike_lambda::s3,turnpike_services::s3",
+            ),
         ] {
             assert_eq!(with_crates(asked), expected);
         }
