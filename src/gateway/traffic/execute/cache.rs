@@ -43,7 +43,9 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
         return Ok(Found::Nothing(accepted, None));
     };
     let context = outcome.context();
-    let Some(key) = key(policy, context) else { return Ok(Found::Nothing(accepted, None)) };
+    let Some(key) = key(policy, context).filter(|_| !outcome.is_copy) else {
+        return Ok(Found::Nothing(accepted, None));
+    };
     let (key, is_sampled) = in_rollout(key, context);
     let mut is_ignored = false;
     if wants_fresh(context) {

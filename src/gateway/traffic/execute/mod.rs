@@ -53,7 +53,7 @@ use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join;
+use futures_util::future::{LocalBoxFuture, join};
 use tokio::time::Instant;
 
 use crate::message::{Refusal, Request};
@@ -190,33 +190,39 @@ impl Execute {
     }
 
     /// The phases of a request whose stage is found, in API Gateway's order.
+    ///
+    /// A mirror step's copies pass them too, but use up nothing of the callers' limits and caches.
     async fn run(
         self: &Rc<Self>,
         mut located: Located,
         outcome: &mut Outcome,
     ) -> Result<Reply, Refusal> {
         let Backends { memory, limits, .. } = &self.backends;
-        endpoint::of_methods(&located)?;
-        self.monitor.begin(outcome);
-        if located.stage.web_acl.is_some()
-            && let Some(rest) = web_acl::inspect_head(&mut located, outcome)?
-        {
-            Box::pin(web_acl::inspect_rest(&mut located, rest, &self.backends, outcome)).await?;
-        }
-        if located.request.headers.has(Known::ContentEncoding) {
-            compression::inflate(&mut located, memory, limits.body).await?;
-        }
-        if located.stage.canary.is_some() {
-            self.mirror(&mut located, outcome);
-        }
-        if located.stage.needs_caller() {
-            located = Box::pin(caller_side::choose(located, &self.backends, outcome)).await?;
+        // A copy has a fixed side, and its original has passed these phases.
+        if !outcome.is_copy {
+            endpoint::of_methods(&located)?;
+            self.monitor.begin(outcome);
+            if located.stage.web_acl.is_some()
+                && let Some(rest) = web_acl::inspect_head(&mut located, outcome)?
+            {
+                Box::pin(web_acl::inspect_rest(&mut located, rest, &self.backends, outcome))
+                    .await?;
+            }
+            if located.request.headers.has(Known::ContentEncoding) {
+                compression::inflate(&mut located, memory, limits.body).await?;
+            }
+            if located.stage.canary.is_some() {
+                self.mirror(&mut located, outcome);
+            }
+            if located.stage.needs_caller() {
+                located = Box::pin(caller_side::choose(located, &self.backends, outcome)).await?;
+            }
         }
         if let Some(reply) = cors::preflight(&located, outcome) {
             return Ok(reply);
         }
         let routed = route::find(located, outcome)?;
-        if throttle::precedes_authorization(&routed.method) {
+        if throttle::precedes_authorization(&routed.method) && !outcome.is_copy {
             throttle::pass_stage(&routed.method, outcome).await?;
         }
         let admitted = access::admit(routed, self.signers(), &self.backends, outcome).await?;
@@ -225,8 +231,12 @@ impl Execute {
             None => api_key::identify(admitted, keys, outcome)?,
             Some(_) => Box::pin(token_holder::identify(admitted, keys, outcome)).await?,
         };
-        let keyed = throttle::pass(keyed, outcome).await?;
-        let admitted = quota::spend(keyed, keys, outcome).await?;
+        let admitted = if outcome.is_copy {
+            keyed.admitted
+        } else {
+            let keyed = throttle::pass(keyed, outcome).await?;
+            quota::spend(keyed, keys, outcome).await?
+        };
         let mut reply = {
             let mut result = perform(admitted, &self.backends, outcome).await;
             if outcome.was_cached.is_some() {
@@ -234,7 +244,9 @@ impl Execute {
             }
             result?
         };
-        compression::deflate(&mut reply, outcome.context()).await?;
+        if !outcome.is_copy {
+            compression::deflate(&mut reply, outcome.context()).await?;
+        }
         Ok(reply)
     }
 
@@ -243,10 +255,21 @@ impl Execute {
     fn mirror(self: &Rc<Self>, located: &mut Located, outcome: &Outcome) {
         let Some(job) = mirror::select(located, outcome) else { return };
         let this = Rc::clone(self);
-        tokio::task::spawn_local(async move {
-            let (backends, Callers { keys, signers }) = (&this.backends, &this.callers);
-            job.run(mirror::Worker { backends, keys, signers }).await;
-        });
+        tokio::task::spawn_local(async move { job.run(&this).await });
+    }
+}
+
+impl mirror::Worker for Rc<Execute> {
+    fn backends(&self) -> &Backends {
+        &self.backends
+    }
+
+    fn phases<'a>(
+        &'a self,
+        located: Located,
+        outcome: &'a mut Outcome,
+    ) -> LocalBoxFuture<'a, Result<Reply, Refusal>> {
+        Box::pin(self.run(located, outcome))
     }
 }
 

@@ -21,8 +21,8 @@ use crate::integration::status_code;
 use crate::message::Refusal;
 use crate::stage::{CompiledHttp, CompiledIntegration, CompiledMock};
 use body::{convert, transform};
-use turnpike_http::Body;
 use turnpike_http::client::{Origin, http1};
+use turnpike_http::{Body, FieldValue, Known};
 use turnpike_mapping::document::Document;
 use values::{Filled, Values, fill, split_uri};
 
@@ -107,6 +107,15 @@ fn trace_header(context: &Context) -> String {
 fn complete(call: &mut Call, outcome: &mut Outcome) {
     if let Some(trace) = outcome.context().trace() {
         tracer::calling(trace, outcome.context().head(), call);
+    }
+    // Integrations without a proxy forward only mapped headers. Events have the request's headers.
+    if outcome.is_copy {
+        let marker = FieldValue::trusted(b"true");
+        match call {
+            Call::Http(call) => call.headers.set(Known::Mirror, marker),
+            Call::Aws(aws) => aws.call.headers.set(Known::Mirror, marker),
+            Call::Lambda(..) | Call::Mock(_) => {}
+        }
     }
     if let Call::Http(call) = call {
         log_lines::call(outcome, call);

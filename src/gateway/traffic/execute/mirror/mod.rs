@@ -151,7 +151,7 @@ fn pass_on(compared: &Compared, reply: &mut Reply, outcome: &Outcome) {
 
 impl Job {
     /// Waits for the base's response, runs the copy, and records the differences.
-    pub(super) async fn run(mut self, worker: Worker<'_>) {
+    pub(super) async fn run(mut self, worker: &dyn Worker) {
         let Ok(Ok(responded)) = tokio::time::timeout(replay::TIMEOUT, &mut self.response).await
         else {
             return;
@@ -206,14 +206,14 @@ impl Job {
     }
 
     /// Waits until the budget and the worker's load allow more copies.
-    async fn may_send(&self, count: u32, worker: Worker<'_>) -> bool {
+    async fn may_send(&self, count: u32, worker: &dyn Worker) -> bool {
         // A late copy with side effects could undo a caller's next request.
         let is_paid = if self.original.is_safe {
             self.budget.spend(count).await
         } else {
             self.budget.try_spend()
         };
-        is_paid && self.slot.may_run(worker.backends, count > 1).await
+        is_paid && self.slot.may_run(worker.backends(), count > 1).await
     }
 
     /// The regressions of a round that the route's figures already prove, and that need no repetition.
@@ -245,7 +245,7 @@ impl Job {
     async fn repeat(
         &self,
         before: Arc<MirroredResponse>,
-        worker: Worker<'_>,
+        worker: &dyn Worker,
         is_plain: bool,
     ) -> (Round, Arc<MirroredResponse>) {
         // With a fixed order, alternating backends or expiring data would favor one side.
@@ -258,7 +258,7 @@ impl Job {
         (self.compare(Some(before), &base, &canary).await, base)
     }
 
-    async fn replay(&self, side: Side, on: Worker<'_>, is_plain: bool) -> Arc<MirroredResponse> {
+    async fn replay(&self, side: Side, on: &dyn Worker, is_plain: bool) -> Arc<MirroredResponse> {
         Arc::new(Box::pin(self.original.replay(side, on, &self.settings, is_plain)).await)
     }
 

@@ -7,40 +7,37 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::LocalBoxFuture;
 use http::StatusCode;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 use super::capture::{self, BODY_TIMEOUT, MAX_BODY};
 use super::compare;
-use crate::execute::access::{self, token_holder};
 use crate::execute::backends::Backends;
 use crate::execute::monitoring::trial;
-use crate::execute::state::{Call, Context, Form, Located, Outcome};
-use crate::execute::{
-    cors, endpoint, gateway_response, integration, integration_request, integration_response,
-    method_request, method_response, route,
-};
+use crate::execute::state::{Context, Form, Located, Outcome};
+use crate::execute::{cors, endpoint, gateway_response};
 use crate::ids;
 use crate::message::{Head, Refusal, Request};
 use crate::stage::{CompiledStage, MirroredResponse, Side};
-use crate::usage::KeyCache;
 use turnpike_http::{Body, BodyError, FieldValue, Known, Reply};
-use turnpike_iam::CallerCache;
 use turnpike_model::rest::Mirror;
 use turnpike_observe::per_thread::Local;
 
 /// Maximum time until a response starts. It is above the default timeout of integrations.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(35);
-/// The value of the header that marks a copy.
-const MARKER: &[u8] = b"true";
 
-/// The parts of a worker that a copy needs.
-#[derive(Clone, Copy)]
-pub(in crate::execute) struct Worker<'a> {
-    pub(in crate::execute) backends: &'a Backends,
-    pub(in crate::execute) keys: &'a KeyCache,
-    pub(in crate::execute) signers: &'a CallerCache,
+/// The worker that runs a copy.
+pub(in crate::execute) trait Worker {
+    fn backends(&self) -> &Backends;
+
+    /// Runs the phases that callers' requests pass.
+    fn phases<'a>(
+        &'a self,
+        located: Located,
+        outcome: &'a mut Outcome,
+    ) -> LocalBoxFuture<'a, Result<Reply, Refusal>>;
 }
 
 /// A caller's request, as it was before routing.
@@ -87,12 +84,12 @@ impl Original {
     pub(super) async fn replay(
         &self,
         side: Side,
-        worker: Worker<'_>,
+        worker: &dyn Worker,
         settings: &Mirror,
         is_plain: bool,
     ) -> MirroredResponse {
         let mut head = Head { id: ids::long(), extended: ids::short(), ..Head::clone(&self.head) };
-        head.headers.set(Known::Mirror, FieldValue::trusted(MARKER));
+        head.headers.set(Known::Mirror, FieldValue::trusted(b"true"));
         if is_plain {
             head.headers.set(Known::AcceptEncoding, FieldValue::trusted(b"identity"));
         }
@@ -105,7 +102,11 @@ impl Original {
         let mut outcome = Outcome::of(self.context.clone(), Instant::now());
         outcome.context_mut().changed_side(side);
         outcome.is_copy = true;
-        let result = timeout(TIMEOUT, run(located, worker, &mut outcome)).await;
+        let phases = async {
+            endpoint::check_entrance(&located.stage, side, located.form, &outcome)?;
+            worker.phases(located, &mut outcome).await
+        };
+        let result = timeout(TIMEOUT, phases).await;
         let (mut reply, is_rejected) = match result.unwrap_or_else(|_| Err(Refusal::timeout())) {
             Ok(reply) => (reply, false),
             Err(refusal) => {
@@ -126,66 +127,5 @@ impl Original {
             is_rejected,
             ..compare::response(settings, served, &reply.headers, body)
         }
-    }
-}
-
-async fn run(
-    located: Located,
-    worker: Worker<'_>,
-    outcome: &mut Outcome,
-) -> Result<Reply, Refusal> {
-    let Worker { backends, keys, signers } = worker;
-    endpoint::check_entrance(&located.stage, located.side, located.form, outcome)?;
-    if let Some(reply) = cors::preflight(&located, outcome) {
-        return Ok(reply);
-    }
-    let routed = route::find(located, outcome)?;
-    let admitted = access::admit(routed, signers, backends, outcome).await?;
-    let admitted = token_holder::identify(admitted, keys, outcome).await?.admitted;
-    let accepted = method_request::accept(admitted, backends, outcome).await?;
-    let mut prepared = integration_request::prepare(accepted, backends, outcome).await?;
-    // Integrations without a proxy forward only mapped headers. Events have the request's headers.
-    match &mut prepared.call {
-        Call::Http(call) => call.headers.set(Known::Mirror, FieldValue::trusted(MARKER)),
-        Call::Aws(aws) => aws.call.headers.set(Known::Mirror, FieldValue::trusted(MARKER)),
-        Call::Lambda(..) | Call::Mock(_) => {}
-    }
-    let answered = integration::call(prepared, backends, outcome).await?;
-    let mapped = integration_response::map(answered, backends, outcome).await?;
-    Ok(method_response::finish(mapped, outcome))
-}
-
-#[cfg(test)]
-mod tests {
-    /// The phases that copies skip. A new phase belongs here or in `run`.
-    const SKIPPED: [&str; 8] = [
-        // The original passed these before it was copied.
-        "endpoint::",
-        "web_acl::",
-        "compression::",
-        // A copy has a fixed side, and `token_holder::identify` also identifies keys.
-        "caller_side::choose",
-        "api_key::identify",
-        // A copy must not use up or fill anything of the callers.
-        "throttle::",
-        "quota::spend",
-        "cache::",
-    ];
-
-    /// The functions of other modules that a function calls, in their order.
-    fn phases<'a>(source: &'a str, start: &str, end: &str) -> Vec<&'a str> {
-        let body = source.split_once(start).unwrap().1.split_once(end).unwrap().0;
-        let paths = body.split(|it: char| !it.is_alphanumeric() && !"_:".contains(it));
-        let calls = paths.filter(|it| it.contains("::") && it.starts_with(char::is_lowercase));
-        calls.filter(|it| !SKIPPED.iter().any(|skipped| it.starts_with(skipped))).collect()
-    }
-
-    #[test]
-    fn a_copy_passes_the_phases_of_a_request() {
-        let source = include_str!("../mod.rs");
-        let mut expected = phases(source, "async fn run(", "\n    }\n");
-        expected.extend(phases(source, "async fn perform(", "\n}\n"));
-        assert!(expected.contains(&"access::admit"));
-        assert_eq!(phases(include_str!("replay.rs"), "async fn run(", "\n}\n"), expected);
     }
 }
