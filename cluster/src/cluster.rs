@@ -1,6 +1,5 @@
 //! [`Cluster`], the handle by which an application uses a running node.
 
-use std::future::Future;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,7 +17,7 @@ use crate::leaving;
 use crate::level::RECORDED;
 use crate::membership::{self, MemberStatus, MembershipError};
 use crate::metrics::{self, Metrics};
-use crate::network::{MembershipChange, Message, SendError, To};
+use crate::network::MembershipChange;
 use crate::node::Inner;
 use crate::proposal::{self, Failure};
 use crate::raft::{Command, Outcome};
@@ -271,6 +270,11 @@ impl Cluster {
         self.inner.member_ids()
     }
 
+    /// The [members](Self::member_ids) other than this node.
+    pub fn other_ids(&self) -> Vec<NodeId> {
+        self.member_ids().into_iter().filter(|node| *node != self.id()).collect()
+    }
+
     /// The `host:port` at which other nodes reach a member. No other node is asked.
     pub fn address_of(&self, node: NodeId) -> Option<String> {
         self.inner.address_of(node)
@@ -322,33 +326,6 @@ impl Cluster {
         let inner = Arc::clone(&self.inner);
         let changed = self.inner.run(async move { membership::change(&inner, change).await });
         Box::pin(async { changed.await.unwrap_or_else(|| Err(MembershipError::stopped())) })
-    }
-
-    /// Registers `handler` for messages of type `M`. It is given the id of the sender.
-    pub fn receive<M, F, A>(&self, handler: F)
-    where
-        M: Message,
-        F: Fn(NodeId, M) -> A + Send + Sync + 'static,
-        A: Future<Output = M::Reply> + Send + 'static,
-    {
-        self.inner.handlers.set(handler);
-    }
-
-    /// Sends a message to a member and waits for the reply. `within` is the timeout on a local
-    /// network: it is extended for a slow link, and while a large message is being transferred.
-    pub async fn send<M: Message + Sync>(
-        &self,
-        to: NodeId,
-        message: M,
-        within: Duration,
-    ) -> Result<M::Reply, SendError> {
-        let inner = Arc::clone(&self.inner);
-        let address = inner.address_of(to).ok_or(SendError::UnknownNode(to))?;
-        let broken = SendError::Broken(address.clone());
-        let sent = self
-            .inner
-            .run(async move { inner.peers.send(To::node(to, &address), &message, within).await });
-        sent.await.unwrap_or(Err(broken))
     }
 
     /// Transfers leadership to another voter, if this node leads and another voter can take over.

@@ -35,6 +35,7 @@ mod level;
 #[cfg(feature = "test-util")]
 mod lone_node;
 mod membership;
+mod messages;
 mod metrics;
 mod probes;
 mod proposal;
@@ -88,6 +89,7 @@ pub use fork::Fork;
 pub use health::Health;
 pub use level::{LEVEL as RELEASE_LEVEL, level_of_data};
 pub use membership::{MemberStatus, MembershipError};
+pub use messages::Replies;
 pub use metrics::{Metrics, Presence, Role};
 pub use network::{Message, SendError};
 pub use read::ReadError;

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use turnpike_cluster::{Cluster, Message, NodeId};
@@ -37,19 +36,12 @@ pub(super) fn serve(cluster: &Cluster, balancers: &Balancers) {
 }
 
 /// The health of each target on each node, for all target groups or for the one named `group`.
-pub(super) async fn health(
-    cluster: &Cluster,
-    balancers: &Balancers,
-    group: Option<String>,
-) -> Value {
-    let report = async |node: NodeId| {
-        if node == cluster.id() {
-            return (node, Some(statuses(balancers, group.as_deref())));
-        }
-        let reply = cluster.send(node, GetStatuses(group.clone()), RESPONSE_TIMEOUT).await;
-        (node, reply.ok().and_then(|reply| serde_json::from_str(&reply).ok()))
-    };
-    summary(&join_all(cluster.member_ids().into_iter().map(report)).await)
+pub(super) async fn health(cluster: &Cluster, group: Option<String>) -> Value {
+    let replies = cluster.ask_all(&GetStatuses(group), RESPONSE_TIMEOUT).await;
+    let mut reports: Vec<Report> = replies.gaps.iter().map(|(node, _)| (*node, None)).collect();
+    reports.extend(replies.found.iter().map(|(node, it)| (*node, serde_json::from_str(it).ok())));
+    reports.sort_unstable_by_key(|(node, _)| *node);
+    summary(&reports)
 }
 
 fn statuses(balancers: &Balancers, group: Option<&str>) -> Vec<TargetStatus> {

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use turnpike_cluster::{Cluster, Message, SendError};
@@ -50,11 +49,8 @@ impl Query {
 
     /// Returns the matching failures of another node.
     pub(super) async fn send(self, cluster: &Cluster, node: u64) -> Result<Vec<Failure>, Gap> {
-        match cluster.send(node, self, RESPONSE_TIMEOUT).await {
-            Ok(json) => serde_json::from_str(&json).map_err(|_| Gap::Unsupported),
-            Err(SendError::Failed(_)) => Err(Gap::Unsupported),
-            Err(_) => Err(Gap::Unreachable),
-        }
+        let json = cluster.send(node, self, RESPONSE_TIMEOUT).await.map_err(Gap::of)?;
+        serde_json::from_str(&json).map_err(|_| Gap::Unsupported)
     }
 }
 
@@ -65,6 +61,12 @@ pub(super) enum Gap {
     Unreachable,
     /// The node does not know the message: it runs an earlier release, or is starting.
     Unsupported,
+}
+
+impl Gap {
+    fn of(error: SendError) -> Self {
+        if matches!(error, SendError::Failed(_)) { Self::Unsupported } else { Self::Unreachable }
+    }
 }
 
 /// The sorted IDs of the nodes with one kind of gap.
@@ -102,7 +104,7 @@ struct Listed {
 /// Lists the newest failures of a stage. `parameters` are `limit` and `status`.
 pub(super) async fn list(
     cluster: &Cluster,
-    (explain, directory): (&Explain, &Directory),
+    directory: &Directory,
     (api, stage): (&str, &str),
     parameters: [Option<&str>; 2],
 ) -> Result<Answer, Error> {
@@ -111,16 +113,12 @@ pub(super) async fn list(
         return Err(Error::not_found(format!("API {api} has no deployed stage {stage}.")));
     }
     let query = &Query::Stage { api: api.to_owned(), stage: stage.to_owned(), statuses, limit };
-    let ask = async |node| match node == cluster.id() {
-        true => (node, Ok(query.run(explain.failures()))),
-        false => (node, query.clone().send(cluster, node).await),
-    };
-    let (mut failures, mut gaps) = (Vec::new(), Vec::new());
-    for (node, reply) in join_all(cluster.members().await.iter().map(|it| ask(it.id))).await {
-        match reply {
-            Ok(found) => failures.extend(found.into_iter().map(|failure| Listed { node, failure })),
-            Err(gap) => gaps.push((node, gap)),
-        }
+    let replies = cluster.ask_all(query, RESPONSE_TIMEOUT).await;
+    let replies = replies.read(|json| serde_json::from_str::<Vec<Failure>>(&json).ok());
+    let gaps: Vec<_> = replies.gaps.into_iter().map(|(node, why)| (node, Gap::of(why))).collect();
+    let mut failures = Vec::new();
+    for (node, found) in replies.found {
+        failures.extend(found.into_iter().map(|failure| Listed { node, failure }));
     }
     failures.sort_by_key(|it| u64::MAX - it.failure.arrived);
     failures.truncate(limit);

@@ -3,8 +3,6 @@
 
 use std::time::Duration;
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use turnpike_cluster::{Cluster, Message};
@@ -33,38 +31,18 @@ pub(super) fn tell(cluster: &Cluster, functions: Option<&Functions>) {
     turnpike_functions::report_runtimes(cluster, functions);
     let functions = functions.cloned();
     cluster.receive(move |_, AskLog(name)| {
-        let lines = own_lines(functions.as_ref(), &FunctionName::new(name));
+        let lines =
+            functions.as_ref().map(|it| it.log(&FunctionName::new(name))).unwrap_or_default();
         async move { serde_json::to_string(&lines).unwrap_or_default() }
     });
 }
 
-fn own_lines(functions: Option<&Functions>, name: &FunctionName) -> Vec<Line> {
-    functions.map(|functions| functions.log(name)).unwrap_or_default()
-}
-
 /// The lines of a function, from all nodes, in the order of their times.
 pub(super) async fn log(shared: &Shared, name: &str) -> Result<Answer, Error> {
-    let cluster = &shared.cluster;
-    let mut lines = own_lines(shared.reach.lambda.functions(), &FunctionName::new(name));
-    let others = cluster
-        .members()
-        .await
-        .into_iter()
-        .map(|member| member.id)
-        .filter(|node| *node != cluster.id());
-    let mut asked: FuturesUnordered<_> =
-        others
-            .map(|node| async move {
-                (node, cluster.send(node, AskLog(name.to_owned()), PATIENCE).await)
-            })
-            .collect();
-    let mut silent = Vec::new();
-    while let Some((node, told)) = asked.next().await {
-        match told.ok().and_then(|text| serde_json::from_str::<Vec<Line>>(&text).ok()) {
-            Some(told) => lines.extend(told),
-            None => silent.push(node),
-        }
-    }
+    let replies = shared.cluster.ask_all(&AskLog(name.to_owned()), PATIENCE).await;
+    let replies = replies.read(|json| serde_json::from_str::<Vec<Line>>(&json).ok());
+    let silent = replies.silent();
+    let mut lines: Vec<Line> = replies.into_values().flatten().collect();
     lines.sort_by_key(|line| line.timestamp);
     lines.drain(..lines.len().saturating_sub(MAX_LINES));
     Ok(Answer::json(200, json!({"lines": lines, "silent": silent})))

@@ -73,10 +73,11 @@ pub(super) async fn find(
     if let Ok(Some(found)) = ask(cluster.id()).await {
         return Ok(Answer::json(200, found));
     }
-    let members = cluster.members().await;
-    let others = members.iter().map(|member| member.id).filter(|node| *node != cluster.id());
-    let mut replies: FuturesUnordered<_> =
-        others.map(|node| ask(node).map(move |reply| (node, reply))).collect();
+    let mut replies: FuturesUnordered<_> = cluster
+        .other_ids()
+        .into_iter()
+        .map(|node| ask(node).map(move |reply| (node, reply)))
+        .collect();
     let mut gaps = Vec::new();
     while let Some((node, reply)) = replies.next().await {
         match reply {

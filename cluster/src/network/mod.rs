@@ -53,7 +53,7 @@ pub(crate) use message::{
     RequestVote, SecretIds, Settle, Standing, Tell, Told, Whereabouts,
 };
 pub(crate) use parts::PART_SIZE;
-pub(crate) use peers::{NO_TIMEOUT, Peers};
+pub(crate) use peers::{NO_TIMEOUT, Peers, decode, encode};
 pub(crate) use raft::Network;
 pub(crate) use reachable::{is_host_name, reachable};
 pub(crate) use server::TlsPort;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::{TryStreamExt, stream};
 use parking_lot::Mutex;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_bytes::ByteBuf;
 
 use super::frame::MAX_FRAME;
@@ -70,15 +71,23 @@ impl Peers {
         message: &M,
         within: Duration,
     ) -> Result<M::Reply, SendError> {
-        let payload = encode(message)?;
+        decode(&self.send_encoded(to, M::NAME, encode(message)?, within).await?)
+    }
+
+    /// Like [`Self::send`], for the encoding of a message with this name.
+    pub(crate) async fn send_encoded(
+        &self,
+        to: To<'_>,
+        name: &'static str,
+        payload: Vec<u8>,
+        within: Duration,
+    ) -> Result<Vec<u8>, SendError> {
         let within = within.saturating_add(self.timeouts.allowance_for(to.node));
-        let response = if payload.len() <= PART_SIZE {
-            self.call(to, M::NAME, payload, within).await?
+        if payload.len() <= PART_SIZE {
+            self.call(to, name, payload, within).await
         } else {
-            Box::pin(self.call_in_parts(to, M::NAME, payload, within)).await?
-        };
-        codec::decode(&response)
-            .map_err(|_| SendError::Failed("the response is invalid".to_owned()))
+            Box::pin(self.call_in_parts(to, name, payload, within)).await
+        }
     }
 
     async fn call(
@@ -167,6 +176,12 @@ impl Peers {
 /// The timeout of a request whose caller has its own deadline.
 pub(crate) const NO_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
-fn encode(message: &impl Serialize) -> Result<Vec<u8>, SendError> {
+/// Decodes a reply.
+pub(crate) fn decode<R: DeserializeOwned>(response: &[u8]) -> Result<R, SendError> {
+    codec::decode(response).map_err(|_| SendError::Failed("the response is invalid".to_owned()))
+}
+
+/// Encodes a message.
+pub(crate) fn encode(message: &impl Serialize) -> Result<Vec<u8>, SendError> {
     codec::encode(message).map_err(|error| SendError::Failed(error.to_string()))
 }

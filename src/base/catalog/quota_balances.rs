@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use turnpike_cluster::{Message, NodeId};
 
@@ -163,11 +162,8 @@ impl Catalog {
         plan: &UsagePlanId,
         key: &ApiKeyId,
     ) -> Result<(), Error> {
-        let asked = members.iter().map(|member| {
-            let message = AskReturn { plan: plan.to_string(), key: key.to_string() };
-            self.cluster.send(*member, message, ANSWER_TIMEOUT)
-        });
-        join_all(asked).await;
+        let message = AskReturn { plan: plan.to_string(), key: key.to_string() };
+        self.cluster.ask_each(members, &message, ANSWER_TIMEOUT).await;
         self.fresh().await
     }
 
@@ -184,11 +180,11 @@ impl Catalog {
 
     /// Lets all nodes lease a key's quota again after [`Catalog::reclaim_leases`].
     pub fn resume_leases(&self, plan: &UsagePlanId, key: &ApiKeyId) {
-        for member in self.cluster.member_ids() {
-            let message = Resume(AskReturn { plan: plan.to_string(), key: key.to_string() });
-            let cluster = self.cluster.clone();
-            tokio::spawn(async move { cluster.send(member, message, ANSWER_TIMEOUT).await });
-        }
+        let message = Resume(AskReturn { plan: plan.to_string(), key: key.to_string() });
+        let cluster = self.cluster.clone();
+        tokio::spawn(async move {
+            cluster.ask_each(&cluster.member_ids(), &message, ANSWER_TIMEOUT).await
+        });
     }
 
     /// Served requests that are not counted as used yet, by key and day; negative where nodes have
@@ -260,23 +256,19 @@ impl Catalog {
     ) -> Balances {
         // A member first waits for its commits in flight.
         let within = ANSWER_TIMEOUT + self.allowance();
-        let asked = members.iter().map(|member| {
-            let keys = keys.iter().map(ApiKeyId::to_string).collect();
-            self.cluster.send(*member, AskBalances { plan: plan.to_string(), keys }, within)
-        });
-        let mut all = Balances::default();
-        for (member, reply) in members.iter().zip(join_all(asked).await) {
-            all.silent.extend(reply.is_err().then_some(*member));
-            for balance in reply.into_iter().flatten() {
-                if (balance.unspent, balance.uncounted) == (0, 0) {
-                    all.unsettled.insert(balance.key);
-                    continue;
-                }
-                let change = i64::try_from(balance.uncounted).unwrap_or(i64::MAX)
-                    - i64::try_from(balance.unspent).unwrap_or(i64::MAX);
-                let entry = all.changes.entry((balance.key, balance.day)).or_default();
-                *entry = entry.saturating_add(change);
+        let keys = keys.iter().map(ApiKeyId::to_string).collect();
+        let message = AskBalances { plan: plan.to_string(), keys };
+        let replies = self.cluster.ask_each(members, &message, within).await;
+        let mut all = Balances { silent: replies.silent(), ..Balances::default() };
+        for balance in replies.into_values().flatten() {
+            if (balance.unspent, balance.uncounted) == (0, 0) {
+                all.unsettled.insert(balance.key);
+                continue;
             }
+            let change = i64::try_from(balance.uncounted).unwrap_or(i64::MAX)
+                - i64::try_from(balance.unspent).unwrap_or(i64::MAX);
+            let entry = all.changes.entry((balance.key, balance.day)).or_default();
+            *entry = entry.saturating_add(change);
         }
         all
     }

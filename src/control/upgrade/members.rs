@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use turnpike_cluster::{Cluster, Message, NodeId};
 
@@ -40,14 +39,11 @@ pub struct Report {
 
 /// The reports of the other members that respond. A release before 0.4.0 has none.
 pub fn reports(cluster: &Cluster) -> BoxFuture<'_, BTreeMap<NodeId, Option<Report>>> {
-    let others = cluster.member_ids().into_iter().filter(|node| *node != cluster.id());
-    let asked = others.map(|node| async move {
-        match cluster.send(node, AskReport, TIMEOUT).await {
-            Ok(report) => Some((node, Some(report))),
-            Err(error) => error.is_unknown_message().then_some((node, None)),
-        }
-    });
-    join_all(asked).map(|replies| replies.into_iter().flatten().collect()).boxed()
+    Box::pin(async {
+        let replies = cluster.ask_each(&cluster.other_ids(), &AskReport, TIMEOUT).await;
+        let outdated = replies.outdated().into_iter().map(|node| (node, None));
+        replies.found.into_iter().map(|(node, it)| (node, Some(it))).chain(outdated).collect()
+    })
 }
 
 /// Fails if a member that responds would ignore a `setting` that release 0.4.0 added.

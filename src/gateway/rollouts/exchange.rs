@@ -205,24 +205,16 @@ impl Exchange {
         now: Duration,
     ) -> BTreeSet<usize> {
         let ask = &AskTraffic { api: api.to_string(), stage: stage.to_string(), routes, now };
-        let asked = self.cluster.member_ids().into_iter().map(|node| async move {
-            if node == self.cluster.id() {
-                return used(&*self.count, ask);
-            }
-            self.cluster.send(node, ask.clone(), TIMEOUT).await.unwrap_or_default()
-        });
-        join_all(asked).await.into_iter().flatten().collect()
+        self.cluster.ask_all(ask, TIMEOUT).await.into_values().flatten().collect()
     }
 }
 
 /// Fails if a member that responds runs a release without mirror steps.
 pub fn check_releases(cluster: &Cluster) -> BoxFuture<'_, Result<(), Error>> {
-    let others = cluster.member_ids().into_iter().filter(|node| *node != cluster.id());
-    let asked = join_all(others.map(|node| async move {
-        let reply = cluster.send(node, AskTraffic::default(), TIMEOUT).await;
-        reply.is_err_and(|error| error.is_unknown_message()).then_some(Error::NoMirrorOn(node))
-    }));
-    Box::pin(async { asked.await.into_iter().flatten().next().map_or(Ok(()), Err) })
+    Box::pin(async {
+        let replies = cluster.ask_each(&cluster.other_ids(), &AskTraffic::default(), TIMEOUT).await;
+        replies.outdated().first().map_or(Ok(()), |node| Err(Error::NoMirrorOn(*node)))
+    })
 }
 
 fn used(traffic: &dyn Traffic, ask: &AskTraffic) -> Vec<usize> {

@@ -79,10 +79,8 @@ impl Functions {
     async fn any_peer(&self, runtime: &str, matches: fn(Result<bool, SendError>) -> bool) -> bool {
         let cluster = self.inner.catalog.cluster();
         let mut replies = FuturesUnordered::new();
-        for node in cluster.member_ids() {
-            if node != cluster.id() {
-                replies.push(cluster.send(node, CanRun(runtime.to_owned()), TIMEOUT));
-            }
+        for node in cluster.other_ids() {
+            replies.push(cluster.send(node, CanRun(runtime.to_owned()), TIMEOUT));
         }
         while let Some(reply) = replies.next().await {
             if matches(reply) {

@@ -140,7 +140,7 @@ pub(super) const ROUTES: &[Route] = &[
         Buffered(|it| Box::pin(async {
             let Shared { cluster, reach, directory, .. } = it.shared.get_ref();
             let group = it.call.parameter("group");
-            let mut health = backends::health(cluster, &reach.balancers, group.clone()).await;
+            let mut health = backends::health(cluster, group.clone()).await;
             if let Some(group) = group.filter(|_| it.call.parameter("stages").is_some()) {
                 health["stages"] = directory.users_of_pool(&reach.balancers, &group).into();
             }

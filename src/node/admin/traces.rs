@@ -21,14 +21,8 @@ pub(super) async fn find(context: &Context) -> Result<Answer, Error> {
 
 /// Lists the recent failures of a stage.
 pub(super) async fn list(context: &Context) -> Result<Answer, Error> {
-    let Shared { cluster, monitor, directory, .. } = context.shared.get_ref();
+    let Shared { cluster, directory, .. } = context.shared.get_ref();
     let stage = (context.name("api"), context.name("stage"));
     let parameters = ["limit", "status"].map(|name| context.call.parameter(name));
-    failures::list(
-        cluster,
-        (&monitor.explain, directory),
-        stage,
-        parameters.each_ref().map(Option::as_deref),
-    )
-    .await
+    failures::list(cluster, directory, stage, parameters.each_ref().map(Option::as_deref)).await
 }

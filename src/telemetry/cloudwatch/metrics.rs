@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
@@ -146,31 +146,9 @@ impl Metrics {
         self.own.clock.seconds()
     }
 
-    fn is_live(&self, node: NodeId) -> bool {
-        self.cluster.silence(node).is_some_and(|silence| silence < DOWN)
-    }
-
     async fn ask(&self, question: Question) -> Gathered<Vec<(NodeId, Reply)>> {
-        let nodes = self.cluster.member_ids();
-        let asked = nodes.iter().copied().zip(std::iter::repeat(question)).map(
-            |(node, question)| async move {
-                match node {
-                    _ if node == self.cluster.id() => self.own.clone().answer(question).await,
-                    _ if self.is_live(node) => {
-                        self.cluster.send(node, question, TIMEOUT).await.ok()?
-                    }
-                    _ => None,
-                }
-            },
-        );
-        let mut gathered = Gathered { found: Vec::new(), silent: Vec::new() };
-        for (reply, node) in join_all(asked).await.into_iter().zip(nodes) {
-            match reply {
-                Some(reply) => gathered.found.push((node, reply)),
-                None => gathered.silent.push(node),
-            }
-        }
-        gathered
+        let replies = self.cluster.ask_live(&question, TIMEOUT, DOWN).await.read(|reply| reply);
+        Gathered { silent: replies.silent(), found: replies.found }
     }
 
     /// Adds values at times in seconds since 1970: all of them, or none.

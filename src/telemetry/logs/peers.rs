@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
@@ -97,20 +96,11 @@ impl Peers {
 
     /// The answers of all nodes, and the nodes that gave none.
     pub(crate) async fn ask<Q: Question>(&self, question: &Q) -> (Vec<Q::Answer>, Vec<u64>) {
-        let nodes = self.cluster.member_ids();
-        let answers =
-            join_all(nodes.iter().map(|node| self.ask_one(*node, question.clone()))).await;
-        let missing = nodes.iter().zip(&answers).filter(|(_, answer)| answer.is_none());
-        let missing = missing.map(|(node, _)| *node).collect();
-        (answers.into_iter().flatten().collect(), missing)
-    }
-
-    async fn ask_one<Q: Question>(&self, node: u64, question: Q) -> Option<Q::Answer> {
-        if node == self.cluster.id() {
-            return self.clone().answer(question).await;
-        }
-        self.cluster.silence(node).filter(|silence| *silence < MAX_SILENCE)?;
-        self.cluster.send(node, Ask(question), ANSWER_TIMEOUT).await.ok()?
+        let message = Ask(question.clone());
+        let replies = self.cluster.ask_live(&message, ANSWER_TIMEOUT, MAX_SILENCE).await;
+        let replies = replies.read(|answer| answer);
+        let missing = replies.silent();
+        (replies.into_values().collect(), missing)
     }
 
     fn serve<Q: Question>(&self) {

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -91,29 +90,24 @@ pub(super) fn serve(catalog: &Catalog, activity: &Activity) {
     });
 }
 
-fn others(cluster: &Cluster) -> impl Iterator<Item = NodeId> {
-    cluster.member_ids().into_iter().filter(|node| *node != cluster.id())
-}
-
 /// The items that the other nodes report. A node that does not respond contributes none.
 async fn gather<M, T>(cluster: &Cluster, query: &M) -> Vec<T>
 where
-    M: Message<Reply = String> + Clone + Sync,
+    M: Message<Reply = String> + Sync,
     T: DeserializeOwned,
 {
-    let sent = others(cluster).map(|node| cluster.send(node, query.clone(), RESPONSE_TIMEOUT));
-    let replies = join_all(sent).await.into_iter().flatten();
+    let replies =
+        cluster.ask_each(&cluster.other_ids(), query, RESPONSE_TIMEOUT).await.into_values();
     replies.flat_map(|json| serde_json::from_str::<Vec<T>>(&json).unwrap_or_default()).collect()
 }
 
 /// The members that respond, and whose release ignores web ACLs and portals. The release level
 /// does not distinguish them, but they do not know this module's messages.
 pub async fn outdated_nodes(cluster: &Cluster) -> Vec<NodeId> {
-    let sent = others(cluster).map(async |node| {
-        let reply = cluster.send(node, GetSamples::default(), RESPONSE_TIMEOUT).await;
-        reply.is_err_and(|error| error.is_unknown_message()).then_some(node)
-    });
-    join_all(sent).await.into_iter().flatten().collect()
+    cluster
+        .ask_each(&cluster.other_ids(), &GetSamples::default(), RESPONSE_TIMEOUT)
+        .await
+        .outdated()
 }
 
 /// Returns the time in seconds since 1970.

@@ -57,16 +57,15 @@ pub(super) async fn ask_clocks(cluster: &Cluster, reading: Reading) -> ClockRepl
 
 /// Asks all other nodes to give back tokens that they can spare. Returns whether one did.
 pub(super) async fn recall(cluster: &Cluster, plan: &UsagePlanId, keys: &[&ApiKeyId]) -> bool {
-    let others = cluster.member_ids();
-    let asked = keys.iter().take(MAX_KEYS).flat_map(|key| {
-        let others = others.iter().filter(|node| **node != cluster.id());
-        others.map(move |node| {
+    let others = &cluster.other_ids();
+    let asked =
+        keys.iter().take(MAX_KEYS).map(|key| {
             let message = RecallTokens { plan: plan.to_string(), key: key.to_string() };
-            cluster.send(*node, message, REPLY_TIMEOUT)
-        })
-    });
-    let answers = join_all(asked.collect::<Vec<_>>()).await;
-    answers.into_iter().any(|answer| answer.unwrap_or(false))
+            async move {
+                cluster.ask_each(others, &message, REPLY_TIMEOUT).await.into_values().any(|it| it)
+            }
+        });
+    join_all(asked.collect::<Vec<_>>()).await.contains(&true)
 }
 
 /// Answers other nodes. `give_back` gives back the tokens of a key that can be spared, and says

@@ -8,7 +8,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
@@ -102,10 +101,10 @@ impl FailureDetector {
         }
         let others = cluster.monitor_ids().into_iter();
         let others = others.filter(|other| *other != node && *other != cluster.id());
-        let others = others.filter(|other| !self.is_silent(*other));
-        let asked = others.map(|other| cluster.send(other, HasHeardFrom(node), ANSWER_TIMEOUT));
+        let others: Vec<_> = others.filter(|other| !self.is_silent(*other)).collect();
+        let replies = cluster.ask_each(&others, &HasHeardFrom(node), ANSWER_TIMEOUT).await;
         // A node that does not answer may have heard from it.
-        let has_heard = join_all(asked).await.into_iter().any(|heard| heard.unwrap_or(true));
+        let has_heard = !replies.gaps.is_empty() || replies.into_values().any(|heard| heard);
         !has_heard && self.is_silent(node)
     }
 }

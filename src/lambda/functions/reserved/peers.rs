@@ -91,8 +91,7 @@ impl Peers for Cluster {
             Some(silence) if silence < LOST_AFTER => Presence::Silent,
             _ => Presence::Lost,
         };
-        let others = self.member_ids().into_iter().filter(|node| *node != Self::id(self));
-        others.map(|node| (node, presence(node))).collect()
+        self.other_ids().into_iter().map(|node| (node, presence(node))).collect()
     }
 
     async fn ask(&self, node: NodeId, claim: Claim) -> Result<Usage, NoUsage> {
