@@ -243,6 +243,15 @@ impl Cluster {
         self.inner.leads() && self.inner.has_leader()
     }
 
+    /// Paces a job that runs on the leader: waits for `interval`, and again until this node
+    /// [leads](Self::leads).
+    pub async fn leader_tick(&self, interval: Duration) {
+        tokio::time::sleep(interval).await;
+        while !self.leads() {
+            tokio::time::sleep(interval).await;
+        }
+    }
+
     /// Whether the cluster can commit changes, and the measured delays. No other node is asked.
     pub fn health(&self) -> Health {
         health::health(&self.inner)

@@ -11,6 +11,7 @@ use turnpike_cluster::backup::{self, FrameError, Scratch};
 use super::reports;
 use turnpike_catalog::{Catalog, Edit, Error, keys};
 use turnpike_model::rest::behavior::Origins;
+use turnpike_observe::job_failed;
 use turnpike_upgrade::{Evidence, Inventory, Outbound, Release, stopped_apis};
 
 /// Interval between attempts to store the origins.
@@ -45,7 +46,7 @@ pub(super) async fn start(catalog: &Catalog) {
                 // Another node's conclusion is as good.
                 Ok(_) | Err(Error::Conflict { .. }) => return,
                 Err(error) => {
-                    tracing::warn!(%error, "failed to store the behavior versions of older APIs; retrying");
+                    job_failed!("behavior-versions", %error, "failed to store the behavior versions of older APIs; retrying");
                 }
             }
             sleep(RETRY).await;

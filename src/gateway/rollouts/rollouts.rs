@@ -24,6 +24,7 @@ use crate::telemetry;
 use crate::turn::{self, Order, Turn};
 use crate::warnings::{self, MAX_WARNINGS, Warning};
 use crate::webhook;
+use turnpike_observe::job_failed;
 
 /// Maximum number of attempts to make a change that others overtake.
 const TRIES: u32 = 10;
@@ -212,7 +213,7 @@ impl Rollouts {
             // Somebody was faster, so there is something new to look at.
             Err(turnpike_catalog::Error::Conflict { .. }) => Some(PAUSE),
             Err(error) => {
-                tracing::warn!(%api, %stage, %error, "failed to advance a rollout");
+                job_failed!("rollouts", %api, %stage, %error, "failed to advance a rollout");
                 Some(RETRY)
             }
         }
@@ -302,7 +303,7 @@ impl Rollouts {
         if let Err(error) = webhook::tell(&self.inner.destinations, address, api, stage, over).await
         {
             if turn::is_recent(over, self.now()) {
-                tracing::warn!(%api, %stage, %error, "failed to call a rollout's webhook");
+                job_failed!("rollouts", %api, %stage, %error, "failed to call a rollout's webhook");
                 return Ok(Some(RETRY));
             }
             tracing::error!(

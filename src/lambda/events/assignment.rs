@@ -19,7 +19,7 @@ use crate::lease::{Claim, Lease};
 use turnpike_catalog::{Catalog, Edit, Error, Stored, keys};
 use turnpike_cluster::{Watch, WatchError};
 use turnpike_functions::Functions;
-use turnpike_observe::log_limiter::LogLimiter;
+use turnpike_observe::job_failed;
 
 /// Interval between checks of the owners, while there are jobs.
 const TICK: Duration = Duration::from_secs(1);
@@ -87,7 +87,6 @@ pub struct Assigner {
     /// The runtimes that this node lacks, with the time of the last search.
     missing: HashMap<String, Instant>,
     finished: Rc<Notify>,
-    log: LogLimiter,
 }
 
 type Jobs = BTreeMap<String, (Job, Rc<dyn Work>)>;
@@ -104,7 +103,6 @@ impl Assigner {
             vacant: HashMap::new(),
             missing: HashMap::new(),
             finished: Rc::default(),
-            log: LogLimiter::default(),
         }
     }
 
@@ -293,9 +291,7 @@ impl Assigner {
     }
 
     fn report(&self, error: &Error) {
-        if let Some(suppressed) = self.log.admit() {
-            tracing::warn!(%error, suppressed, "failed to assign an event source to a node");
-        }
+        job_failed!("event-sources", %error, "failed to assign an event source to a node");
     }
 }
 

@@ -11,7 +11,7 @@ use crate::lease::Lease;
 use crate::remote::{Failure, Remote, Reservation, string, take_list};
 use crate::source::{Kind, Resource};
 use turnpike_aws::client::Retries;
-use turnpike_observe::log_limiter::LogLimiter;
+use turnpike_observe::job_failed;
 
 /// Maximum number of messages in one call: SQS's limit.
 pub const MAX_MESSAGES: usize = 10;
@@ -173,7 +173,7 @@ pub async fn consume(
     lease: &Lease,
     handle: impl AsyncFn(&Message) -> Result<(), String>,
 ) {
-    let (mut backoff, log) = (Backoff::default(), LogLimiter::default());
+    let mut backoff = Backoff::default();
     let round = async || {
         let queue = Queue::new(remote.clone(), arn).map_err(|it| it.message)?;
         let messages = queue.receive(MAX_MESSAGES, LONG_POLL).await.map_err(|it| it.message)?;
@@ -191,9 +191,7 @@ pub async fn consume(
             backoff.reset();
             continue;
         };
-        if let Some(suppressed) = log.admit() {
-            tracing::warn!(queue = arn, reason, suppressed, "failed to consume a queue");
-        }
+        job_failed!("event-sources", queue = arn, reason, "failed to consume a queue");
         lease.sleep(backoff.pause()).await;
     }
 }

@@ -9,7 +9,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use turnpike_cluster::{Cluster, Role};
+use turnpike_cluster::Cluster;
 
 use super::account::Registrar;
 use super::client::Http;
@@ -20,7 +20,7 @@ use super::schedule::{self, Validity};
 use turnpike_catalog::{Catalog, Edit, Error, Stored, keys};
 use turnpike_model::certificate::{CertificateRequest, ImportedCertificate, Renewal};
 use turnpike_observe::clock::{Clock, rfc3339};
-use turnpike_observe::log_limiter::LogLimiter;
+use turnpike_observe::job_failed;
 
 /// Interval between looks at what is due.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -48,16 +48,12 @@ pub(super) struct Issuer {
 impl Issuer {
     /// Runs until the node ends.
     pub(super) async fn run(self) {
-        let log = LogLimiter::default();
         loop {
-            if self.cluster.metrics().role == Role::Leader
-                && let Err(error) = self.round().await
-                && let Some(suppressed) = log.admit()
-            {
+            self.cluster.leader_tick(INTERVAL).await;
+            if let Err(error) = self.round().await {
                 // As while a backup is restored, or without a majority.
-                tracing::warn!(suppressed, %error, "postponed certificate orders");
+                job_failed!("certificates", %error, "postponed certificate orders");
             }
-            tokio::time::sleep(INTERVAL).await;
         }
     }
 
@@ -87,7 +83,7 @@ impl Issuer {
         let checked =
             Checks { http: &http, catalog, clock: &self.clock }.run(directory, requests).await;
         if let Err(Failure { problem, .. }) = &checked {
-            tracing::warn!(problem, "postponed the checks of renewal information");
+            job_failed!("certificates", problem, "postponed the checks of renewal information");
         }
         let delay = http.requested_delay().map(schedule::check_interval);
         delay.unwrap_or(if checked.is_ok() { 0 } else { CHECKS_PAUSE })
@@ -135,7 +131,7 @@ impl Issuer {
         request.due = self.clock.seconds() + schedule::pause(request.attempts);
         let key = keys::certificate_request(&request.id);
         if let Err(error) = self.catalog.commit(Edit::new().update(&key, &found, &request)).await {
-            tracing::debug!(names, %error, "postponed a certificate order");
+            job_failed!("certificates", names, %error, "postponed a certificate order");
             return;
         }
         let ordered = tokio::time::timeout(TIMEOUT, Box::pin(self.obtain(&request))).await;

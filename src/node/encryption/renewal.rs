@@ -8,11 +8,10 @@
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use turnpike_cluster::Role;
 
 use super::members::{Holder, told};
 use turnpike_catalog::{Error, Protection, SecretWalk};
-use turnpike_observe::log_limiter::LogLimiter;
+use turnpike_observe::job_failed;
 use turnpike_observe::metrics;
 
 /// Release level from which on nodes read secrets that name their key.
@@ -34,9 +33,8 @@ pub(super) struct Left {
 /// Runs until the node ends.
 pub(super) async fn run(holder: Holder) {
     let (mut waiting, mut is_busy) = (String::new(), false);
-    let log = LogLimiter::default();
     loop {
-        let leads = holder.cluster.metrics().role == Role::Leader;
+        let leads = holder.cluster.leads();
         if !leads {
             metrics::gauge_of(metrics::OUTDATED_SECRETS).set(0.0);
         }
@@ -44,9 +42,7 @@ pub(super) async fn run(holder: Holder) {
         let is_done = leads
             && round(&holder, &mut waiting, &mut is_busy).await.unwrap_or_else(|error| {
                 // As while a backup is restored, or without a majority.
-                if let Some(suppressed) = log.admit() {
-                    tracing::warn!(suppressed, %error, "postponed the re-encryption of secrets");
-                }
+                job_failed!("encryption", %error, "postponed the re-encryption of secrets");
                 false
             });
         let due = Instant::now() + if is_done { IDLE } else { BUSY };

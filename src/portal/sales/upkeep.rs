@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use futures_util::future::{LocalBoxFuture, join};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 use crate::error::Result;
 use crate::lifecycle::RETENTION;
@@ -13,28 +13,12 @@ use crate::sales::Sales;
 use crate::thresholds::Thresholds;
 use turnpike_catalog::{Edit, keys};
 use turnpike_http::client::Destinations;
-use turnpike_observe::log_limiter::LogLimiter;
+use turnpike_observe::job_failed;
 
 /// Interval between rounds of checks and removals.
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of keys or customers that one commit deletes.
 const BATCH: usize = 200;
-
-/// Each job has its own limit, so that one failing job does not hide another.
-#[derive(Default)]
-struct Logs {
-    thresholds: LogLimiter,
-    keys: LogLimiter,
-    customers: LogLimiter,
-}
-
-fn warn(log: &LogLimiter, job: &str, result: Result<()>) {
-    if let Err(error) = result
-        && let Some(suppressed) = log.admit()
-    {
-        tracing::warn!(suppressed, %error, "failed to {job} of portals; retrying");
-    }
-}
 
 impl Sales {
     /// Does the background work whenever this node is the leader. The future must run on a local
@@ -42,10 +26,9 @@ impl Sales {
     pub fn run(self, destinations: Destinations) -> LocalBoxFuture<'static, ()> {
         Box::pin(async move {
             let upkeep = async {
-                let logs = Logs::default();
                 loop {
-                    sleep(INTERVAL).await;
-                    self.lead(&logs).await;
+                    self.catalog.cluster().leader_tick(INTERVAL).await;
+                    self.lead().await;
                 }
             };
             let ((), ()) = join(self.deliver_events(destinations), upkeep).await;
@@ -53,17 +36,25 @@ impl Sales {
     }
 
     /// Returns when this node has nothing to lead, or has missed changes.
-    async fn lead(&self, logs: &Logs) {
+    async fn lead(&self) {
         if self.led_portals().is_empty() {
             return;
         }
         let mut changes = self.catalog.watch(self.catalog.read(|documents| documents.index()));
         let mut thresholds = Thresholds::new(self);
         while !self.led_portals().is_empty() {
-            warn(&logs.thresholds, "check quota thresholds", thresholds.check(self).await);
-            warn(&logs.keys, "delete expired keys", self.delete_expired_keys().await);
-            warn(&logs.customers, "remove deleted customers", self.close_shops().await);
-            warn(&logs.customers, "remove old billing records", self.forget_customers().await);
+            if let Err(error) = thresholds.check(self).await {
+                job_failed!("portals", %error, "failed to check quota thresholds; retrying");
+            }
+            if let Err(error) = self.delete_expired_keys().await {
+                job_failed!("portals", %error, "failed to delete expired keys; retrying");
+            }
+            if let Err(error) = self.close_shops().await {
+                job_failed!("portals", %error, "failed to remove deleted customers; retrying");
+            }
+            if let Err(error) = self.forget_customers().await {
+                job_failed!("portals", %error, "failed to remove old billing records; retrying");
+            }
             let deadline = Instant::now() + INTERVAL;
             while let Ok(changed) = timeout_at(deadline, changes.next()).await {
                 let Ok(changed) = changed else { return };

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use futures_util::future::{LocalBoxFuture, join, join_all};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use turnpike_cluster::Cluster;
 
 use crate::chain::{Chain, Destination, File};
@@ -13,6 +13,7 @@ use crate::history::Audit;
 use crate::signer::{Failure, Signer};
 use turnpike_catalog::{Edit, keys};
 use turnpike_observe::clock::Clock;
+use turnpike_observe::job_failed;
 
 /// Maximum number of events in a file.
 const MAX_EVENTS: usize = 500;
@@ -61,11 +62,9 @@ impl Delivery {
 
     async fn lead(&self) {
         loop {
-            sleep(self.interval).await;
-            if self.cluster.leads()
-                && let Err(error) = self.round().await
-            {
-                tracing::warn!(%error, "failed to deliver or trim the audit trail");
+            self.cluster.leader_tick(self.interval).await;
+            if let Err(error) = self.round().await {
+                job_failed!("audit", %error, "failed to deliver or trim the audit trail");
             }
         }
     }

@@ -16,6 +16,7 @@ use crate::metric::{DAY, HOUR, Metric, MetricFilter, Window};
 use crate::store::{Found, Points, Settings, Store};
 use crate::summary::Summary;
 use turnpike_observe::clock::Clock;
+use turnpike_observe::job_failed;
 use turnpike_observe::samples;
 
 /// Timeout for a node's answer.
@@ -97,7 +98,9 @@ impl Own {
     async fn flush(&self) -> bool {
         let flushed = self.work(|collector, now| collector.store.flush(now)).await;
         flushed.is_some_and(|result| {
-            result.inspect_err(|error| tracing::warn!(%error, "failed to write metrics")).is_ok()
+            result
+                .inspect_err(|error| job_failed!("cloudwatch", %error, "failed to write metrics"))
+                .is_ok()
         })
     }
 

@@ -6,6 +6,7 @@ pub mod clock;
 pub mod connection_metrics;
 pub mod execution_log;
 pub mod failures;
+pub mod jobs;
 pub mod json_only;
 pub mod latencies;
 pub mod log_event;

@@ -158,6 +158,9 @@ metrics! {
     PORTAL_WEBHOOK_EVENTS: Counter "turnpike_portal_webhook_events_total", &["portal", "result"],
         "Outcomes of a portal's webhook events while this node was the leader: delivered, failed \
          (one attempt) or dropped.";
+    BACKGROUND_FAILURES: Counter "turnpike_background_failures_total", &["task"],
+        "Failed attempts of background jobs on this node. The job is retried, and a warning with \
+         the same `task` gives the cause.";
     CLOCK_OFFSET: Gauge "turnpike_clock_offset_seconds", &[],
         "Seconds by which this node's clock was behind the cluster majority at the last \
          comparison. Quotas use the majority's time.";

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use turnpike_catalog::{Catalog, Documents, Edit, keys};
 use turnpike_model::id::ApiKeyId;
 use turnpike_model::rest::KeyUse;
-use turnpike_observe::log_limiter::LogLimiter;
+use turnpike_observe::job_failed;
 
 /// Minimum time between two notes, and between two writes, for one key, in seconds.
 const RESOLUTION: i64 = 300;
@@ -58,7 +58,6 @@ impl KeyUses {
 
 /// Commits the notes for as long as `uses` exists.
 pub(super) async fn record(uses: Weak<KeyUses>, catalog: Catalog) {
-    let log = LogLimiter::default();
     loop {
         tokio::time::sleep(INTERVAL).await;
         let Some(uses) = uses.upgrade() else { return };
@@ -67,9 +66,7 @@ pub(super) async fn record(uses: Weak<KeyUses>, catalog: Catalog) {
         if edit.keys().next().is_some()
             && let Err(error) = catalog.commit(edit).await
         {
-            if let Some(suppressed) = log.admit() {
-                tracing::warn!(suppressed, %error, "failed to record the use of API keys; retrying");
-            }
+            job_failed!("key-uses", %error, "failed to record the use of API keys; retrying");
             batch.into_iter().for_each(|(key, time)| uses.add(key, time));
         }
     }

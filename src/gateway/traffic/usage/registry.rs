@@ -28,6 +28,7 @@ use turnpike_catalog::{Catalog, ChangeListener, QuotaBalance, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{HolderValue, UsagePlan};
 use turnpike_observe::clock::Clock;
+use turnpike_observe::job_failed;
 use turnpike_observe::metrics;
 
 /// Interval between looks at which members are live.
@@ -377,7 +378,7 @@ async fn refresh(shared: Weak<Shared>) {
                     compared = Some(Instant::now());
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "the cluster could not agree on the current quota day")
+                    job_failed!("quota-day", %error, "the cluster could not agree on the current quota day")
                 }
             }
         }

@@ -16,7 +16,7 @@ use crate::Lease;
 use turnpike_catalog::{Document, Key, keys};
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_observe::clock::rfc3339;
-use turnpike_observe::log_limiter::LogLimiter;
+use turnpike_observe::job_failed;
 
 /// Interval between looks at the clock, which may be set at any time.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -41,10 +41,12 @@ pub(super) async fn run(invoker: Invoker<'_>, id: &str, schedule: &Schedule, lea
     let source = &invoker.trigger.source;
     let times = match schedule.times() {
         Ok(times) => times,
-        Err(reason) => return tracing::error!(source, reason, "failed to parse a schedule"),
+        Err(reason) => {
+            return job_failed!("schedules", source, reason, "failed to parse a schedule");
+        }
     };
     let key = keys::trigger_ticks(id).key(&format!("target-{}", invoker.target.id));
-    let (mut idle, log) = (0..0, LogLimiter::default());
+    let mut idle = 0..0;
     loop {
         let now = invoker.services.clock.seconds();
         // A clock that is set back also ends the wait.
@@ -54,10 +56,9 @@ pub(super) async fn run(invoker: Invoker<'_>, id: &str, schedule: &Schedule, lea
             }
             match Box::pin(fire(invoker, &key, &times, lease)).await {
                 Ok(next) => idle = now..next,
-                Err(reason) if log.admit().is_some() => {
-                    tracing::warn!(source, reason, "a scheduled invocation is delayed");
+                Err(reason) => {
+                    job_failed!("schedules", source, reason, "a scheduled invocation is delayed");
                 }
-                Err(_) => {}
             }
         }
         if !lease.sleep(INTERVAL).await {

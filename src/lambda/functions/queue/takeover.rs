@@ -12,7 +12,7 @@ use super::store::{self, Pending};
 use crate::{Inner, metrics};
 use turnpike_catalog::{Edit, Error, Protection, Stored, keys};
 use turnpike_model::invoke_config::MAX_AGE_SECONDS;
-use turnpike_observe::log_limiter::LogLimiter;
+use turnpike_observe::job_failed;
 
 /// Mean interval between checks. Intervals vary, so that nodes rarely compete for the same events.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -28,7 +28,6 @@ const BATCH: usize = 1000;
 /// Runs until the node stops.
 pub(crate) async fn run(inner: Arc<Inner>) {
     let mut last_majority = Instant::now();
-    let log = LogLimiter::default();
     while !inner.queue.turns.is_closed() {
         let has_majority = inner.catalog.cluster().health().has_majority;
         if has_majority {
@@ -36,11 +35,8 @@ pub(crate) async fn run(inner: Arc<Inner>) {
         }
         let is_cut_off = last_majority.elapsed() > CUT_OFF + inner.catalog.allowance();
         inner.queue.is_cut_off.store(is_cut_off, Ordering::Relaxed);
-        if has_majority
-            && let Err(error) = take_over(&inner).await
-            && let Some(suppressed) = log.admit()
-        {
-            tracing::warn!(suppressed, %error, "failed to take over asynchronous invocations");
+        if has_majority && let Err(error) = take_over(&inner).await {
+            job_failed!("invocations", %error, "failed to take over asynchronous invocations");
         }
         resume(&inner);
         tokio::time::sleep(INTERVAL.mul_f64(rand::random_range(0.5..1.5))).await;

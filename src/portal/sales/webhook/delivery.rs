@@ -15,6 +15,7 @@ use crate::sales::Sales;
 use crate::types::{LastError, Webhook};
 use turnpike_catalog::{Edit, keys};
 use turnpike_http::client::Destinations;
+use turnpike_observe::job_failed;
 use turnpike_observe::metrics::PORTAL_WEBHOOK_EVENTS;
 
 /// Interval between checks for events. A check reads only the local catalog.
@@ -52,7 +53,7 @@ impl Sales {
     pub(crate) async fn deliver_events(&self, destinations: Destinations) {
         let mut tasks: HashMap<String, JoinHandle<()>> = HashMap::new();
         loop {
-            sleep(POLL_INTERVAL).await;
+            self.catalog.cluster().leader_tick(POLL_INTERVAL).await;
             tasks.retain(|_, task| !task.is_finished());
             for portal in self.led_portals() {
                 if tasks.contains_key(&portal) || !self.has_events(&portal) {
@@ -81,7 +82,7 @@ impl Courier {
     async fn run(mut self) {
         while self.sales.catalog.cluster().leads() && self.sales.has_events(&self.portal) {
             if let Err(error) = self.step().await {
-                tracing::warn!(portal = self.portal, %error, "failed to update a webhook's outbox");
+                job_failed!("portals", portal = self.portal, %error, "failed to update a webhook's outbox");
                 self.back_off();
                 sleep(FIRST_DELAY).await;
             }

@@ -28,6 +28,7 @@ use phase::Phase;
 use turnpike_catalog::{Edit, Stored, beyond_budget, keys};
 use turnpike_cluster::Cluster;
 use turnpike_control::wire::Error;
+use turnpike_observe::job_failed;
 
 /// The pause after a run that has failed, for each attempt so far.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -74,7 +75,8 @@ impl Stacks {
             Err(error) => (Err(error), phase::MAX_ATTEMPTS),
         };
         if let Err(error) = &result {
-            tracing::warn!(
+            job_failed!(
+                "stacks",
                 stack = id,
                 %error,
                 "a stack operation was interrupted; the leader will resume it"

@@ -19,6 +19,7 @@ use crate::metric::MINUTE;
 use crate::metrics::Metrics;
 use turnpike_catalog::{Catalog, keys};
 use turnpike_observe::clock::Clock;
+use turnpike_observe::job_failed;
 
 /// Interval between looks at what is due.
 const TICK: Duration = Duration::from_millis(500);
@@ -52,17 +53,10 @@ impl Evaluator {
         })
     }
 
-    async fn tick(&self) {
-        sleep(TICK).await;
-        while !self.cluster.leads() {
-            sleep(TICK).await;
-        }
-    }
-
     async fn every_minute(&self) {
         let mut evaluated = None;
         loop {
-            self.tick().await;
+            self.cluster.leader_tick(TICK).await;
             let minute = (self.clock.seconds() - DELAY) / MINUTE * MINUTE;
             if evaluated.replace(minute) == Some(minute) {
                 continue;
@@ -80,7 +74,7 @@ impl Evaluator {
     async fn after_changes(self: &Rc<Self>) {
         let (mut seen, busy) = (None, Rc::new(RefCell::new(HashSet::new())));
         loop {
-            self.tick().await;
+            self.cluster.leader_tick(TICK).await;
             let last = self
                 .catalog
                 .read(|documents| documents.pick(&keys::last_alarm_change::<HistoryItem>()));
@@ -171,5 +165,5 @@ impl Evaluator {
 
 /// Logs a failure; the work is tried again when it is next due.
 fn report<T>(result: Result<T, Error>) -> Option<T> {
-    result.inspect_err(|error| tracing::warn!(%error, "failed to process an alarm")).ok()
+    result.inspect_err(|error| job_failed!("alarms", %error, "failed to process an alarm")).ok()
 }

@@ -22,6 +22,7 @@ use super::takeover::take_over;
 use crate::execute::ConnectionRecord;
 use turnpike_catalog::Catalog;
 use turnpike_model::connection::ConnectionId;
+use turnpike_observe::job_failed;
 
 /// Interval between checks for dead nodes.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -147,7 +148,7 @@ impl ReplicaStore {
                 tracing::info!(node, by, "another node has taken over this node's connections")
             }
             Err(error) => {
-                tracing::warn!(node, %error, "can't take over a dead node's connections yet");
+                job_failed!("disconnects", node, %error, "can't take over a dead node's connections yet");
                 return Err(records);
             }
         }

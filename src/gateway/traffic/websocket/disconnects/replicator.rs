@@ -21,6 +21,7 @@ use super::takeover::take_over;
 use super::{Inner, Replicate, replica_node};
 use crate::websocket::replication_log::Changes;
 use turnpike_model::connection::ConnectionId;
+use turnpike_observe::job_failed;
 
 /// Time for which changes are collected before they are replicated.
 const BATCH_DELAY: Duration = Duration::from_millis(100);
@@ -207,7 +208,7 @@ impl Inner {
                 Ok(by) if by != own => return false,
                 Ok(_) => self.begin_next_epoch(epoch),
                 Err(error) => {
-                    tracing::debug!(%error, "this node can't take over its own connections yet");
+                    job_failed!("disconnects", %error, "this node can't take over its own connections yet");
                     return false;
                 }
             }
