@@ -4,7 +4,6 @@
 //! source mappings are in [`pollers`]. They call the outside services through [`Remote`].
 
 pub mod assignment;
-mod backoff;
 pub mod destination;
 mod lease;
 pub mod letters;
@@ -27,9 +26,9 @@ use turnpike_observe::log_event::LogEvent;
 use turnpike_observe::queue::Queue;
 
 pub use assignment::{Job, Work};
-pub use backoff::Backoff;
 pub use lease::Lease;
 pub use remote::{Failure, Remote};
+pub use turnpike_observe::backoff::Backoff;
 
 /// The parts of a node that jobs use.
 #[derive(Clone)]

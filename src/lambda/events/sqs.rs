@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use crate::backoff::Backoff;
+use crate::Backoff;
 use crate::lease::Lease;
 use crate::remote::{Failure, Remote, Reservation, string, take_list};
 use crate::source::{Kind, Resource};

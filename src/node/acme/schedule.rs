@@ -1,14 +1,15 @@
 //! When a certificate is ordered, renewed, tried again, or given up.
 
+use std::time::Duration;
+
 use turnpike_model::certificate::RequestEnd;
+use turnpike_observe::backoff::Backoff;
 
 /// Seconds after the first attempt. The second uses the other kind of challenge.
 const FIRST_PAUSE: i64 = 10;
-/// Seconds after the second attempt. They double with each further one, so that there are at most
-/// five in an hour: that is what Let's Encrypt allows.
-const SECOND_PAUSE: i64 = 5 * 60;
-/// Maximum number of seconds between attempts.
-const MAX_PAUSE: i64 = 6 * 60 * 60;
+/// The pauses from the second attempt on. They double, so that there are at most five attempts in
+/// an hour: that is what Let's Encrypt allows.
+const LATER_PAUSES: Backoff = Backoff::new(Duration::from_mins(5), Duration::from_hours(6));
 /// Seconds after which a request without a certificate is given up, as at AWS.
 const MAX_WAIT: i64 = 72 * 60 * 60;
 /// The lifetime below which a certificate is renewed after half of it, in seconds.
@@ -27,8 +28,7 @@ const MAX_CHECK_INTERVAL: i64 = 24 * 60 * 60;
 pub(super) fn pause(attempts: u32) -> i64 {
     match attempts {
         0 | 1 => FIRST_PAUSE,
-        // Further doublings would only overflow.
-        more => (SECOND_PAUSE << (more - 2).min(16)).min(MAX_PAUSE),
+        more => LATER_PAUSES.nth(more - 2).as_secs().cast_signed(),
     }
 }
 
@@ -117,11 +117,11 @@ mod tests {
             ([-7200, -3600], 0, 0.5, 0),
             ([-7200, -3600], 1, 0.5, 10),
             ([-7200, -3600], 2, 0.5, 300),
-            ([-7200, -3600], 50, 0.5, MAX_PAUSE),
+            ([-7200, -3600], 50, 0.5, pause(u32::MAX)),
         ] {
             assert_eq!(validity.renewal_in(window, early, lot), expected, "{window:?} {early}");
         }
-        assert_eq!([MAX_PAUSE, 58 * DAY].map(|now| validity.is_early(now)), [true, false]);
+        assert_eq!([pause(u32::MAX), 58 * DAY].map(|now| validity.is_early(now)), [true, false]);
     }
 
     #[test]

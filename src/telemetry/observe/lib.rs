@@ -1,6 +1,7 @@
 //! Observability: the clock, every metric, the execution log, access logs, and traces of requests.
 
 pub mod access_log;
+pub mod backoff;
 pub mod cache_sample;
 pub mod clock;
 pub mod connection_metrics;

@@ -4,32 +4,31 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
+use turnpike_observe::backoff::Backoff;
 use turnpike_observe::clock::Clock;
 
-/// Factor by which the backoff grows with each retry.
-const GROWTH: u32 = 4;
-/// Maximum backoff, before jitter.
-const MAX_BACKOFF: Duration = Duration::from_secs(10);
+/// The pauses before jitter.
+const BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(200), Duration::from_secs(10)).with_growth(4.0);
 
 /// The retries that are left for one call.
 #[derive(Clone, Debug)]
 pub struct Retries {
     left: u32,
-    backoff: Duration,
+    used: u32,
     max_retry_after: Duration,
 }
 
 impl Retries {
     /// For a call that a request may be waiting for, such as a fetch of credentials.
-    pub const INTERACTIVE: Self = Self::new(2, 200, 3);
+    pub const INTERACTIVE: Self = Self::new(2, 3);
     /// For a call in the background, such as a step of a stack.
-    pub const BACKGROUND: Self = Self::new(4, 200, 30);
+    pub const BACKGROUND: Self = Self::new(4, 30);
     /// For a delivery of logs or traces, which no caller waits for.
-    pub const EXPORT: Self = Self::new(4, 200, 300);
+    pub const EXPORT: Self = Self::new(4, 300);
 
-    const fn new(left: u32, backoff_millis: u64, max_retry_after_seconds: u64) -> Self {
-        let backoff = Duration::from_millis(backoff_millis);
-        Self { left, backoff, max_retry_after: Duration::from_secs(max_retry_after_seconds) }
+    const fn new(left: u32, max_retry_after_seconds: u64) -> Self {
+        Self { left, used: 0, max_retry_after: Duration::from_secs(max_retry_after_seconds) }
     }
 
     /// Waits before the next attempt, and returns `true`; or returns `false` at once if no retry
@@ -44,8 +43,8 @@ impl Retries {
     /// gets jitter too: nodes that were throttled together must not return together.
     fn next_pause(&mut self, retry_after: Option<Duration>, jitter: f64) -> Option<Duration> {
         self.left = self.left.checked_sub(1)?;
-        let backoff = self.backoff;
-        self.backoff = MAX_BACKOFF.min(backoff * GROWTH);
+        let backoff = BACKOFF.nth(self.used);
+        self.used += 1;
         let asked = retry_after.unwrap_or_default().min(self.max_retry_after);
         Some(asked.max(backoff * 3 / 4) + (backoff / 2).mul_f64(jitter))
     }

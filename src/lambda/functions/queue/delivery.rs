@@ -18,11 +18,10 @@ use turnpike_catalog::{Edit, Error, keys};
 use turnpike_model::arn;
 use turnpike_model::function::LATEST;
 use turnpike_model::invoke_config::{EventInvokeConfig, MAX_AGE_SECONDS, MAX_RETRIES};
+use turnpike_observe::backoff::Backoff;
 
-/// Delay before the first retry of a throttled event; it doubles with each further retry.
-const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
-/// Maximum delay between retries of a throttled event.
-const MAX_BACKOFF: Duration = Duration::from_secs(300);
+/// The pauses after a postponed attempt, and between attempts to reach a destination.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(300));
 /// Delay before a failed commit or read is repeated.
 const PAUSE: Duration = Duration::from_secs(1);
 /// Maximum number of attempts to send a record to a destination: about four minutes.
@@ -87,7 +86,7 @@ async fn deliver(inner: &Arc<Inner>, id: &str, mut is_new: bool) {
     // The clock of the previous owner may have been ahead.
     let remaining = u64::try_from(found.value.due - inner.clock.millis()).unwrap_or_default();
     sleep(Duration::from_millis(remaining).min(inner.settings.retry_after * MAX_RETRIES)).await;
-    let mut backoff = INITIAL_BACKOFF;
+    let mut backoff = BACKOFF;
     loop {
         // Another node may have taken the event over while this node was down or cut off.
         while !std::mem::take(&mut is_new) && inner.catalog.fresh().await.is_err() {
@@ -115,11 +114,13 @@ async fn deliver(inner: &Arc<Inner>, id: &str, mut is_new: bool) {
                 continue;
             }
             Attempt::Postponed => {
-                let delay = backoff.mul_f64(rand::random_range(0.5..1.0));
+                // The pause grows only if it has run out.
+                let mut longer = backoff;
+                let delay = longer.pause();
                 tokio::select! {
                     () = member.released().notified() => {}
                     () = inner.queue.released.notified() => {}
-                    () = sleep(delay) => backoff = (backoff * 2).min(MAX_BACKOFF),
+                    () = sleep(delay) => backoff = longer,
                 }
                 continue;
             }
@@ -251,7 +252,7 @@ async fn conclude(inner: &Arc<Inner>, outcome: &Outcome) {
                 record_event(outcome.pending.name(), "undeliverable");
                 break;
             }
-            sleep(INITIAL_BACKOFF * (1 << (attempt - 1))).await;
+            sleep(BACKOFF.nth(attempt - 1)).await;
         }
     }
 }

@@ -15,6 +15,7 @@ use crate::sales::Sales;
 use crate::types::{LastError, Webhook};
 use turnpike_catalog::{Edit, keys};
 use turnpike_http::client::Destinations;
+use turnpike_observe::backoff::Backoff;
 use turnpike_observe::job_failed;
 use turnpike_observe::metrics::PORTAL_WEBHOOK_EVENTS;
 
@@ -42,7 +43,7 @@ struct Courier {
     portal: String,
     /// The revision of the settings at the last attempt. A change ends the backoff.
     revision: u64,
-    failures: u32,
+    backoff: Backoff,
     next_attempt: Instant,
     /// The event after which the next attempt starts.
     skipped: Option<String>,
@@ -64,7 +65,7 @@ impl Sales {
                     destinations: destinations.clone(),
                     portal: portal.clone(),
                     revision: 0,
-                    failures: 0,
+                    backoff: Backoff::new(FIRST_DELAY, MAX_DELAY),
                     next_attempt: Instant::now(),
                     skipped: None,
                 };
@@ -83,7 +84,7 @@ impl Courier {
         while self.sales.catalog.cluster().leads() && self.sales.has_events(&self.portal) {
             if let Err(error) = self.step().await {
                 job_failed!("portals", portal = self.portal, %error, "failed to update a webhook's outbox");
-                self.back_off();
+                self.next_attempt = Instant::now() + self.backoff.pause();
                 sleep(FIRST_DELAY).await;
             }
         }
@@ -97,7 +98,8 @@ impl Courier {
         };
         self.drop_old().await?;
         if std::mem::replace(&mut self.revision, revision) != revision {
-            (self.failures, self.next_attempt, self.skipped) = (0, Instant::now(), None);
+            self.backoff.reset();
+            (self.next_attempt, self.skipped) = (Instant::now(), None);
         }
         if webhook.is_disabled || Instant::now() < self.next_attempt {
             sleep(POLL_INTERVAL).await;
@@ -132,18 +134,17 @@ impl Courier {
         let status = keys::portal_delivery_error::<LastError>(&self.portal);
         let Err(Failure { message, retry_after, is_gone }) = sent else {
             self.count("delivered", 1);
-            self.failures = 0;
+            self.backoff.reset();
             let delivered = keys::portal_event::<Event>(&self.portal, &event.id);
             return self.commit(Edit::new().discard(&delivered).discard(&status)).await;
         };
         self.count("failed", 1);
-        self.back_off();
         self.next_attempt =
-            self.next_attempt.max(Instant::now() + retry_after.min(MAX_RETRY_AFTER));
+            Instant::now() + self.backoff.pause().max(retry_after.min(MAX_RETRY_AFTER));
         if is_gone {
             self.disable().await?;
         }
-        if self.failures >= FAILURES_IN_ORDER {
+        if self.backoff.failures() >= FAILURES_IN_ORDER {
             self.skipped = Some(event.id.clone());
         }
         if self.sales.value(&status)?.is_some_and(|known| known.message == message) {
@@ -165,13 +166,6 @@ impl Courier {
             webhook.is_disabled = true;
         }
         self.commit(Edit::new().update(&key, &found, &shop)).await
-    }
-
-    fn back_off(&mut self) {
-        let delay = FIRST_DELAY.saturating_mul(2_u32.saturating_pow(self.failures));
-        let jitter = rand::random_range(0.75..=1.0);
-        self.next_attempt = Instant::now() + delay.min(MAX_DELAY).mul_f64(jitter);
-        self.failures = self.failures.saturating_add(1);
     }
 
     /// Drops the events that exceed the retention time or the outbox's capacity.

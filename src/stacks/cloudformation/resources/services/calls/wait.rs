@@ -6,6 +6,7 @@ use super::errors::{has_code, is_throttled, is_unclear};
 use crate::handler::Step;
 use turnpike_aws::client::Retries;
 use turnpike_control::wire::Error;
+use turnpike_observe::backoff::Backoff;
 
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const MAX_PAUSE: Duration = Duration::from_secs(5);
@@ -17,11 +18,11 @@ const MAX_THROTTLING: i64 = 120_000;
 const MAX_LOCK: i64 = 300_000;
 
 /// Pauses that grow.
-pub(crate) struct Wait(Duration);
+pub(crate) struct Wait(Backoff);
 
 impl Wait {
     pub(crate) fn new() -> Self {
-        Self(FIRST_PAUSE)
+        Self(Backoff::new(FIRST_PAUSE, MAX_PAUSE).with_growth(1.5))
     }
 
     /// Fails once the step has taken too long, or another node has taken over. A cancellation does not
@@ -33,8 +34,7 @@ impl Wait {
                 "The resource did not stabilize within {MAX_HOURS} hours."
             )));
         }
-        tokio::time::sleep(self.0).await;
-        self.0 = MAX_PAUSE.min(self.0 * 3 / 2);
+        tokio::time::sleep(self.0.pause()).await;
         Ok(())
     }
 }
