@@ -9,8 +9,9 @@ use turnpike_aws::client::{Aws, Input, Place};
 use turnpike_cloudwatch::alarms::{Action, Evaluator, Failure, Notification, Notifier};
 use turnpike_http::client::Destinations;
 use turnpike_http::client::http1::Client;
+use turnpike_http::client::webhook;
 use turnpike_model::id::{ApiId, StageName};
-use turnpike_rollouts::{Order, Rollouts, webhook};
+use turnpike_rollouts::{Order, Rollouts};
 
 /// Timeout for SNS's answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -54,9 +55,9 @@ impl Notifier for Actions {
                     self.publish(topic, region, notification).await.map_err(passing)
                 }
                 Action::Webhook(url) => {
-                    webhook::post(&self.destinations, url, &notification.message)
+                    webhook::notify(&self.destinations, url, notification.message.to_string())
                         .await
-                        .map_err(|error| passing(super::errors::chain(&error)))
+                        .map_err(passing)
                 }
                 Action::Unavailable => Err(Failure {
                     why: "Turnpike does not support actions of this service.".to_owned(),

@@ -31,7 +31,7 @@ pub mod timeline;
 mod turn;
 mod view;
 mod warnings;
-pub mod webhook;
+mod webhook;
 
 /// The release level from which on nodes keep what a rollout adds to a stage.
 pub const ROLLOUT_LEVEL: u32 = 2;

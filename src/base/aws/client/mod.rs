@@ -57,8 +57,9 @@ pub use environment::Environment;
 pub use operation::Operation;
 pub use private_target::PrivateTarget;
 pub use reachable::{Reachable, STREAMING_PATH};
-pub use retry::{Retries, retry_after};
+pub use retry::Retries;
 pub use session::Session;
+pub use turnpike_http::client::retry_after;
 pub use uri::{AwsUri, Callee, Place, Style, is_name_byte};
 
 /// Signs calls of AWS services. Cheap to clone; all workers share its credentials.

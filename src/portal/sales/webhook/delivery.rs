@@ -7,14 +7,14 @@ use std::time::Duration;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep};
 
-use super::request::{self, Failure};
-use super::{Event, PREVIOUS_SECRET, SECRET};
+use super::{Event, PREVIOUS_SECRET, SECRET, request};
 use crate::error::Result;
 use crate::records::Shop;
 use crate::sales::Sales;
 use crate::types::{LastError, Webhook};
 use turnpike_catalog::{Edit, keys};
 use turnpike_http::client::Destinations;
+use turnpike_http::client::webhook::Failure;
 use turnpike_observe::backoff::Backoff;
 use turnpike_observe::job_failed;
 use turnpike_observe::metrics::PORTAL_WEBHOOK_EVENTS;
@@ -132,7 +132,7 @@ impl Courier {
             _ => Err("the secret cannot be decrypted; rotate it".into()),
         };
         let status = keys::portal_delivery_error::<LastError>(&self.portal);
-        let Err(Failure { message, retry_after, is_gone }) = sent else {
+        let Err(Failure { message, retry_after, status: responded }) = sent else {
             self.count("delivered", 1);
             self.backoff.reset();
             let delivered = keys::portal_event::<Event>(&self.portal, &event.id);
@@ -141,7 +141,8 @@ impl Courier {
         self.count("failed", 1);
         self.next_attempt =
             Instant::now() + self.backoff.pause().max(retry_after.min(MAX_RETRY_AFTER));
-        if is_gone {
+        // 410 Gone: the receiver wants no more events.
+        if responded == Some(410) {
             self.disable().await?;
         }
         if self.backoff.failures() >= FAILURES_IN_ORDER {
