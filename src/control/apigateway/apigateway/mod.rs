@@ -81,7 +81,7 @@ pub use trust_stores::trust_store;
 pub use usage::usage_report;
 
 /// This service. It matches every call, so it is added first. Its state is the data plane's invoker.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service::API_GATEWAY,
     prefix: "apigateway",
     matches: |_| true,

@@ -60,7 +60,7 @@ pub use auto_deploy::resume as resume_auto_deploy;
 pub use portal_stages::add_portal_stage;
 
 /// This service. V1's paths don't start with `/v2`, but both sign as the same service.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     matches: |call| call.path.trim_start_matches('/').split('/').next() == Some("v2"),
     protocol: &Rest { translate: Error::in_v2, nests_input: false, ..apigateway::PROTOCOL },
     operations: operations::OPERATIONS,

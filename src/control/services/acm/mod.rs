@@ -27,7 +27,7 @@ use turnpike_model::arn;
 use turnpike_model::certificate::ImportedCertificate;
 
 /// This service.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service { name: "acm", skew_minutes: 5 },
     prefix: "acm",
     matches: |call| operation(call).is_some(),

@@ -16,7 +16,7 @@ use turnpike_control::{Context, Control, Service};
 use turnpike_identity::sigv4;
 
 /// This service.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service { name: "cloudtrail", skew_minutes: 5 },
     prefix: "cloudtrail",
     matches: |call| operation(call).is_some(),

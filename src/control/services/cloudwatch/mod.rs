@@ -21,7 +21,7 @@ use turnpike_control::{Context, Control, Operation, Parsed, Route, Service, is_l
 use turnpike_identity::sigv4;
 
 /// This service.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service { name: "monitoring", skew_minutes: 15 },
     prefix: "cloudwatch",
     matches: |call| Protocol::of(call).is_some(),

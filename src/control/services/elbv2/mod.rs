@@ -43,7 +43,7 @@ const XML: Protocol = Protocol {
 const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// This service. It shares its path with STS, and is added after it, with a [`State`].
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service { name: NAME, skew_minutes: 15 },
     prefix: NAME,
     matches: is_meant,

@@ -53,7 +53,7 @@ const XML: Protocol =
     Protocol { namespace: "https://iam.amazonaws.com/doc/2010-05-08/", version: "2010-05-08" };
 
 /// This service. It shares its path with STS, and is added after it.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service::IAM,
     prefix: "iam",
     matches: is_meant,

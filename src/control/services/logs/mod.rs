@@ -26,7 +26,7 @@ use turnpike_logs::Logs;
 use turnpike_model::logs::LogGroup;
 
 /// This service.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service { name: "logs", skew_minutes: 5 },
     prefix: "logs",
     matches: |call| protocol::operation(call).is_some(),

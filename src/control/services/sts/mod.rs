@@ -28,7 +28,7 @@ const XML: Protocol =
     Protocol { namespace: "https://sts.amazonaws.com/doc/2011-06-15/", version: "2011-06-15" };
 
 /// This service. It serves the calls to `/` that no service added later matches.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service::STS,
     prefix: "sts",
     matches: |call| call.path.trim_matches('/').is_empty(),

@@ -40,7 +40,7 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_PAGE: usize = 100;
 
 /// This service. It is added with a [`State`].
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service { name: "wafv2", skew_minutes: 5 },
     prefix: "wafv2",
     matches: |call| operation(call).is_some(),

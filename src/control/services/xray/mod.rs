@@ -19,7 +19,7 @@ use turnpike_model::rest::Strings;
 use turnpike_model::sampling::{self, DEFAULT_RULE, SamplingRule};
 
 /// This service.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service { name: "xray", skew_minutes: 5 },
     prefix: "xray",
     matches: |call| {

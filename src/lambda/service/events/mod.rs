@@ -27,7 +27,7 @@ use turnpike_identity::sigv4;
 use turnpike_model::json::{items, text};
 
 /// This service.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service { name: "events", skew_minutes: 5 },
     prefix: "events",
     matches: |call| operation(call).is_some(),

@@ -45,7 +45,7 @@ pub use layers::supplied as supplied_layers;
 const MAX_REQUEST: usize = MAX_EVENT + 1024 * 1024;
 
 /// This service.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service::LAMBDA,
     prefix: "lambda",
     matches: is_meant,

@@ -13,7 +13,7 @@ use turnpike_control::{Context, Service};
 use turnpike_identity::sigv4;
 
 /// This service.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service { name: "ecr", skew_minutes: 5 },
     prefix: "ecr",
     matches: |call| operation(call).is_some(),

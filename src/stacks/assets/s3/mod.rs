@@ -38,7 +38,7 @@ pub const MAX_OBJECT: usize = 128 << 20;
 const MAX_DOCUMENT: usize = 2 << 20;
 
 /// This service.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service::S3,
     prefix: "s3",
     matches: address::is_meant,

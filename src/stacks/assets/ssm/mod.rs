@@ -22,7 +22,7 @@ use turnpike_identity::sigv4;
 use turnpike_model::arn;
 
 /// This service.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service { name: "ssm", skew_minutes: 5 },
     prefix: "ssm",
     matches: protocol::matches,

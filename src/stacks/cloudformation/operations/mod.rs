@@ -32,7 +32,7 @@ const XML: Protocol = Protocol {
 };
 
 /// This service. Its state is an `Arc<Stacks>`.
-pub const SERVICE: Service = Service {
+pub static SERVICE: Service = Service {
     signature: sigv4::Service { name: "cloudformation", skew_minutes: 15 },
     prefix: "cloudformation",
     matches: |call| call.path == "/" && call.scope().as_deref() == Some("cloudformation"),
