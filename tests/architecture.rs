@@ -88,7 +88,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "documents",
             "shelf",
             "disk",
-            "clock codec feed level samples secret start_error state_lock transaction",
+            "clock codec feed level samples secret start_error state_lock tasks transaction",
             "self",
         ],
     ),

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use crate::network::Introduction;
 use crate::node::{Inner, Progress};
 use crate::read::{self, ReadError};
+use crate::tasks;
 
 /// Maximum wait for members before 0.4.0 to reach this node. They depend on DNS, and Kubernetes
 /// caches its records for up to 30 seconds.
@@ -28,7 +29,7 @@ pub(crate) async fn wait(inner: Arc<Inner>) -> Result<bool, ReadError> {
     }
     if !has_caught_up {
         *inner.progress.lock() = Progress::Alone;
-        tokio::spawn(watch(Arc::downgrade(&inner)));
+        tasks::spawn(watch(Arc::downgrade(&inner)));
     }
     Ok(has_caught_up)
 }

@@ -19,6 +19,7 @@ use crate::NodeId;
 use crate::network::{Append, Heartbeat, PreVote, To};
 use crate::node::{Inner, is_majority};
 use crate::raft::{LogId, SeededRandom, Vote};
+use crate::tasks;
 
 /// Interval between a learner's checks whether it has become a voter.
 const LEARNER_INTERVAL: Duration = Duration::from_millis(500);
@@ -130,11 +131,11 @@ pub(crate) async fn send_heartbeats(inner: Weak<Inner>) {
         for node in voters.into_iter().filter(|node| is_leader && !is_muted && is_due(node)) {
             let (asked, _) = check.get_or_insert_with(|| {
                 let inner = Arc::clone(&inner);
-                (Instant::now(), tokio::spawn(async move { inner.vote().await }))
+                (Instant::now(), tasks::spawn(async move { inner.vote().await }))
             });
             let writing = Duration::from_secs(inner.writing_bytes.load(Ordering::Relaxed) as u64);
             if asked.elapsed() < DISK_TIMEOUT + inner.allowance() + writing / MIN_WRITE_SPEED {
-                tokio::spawn(send_heartbeat(Arc::clone(&inner), node, vote));
+                tasks::spawn(send_heartbeat(Arc::clone(&inner), node, vote));
             }
         }
         drop(inner);

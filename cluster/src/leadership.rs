@@ -20,6 +20,7 @@ use crate::NodeId;
 use crate::network::{Elect, LetGo, Ping, SendError, To};
 use crate::node::Inner;
 use crate::raft::Vote;
+use crate::tasks;
 
 /// Interval between checks of the leader's process.
 const CHECK_INTERVAL: Duration = Duration::from_millis(150);
@@ -93,7 +94,7 @@ async fn ask(inner: &Arc<Inner>, voters: Vec<NodeId>, request: LetGo) -> usize {
         .filter_map(|node| Some((node, inner.address_of(node)?)))
         .map(|(node, address)| {
             let (inner, request) = (Arc::clone(inner), request.clone());
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 let sent = inner.peers.send(To::node(node, &address), &request, 2 * ANSWER_TIMEOUT);
                 sent.await.unwrap_or(false)
             })

@@ -75,6 +75,7 @@ mod frames;
 mod samples;
 mod shelf;
 mod state_lock;
+mod tasks;
 
 #[cfg(test)]
 mod simulation;

@@ -18,6 +18,7 @@ use crate::network::{
 use crate::node::Inner;
 use crate::proposal::{self, Failure};
 use crate::raft::{Command, Member, Outcome};
+use crate::tasks;
 use crate::{Index, NodeId, leadership, read, replacement, upgrade};
 
 /// Interval between checks for an unfinished joint change.
@@ -130,7 +131,7 @@ pub(crate) async fn statuses(inner: &Arc<Inner>) -> Vec<MemberStatus> {
         .map(|(id, member)| {
             let strong = Arc::clone(inner);
             let address = member.address.clone();
-            let telling = tokio::spawn(async move {
+            let telling = tasks::spawn(async move {
                 tokio::join!(
                     applied_by(&strong, id, &address),
                     upgrade::level_of(&strong, id, &address)

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use openraft::ServerState;
 use parking_lot::{Mutex, RwLock};
 use tokio::runtime::{Handle, Runtime};
@@ -186,7 +187,10 @@ impl Inner {
         &self,
         task: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
-        self.handle.spawn(task).await.ok()
+        // With one type of task for all results, tokio's task code is compiled once.
+        let (sender, result) = oneshot::channel();
+        self.handle.spawn(task.map(|value| drop(sender.send(value))).boxed());
+        result.await.ok()
     }
 
     /// Stops Raft and everything that waits for it.

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use crate::network::{Introduction, Ping, Probe, Report, To};
 use crate::node::{Inner, Probed, Progress};
+use crate::tasks;
 use crate::{NodeId, health};
 
 /// Interval between probes of a member. Probes overlap, so the interval between responses does not
@@ -35,7 +36,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         inner.probed.lock().retain(|node, _| is_member(*node));
 
         for node in inner.probed_ids().into_iter().filter(|node| !hides_from(&inner, *node)) {
-            tokio::spawn(probe(Arc::clone(&inner), node));
+            tasks::spawn(probe(Arc::clone(&inner), node));
         }
         let others = members.iter().copied().filter(|node| *node != inner.id());
         let has_list = monitors.contains(&inner.id()) && monitors.len() < members.len();
@@ -77,7 +78,7 @@ async fn probe(inner: Arc<Inner>, node: NodeId) {
             let (inner, address) = (Arc::clone(&inner), address.clone());
             let ping =
                 async move { inner.peers.send(To::node(node, &address), &Ping(), TIMEOUT).await };
-            tokio::spawn(ping);
+            tasks::spawn(ping);
             None
         }
         Ok(None) => return,

@@ -16,6 +16,7 @@ use tokio::sync::{Semaphore, mpsc};
 use crate::network::{Observation, Observe, ReadIndex, To};
 use crate::node::{Inner, Reader, is_majority};
 use crate::raft::{Member, Vote};
+use crate::tasks;
 use crate::{Index, NodeId};
 
 /// Maximum number of readers that wait for a round.
@@ -54,7 +55,7 @@ pub(crate) async fn run(inner: std::sync::Weak<Inner>, mut readers: mpsc::Receiv
             round.push(next);
         }
         let Some(inner) = inner.upgrade() else { return };
-        let running = tokio::spawn(async move {
+        let running = tasks::spawn(async move {
             let index = catch_up(&inner).await;
             for reader in round {
                 let _ = reader.send(index);

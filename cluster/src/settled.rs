@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use crate::network::{Settle, To};
 use crate::node::{Inner, Progress};
 use crate::raft::Member;
+use crate::tasks;
 use crate::{Index, NodeId};
 
 /// Maximum time by which a member's transfer extends the wait for it. Clients commonly give up after
@@ -30,7 +31,7 @@ pub(crate) async fn settled(inner: &Arc<Inner>, index: Index, within: Duration) 
     let others = inner.members().into_iter().filter(|(node, _)| *node != inner.id());
     let asked: Vec<_> = others
         .map(|(node, member)| {
-            (node, tokio::spawn(ask_settled(Arc::clone(inner), node, member, index, within)))
+            (node, tasks::spawn(ask_settled(Arc::clone(inner), node, member, index, within)))
         })
         .collect();
     let mut settled = Settled::default();

@@ -16,6 +16,7 @@ use crate::network::{
     Addresses, AskRun, Here, Introduction, Location, To, Whereabouts, is_host_name, reachable,
 };
 use crate::node::Inner;
+use crate::tasks;
 use crate::{NodeId, disk};
 
 /// The file with the monitors' last known addresses. After a rolling restart, DNS may have outdated
@@ -114,7 +115,7 @@ fn announce(inner: &Arc<Inner>, seeds: &[String], round: usize) {
     }
     let members = members.into_iter().filter_map(|it| Some((Some(it), inner.address_of(it)?)));
     for (node, address) in members.chain(places.into_iter().map(|address| (None, address))) {
-        tokio::spawn(announce_at(Arc::clone(inner), node, address, missing.clone()));
+        tasks::spawn(announce_at(Arc::clone(inner), node, address, missing.clone()));
     }
 }
 
@@ -156,7 +157,7 @@ pub(crate) fn respond(
     }
     let (node, location) = (inner.id(), inner.location.lock().clone());
     if from != node {
-        tokio::spawn(async move { locate(&inner, from, &theirs).await });
+        tasks::spawn(async move { locate(&inner, from, &theirs).await });
     }
     Whereabouts { node, location, others }
 }

@@ -21,6 +21,7 @@ use turnpike_http::client_stream::ClientStream;
 use turnpike_http::memory::Holder;
 use turnpike_http::server::{self, Opened, Proxied, ReadTimeouts, Shedder, Timeouts, WorkerSetup};
 use turnpike_http::{memory, usage};
+use turnpike_observe::tasks;
 use turnpike_traffic::ingress::Listener;
 
 /// Timeout for the head of a request.
@@ -91,7 +92,7 @@ impl Acceptor {
             Rc::new(listener.map_err(|()| io::Error::other("failed to set up the routes"))?);
         let timeouts = Timeouts { read, idle: KEEP_ALIVE };
         let server = Rc::new(server::Server::new(timeouts, shared.clock.clone()));
-        tokio::task::spawn_local(follow_drains(Rc::clone(&server), shared.service.clone()));
+        tasks::spawn_local(follow_drains(Rc::clone(&server), shared.service.clone()));
         let proxies = ProxyCheck::new(proxies, role.serves_apis());
         let handshakes = tls.map(Handshakes::new);
         Ok(Box::new(Worker { reserve, proxies, handshakes, server, listener }))

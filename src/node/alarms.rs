@@ -11,6 +11,7 @@ use turnpike_http::client::Destinations;
 use turnpike_http::client::http1::Client;
 use turnpike_http::client::webhook;
 use turnpike_model::id::{ApiId, StageName};
+use turnpike_observe::tasks;
 use turnpike_rollouts::{Order, Rollouts};
 
 /// Timeout for SNS's answer.
@@ -32,7 +33,7 @@ pub(super) fn start(shared: &Shared, destinations: Destinations) {
             rollouts: shared.rollouts.clone(),
         }),
     };
-    actix_web::rt::spawn(evaluator.run());
+    tasks::spawn_local(evaluator.run());
 }
 
 struct Actions {

@@ -14,6 +14,7 @@ use turnpike_audit::{Bucket, Delivery, Expected, File};
 use turnpike_aws::client::{Aws, Input, Place};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_http::client::http1::Client;
+use turnpike_observe::tasks;
 
 /// Timeout for writing a file.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -32,7 +33,7 @@ pub(super) fn start(shared: &Shared, config: &Config) {
             None => Box::new(S3 { aws, client, region: config.region.clone() }),
         },
     };
-    actix_web::rt::spawn(delivery.run());
+    tasks::spawn_local(delivery.run());
 }
 
 /// Tells `turnpike audit verify` what a bucket must have.

@@ -31,6 +31,7 @@ use super::figures::Figures;
 use super::listeners::Sockets;
 use super::telemetry::Telemetry;
 use super::{Backends, Config, Error, backends, request_traces, service_proxy, stages};
+use turnpike_observe::tasks;
 
 /// Maximum number of threads that compile stages.
 const MAX_COMPILING: usize = 4;
@@ -177,7 +178,7 @@ fn balancers(config: &Config, catalog: &Catalog, clock: &Clock, tls: &Upstream) 
     let pools = Pools::new(Backends { destinations, ..config.backends.clone() });
     let balancers = Balancers::new(catalog.clone(), pools, clock.clone());
     let (checked, tls) = (balancers.clone(), Arc::clone(tls.plain()));
-    Arbiter::new().spawn_fn(|| drop(actix_web::rt::spawn(checked.check_health(tls))));
+    Arbiter::new().spawn_fn(|| drop(tasks::spawn_local(checked.check_health(tls))));
     balancers
 }
 
@@ -194,7 +195,7 @@ pub(super) fn reach(
     let aws = telemetry.aws.clone();
     aws.bridge_account(&config.account);
     if config.functions.is_some() || config.aws_endpoint.is_some() {
-        actix_web::rt::spawn(aws.clone().report_accounts());
+        tasks::spawn_local(aws.clone().report_accounts());
     }
     let scope = ArnScope { account: config.account.clone(), region: config.region.clone() };
     let start = |settings: FunctionSettings| {

@@ -10,6 +10,7 @@ use turnpike_events::assignment::Assigner;
 use turnpike_events::pollers::Pollers;
 use turnpike_events::triggers::Triggers;
 use turnpike_events::{Services, Work, letters};
+use turnpike_observe::tasks;
 
 /// All kinds of jobs.
 fn work(services: &Services) -> Vec<Box<dyn Work>> {
@@ -40,11 +41,11 @@ impl Events {
         thread.spawn_fn(move || {
             let work = services.as_ref().map(work).unwrap_or_default();
             if let Some(services) = services {
-                actix_web::rt::spawn(letters::run(services));
+                tasks::spawn_local(letters::run(services));
             }
             let stopping = Box::pin(async { stopping.await.unwrap_or_default() });
             let running = Assigner::new(catalog, functions, work).run(stopping);
-            actix_web::rt::spawn(async move {
+            tasks::spawn_local(async move {
                 running.await;
                 let _ = report.send(());
             });

@@ -8,6 +8,7 @@ use turnpike_cluster::{Cluster, Message, SendError};
 
 use turnpike_control::wire::{Answer, Error};
 use turnpike_observe::failures::{Failure, MAX_PER_STAGE, RecentFailures};
+use turnpike_observe::tasks;
 use turnpike_traffic::execute::explain::Explain;
 use turnpike_traffic::stage::Directory;
 
@@ -84,7 +85,7 @@ pub(super) fn serve(cluster: &Cluster, explain: &Explain, directory: Directory) 
         async move { json }
     });
     let explain = explain.clone();
-    actix_web::rt::spawn(async move {
+    tasks::spawn_local(async move {
         loop {
             tokio::time::sleep(LOG_INTERVAL).await;
             explain.failure_log().flush();

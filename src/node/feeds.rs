@@ -22,6 +22,7 @@ use turnpike_control::wire::Error;
 use turnpike_http::memory::{Place, Places};
 use turnpike_http::server::Inbound;
 use turnpike_identity::principal::{Kind, Principal};
+use turnpike_observe::tasks;
 
 /// Maximum size of a message to a client, in bytes.
 pub const MAX_MESSAGE: usize = 4 << 20;
@@ -141,7 +142,7 @@ impl Actor for Feed {
         if let Some(messages) = self.messages.take() {
             // In a task of its own, so that a paused feed is never in the middle of a search.
             let (messages, pump) = relay(messages);
-            tokio::task::spawn_local(pump);
+            tasks::spawn_local(pump);
             context.add_stream(messages.or(Err(Error::internal())));
         }
         context.add_stream(stream::iter(self.stopping.take()).then(async |mut stopping| {

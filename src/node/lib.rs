@@ -58,6 +58,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Arbiter;
+use futures_util::future::LocalBoxFuture;
 use tokio::time::{Instant, timeout_at};
 use turnpike_cluster::Cluster;
 
@@ -80,6 +81,7 @@ use service::Service;
 use shared::Shared;
 use shutdown::{Signals, Urgency};
 use telemetry::Telemetry;
+use turnpike_observe::tasks;
 
 pub use acme::{Authority, ExternalAccount};
 pub use config::{Config, Error as ConfigError, Options, Proxies, TelemetryConfig, Tls};
@@ -173,7 +175,14 @@ impl Node {
 
     /// Starts a node. Runs in an actix system, and returns when the node serves. Ports come first:
     /// one that is taken is found before anything is made.
-    pub async fn start_with(config: Config, options: Options) -> Result<Self, Error> {
+    pub fn start_with(
+        config: Config,
+        options: Options,
+    ) -> LocalBoxFuture<'static, Result<Self, Error>> {
+        Box::pin(Self::assemble(config, options))
+    }
+
+    async fn assemble(config: Config, options: Options) -> Result<Self, Error> {
         let (recorder, ports) = (Recorder::install()?, listeners::bind(&config, &options)?);
         let (clock, admin, owner) = (Clock::system(), ports.admin_address()?, owner(&config));
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
@@ -239,7 +248,11 @@ impl Node {
     ///
     /// A node that is to leave the cluster for good does so last of all. One that the cluster lets
     /// go ends in the same way, and that is an error.
-    pub async fn run(mut self) -> Result<(), Error> {
+    pub fn run(self) -> LocalBoxFuture<'static, Result<(), Error>> {
+        Box::pin(self.serve())
+    }
+
+    async fn serve(mut self) -> Result<(), Error> {
         systemd::ready(self.cluster.id());
         let ended = tokio::select! {
             urgency = self.signals.received() => Ok(urgency),
@@ -331,7 +344,7 @@ async fn secrets(
 ) -> Result<(Encryption, Root, Iam), Error> {
     let encryption = Encryption::start(config.encryption_key.clone(), cluster, catalog).await?;
     let root = credentials::root(config, catalog).await?;
-    actix_web::rt::spawn(encryption.clone().renew());
+    tasks::spawn_local(encryption.clone().renew());
     let iam = root.identities(config, catalog, clock);
     Ok((encryption, root, iam))
 }
@@ -352,20 +365,20 @@ fn open(
 
 /// Starts the work that no request asks for.
 fn start_tasks(shared: &Shared, config: &Config, orphans: OrphanedConnections) {
-    actix_web::rt::spawn(orphans.run(shared.execute()));
-    actix_web::rt::spawn(shared.figures.clone().upkeep());
-    actix_web::rt::spawn(Arc::clone(&shared.stacks).run(shared.cluster.clone()));
+    tasks::spawn_local(orphans.run(shared.execute()));
+    tasks::spawn_local(shared.figures.clone().upkeep());
+    tasks::spawn_local(Arc::clone(&shared.stacks).run(shared.cluster.clone()));
     functions::tell(&shared.cluster, shared.reach.lambda.functions());
     let outbound = turnpike_upgrade::Outbound {
         destinations: config.destinations.clone(),
         reaches_private_apis: config.integrations_reach_private_apis,
         listeners: None,
     };
-    actix_web::rt::spawn(origins::log_stopped_apis(shared.control.catalog.clone(), outbound));
+    tasks::spawn_local(origins::log_stopped_apis(shared.control.catalog.clone(), outbound));
     alarms::start(shared, config.destinations.clone());
     audit::start(shared, config);
     let sales = turnpike_sales::Sales::new(shared.control.catalog.clone(), shared.clock.clone());
-    actix_web::rt::spawn(sales.run(config.destinations.clone()));
+    tasks::spawn_local(sales.run(config.destinations.clone()));
 }
 
 /// Whose APIs these are.

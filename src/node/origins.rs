@@ -12,6 +12,7 @@ use super::reports;
 use turnpike_catalog::{Catalog, Edit, Error, keys};
 use turnpike_model::rest::behavior::Origins;
 use turnpike_observe::job_failed;
+use turnpike_observe::tasks;
 use turnpike_upgrade::{Evidence, Inventory, Outbound, Release, stopped_apis};
 
 /// Interval between attempts to store the origins.
@@ -40,7 +41,7 @@ pub(super) async fn start(catalog: &Catalog) {
     }
     catalog.assume_origins(origins.clone());
     let catalog = catalog.clone();
-    actix_web::rt::spawn(async move {
+    tasks::spawn_local(async move {
         loop {
             match catalog.commit(Edit::new().create(&keys::origins(), &origins)).await {
                 // Another node's conclusion is as good.

@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use turnpike_cluster::{Cluster, Message, NodeId};
 
 use turnpike_http::client::{Destinations, configured_proxy, is_local};
+use turnpike_observe::tasks;
 
 /// Interval between checks for new members. A check sends nothing.
 const POLL: Duration = Duration::from_secs(1);
@@ -89,7 +90,7 @@ pub(super) fn start(cluster: &Cluster, destinations: &Destinations, bound: Vec<S
         }))
     });
     let cluster = cluster.clone();
-    actix_web::rt::spawn(async move {
+    tasks::spawn_local(async move {
         loop {
             let (members, due) = (cluster.member_ids(), Instant::now() + REFRESH);
             listeners.refresh(&cluster, &members, &bound).await;

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use turnpike_catalog::Catalog;
 use turnpike_control::wire::Error;
 use turnpike_model::id::lowercase_alphanumeric;
+use turnpike_observe::tasks;
 
 /// Maximum number of rehearsals on a node. A further one replaces the one that was used longest ago.
 const MAX_REHEARSALS: usize = 2;
@@ -44,7 +45,7 @@ impl Rehearsals {
             all.remove(0);
         }
         all.push(new);
-        tokio::spawn(self.clone().expire(id.clone()));
+        tasks::spawn(self.clone().expire(id.clone()));
         id
     }
 

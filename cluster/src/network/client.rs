@@ -22,6 +22,7 @@ use super::credentials::Credentials;
 use super::frame::{self, Frame, Greeting, Hello, Outbox};
 use super::{Calls, Message, Ping, SendError, To, tls};
 use crate::NodeId;
+use crate::tasks;
 
 /// Timeout for opening a TCP connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -169,7 +170,7 @@ impl ConnectionPool {
             return Ok(connection);
         }
         let introduction = Arc::clone(&self.introduction);
-        let connecting = tokio::spawn(async move { peer.connected(&introduction).await });
+        let connecting = tasks::spawn(async move { peer.connected(&introduction).await });
         connecting.await.unwrap_or_else(|_| Err(io::ErrorKind::Interrupted.into()))
     }
 }
@@ -306,7 +307,7 @@ async fn watch(connection: Weak<Connection>, received: Arc<AtomicBool>) {
             None if has_sent || quiet >= IDLE_CHECKS || !connection.waiting.lock().is_empty() => {
                 pinged = Some(quiet);
                 requests += 1;
-                tokio::spawn(async move { call(&connection, "", Ping::NAME, Vec::new()).await });
+                tasks::spawn(async move { call(&connection, "", Ping::NAME, Vec::new()).await });
             }
             Some(_) | None => {}
         }
@@ -341,14 +342,14 @@ async fn handshake(stream: TcpStream, credentials: &Credentials) -> io::Result<A
     });
     // Neither task outlives the other: a connection is only useful in both directions.
     let owner = Arc::downgrade(&connection);
-    let writer = tokio::spawn(async move {
+    let writer = tasks::spawn(async move {
         writer.await;
         if let Some(connection) = owner.upgrade() {
             connection.close();
         }
     });
     let reader = Arc::clone(&connection);
-    let reading = tokio::spawn(async move {
+    let reading = tasks::spawn(async move {
         while let Some(Ok(bytes)) = reading.next().await {
             match frame::decode(&bytes) {
                 Ok(Frame::Reply { number, payload }) => {
@@ -361,7 +362,7 @@ async fn handshake(stream: TcpStream, credentials: &Credentials) -> io::Result<A
         }
         reader.close();
     });
-    let watching = tokio::spawn(watch(Arc::downgrade(&connection), received));
+    let watching = tasks::spawn(watch(Arc::downgrade(&connection), received));
     connection.tasks.lock().extend([writer, reading, watching].map(|task| task.abort_handle()));
     Ok(connection)
 }

@@ -20,6 +20,7 @@ use super::credentials::Issuer;
 use super::frame::{self, Frame, Greeting, Hello, Outbox, Ticket};
 use super::limits::{Handshake, Limits};
 use super::{Certificates, Handed, Handlers, Message, Redeem, Refused, tls};
+use crate::tasks;
 use crate::{NodeId, codec};
 
 /// Timeout for a peer to authenticate itself.
@@ -123,13 +124,13 @@ impl PortService {
         frame::enlarge(&mut frames);
         let (writing, mut reading) = frames.split();
         let (answers, writer) = Outbox::new(writing);
-        let writer = tokio::spawn(writer);
+        let writer = tasks::spawn(writer);
         let permits = Arc::new(Semaphore::new(MAX_REQUESTS));
         while let Some(bytes) = reading.next().await {
             let Frame::Request { number, name, payload } = frame::decode(&bytes?)? else { break };
             let Ok(permit) = Arc::clone(&permits).acquire_owned().await else { break };
             let (handlers, answers) = (Arc::clone(&self.handlers), answers.clone());
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 let payload = handlers.answer(node, &name, &payload).await.map(ByteBuf::from);
                 if let Ok(bytes) = frame::encode(&Frame::Reply { number, payload }) {
                     answers.send(bytes).await;

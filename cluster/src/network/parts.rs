@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use super::frame::MAX_FRAME;
 use crate::NodeId;
+use crate::tasks;
 
 /// Size of a part in bytes, and of the largest message that is sent whole. A link of 10 Mbit/s
 /// carries it in 52 ms.
@@ -76,7 +77,7 @@ impl Inbox {
         let permit =
             self.reserve(part.bytes.len()).inspect_err(|_| drop(incomplete.remove(&key)))?;
         let transfer = incomplete.entry(key).or_insert_with(|| {
-            tokio::spawn(drop_when_abandoned(Arc::downgrade(&self.incomplete), key));
+            tasks::spawn(drop_when_abandoned(Arc::downgrade(&self.incomplete), key));
             Transfer { parts: BTreeMap::new(), updated: Instant::now() }
         });
         transfer.updated = Instant::now();

@@ -25,6 +25,7 @@ use tokio::time::Instant;
 
 use super::{Append, InstallSnapshot, Message, PART_SIZE, Peers, Ping, RequestVote, SendError, To};
 use crate::raft::{LogId, Member, RaftTypes};
+use crate::tasks;
 use crate::{Index, NodeId};
 
 /// Timeout for a member to store entries or a snapshot that it has received.
@@ -158,7 +159,7 @@ impl MemberClient {
         let Ok(permit) = Arc::clone(&self.heartbeats).try_acquire_owned() else { return false };
         let (peers, confirmed) = (Arc::clone(&self.network.peers), Arc::clone(&self.confirmed));
         let (node, address, request) = (self.node, Arc::clone(&self.address), request.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let sent =
                 peers.send(To::node(node, &address), &Append(request), RESPONSE_TIMEOUT).await;
             if !matches!(sent, Ok(Ok(AppendEntriesResponse::Success))) {

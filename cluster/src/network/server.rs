@@ -12,6 +12,7 @@ use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use super::client::ConnectionPool;
 use super::connection::PortService;
 use super::{Calls, Certificates, Handlers, Hello, Port};
+use crate::tasks;
 
 /// Delay after a connection could not be accepted, for example because there are too many open
 /// files.
@@ -58,7 +59,7 @@ impl Port for TlsPort {
         serving.take().inspect(AbortHandle::abort);
         let certificates = Arc::clone(&self.certificates);
         let service = PortService { certificates, hello, handlers, limits: Arc::default() };
-        let task = tokio::spawn(serve(Arc::clone(&self.listener), service, self.rejects));
+        let task = tasks::spawn(serve(Arc::clone(&self.listener), service, self.rejects));
         *serving = Some(task.abort_handle());
     }
 

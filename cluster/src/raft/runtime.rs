@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use std::future::Future;
 use std::time::Duration;
 
+use crate::tasks;
 use openraft::{AsyncRuntime, OptionalSend, TokioInstant, TokioRuntime};
 use rand::rngs::StdRng;
 use rand::{Rng, RngCore};
@@ -82,7 +83,7 @@ impl AsyncRuntime for Runtime {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
-        TokioRuntime::spawn(future)
+        tasks::spawn(future)
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {

@@ -23,6 +23,7 @@ use crate::repair;
 use crate::replacement;
 use crate::secret::Secret;
 use crate::start_error::StartError;
+use crate::tasks;
 
 /// Timeout for another member to tell the leader this node's address.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -155,7 +156,7 @@ pub(super) async fn become_member(
             {
                 return Err(not_ephemeral());
             }
-            tokio::spawn(announce_address(Arc::downgrade(inner), address));
+            tasks::spawn(announce_address(Arc::downgrade(inner), address));
             identity.cluster
         }
         Entry::Bootstrap => {
@@ -176,7 +177,7 @@ pub(super) async fn become_member(
         *inner.identity.write() = identity;
     }
     if !learner {
-        tokio::spawn(become_voter(Arc::downgrade(inner)));
+        tasks::spawn(become_voter(Arc::downgrade(inner)));
     }
     Ok(())
 }

@@ -36,6 +36,7 @@ use crate::secrets::Secrets;
 use crate::shelf::Shelf;
 use crate::start_error::StartError;
 use crate::store::{self, Stores};
+use crate::tasks;
 use crate::{
     election, ephemeral, leadership, leaving, membership, older_copy, probes, proposal, read,
     removal_check, repair, rotation, rpc_handlers, space, upgrade, whereabouts,
@@ -203,15 +204,15 @@ pub(crate) async fn begin(
     rpc_handlers::register(&inner);
     let hello = Arc::new(Mutex::new(hello));
     platform.port.serve(Arc::clone(&hello), Arc::clone(&inner.handlers));
-    tokio::spawn(read::run(Arc::downgrade(&inner), waiting_readers));
-    tokio::spawn(proposal::run(Arc::downgrade(&inner), waiting_proposals));
+    tasks::spawn(read::run(Arc::downgrade(&inner), waiting_readers));
+    tasks::spawn(proposal::run(Arc::downgrade(&inner), waiting_proposals));
     spawn_watchers(&inner, platform.log);
     if inner.secrets.next.is_some() {
-        tokio::spawn(rotation::watch(Arc::downgrade(&inner), Arc::clone(&platform.port)));
+        tasks::spawn(rotation::watch(Arc::downgrade(&inner), Arc::clone(&platform.port)));
     }
 
     joining::become_member(&inner, identity, entry, advertised, &hello).await?;
-    tokio::spawn(whereabouts::run(Arc::downgrade(&inner), config.start.addresses().to_vec()));
+    tasks::spawn(whereabouts::run(Arc::downgrade(&inner), config.start.addresses().to_vec()));
     Ok(Cluster { inner })
 }
 
@@ -310,18 +311,18 @@ async fn start_raft(inner: &Inner, stores: Stores, log: LogPolicy) -> Result<(),
 
 /// Starts the tasks that check something regularly, as long as the node runs.
 fn spawn_watchers(inner: &Arc<Inner>, log: LogPolicy) {
-    tokio::spawn(probes::run(Arc::downgrade(inner)));
-    tokio::spawn(election::run_timer(Arc::downgrade(inner)));
-    tokio::spawn(election::send_heartbeats(Arc::downgrade(inner)));
-    tokio::spawn(membership::finish_joint_changes(Arc::downgrade(inner)));
-    tokio::spawn(watch_raft(Arc::downgrade(inner)));
-    tokio::spawn(leadership::watch_leader(Arc::downgrade(inner)));
-    tokio::spawn(compaction::run(Arc::downgrade(inner), in_turn(log, inner.id())));
-    tokio::spawn(blobs::tidy(Arc::downgrade(inner)));
-    tokio::spawn(removal_check::watch(Arc::downgrade(inner)));
-    tokio::spawn(ephemeral::watch(Arc::downgrade(inner)));
-    tokio::spawn(space::watch(Arc::downgrade(inner)));
-    tokio::spawn(upgrade::watch(Arc::downgrade(inner)));
+    tasks::spawn(probes::run(Arc::downgrade(inner)));
+    tasks::spawn(election::run_timer(Arc::downgrade(inner)));
+    tasks::spawn(election::send_heartbeats(Arc::downgrade(inner)));
+    tasks::spawn(membership::finish_joint_changes(Arc::downgrade(inner)));
+    tasks::spawn(watch_raft(Arc::downgrade(inner)));
+    tasks::spawn(leadership::watch_leader(Arc::downgrade(inner)));
+    tasks::spawn(compaction::run(Arc::downgrade(inner), in_turn(log, inner.id())));
+    tasks::spawn(blobs::tidy(Arc::downgrade(inner)));
+    tasks::spawn(removal_check::watch(Arc::downgrade(inner)));
+    tasks::spawn(ephemeral::watch(Arc::downgrade(inner)));
+    tasks::spawn(space::watch(Arc::downgrade(inner)));
+    tasks::spawn(upgrade::watch(Arc::downgrade(inner)));
 }
 
 /// Opens the stores. Without an identity they have to be empty.

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use super::durable_index::DurableIndex;
 use crate::disk::{Disk, Engine};
 use crate::samples::Samples;
+use crate::tasks;
 
 /// Maximum number of waiting writers; further ones wait for a place in the queue.
 const QUEUE: usize = 4096;
@@ -36,7 +37,7 @@ impl Flusher {
     ) -> Self {
         let (waiters, queue) = mpsc::channel(QUEUE);
         let times = Arc::default();
-        tokio::spawn(run(disk, engine, durable_index, queue, Arc::clone(&times)));
+        tasks::spawn(run(disk, engine, durable_index, queue, Arc::clone(&times)));
         Self { waiters, times }
     }
 

@@ -11,6 +11,7 @@ use super::flusher::Flusher;
 use super::keys;
 use crate::Index;
 use crate::disk::{self, Batch, Disk, Engine};
+use crate::tasks;
 
 /// Number of entries deleted in one step.
 const STEP_ENTRIES: usize = 32;
@@ -32,7 +33,7 @@ impl Sweeper {
         first: Index,
     ) -> Self {
         let (sender, receiver) = watch::channel(first);
-        tokio::spawn(run(disk, engine, flusher, receiver));
+        tasks::spawn(run(disk, engine, flusher, receiver));
         Self { first: Arc::new(sender) }
     }
 

@@ -25,6 +25,7 @@ use super::runtime_api::{NextInvocation, RuntimeApi, RuntimeMessage};
 use super::slots::{ProcessGuard, ProcessSlot};
 use super::spec::EnvironmentSpec;
 use super::web_port::WebPort;
+use turnpike_observe::tasks;
 
 /// Timeout for a process to ask for its first event: AWS's limit.
 const INIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -62,7 +63,7 @@ impl Environment {
         guard: ProcessGuard,
     ) -> Self {
         let (send, calls) = mpsc::channel(1);
-        tokio::spawn(run(Arc::clone(&spec), calls, guard));
+        tasks::spawn(run(Arc::clone(&spec), calls, guard));
         Self { calls: send, spec, _slot: slot }
     }
 

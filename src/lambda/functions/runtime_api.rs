@@ -29,6 +29,7 @@ use super::extensions_api::{IDENTIFIER, Registry};
 use super::invocation::Job;
 use super::isolation::peers::Callers;
 use super::payload::{MAX_RESPONSE, MAX_STREAM};
+use turnpike_observe::tasks;
 
 /// Maximum number of concurrent connections of a runtime and its extensions.
 const MAX_CONNECTIONS: usize = 48;
@@ -105,7 +106,7 @@ impl RuntimeApi {
             messages: sender,
             extensions: Registry::default(),
         });
-        let server = tokio::spawn(serve(listener, callers, Arc::clone(&handler)));
+        let server = tasks::spawn(serve(listener, callers, Arc::clone(&handler)));
         Ok(Self { events, messages, handler, server, address })
     }
 

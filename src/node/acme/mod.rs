@@ -22,6 +22,7 @@ use turnpike_observe::clock::Clock;
 
 use account::Registrar;
 use issuer::Issuer;
+use turnpike_observe::tasks;
 
 pub use authority::{Authority, ExternalAccount};
 pub(super) use validation::{PROTOCOL, answer, is_validation, settings};
@@ -31,5 +32,5 @@ pub(super) fn start(authority: Authority, cluster: &Cluster, catalog: &Catalog, 
     let registrar = Registrar::new(authority, catalog.clone());
     let (cluster, catalog, clock) = (cluster.clone(), catalog.clone(), clock.clone());
     let issuer = Issuer { registrar, cluster, catalog, clock, checks_resume: Cell::new(0) };
-    actix_web::rt::spawn(issuer.run());
+    tasks::spawn_local(issuer.run());
 }

@@ -28,6 +28,7 @@ use turnpike_control::wire::{Call, Error};
 use turnpike_functions::{CredentialsOf, CredentialsSource};
 use turnpike_http::client::http1::Client;
 use turnpike_iam::Iam;
+use turnpike_observe::tasks;
 use turnpike_traffic::stage::Directory;
 
 /// Maximum size of a request's body, in bytes. Larger objects need a multipart upload.
@@ -79,7 +80,7 @@ pub(super) fn start(socket: TcpListener, node: Settings) -> std::io::Result<Cred
     let served = Arc::clone(&proxy);
     let application = move || {
         let (proxy, client) = (Arc::clone(&served), Rc::new(served.node.aws.client()));
-        actix_web::rt::spawn(client.sweeper());
+        tasks::spawn_local(client.sweeper());
         App::new().default_service(web::to(move |request: HttpRequest, payload: Payload| {
             let (proxy, client) = (Arc::clone(&proxy), Rc::clone(&client));
             Box::pin(async move { proxy.handle(&client, &request, payload).await })

@@ -27,6 +27,7 @@ use missing::NoCertificate;
 use policies::Policy;
 
 use turnpike_http::client_stream::HTTP2;
+use turnpike_observe::tasks;
 
 pub(super) use handshakes::Handshakes;
 pub(super) use settings::Settings;
@@ -51,7 +52,7 @@ pub(super) fn start(directory: Option<Option<&Path>>) -> Result<Option<Arc<Setti
     config.ticketer = Ticketer::new()?;
     if let Some(files) = &files {
         expiry::set(files.first_expiry().into_iter());
-        actix_web::rt::spawn(Arc::clone(files).follow());
+        tasks::spawn_local(Arc::clone(files).follow());
     }
     Ok(Some(Arc::new(Settings::new(config, files))))
 }

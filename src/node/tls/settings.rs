@@ -11,6 +11,7 @@ use super::domains::Domains;
 use super::expiry::report;
 use crate::acme;
 use turnpike_catalog::Catalog;
+use turnpike_observe::tasks;
 use turnpike_traffic::execute::Owner;
 use turnpike_traffic::stage::DomainNames;
 
@@ -46,7 +47,7 @@ impl Settings {
         }
         self.domains.get_or_init(|| {
             let domains = Arc::new(Domains::new(catalog.clone(), self.files.clone()));
-            actix_web::rt::spawn(report(self.files.clone(), Arc::clone(&domains)));
+            tasks::spawn_local(report(self.files.clone(), Arc::clone(&domains)));
             Served {
                 catalog: catalog.clone(),
                 domains,

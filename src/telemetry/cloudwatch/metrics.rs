@@ -18,6 +18,7 @@ use crate::summary::Summary;
 use turnpike_observe::clock::Clock;
 use turnpike_observe::job_failed;
 use turnpike_observe::samples;
+use turnpike_observe::tasks;
 
 /// Timeout for a node's answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -133,7 +134,7 @@ impl Metrics {
             Own { collector: Arc::new(Mutex::new(Collector::new(Store::new(settings)))), clock };
         if is_on {
             samples::switch_on();
-            tokio::spawn(own.clone().upkeep());
+            tasks::spawn(own.clone().upkeep());
         }
         let answering = own.clone();
         cluster.receive(move |_, question: Question| answering.clone().answer(question));

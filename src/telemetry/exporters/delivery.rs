@@ -12,6 +12,7 @@ use crate::backlog::{Backlog, Lane};
 use turnpike_aws::client::Retries;
 use turnpike_observe::log_event::push_plain;
 use turnpike_observe::queue::{Item, Queue};
+use turnpike_observe::tasks;
 
 /// Default timeout for one attempt.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
@@ -135,7 +136,7 @@ pub(crate) async fn run<T: Item + 'static, E: Exporter<T> + 'static>(
         delivery.gather().await;
         for (lane, items) in delivery.exporter.lanes(queue.take(BATCH)) {
             if delivery.backlog.borrow_mut().add(&lane, items) {
-                actix::spawn(Rc::clone(&delivery).drain(lane));
+                tasks::spawn_local(Rc::clone(&delivery).drain(lane));
             }
         }
         queue.count_overflow(delivery.backlog.borrow_mut().shed());

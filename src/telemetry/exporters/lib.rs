@@ -31,6 +31,7 @@ use turnpike_observe::log_event::LogEvent;
 use turnpike_observe::queue::{Item, Queue};
 use turnpike_observe::recorder::Recorder;
 use turnpike_observe::spans::Sampled;
+use turnpike_observe::tasks;
 
 pub use destinations::{LogDestination, TraceDestination, collectors};
 pub use environment::{OtelEnvironment, Sampling};
@@ -130,7 +131,7 @@ impl Exporters {
         let (own, source, stopping) =
             (queue.clone(), self.source.clone(), self.stopping.subscribe());
         self.thread.get_or_insert_with(|| Arbiter::new().handle()).spawn_fn(|| {
-            actix::spawn(delivery::run(own, make(source), stopping));
+            tasks::spawn_local(delivery::run(own, make(source), stopping));
         });
         queue
     }

@@ -11,6 +11,7 @@ use turnpike_observe::access_log::TARGET;
 use turnpike_observe::clock::rfc3339;
 use turnpike_observe::log_event::LogEvent;
 use turnpike_observe::queue::Queue;
+use turnpike_observe::tasks;
 
 /// Time for which lines gather; a process that is killed loses these.
 const GATHER: Duration = Duration::from_millis(20);
@@ -35,7 +36,7 @@ impl Printer {
     pub fn start() -> Self {
         let printer = Self { queue: Queue::new("stderr"), writing: Arc::default() };
         let (own, runtime) = (printer.clone(), tokio::runtime::Handle::current());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             own.queue.filled().await;
             // Not a thread of the runtime, whose end would wait for a pipe that nobody reads.
             let thread = std::thread::Builder::new().name("access log".to_owned());

@@ -18,6 +18,7 @@ use turnpike_observe::clock::Clock;
 use turnpike_observe::log_event::{LogEvent, by_destination};
 use turnpike_observe::metrics::{LOG_BYTES, gauge_of};
 use turnpike_observe::queue::{Item, Queue};
+use turnpike_observe::tasks;
 
 /// Time for which events gather before they are written; a process that is killed loses these.
 const GATHER: Duration = Duration::from_millis(100);
@@ -73,9 +74,9 @@ impl Writer {
             has_unlisted: Notify::new(),
             has_warned: AtomicBool::new(false),
         });
-        tokio::spawn(Arc::clone(&writer).keep_writing());
-        tokio::spawn(Arc::clone(&writer).keep_listing());
-        tokio::spawn(Arc::clone(&writer).keep_tidy());
+        tasks::spawn(Arc::clone(&writer).keep_writing());
+        tasks::spawn(Arc::clone(&writer).keep_listing());
+        tasks::spawn(Arc::clone(&writer).keep_tidy());
         writer
     }
 

@@ -28,4 +28,5 @@ pub mod samples;
 pub mod served;
 pub mod side_figures;
 pub mod spans;
+pub mod tasks;
 pub mod trace_context;

@@ -18,6 +18,7 @@ use turnpike_http::client::pool::{Endpoint, Health, Target};
 use turnpike_http::client::{EndpointTls, Origin, http1};
 use turnpike_http::{Body, FieldValue, Headers, Known};
 use turnpike_model::balancer::{HealthCheck, TargetReason};
+use turnpike_observe::tasks;
 
 /// Maximum number of checks that run at once.
 const MAX_RUNNING: usize = 256;
@@ -60,7 +61,7 @@ impl Balancers {
                     let key = Arc::as_ptr(&target);
                     let watch = former.remove(&key).unwrap_or_else(|| {
                         let watching = watch(Rc::clone(&checker), Arc::clone(&group), target);
-                        Watch(tokio::task::spawn_local(watching))
+                        Watch(tasks::spawn_local(watching))
                     });
                     watches.insert(key, watch);
                 }

@@ -19,6 +19,7 @@ use turnpike_model::arn;
 use turnpike_model::function::LATEST;
 use turnpike_model::invoke_config::{EventInvokeConfig, MAX_AGE_SECONDS, MAX_RETRIES};
 use turnpike_observe::backoff::Backoff;
+use turnpike_observe::tasks;
 
 /// The pauses after a postponed attempt, and between attempts to reach a destination.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(300));
@@ -71,7 +72,7 @@ pub(super) async fn add(
 pub(super) fn start(inner: &Arc<Inner>, id: String, is_new: bool) {
     if inner.queue.running.lock().insert(id.clone()) {
         let inner = Arc::clone(inner);
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             deliver(&inner, &id, is_new).await;
             inner.queue.running.lock().remove(&id);
         });

@@ -28,6 +28,7 @@ use crate::pool::{ConcurrencyPermit, Pool, reservation_exceeded};
 use ledger::Ledger;
 use peers::{Claim, NoUsage, Peers, Presence, Usage};
 use turnpike_model::function::FunctionName;
+use turnpike_observe::tasks;
 
 /// Maximum number of one function's invocations that wait for the next round.
 const MAX_WAITING: usize = 1000;
@@ -99,7 +100,7 @@ impl<P: Peers> Reservations<P> {
             function.waiting.push(sender);
             function.reserved = reserved;
             if !std::mem::replace(&mut function.has_task, true) {
-                tokio::spawn(Arc::clone(self).run_rounds(name.clone()));
+                tasks::spawn(Arc::clone(self).run_rounds(name.clone()));
             }
             admission
         };

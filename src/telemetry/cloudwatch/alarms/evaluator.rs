@@ -20,6 +20,7 @@ use crate::metrics::Metrics;
 use turnpike_catalog::{Catalog, keys};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::job_failed;
+use turnpike_observe::tasks;
 
 /// Interval between looks at what is due.
 const TICK: Duration = Duration::from_millis(500);
@@ -88,7 +89,7 @@ impl Evaluator {
             for (target, waiting) in actions::waiting(&self.catalog) {
                 if busy.borrow().len() < MAX_AT_WORK && busy.borrow_mut().insert(target.clone()) {
                     let (this, busy) = (Rc::clone(self), Rc::clone(&busy));
-                    tokio::task::spawn_local(async move {
+                    tasks::spawn_local(async move {
                         this.notify(&waiting).await;
                         busy.borrow_mut().remove(&target);
                     });
