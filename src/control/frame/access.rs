@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Control;
+use super::tags::TagChange;
 use super::wire::Error;
 use turnpike_iam::Caller;
 use turnpike_identity::policy::{AccessRequest, ResourcePolicy, Ruling};
@@ -84,6 +85,19 @@ impl Need {
         self.with(tag_conditions(present, added, removed))
     }
 
+    /// Like [`Need::with_tags`], for a [`TagChange`].
+    #[must_use]
+    pub fn with_tag_change(self, present: &Strings, change: &TagChange) -> Self {
+        self.with_tags(present, &change.added, &change.removed)
+    }
+
+    /// Adds the condition key `{prefix}/{key}` for each tag. Tags whose keys differ only in case
+    /// share a condition key, which has all their values.
+    #[must_use]
+    pub fn with_tag_values(self, prefix: &str, tags: &Strings) -> Self {
+        self.with(tag_values(prefix, tags))
+    }
+
     /// Another action with the same resource and condition keys.
     #[must_use]
     pub fn for_action(&self, action: &str) -> Self {
@@ -144,14 +158,18 @@ impl Need {
 
 /// The condition keys of a call that adds and removes tags of a resource that has `present`.
 pub fn tag_conditions(present: &Strings, added: &Strings, removed: &[String]) -> Conditions {
-    let mut conditions = Conditions::new();
-    for (prefix, tags) in [("aws:resourcetag", present), ("aws:requesttag", added)] {
-        for (key, value) in tags {
-            let name = format!("{prefix}/{}", key.to_ascii_lowercase());
-            conditions.entry(name).or_default().push(value.clone());
-        }
-    }
+    let mut conditions = tag_values("aws:resourcetag", present);
+    conditions.extend(tag_values("aws:requesttag", added));
     conditions.insert("aws:tagkeys".to_owned(), added.keys().chain(removed).cloned().collect());
+    conditions
+}
+
+fn tag_values(prefix: &str, tags: &Strings) -> Conditions {
+    let mut conditions = Conditions::new();
+    for (key, value) in tags {
+        let name = format!("{prefix}/{}", key.to_ascii_lowercase());
+        conditions.entry(name).or_default().push(value.clone());
+    }
     conditions
 }
 
@@ -173,4 +191,23 @@ impl Control {
 pub(crate) fn denial(caller: &Caller, action: &str, resource: &str, ruling: &Ruling) -> String {
     let (user, reason) = (&caller.principal.arn, ruling.reason(action));
     format!("User: {user} is not authorized to perform: {action} on resource: {resource}{reason}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_condition_key_has_the_values_of_all_spellings_of_a_tag() {
+        let tags = [("Env", "prod"), ("env", "test"), ("Team", "shop")];
+        let tags = Strings::from(tags.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        let need = Need::new("ssm:GetParameter", "*").with_tag_values("ssm:resourcetag", &tags);
+        for (key, expected) in [
+            ("ssm:resourcetag/env", "prod test"),
+            ("ssm:resourcetag/team", "shop"),
+            ("ssm:resourcetag/other", ""),
+        ] {
+            assert_eq!((need.keys)(key).join(" "), expected, "{key}");
+        }
+    }
 }

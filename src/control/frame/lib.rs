@@ -22,6 +22,7 @@ mod rehearsal;
 mod service;
 pub mod system_tags;
 pub mod tag_limits;
+pub mod tags;
 pub mod text_file;
 mod tolerance;
 mod unsupported;

@@ -18,7 +18,7 @@ pub fn check(tags: &Strings) -> Result<(), String> {
 }
 
 /// What is wrong with the first tag that can't be.
-pub fn fault(tags: &Strings) -> Option<String> {
+fn fault(tags: &Strings) -> Option<String> {
     let is_valid = |(key, value): &(&String, &String)| {
         let is_reserved =
             key.get(..RESERVED.len()).is_some_and(|start| start.eq_ignore_ascii_case(RESERVED));

@@ -2,7 +2,6 @@
 
 use super::{Target, tags};
 use turnpike_control::access::{Need, Needs};
-use turnpike_control::wire::Error;
 use turnpike_model::rest::Strings;
 
 impl Target<'_> {
@@ -16,21 +15,16 @@ impl Target<'_> {
 
     /// The certificate, for an operation that has tags.
     pub(super) fn tagged(&self) -> Needs {
-        Ok(vec![self.need(self.given_arn()?, &self.given_tags()?)])
+        Ok(vec![self.need(self.given_arn()?, &tags::unchecked(self.body)?)])
     }
 
     pub(super) fn new_request(&self) -> Needs {
-        let (need, request) = (self.need(None, &self.given_tags()?), self.requested()?);
+        let (need, request) = (self.need(None, &tags::unchecked(self.body)?), self.requested()?);
         let need = need
             .with_key("acm:domainnames", request.names)
             .with_key("acm:keyalgorithm", [request.key.name().to_owned()])
             .with_key("acm:validationmethod", [request.validation]);
         Ok(vec![need])
-    }
-
-    fn given_tags(&self) -> Result<Strings, Error> {
-        let pairs = tags::pairs(self.body)?.into_iter();
-        Ok(pairs.map(|(key, value)| (key, value.unwrap_or_default())).collect())
     }
 
     fn need(&self, arn: Option<String>, given: &Strings) -> Need {

@@ -3,6 +3,7 @@
 use super::Target;
 use turnpike_cloudwatch::alarms::{Action, Alarm, Definition};
 use turnpike_control::access::{Need, Needs};
+use turnpike_control::tags::TagChange;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::Strings;
 
@@ -30,12 +31,12 @@ impl Target<'_> {
         if names.is_empty() {
             return Ok(vec![self.context.need(self.arn("*"))]);
         }
-        names.iter().map(|name| self.need(name, &Strings::new(), &[])).collect()
+        names.iter().map(|name| self.need(name, &TagChange::default())).collect()
     }
 
     pub(super) fn tagged_alarm(&self) -> Needs {
-        let (added, removed) = self.tag_changes()?;
-        Ok(vec![self.need(&self.tagged_name()?, &added, &removed)?])
+        let change = self.tag_changes()?;
+        Ok(vec![self.need(&self.tagged_name()?, &change)?])
     }
 
     /// The node acts with its own rights, so the caller must be allowed what the alarm will do.
@@ -43,7 +44,7 @@ impl Target<'_> {
         let definition: Definition = self.input.whole()?;
         let is_new = Alarm::find(&self.control.catalog, &definition.alarm_name)?.is_none();
         let tags = if is_new { self.input.tags("Tags")? } else { Strings::new() };
-        let need = self.need(&definition.alarm_name, &tags, &[])?;
+        let need = self.need(&definition.alarm_name, &TagChange::adding(tags.clone()))?;
         let need = need.with_key("cloudwatch:alarmactions", definition.actions().map(Into::into));
         let mut all = need.and_if(!tags.is_empty(), "cloudwatch:TagResource");
         for action in definition.actions() {
@@ -64,12 +65,8 @@ impl Target<'_> {
         Ok(all)
     }
 
-    fn need(&self, name: &str, added: &Strings, removed: &[String]) -> Result<Need, Error> {
+    fn need(&self, name: &str, change: &TagChange) -> Result<Need, Error> {
         let present = Alarm::find(&self.control.catalog, name)?.map(|found| found.value.tags);
-        Ok(self.context.need(self.arn(name)).with_tags(
-            &present.unwrap_or_default(),
-            added,
-            removed,
-        ))
+        Ok(self.context.need(self.arn(name)).with_tag_change(&present.unwrap_or_default(), change))
     }
 }

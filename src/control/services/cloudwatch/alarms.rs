@@ -6,11 +6,10 @@ use super::Target;
 use turnpike_catalog::{Edit, Stored};
 use turnpike_cloudwatch::alarms::{Alarm, Condition, Definition};
 use turnpike_control::system_tags;
-use turnpike_control::tag_limits;
+use turnpike_control::tags::{TagChange, TagRules};
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::typed::tag_list;
-use turnpike_model::rest::Strings;
 
 impl Target<'_> {
     pub(super) fn arn(&self, name: &str) -> String {
@@ -30,7 +29,7 @@ impl Target<'_> {
     pub(super) async fn put_alarm(&self) -> Result<Value, Error> {
         let definition: Definition = self.input.whole()?;
         let (arn, tags) = (self.arn(&definition.alarm_name), self.input.tags("Tags")?);
-        tag_limits::check(&tags).map_err(Error::validation)?;
+        TagRules::VALIDATION.check(&tags)?;
         if let Some(member) = ["ThresholdMetricId", "ActionsSuppressor"]
             .iter()
             .find(|name| !self.input.0[name].is_null())
@@ -87,11 +86,11 @@ impl Target<'_> {
     }
 
     /// The tags that the call adds, and the keys of those that it removes.
-    pub(super) fn tag_changes(&self) -> Result<(Strings, Vec<String>), Error> {
+    pub(super) fn tag_changes(&self) -> Result<TagChange, Error> {
         Ok(match self.operation {
-            "TagResource" => (self.input.tags("Tags")?, Vec::new()),
-            "UntagResource" => (Strings::new(), self.input.list("TagKeys")?),
-            _ => Default::default(),
+            "TagResource" => TagChange::adding(self.input.tags("Tags")?),
+            "UntagResource" => TagChange::removing(self.input.list("TagKeys")?),
+            _ => TagChange::default(),
         })
     }
 
@@ -107,13 +106,9 @@ impl Target<'_> {
     }
 
     pub(super) async fn change_tags(&self) -> Result<Value, Error> {
-        let (found, (added, removed)) = (self.tagged()?, self.tag_changes()?);
+        let found = self.tagged()?;
         let mut alarm = found.value.clone();
-        let own = system_tags::change(&mut alarm.tags, |tags| {
-            tags.extend(added);
-            tags.retain(|key, _| !removed.contains(key));
-        });
-        own.and_then(|own| tag_limits::check(&own)).map_err(Error::validation)?;
+        self.tag_changes()?.apply(&mut alarm.tags, &TagRules::VALIDATION)?;
         self.commit(alarm.replace(&found, self.control.clock.since_epoch())).await
     }
 }

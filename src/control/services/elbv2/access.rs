@@ -55,20 +55,14 @@ impl Target<'_> {
 
     /// The operation on a resource that may exist, with its tags and those in the call.
     fn need(&self, arn: &str) -> Result<Need, Error> {
-        let (present, (added, removed)) = (self.tags_of(arn)?, tags::changes(self.form)?);
-        let own = |(key, value): (&String, &String)| {
-            (format!("{NAME}:resourcetag/{}", key.to_ascii_lowercase()), value.clone())
-        };
-        let mut conditions = turnpike_control::access::tag_conditions(&present, &added, &removed);
-        for (key, value) in present.iter().map(own) {
-            conditions.entry(key).or_default().push(value);
-        }
-        Ok(self.context.need(arn).with(conditions))
+        let present = self.tags_of(arn)?;
+        let need = self.context.need(arn).with_tag_change(&present, &tags::changes(self.form)?);
+        Ok(need.with_tag_values(&format!("{NAME}:resourcetag"), &present))
     }
 
     /// Tags on a new resource also need `AddTags` on it.
     fn creation(&self, need: Need, created: String) -> Needs {
-        let (none, (added, _)) = (Strings::new(), tags::changes(self.form)?);
+        let (none, added) = (Strings::new(), tags::changes(self.form)?.added);
         let tagging = Need::new(format!("{NAME}:AddTags"), created)
             .with_tags(&none, &added, &[])
             .with_key(&format!("{NAME}:createaction"), [self.context.operation().to_owned()]);

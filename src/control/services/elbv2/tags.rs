@@ -8,7 +8,8 @@ use super::input::Parameters;
 use super::{Output, Target, limits};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::system_tags;
-use turnpike_control::tag_limits::{self, MAX_TAGS};
+use turnpike_control::tag_limits::MAX_TAGS;
+use turnpike_control::tags::{TagChange, TagRules};
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::query::Form;
@@ -17,8 +18,13 @@ use turnpike_model::balancer::{POOL_TAG_PREFIX, PoolSettings, ResourceKind, Reso
 use turnpike_model::rest::Strings;
 use turnpike_upgrade::members::require_upgraded;
 
+const RULES: TagRules = TagRules {
+    invalid: Error::validation,
+    too_many: Some(|max| told("TooManyTags", format!("A resource can have at most {max} tags."))),
+};
+
 /// The tags that a call adds, and the keys that it removes.
-pub(super) fn changes(form: &Form) -> Result<(Strings, Vec<String>), Error> {
+pub(super) fn changes(form: &Form) -> Result<TagChange, Error> {
     let mut added = Strings::new();
     for tag in form.structures("Tags") {
         let key = tag.required("Key")?;
@@ -27,17 +33,9 @@ pub(super) fn changes(form: &Form) -> Result<(Strings, Vec<String>), Error> {
             return Err(told("DuplicateTagKeys", message));
         }
     }
-    check_count(&added)?;
-    tag_limits::check(&added).map_err(Error::validation)?;
+    RULES.check(&added)?;
     let removed = form.items("TagKeys", MAX_TAGS)?;
-    Ok((added, removed.iter().map(|key| key.text("").to_owned()).collect()))
-}
-
-fn check_count(tags: &Strings) -> Result<(), Error> {
-    match tags.len() <= MAX_TAGS {
-        true => Ok(()),
-        false => Err(told("TooManyTags", format!("A resource can have at most {MAX_TAGS} tags."))),
-    }
+    Ok(TagChange { added, removed: removed.iter().map(|key| key.text("").to_owned()).collect() })
 }
 
 /// Rejects pool settings on a resource where they would have no effect.
@@ -59,7 +57,7 @@ pub(super) fn discard(arns: impl IntoIterator<Item = String>) -> Edit {
 impl Target<'_> {
     /// Rejects a call whose tags have invalid pool settings, or settings that a node would ignore.
     pub(super) async fn check_pool_settings(&self) -> Result<(), Error> {
-        let (added, _) = changes(self.form)?;
+        let added = changes(self.form)?.added;
         PoolSettings::of_tags(&added).map_err(Error::validation)?;
         let Some(key) = added.keys().find(|key| key.starts_with(POOL_TAG_PREFIX)) else {
             return Ok(());
@@ -75,7 +73,7 @@ impl Target<'_> {
 
     /// The edit that gives a new resource the call's tags.
     pub(super) fn tag_new(&self, arn: &str) -> Result<Edit, Error> {
-        let (added, _) = changes(self.form)?;
+        let added = changes(self.form)?.added;
         check_place(arn, &added)?;
         Ok(match system_tags::added_to(added) {
             tags if tags.is_empty() => Edit::new(),
@@ -86,7 +84,7 @@ impl Target<'_> {
     /// Returns `true` if a resource has all of the call's tags, as it does when a creation is repeated.
     pub(super) fn has_given_tags(&self, arn: &str) -> Result<bool, Error> {
         let present = self.tags_of(arn)?;
-        Ok(changes(self.form)?.0.iter().all(|(key, value)| present.get(key) == Some(value)))
+        Ok(changes(self.form)?.added.iter().all(|(key, value)| present.get(key) == Some(value)))
     }
 
     pub(super) fn describe_tags(&self) -> Output {
@@ -101,18 +99,14 @@ impl Target<'_> {
     /// `AddTags` and `RemoveTags`.
     pub(super) async fn change_tags(&self) -> Output {
         self.check_pool_settings().await?;
-        let (added, removed) = changes(self.form)?;
+        let change = changes(self.form)?;
         let arns = BTreeSet::from_iter(self.form.strings("ResourceArns", limits::RESOURCES)?);
         let retag = |arn: &String| {
             let (edit, key) = (self.rely_on(arn)?, keys::balancer_tags(arn));
-            check_place(arn, &added)?;
+            check_place(arn, &change.added)?;
             let found = self.get(&key)?;
             let mut tags = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
-            let own = system_tags::change(&mut tags, |tags| {
-                tags.retain(|key, _| !removed.contains(key));
-                tags.extend(added.clone());
-            });
-            check_count(&own.map_err(Error::validation)?)?;
+            change.apply(&mut tags, &RULES)?;
             PoolSettings::of_tags(&tags).map_err(Error::validation)?;
             Ok(match found {
                 Some(found) => edit.update(&key, &found, &tags),

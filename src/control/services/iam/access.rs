@@ -5,7 +5,7 @@ use super::entities::{Bounded, Entity, Tagged};
 use super::subject::Subject;
 use super::{Target, linked_roles, tags};
 use turnpike_catalog::{Documents, keys};
-use turnpike_control::access::{Conditions, Needs};
+use turnpike_control::access::{Need, Needs};
 use turnpike_control::wire::Error;
 use turnpike_model::iam::{OpenIdProvider, Role, User};
 use turnpike_model::rest::Strings;
@@ -22,9 +22,8 @@ impl Target<'_> {
     /// The operation's action on what it is about. A rename needs it under both names.
     pub(super) fn on(&self, subject: Subject) -> Needs {
         let found = self.read(|documents| self.resource(documents, subject))?;
-        let conditions = self.conditions(&found)?;
         let arns = [Some(found.arn.clone()), self.new_arn(&found.arn, subject)].into_iter();
-        Ok(arns.flatten().map(|arn| self.context.need(arn).with(conditions.clone())).collect())
+        arns.flatten().map(|arn| self.need(arn, &found)).collect()
     }
 
     fn resource(&self, documents: &Documents<'_>, subject: Subject) -> Result<Resource, Error> {
@@ -130,31 +129,18 @@ impl Target<'_> {
         Some(self.control.iam.arn(kind, &path, new_name.as_deref().unwrap_or(name)))
     }
 
-    /// The values of IAM's condition keys. `iam:PermissionsBoundary` is the boundary that is set, or
-    /// else the one that is there.
-    fn conditions(&self, resource: &Resource) -> Result<Conditions, Error> {
-        let mut all = Conditions::new();
-        let mut set = |key: String, value: Option<&str>| {
-            if let Some(value) = value {
-                all.entry(key).or_default().push(value.to_owned());
-            }
-        };
-        set("iam:policyarn".to_owned(), self.form.get("PolicyArn"));
-        set("iam:awsservicename".to_owned(), self.form.get("AWSServiceName"));
-        let boundary = self.form.get("PermissionsBoundary").or(resource.boundary.as_deref());
-        set("iam:permissionsboundary".to_owned(), boundary);
-        for (key, value) in &resource.tags {
-            let key = key.to_ascii_lowercase();
-            set(format!("aws:resourcetag/{key}"), Some(value));
-            set(format!("iam:resourcetag/{key}"), Some(value));
-        }
-        for (key, value) in tags::read(self.form)? {
-            set(format!("aws:requesttag/{}", key.to_ascii_lowercase()), Some(&value));
-            set("aws:tagkeys".to_owned(), Some(&key));
-        }
-        for key in self.form.list("TagKeys") {
-            set("aws:tagkeys".to_owned(), Some(&key));
-        }
-        Ok(all)
+    /// The operation's action on `arn`, with IAM's condition keys. `iam:PermissionsBoundary` is the
+    /// boundary that the call sets, or else the resource's.
+    fn need(&self, arn: String, resource: &Resource) -> Result<Need, Error> {
+        let given = |parameter| self.form.get(parameter).map(str::to_owned);
+        let boundary = given("PermissionsBoundary").or_else(|| resource.boundary.clone());
+        Ok(self
+            .context
+            .need(arn)
+            .with_key("iam:policyarn", given("PolicyArn"))
+            .with_key("iam:awsservicename", given("AWSServiceName"))
+            .with_key("iam:permissionsboundary", boundary)
+            .with_tags(&resource.tags, &tags::read(self.form)?, &self.form.list("TagKeys"))
+            .with_tag_values("iam:resourcetag", &resource.tags))
     }
 }

@@ -27,8 +27,6 @@ pub(super) const GROUPS_OF_USER: usize = 10;
 pub(super) const ATTACHED: usize = 10;
 /// Maximum number of versions of a managed policy.
 pub(super) const VERSIONS: usize = 5;
-/// Maximum number of tags.
-pub(super) const TAGS: usize = 50;
 /// Maximum size of a managed policy. White space doesn't count, here and below.
 pub(super) const MANAGED_POLICY: usize = 6144;
 /// Maximum size of a role's trust policy.

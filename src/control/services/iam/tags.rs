@@ -1,24 +1,21 @@
 //! Tags of users, roles and managed policies.
 
 use super::entities::Tagged;
-use super::{Target, errors, limits};
+use super::{Target, errors};
+use turnpike_control::tag_limits::{MAX_KEY, MAX_TAGS, MAX_VALUE};
 use turnpike_control::wire::query::{Form, Output};
 use turnpike_control::wire::{Error, Members};
 use turnpike_model::rest::Strings;
-
-/// Maximum length of a tag's key, and of its value, in characters.
-const KEY: usize = 128;
-const VALUE: usize = 256;
 
 /// Reads the tags of a call.
 pub(crate) fn read(form: &Form) -> Result<Strings, Error> {
     let mut tags = Strings::new();
     for tag in form.structures("Tags").iter().filter(|tag| tag.get("Key").is_some()) {
         let (key, value) = (tag.text("Key"), tag.text("Value"));
-        if key.is_empty() || key.chars().count() > KEY || value.chars().count() > VALUE {
+        if key.is_empty() || key.chars().count() > MAX_KEY || value.chars().count() > MAX_VALUE {
             return Err(Error::validation(format!(
-                "Invalid tag '{key}': keys must have 1 to {KEY} characters, and values at most \
-                 {VALUE}."
+                "Invalid tag '{key}': keys must have 1 to {MAX_KEY} characters, and values at most \
+                 {MAX_VALUE}."
             )));
         }
         if key.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("aws:")) {
@@ -57,8 +54,8 @@ impl Target<'_> {
     async fn retag<E: Tagged>(&self, change: impl Fn(&mut Strings)) -> Output {
         self.change_entity(|entity: &mut E| {
             change(entity.tags_mut());
-            if entity.tags().len() > limits::TAGS {
-                return Err(errors::quota("TagsPerResource", limits::TAGS));
+            if entity.tags().len() > MAX_TAGS {
+                return Err(errors::quota("TagsPerResource", MAX_TAGS));
             }
             Ok(())
         })

@@ -3,9 +3,9 @@
 use super::deliveries::Subject;
 use super::input::{exclusive, group_name, missing};
 use super::protocol::is_of_deliveries;
+use turnpike_control::tags::TagChange;
 use turnpike_control::wire::{Error, Input};
 use turnpike_model::logs::{LogGroup, MAX_NAME};
-use turnpike_model::rest::Strings;
 
 /// What a call is about. Permissions and operations both go by this, and it has only what the
 /// operation takes: so no further member makes a call look like another one.
@@ -17,8 +17,7 @@ pub(super) struct About {
     pub(super) stream: String,
     /// The source, destination or delivery, if the call is not about a group.
     pub(super) delivery: Option<Subject>,
-    pub(super) added_tags: Strings,
-    pub(super) removed_tags: Vec<String>,
+    pub(super) tags: TagChange,
 }
 
 impl About {
@@ -33,9 +32,9 @@ impl About {
             | "TagLogGroup"
             | "PutDeliverySource"
             | "PutDeliveryDestination"
-            | "CreateDelivery" => about.added_tags = body.strings("tags")?.unwrap_or_default(),
-            "UntagResource" => about.removed_tags = body.texts("tagKeys")?.unwrap_or_default(),
-            "UntagLogGroup" => about.removed_tags = body.texts("tags")?.unwrap_or_default(),
+            | "CreateDelivery" => about.tags.added = body.strings("tags")?.unwrap_or_default(),
+            "UntagResource" => about.tags.removed = body.texts("tagKeys")?.unwrap_or_default(),
+            "UntagLogGroup" => about.tags.removed = body.texts("tags")?.unwrap_or_default(),
             "CreateLogStream" | "DeleteLogStream" | "PutLogEvents" | "GetLogEvents" => {
                 about.stream = body.required("logStreamName", "logStreamName is required.")?;
                 // The model counts characters.

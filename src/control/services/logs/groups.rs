@@ -5,12 +5,19 @@ use serde_json::{Value, json};
 use super::{Target, exists_already, input};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::system_tags;
-use turnpike_control::tag_limits::{self, MAX_TAGS};
+use turnpike_control::tags::TagRules;
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::{Error, Members};
 use turnpike_logs::{MAX_GROUPS, new_group};
 use turnpike_model::logs::LogGroup;
 use turnpike_model::rest::Strings;
+
+const TAG_RULES: TagRules = TagRules {
+    invalid: Error::bad_request,
+    too_many: Some(|max| {
+        told("TooManyTagsException", format!("A resource can have at most {max} tags."))
+    }),
+};
 
 /// The retentions that AWS takes, in days.
 const RETENTIONS: [u16; 22] = [
@@ -168,18 +175,8 @@ impl Target<'_> {
 
     /// Applies the call's additions and removals, and validates the result.
     pub(super) fn changed_tags(&self, mut tags: Strings) -> Result<Strings, Error> {
-        let own = system_tags::change(&mut tags, |tags| {
-            tags.extend(self.about.added_tags.clone());
-            tags.retain(|key, _| !self.about.removed_tags.contains(key));
-        });
-        let own = own.map_err(Error::bad_request)?;
-        if own.len() > MAX_TAGS {
-            return Err(told(
-                "TooManyTagsException",
-                format!("A resource can have at most {MAX_TAGS} tags."),
-            ));
-        }
-        tag_limits::fault(&own).map_or(Ok(tags), |fault| Err(Error::bad_request(fault)))
+        self.about.tags.apply(&mut tags, &TAG_RULES)?;
+        Ok(tags)
     }
 
     async fn update(

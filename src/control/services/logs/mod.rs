@@ -61,7 +61,7 @@ impl<'a> Target<'a> {
     /// Either of the two actions for tagging allows a new group's tags.
     fn group_or_stream(&self) -> Needs {
         let need = self.need(self.stream_arn(&self.about.stream));
-        if self.context.operation() != "CreateLogGroup" || self.about.added_tags.is_empty() {
+        if self.context.operation() != "CreateLogGroup" || self.about.tags.added.is_empty() {
             return Ok(vec![need]);
         }
         let tagging = match need.for_action("logs:TagLogGroup") {
@@ -81,8 +81,7 @@ impl<'a> Target<'a> {
 
     fn need(&self, resource: String) -> Need {
         let present = self.group().map(|found| found.value.tags).unwrap_or_default();
-        let About { added_tags, removed_tags, .. } = &self.about;
-        self.context.need(resource).with_tags(&present, added_tags, removed_tags)
+        self.context.need(resource).with_tag_change(&present, &self.about.tags)
     }
 
     fn stream_arn(&self, stream: &str) -> String {

@@ -58,9 +58,8 @@ impl Target<'_> {
     /// The permission for the operation on a resource, with the stored and the requested tags.
     pub(super) fn need(&self, arn: &str) -> Result<Need, Error> {
         let present = documents::by_arn(self.catalog, arn)?.map(|found| found.value.tags);
-        let (added, removed) = self.tag_changes()?;
         let need = self.context.need(arn).also_in(&self.context.control.settings.region);
-        Ok(need.with_tags(&present.unwrap_or_default(), &added, &removed))
+        Ok(need.with_tag_change(&present.unwrap_or_default(), &self.tag_changes()?))
     }
 
     /// API Gateway's policies name a stage in the cluster's region, whatever the call's region is.

@@ -6,8 +6,8 @@ use super::documents::key;
 use super::errors::invalid;
 use super::{Output, Target};
 use turnpike_catalog::{Edit, Stored};
+use turnpike_control::tags::{TagChange, TagRules};
 use turnpike_control::wire::{Error, tag_list};
-use turnpike_control::{system_tags, tag_limits};
 use turnpike_model::json::without_nulls;
 use turnpike_model::rest::Strings;
 use turnpike_model::waf::{Kind, Resource, parse_arn};
@@ -31,24 +31,19 @@ impl Target<'_> {
     }
 
     /// The tags that the call adds, and the keys of the tags that it removes.
-    pub(super) fn tag_changes(&self) -> Result<(Strings, Vec<String>), Error> {
+    pub(super) fn tag_changes(&self) -> Result<TagChange, Error> {
         Ok(match self.context.operation() {
-            "UntagResource" => (Strings::new(), self.input.list("TagKeys")?),
+            "UntagResource" => TagChange::removing(self.input.list("TagKeys")?),
             name if name == "TagResource" || name.starts_with("Create") => {
-                (self.input.tags("Tags")?, Vec::new())
+                TagChange::adding(self.input.tags("Tags")?)
             }
-            _ => Default::default(),
+            _ => TagChange::default(),
         })
     }
 
     /// Applies the call's changes to tags.
     pub(super) fn retag(&self, tags: &mut Strings) -> Result<(), Error> {
-        let (added, removed) = self.tag_changes()?;
-        let own = system_tags::change(tags, |tags| {
-            tags.retain(|key, _| !removed.contains(key));
-            tags.extend(added);
-        });
-        own.and_then(|own| tag_limits::check(&own)).map_err(invalid)
+        self.tag_changes()?.apply(tags, &TagRules { invalid, too_many: None })
     }
 
     fn tagged(&self) -> Result<Stored<Resource>, Error> {

@@ -9,13 +9,12 @@ use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::access::Needs;
 use turnpike_control::bodies::Expected;
 use turnpike_control::protocols::Json;
-use turnpike_control::tag_limits::{self, MAX_TAGS};
+use turnpike_control::tags::{TagChange, TagRules};
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::typed::tag_list;
 use turnpike_control::wire::{Call, Error, Input, Members};
 use turnpike_control::{Context, Control, Route, Service};
 use turnpike_identity::sigv4;
-use turnpike_model::rest::Strings;
 use turnpike_model::sampling::{self, DEFAULT_RULE, SamplingRule};
 
 /// This service.
@@ -37,6 +36,13 @@ pub static SERVICE: Service = Service {
 };
 /// Maximum number of stored rules: each request of a traced stage may try them all.
 const MAX_RULES: usize = 100;
+
+const TAG_RULES: TagRules = TagRules {
+    invalid: Error::bad_request,
+    too_many: Some(|max| {
+        told("TooManyTagsException", format!("A rule can have at most {max} tags"))
+    }),
+};
 
 fn operation(call: &Call) -> Option<&str> {
     call.path.strip_prefix('/').filter(|_| call.method == "POST")
@@ -61,8 +67,7 @@ struct Target<'a> {
     stored: Option<Stored<SamplingRule>>,
     /// The members of the rule that the call sets.
     fields: Input,
-    added_tags: Strings,
-    removed_tags: Vec<String>,
+    tags: TagChange,
 }
 
 impl<'a> Target<'a> {
@@ -80,28 +85,19 @@ impl<'a> Target<'a> {
             _ => rule::name(fields.as_ref().unwrap_or(body), by_arn, &arns)?,
         };
         let stored = control.catalog.read(|it| it.get(&keys::sampling_rule(&name)))?;
-        let (mut added_tags, mut removed_tags) = (Strings::new(), Vec::new());
+        let mut tags = TagChange::default();
         if matches!(operation, "CreateSamplingRule" | "TagResource") {
             for tag in body.objects("Tags")? {
-                added_tags.insert(
+                tags.added.insert(
                     tag.required("Key", "A tag must have a key")?,
                     tag.text("Value")?.unwrap_or_default(),
                 );
             }
         } else if operation == "UntagResource" {
-            removed_tags = body.texts("TagKeys")?.unwrap_or_default();
+            tags.removed = body.texts("TagKeys")?.unwrap_or_default();
         }
-        Ok(Self {
-            context,
-            control,
-            operation,
-            arns,
-            name,
-            stored,
-            fields: fields.unwrap_or_default(),
-            added_tags,
-            removed_tags,
-        })
+        let fields = fields.unwrap_or_default();
+        Ok(Self { context, control, operation, arns, name, stored, fields, tags })
     }
 
     fn account(&self) -> Needs {
@@ -111,8 +107,8 @@ impl<'a> Target<'a> {
     fn named_rule(&self) -> Needs {
         let present = self.rule().map(|rule| rule.tags).unwrap_or_default();
         let need = self.context.need(format!("{}{}", self.arns, self.name));
-        let need = need.with_tags(&present, &self.added_tags, &self.removed_tags);
-        Ok(need.and_if(!self.added_tags.is_empty(), "xray:TagResource"))
+        let need = need.with_tag_change(&present, &self.tags);
+        Ok(need.and_if(!self.tags.added.is_empty(), "xray:TagResource"))
     }
 
     fn list(&self) -> Result<Members, Error> {
@@ -168,17 +164,8 @@ impl<'a> Target<'a> {
 
     /// Stores a rule, with the call's changes of its tags.
     async fn write(&self, mut rule: SamplingRule) -> Result<Members, Error> {
-        rule.tags.extend(self.added_tags.clone());
-        rule.tags.retain(|key, _| !self.removed_tags.contains(key));
-        if rule.tags.len() > MAX_TAGS {
-            return Err(told(
-                "TooManyTagsException",
-                format!("A rule can have at most {MAX_TAGS} tags"),
-            ));
-        }
-        if let Some(fault) = tag_limits::fault(&rule.tags) {
-            return Err(Error::bad_request(fault));
-        }
+        self.tags.apply_unchecked(&mut rule.tags);
+        TAG_RULES.check(&rule.tags)?;
         let key = keys::sampling_rule(&self.name);
         let edit = match &self.stored {
             Some(stored) => Edit::new().update(&key, stored, &rule),

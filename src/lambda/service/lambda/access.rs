@@ -11,7 +11,6 @@ use turnpike_functions::{Reference, policy};
 use turnpike_identity::policy::ResourcePolicy;
 use turnpike_model::arn;
 use turnpike_model::function::LATEST;
-use turnpike_model::rest::Strings;
 
 impl Target<'_> {
     pub(super) fn account(&self) -> Needs {
@@ -45,21 +44,14 @@ impl Target<'_> {
         let need = self.context.need(self.arn(&named.name, named.qualifier.as_deref()));
         let mut need = need.also_in(&self.control.settings.region);
         need.policy = self.policy_of(named)?.map(Arc::new);
-        let (mut added, mut removed) = (Strings::new(), Vec::new());
-        match self.context.operation() {
-            "CreateFunction" | "TagResource" => {
-                added = self.body.strings("Tags")?.unwrap_or_default()
-            }
-            "UntagResource" => removed = self.call.parameters("tagKeys"),
-            "AddPermission" => {
-                need = need
-                    .with_key("lambda:principal", self.body.text("Principal")?)
-                    .with_key("lambda:functionurlauthtype", self.body.text("FunctionUrlAuthType")?);
-            }
-            _ => {}
+        let change = self.tag_changes()?;
+        if self.context.operation() == "AddPermission" {
+            need = need
+                .with_key("lambda:principal", self.body.text("Principal")?)
+                .with_key("lambda:functionurlauthtype", self.body.text("FunctionUrlAuthType")?);
         }
         let found = self.control.catalog.read(|it| it.get(&keys::function(&named.name)))?;
-        Ok(need.with_tags(&found.map(|it| it.value.tags).unwrap_or_default(), &added, &removed))
+        Ok(need.with_tag_change(&found.map(|it| it.value.tags).unwrap_or_default(), &change))
     }
 
     /// Rejects the ARN of a function in another region than the call's. Responses have ARNs of the

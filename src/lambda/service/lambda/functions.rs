@@ -40,7 +40,7 @@ impl Target<'_> {
         let variables = environment::read(self.body)?.unwrap_or_default();
         let has_variables = self.body.object("Environment")?.is_some_and(|it| it.has("Variables"));
         let tags = self.body.strings("Tags")?.unwrap_or_default();
-        tags::check(&tags)?;
+        tags::RULES.check(&tags)?;
         let tags = system_tags::added_to(tags);
         self.check_room(&name)?;
         latest.runtime_problem = self.functions.runtime_problem(&latest.runtime).await;

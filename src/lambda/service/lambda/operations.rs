@@ -115,5 +115,5 @@ operations! {
         => delete_event_source_mapping(first).await;
     TagResource: Write POST "/2017-03-31/tags/{}", tagged() => tag_resource(first).await;
     ListTags: Read GET "/2017-03-31/tags/{}", tagged() => list_tags(first);
-    UntagResource: Write DELETE "/2017-03-31/tags/{}", tagged() => untag_resource(first).await;
+    UntagResource: Write DELETE "/2017-03-31/tags/{}", tagged() => retag(first).await;
 }

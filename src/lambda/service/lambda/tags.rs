@@ -5,29 +5,37 @@ use serde_json::json;
 use super::{Target, errors, revisions};
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::access::Needs;
-use turnpike_control::system_tags;
-use turnpike_control::tag_limits::{MAX_TAGS, fault};
+use turnpike_control::tags::{TagChange, TagRules};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_events::mapping::Mapping;
 use turnpike_model::function::Function;
-use turnpike_model::rest::Strings;
+
+/// The errors for the tags of functions and mappings.
+pub(super) const RULES: TagRules = TagRules {
+    invalid: errors::invalid,
+    too_many: Some(|_| errors::invalid("Number of tags exceeds resource tag limit.")),
+};
 
 impl Target<'_> {
     /// Adds to the tags that are there; keys that are there get the new value.
     pub(super) async fn tag_resource(&self, arn: &str) -> Result<Answer, Error> {
-        let given = self.body.strings("Tags")?.unwrap_or_default();
-        if given.is_empty() {
+        if self.tag_changes()?.added.is_empty() {
             let error =
                 || errors::invalid("An error occurred and the request cannot be processed.");
             self.context.tolerate("a call without tags", error)?;
         }
-        self.retag(arn, |tags| tags.extend(given.clone())).await
+        self.retag(arn).await
     }
 
-    /// Keys that the function doesn't have are no error.
-    pub(super) async fn untag_resource(&self, arn: &str) -> Result<Answer, Error> {
-        let gone = self.call.parameters("tagKeys");
-        self.retag(arn, |tags| tags.retain(|key, _| !gone.contains(key))).await
+    /// The tags that the call adds, and the keys that it removes.
+    pub(super) fn tag_changes(&self) -> Result<TagChange, Error> {
+        Ok(match self.context.operation() {
+            "CreateFunction" | "TagResource" => {
+                TagChange::adding(self.body.strings("Tags")?.unwrap_or_default())
+            }
+            "UntagResource" => TagChange::removing(self.call.parameters("tagKeys")),
+            _ => TagChange::default(),
+        })
     }
 
     /// Tags belong to the function, not to its versions.
@@ -71,13 +79,14 @@ impl Target<'_> {
         self.control.catalog.read(|documents| self.find(documents, &named.name))
     }
 
-    async fn retag(&self, arn: &str, change: impl Fn(&mut Strings)) -> Result<Answer, Error> {
+    /// Applies the call's change to the tags of a function or a mapping.
+    pub(super) async fn retag(&self, arn: &str) -> Result<Answer, Error> {
         if Mapping::uuid_in(arn).is_some() {
-            return self.retag_mapping(arn, change).await;
+            return self.retag_mapping(arn).await;
         }
         let found = self.find_tagged(arn)?;
         let mut function = found.value.clone();
-        check(&system_tags::change(&mut function.tags, change).map_err(errors::invalid)?)?;
+        self.tag_changes()?.apply(&mut function.tags, &RULES)?;
         if function.tags != found.value.tags {
             function.latest.renewed_id = Some(revisions::new());
             // Nobody who runs a function looks at them: there is nothing to wait for.
@@ -86,12 +95,4 @@ impl Target<'_> {
         }
         Ok(Answer::empty(204))
     }
-}
-
-/// A function may have these tags.
-pub(super) fn check(tags: &Strings) -> Result<(), Error> {
-    if tags.len() > MAX_TAGS {
-        return Err(errors::invalid("Number of tags exceeds resource tag limit."));
-    }
-    fault(tags).map_or(Ok(()), |fault| Err(errors::invalid(fault)))
 }

@@ -6,6 +6,7 @@ use super::records::{Parameter, Version};
 use super::{Target, not_found};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::system_tags;
+use turnpike_control::tags::TagRules;
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_mapping::pattern::Pattern;
@@ -33,7 +34,7 @@ impl Target<'_> {
                 "Invalid request: tags and overwrite can't be used together.",
             ));
         }
-        let before = match &found {
+        let mut before = match &found {
             Some(found) if self.is_set("Overwrite")? => found.value.clone(),
             Some(_) => {
                 let message = "The parameter already exists. To overwrite this value, set the overwrite option in \
@@ -53,7 +54,8 @@ impl Target<'_> {
                 ..Parameter::default()
             },
         };
-        let parameter = self.next_version(self.retagged(before)?, &value)?;
+        self.tag_changes()?.apply(&mut before.tags, &TagRules::VALIDATION)?;
+        let parameter = self.next_version(before, &value)?;
         check(&parameter, &value)?;
         let version = Version { value, kind: parameter.kind.clone(), modified: parameter.modified };
         let sealed = catalog.seal(json!(version).to_string().as_bytes());

@@ -106,20 +106,18 @@ impl<'a> Target<'a> {
     }
 
     fn needs(&self, text: &str) -> Needs {
-        let (name, (added, removed)) = (self.selector(text).0, self.tag_changes()?);
+        let (name, change) = (self.selector(text).0, self.tag_changes()?);
         let present = self.find(name)?.map(|found| found.value.tags).unwrap_or_default();
         let mut need = self
             .context
             .need(self.arn(name))
             .also_in(&self.control.settings.region)
-            .with_tags(&present, &added, &removed);
-        for (key, value) in present {
-            need = need.with_key(&format!("ssm:resourcetag/{}", key.to_ascii_lowercase()), [value]);
-        }
+            .with_tag_change(&present, &change)
+            .with_tag_values("ssm:resourcetag", &present);
         if self.operation == "PutParameter" {
             need = need.with_key("ssm:overwrite", [self.is_set("Overwrite")?.to_string()]);
         }
-        Ok(need.and_if(!added.is_empty(), "ssm:AddTagsToResource"))
+        Ok(need.and_if(!change.added.is_empty(), "ssm:AddTagsToResource"))
     }
 
     fn is_set(&self, flag: &str) -> Result<bool, Error> {

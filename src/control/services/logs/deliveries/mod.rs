@@ -95,7 +95,7 @@ impl Target<'_> {
             Some(Subject::Delivery(id)) if !id.is_empty() => self.need_on::<Delivery>(id),
             _ => self.need_on::<Delivery>("*"),
         };
-        let tags = !self.about.added_tags.is_empty() && self.context.operation() != "TagResource";
+        let tags = !self.about.tags.added.is_empty() && self.context.operation() != "TagResource";
         Ok(need.and_if(tags, "logs:TagResource"))
     }
 
@@ -106,9 +106,8 @@ impl Target<'_> {
 
     fn need_on<T: Item>(&self, name: &str) -> Need {
         let present = self.find::<T>(name).map(|mut found| found.value.tags().clone());
-        let (added, removed) = (&self.about.added_tags, &self.about.removed_tags);
         let need = self.context.need(self.arn_of::<T>(name));
-        need.with_tags(&present.unwrap_or_default(), added, removed)
+        need.with_tag_change(&present.unwrap_or_default(), &self.about.tags)
     }
 
     fn arn_of<T: Item>(&self, name: &str) -> String {

@@ -35,15 +35,10 @@ impl Target<'_> {
                 (self.context.arn(&format!("event-source-mapping:{uuid}")), None, Strings::new())
             }
         };
-        let (mut added, mut removed, mut next) = (Strings::new(), Vec::new(), None);
-        match self.context.operation() {
-            "TagResource" => added = self.body.strings("Tags")?.unwrap_or_default(),
-            "UntagResource" => removed = self.call.parameters("tagKeys"),
-            "UpdateEventSourceMapping" => next = self.requested_function()?,
-            _ => {}
-        }
+        let is_update = self.context.operation() == "UpdateEventSourceMapping";
+        let next = if is_update { self.requested_function()? } else { None };
         let need = self.context.need(arn).also_in(&self.control.settings.region);
-        let need = need.with_tags(&tags, &added, &removed);
+        let need = need.with_tag_change(&tags, &self.tag_changes()?);
         let functions = [function].into_iter().chain(next.map(Some));
         Ok(functions.map(|function| need.clone().with_key(FUNCTION_KEY, function)).collect())
     }

@@ -16,7 +16,6 @@ use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_events::mapping::{Consumer, Execution, Mapping, Status};
 use turnpike_events::pollers::{self, Inspection};
-use turnpike_model::rest::Strings;
 
 /// Maximum number of mappings in a cluster.
 const MAX_MAPPINGS: usize = 500;
@@ -30,7 +29,7 @@ impl Target<'_> {
         let start = input::start(self.body, &resource, now)?;
         let settings = input::settings(self.body, &resource, input::defaults(&resource))?;
         let tags = self.body.strings("Tags")?.unwrap_or_default();
-        tags::check(&tags)?;
+        tags::RULES.check(&tags)?;
         let tags = system_tags::added_to(tags);
         let (function, execution) = self.consumer(&function)?;
         let uuid = Uuid::new_v4().to_string();
@@ -127,14 +126,10 @@ impl Target<'_> {
         Ok(Answer::json(200, json!({"Tags": self.find_mapping_by_arn(arn)?.value.tags})))
     }
 
-    pub(super) async fn retag_mapping(
-        &self,
-        arn: &str,
-        change: impl Fn(&mut Strings),
-    ) -> Result<Answer, Error> {
+    pub(super) async fn retag_mapping(&self, arn: &str) -> Result<Answer, Error> {
         let found = self.find_mapping_by_arn(arn)?;
         let mut mapping = found.value.clone();
-        tags::check(&system_tags::change(&mut mapping.tags, change).map_err(errors::invalid)?)?;
+        self.tag_changes()?.apply(&mut mapping.tags, &tags::RULES)?;
         let edit = Edit::new().update(&keys::event_sources().key(&mapping.uuid), &found, &mapping);
         self.control.catalog.commit(edit).await?;
         Ok(Answer::empty(204))
