@@ -50,6 +50,14 @@ impl Edit {
             .write(key, value, changes)
     }
 
+    /// Updates the document that was `found`, or creates one if none was found.
+    pub fn upsert<T: Document>(self, key: &Key<T>, found: Option<&Stored<T>>, value: &T) -> Self {
+        match found {
+            Some(found) => self.update(key, found, value),
+            None => self.create(key, value),
+        }
+    }
+
     /// Removes a document, on condition that it is still the revision `found`.
     pub fn delete<T>(self, key: &Key<T>, found: &Stored<T>) -> Self {
         self.when(Condition::Revision(key.as_str().to_owned(), found.revision)).discard(key)

@@ -203,6 +203,22 @@ impl Catalog {
         self.cluster.read_from(self.fork.as_deref(), |view| look(&Documents { view }))
     }
 
+    /// Reads one document, and decodes it outside the lock.
+    pub fn get<T: Document>(&self, key: &Key<T>) -> Result<Option<Stored<T>>, Error> {
+        let Some(found) = self.read(|documents| documents.pick(key)) else { return Ok(None) };
+        Ok(Some(Stored { revision: found.revision(), value: found.read()? }))
+    }
+
+    /// Takes all documents directly under a prefix, without decoding them.
+    pub fn pick_all<T: Document>(&self, prefix: &Prefix<T>) -> Vec<EncodedDocument<T>> {
+        self.read(|documents| documents.piece(prefix, None, usize::MAX))
+    }
+
+    /// Reads all documents directly under a prefix, and decodes them outside the lock.
+    pub fn values<T: Document>(&self, prefix: &Prefix<T>) -> Result<Vec<T>, Error> {
+        self.pick_all(prefix).iter().map(EncodedDocument::read).collect()
+    }
+
     /// Commits an edit, with what its [`Witness`] adds; returns the index of the commit.
     pub async fn commit(&self, edit: Edit) -> Result<u64, Error> {
         let added = edit.check(self.guard.as_ref())?;

@@ -160,7 +160,7 @@ impl Invocations {
         let Ok(named) = self.scope.parse(function, None) else { return Ok(()) };
         let checked = self.scope.check_region(function, region).or_else(|error| {
             // Responses have the ARN in the function's own region.
-            match self.catalog.read(|it| it.get(&keys::function(&named.name))) {
+            match self.catalog.get(&keys::function(&named.name)) {
                 Ok(Some(found)) => self.scope.of(&found.value).check_region(function, region),
                 _ => Err(error),
             }

@@ -39,7 +39,7 @@ impl Permissions {
     /// Checks the permission to use an ACM certificate. Policies can test its tags.
     fn require_certificate(&self, arn: &str) -> Result<(), Error> {
         let key = keys::certificate(arn::certificate_id(arn).unwrap_or_default());
-        let found = self.context.control.catalog.read(|documents| documents.get(&key))?;
+        let found = self.context.control.catalog.get(&key)?;
         let tags = found.map(|found| found.value.tags).unwrap_or_default();
         let need = Need::new("acm:DescribeCertificate", arn).with_tags(&tags, &Strings::new(), &[]);
         need.check(&self.context.caller)

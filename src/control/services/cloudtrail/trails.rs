@@ -47,7 +47,7 @@ impl Target<'_> {
     }
 
     fn find(&self, name: &str) -> Result<Option<Stored<Trail>>, Error> {
-        Ok(self.control.catalog.read(|it| it.get(&keys::trails().key(self.name_of(name))))?)
+        Ok(self.control.catalog.get(&keys::trails().key(self.name_of(name)))?)
     }
 
     /// The name or ARN of the trail that the call is about.
@@ -124,10 +124,7 @@ impl Target<'_> {
                 edit
             })
         })?;
-        let edit = match &found {
-            Some(found) => edit.update(&all.key(name), found, &trail),
-            None => edit.create(&all.key(name), &trail),
-        };
+        let edit = edit.upsert(&all.key(name), found.as_ref(), &trail);
         catalog.commit(edit).await?;
         Ok(self.shown(&trail))
     }
@@ -205,8 +202,7 @@ impl Target<'_> {
     }
 
     fn status(&self, trail: &Trail) -> Result<Value, Error> {
-        let chain =
-            self.control.catalog.read(|documents| documents.get(&trail.destination.key()))?;
+        let chain = self.control.catalog.get(&trail.destination.key())?;
         let chain = chain.map(|chain| chain.value).unwrap_or_default();
         let status = Members::new()
             .set("IsLogging", trail.is_logging)

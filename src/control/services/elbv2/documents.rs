@@ -2,7 +2,7 @@
 
 use super::Target;
 use super::input::invalid;
-use turnpike_catalog::{Document, Edit, EncodedDocument, Key, Prefix, Stored, keys};
+use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::{Error, ErrorKind};
 use turnpike_model::balancer::{Listener, LoadBalancer, ResourceKind, ResourceName, TargetGroup};
@@ -66,30 +66,17 @@ pub(super) fn save_balancer(found: &Stored<LoadBalancer>, changed: &LoadBalancer
 }
 
 impl Target<'_> {
-    /// Reads a document, and decodes it outside the catalog's lock.
-    pub(super) fn get<T: Document>(&self, key: &Key<T>) -> Result<Option<Stored<T>>, Error> {
-        let Some(found) = self.catalog.read(|documents| documents.pick(key)) else {
-            return Ok(None);
-        };
-        Ok(Some(Stored { revision: found.revision(), value: found.read()? }))
-    }
-
-    /// All documents under a prefix, not yet decoded.
-    pub(super) fn all<T: Document>(&self, prefix: &Prefix<T>) -> Vec<EncodedDocument<T>> {
-        self.catalog.read(|documents| documents.piece(prefix, None, usize::MAX))
-    }
-
     /// The target group with this ARN.
     pub(super) fn group(&self, arn: &str) -> Result<Stored<TargetGroup>, Error> {
         let kind = ResourceKind::TargetGroup;
-        let found = self.get(&keys::target_group(document_name(arn, kind)?))?;
+        let found = self.catalog.get(&keys::target_group(document_name(arn, kind)?))?;
         found.filter(|found| found.value.arn == arn).ok_or_else(|| not_found(kind, arn))
     }
 
     /// The load balancer with this ARN.
     pub(super) fn balancer(&self, arn: &str) -> Result<Stored<LoadBalancer>, Error> {
         let kind = ResourceKind::LoadBalancer;
-        let found = self.get(&keys::load_balancer(document_name(arn, kind)?))?;
+        let found = self.catalog.get(&keys::load_balancer(document_name(arn, kind)?))?;
         found.filter(|found| found.value.arn == arn).ok_or_else(|| not_found(kind, arn))
     }
 
@@ -99,7 +86,7 @@ impl Target<'_> {
         arn: &str,
         kind: ResourceKind,
     ) -> Result<(Stored<LoadBalancer>, usize), Error> {
-        let found = self.get(&keys::load_balancer(document_name(arn, kind)?))?;
+        let found = self.catalog.get(&keys::load_balancer(document_name(arn, kind)?))?;
         let has_it = |listener: &Listener| arns_of(listener).any(|own| own == arn);
         let at = found.as_ref().and_then(|found| found.value.listeners.iter().position(has_it));
         found.zip(at).ok_or_else(|| not_found(kind, arn))

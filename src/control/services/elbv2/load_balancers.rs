@@ -66,9 +66,10 @@ impl Target<'_> {
             attributes: Strings::new(),
         };
         let (key, output) = (keys::load_balancer(name), |it| json!({"LoadBalancers": [it]}));
-        self.change(|| match self.get(&key)?.map(|found| found.value) {
+        self.change(|| match self.catalog.get(&key)?.map(|found| found.value) {
             None => {
-                limits::BALANCERS.check(self.all(&keys::load_balancers()).len() + 1)?;
+                limits::BALANCERS
+                    .check(self.catalog.pick_all(&keys::load_balancers()).len() + 1)?;
                 let edit = self.tag_new(&new.arn)?.create(&key, &new);
                 Ok((edit, output(self.show_balancer(&new))))
             }
@@ -94,13 +95,13 @@ impl Target<'_> {
             found.push(self.balancer(&arn)?.value);
         }
         for name in self.form.strings("Names", limits::RESOURCES)? {
-            let named = self.get(&keys::load_balancer(&name))?;
+            let named = self.catalog.get(&keys::load_balancer(&name))?;
             found.push(named.ok_or_else(|| not_found(ResourceKind::LoadBalancer, &name))?.value);
         }
         let entry = |it: &LoadBalancer| (it.dns_name.clone(), self.show_balancer(it));
         let mut entries: Vec<_> = found.iter().map(entry).collect();
         if entries.is_empty() {
-            for encoded in self.all(&keys::load_balancers()) {
+            for encoded in self.catalog.pick_all(&keys::load_balancers()) {
                 entries.push(entry(&encoded.read()?));
             }
         }

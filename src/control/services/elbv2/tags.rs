@@ -68,7 +68,11 @@ impl Target<'_> {
 
     /// The tags of a resource; none if it does not exist.
     pub(super) fn tags_of(&self, arn: &str) -> Result<Strings, Error> {
-        Ok(self.get(&keys::balancer_tags(arn))?.map(|found| found.value).unwrap_or_default())
+        Ok(self
+            .catalog
+            .get(&keys::balancer_tags(arn))?
+            .map(|found| found.value)
+            .unwrap_or_default())
     }
 
     /// The edit that gives a new resource the call's tags.
@@ -104,14 +108,11 @@ impl Target<'_> {
         let retag = |arn: &String| {
             let (edit, key) = (self.rely_on(arn)?, keys::balancer_tags(arn));
             check_place(arn, &change.added)?;
-            let found = self.get(&key)?;
+            let found = self.catalog.get(&key)?;
             let mut tags = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
             change.apply(&mut tags, &RULES)?;
             PoolSettings::of_tags(&tags).map_err(Error::validation)?;
-            Ok(match found {
-                Some(found) => edit.update(&key, &found, &tags),
-                None => edit.create(&key, &tags),
-            })
+            Ok(edit.upsert(&key, found.as_ref(), &tags))
         };
         self.change(|| Ok((arns.iter().map(retag).collect::<Result<_, Error>>()?, json!({})))).await
     }

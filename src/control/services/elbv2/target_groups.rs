@@ -26,7 +26,7 @@ impl Target<'_> {
         self.check_pool_settings().await?;
         let key = keys::target_group(&new.name);
         self.change(|| {
-            let Some(old) = self.get(&key)?.map(|found| found.value) else {
+            let Some(old) = self.catalog.get(&key)?.map(|found| found.value) else {
                 let count = self.catalog.read(|documents| documents.count(&keys::target_groups()));
                 limits::GROUPS.check(count as usize + 1)?;
                 return Ok((self.tag_new(&new.arn)?.create(&key, &new), self.show_one(&new)?));
@@ -88,7 +88,7 @@ impl Target<'_> {
             }
             names.insert(name.to_ascii_lowercase());
         }
-        let mut all = self.all(&keys::target_groups());
+        let mut all = self.catalog.pick_all(&keys::target_groups());
         if balancer.is_some() || !names.is_empty() {
             all.retain(|encoded| names.contains(encoded.name()));
         }
@@ -168,7 +168,11 @@ impl Target<'_> {
     /// The users of target groups, among the load balancers that mention a string.
     pub(super) fn users(&self, mentioned: &str) -> Result<Users, Error> {
         let mut users = Users::new();
-        for encoded in self.all(&keys::load_balancers()).iter().filter(|it| it.mentions(mentioned))
+        for encoded in self
+            .catalog
+            .pick_all(&keys::load_balancers())
+            .iter()
+            .filter(|it| it.mentions(mentioned))
         {
             let balancer = encoded.read()?;
             for group in balancer.group_arns() {

@@ -116,8 +116,7 @@ impl<'a> Target<'a> {
 
     /// All users, groups, roles or policies. They are decoded outside of the catalog's lock.
     fn all<E: Entity>(&self) -> Result<Vec<E>, Error> {
-        let found = self.control.catalog.read(|it| it.piece(&E::all(), None, usize::MAX));
-        found.iter().map(|one| Ok(one.read()?)).collect()
+        Ok(self.control.catalog.values(&E::all())?)
     }
 
     /// Commits a change; returns the index of the commit. Nodes of earlier releases would refuse

@@ -30,7 +30,7 @@ impl Target<'_> {
 
     /// The ARN of a group's key.
     pub(super) fn key_of(&self, group: &str) -> Result<Option<String>, Error> {
-        let found = self.control.catalog.read(|it| it.get(&keys::log_group_key(group)))?;
+        let found = self.control.catalog.get(&keys::log_group_key(group))?;
         Ok(found.map(|found| found.value.arn))
     }
 }

@@ -90,7 +90,7 @@ impl<'a> Target<'a> {
 
     /// The group that the call names.
     fn group(&self) -> Result<Stored<LogGroup>, Error> {
-        let found = self.control.catalog.read(|it| it.get(&keys::log_group(&self.about.group)))?;
+        let found = self.control.catalog.get(&keys::log_group(&self.about.group))?;
         found.ok_or_else(|| input::missing("group"))
     }
 

@@ -49,7 +49,7 @@ impl Target<'_> {
         let (key, name) = (self.policy_key()?, self.body.non_empty("policyName")?);
         let document = self.body.required("policyDocument", "policyDocument is required.")?;
         check_document("policyDocument", &document)?;
-        let found = self.control.catalog.read(|it| it.get(&key))?;
+        let found = self.control.catalog.get(&key)?;
         self.check_revision(found.as_ref().map(|found| &found.value))?;
         let policy = ResourcePolicy {
             name,
@@ -100,7 +100,7 @@ impl Target<'_> {
     /// Deletes a policy.
     pub(super) async fn delete_policy(&self) -> Result<Members, Error> {
         let key = self.policy_key()?;
-        let found = self.control.catalog.read(|it| it.get(&key))?;
+        let found = self.control.catalog.get(&key)?;
         let found = found
             .ok_or_else(|| Error::not_found("The specified resource policy does not exist."))?;
         self.check_revision(Some(&found.value))?;

@@ -48,7 +48,7 @@ pub async fn import_usage(
     let with_deleted = call.parameter("withDeletedKeys").as_deref() == Some("true");
     let attempt = async || {
         control.catalog.fresh().await?;
-        let plan = control.catalog.read(|documents| documents.get(&keys::usage_plan(&id)))?;
+        let plan = control.catalog.get(&keys::usage_plan(&id))?;
         let plan = plan.ok_or_else(|| Error::not_found("Invalid Usage Plan ID specified"))?;
         let (mut edit, mut changed) = (Edit::new().rely_on(&keys::usage_plan(&id), &plan), 0);
         for (key, reported) in &reported {
@@ -118,10 +118,7 @@ fn add(
             }
         }
         if is_changed {
-            edit = match &found {
-                Some(found) => edit.update(&document, found, &usage),
-                None => edit.create(&document, &usage),
-            };
+            edit = edit.upsert(&document, found.as_ref(), &usage);
             edit = edit.put(&record, &imported);
         }
     }

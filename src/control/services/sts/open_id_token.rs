@@ -60,7 +60,7 @@ pub(super) async fn verify(control: &Control, text: &str) -> Result<Verified, Er
 fn provider(control: &Control, issuer: &str) -> Result<OpenIdProvider, Error> {
     for url in [Some(issuer), issuer.strip_suffix('/')].into_iter().flatten() {
         let key = keys::open_id_provider(OpenIdProvider::name_of(url));
-        let found = control.catalog.read(|documents| documents.get(&key))?;
+        let found = control.catalog.get(&key)?;
         if let Some(found) = found.filter(|found| found.value.url == url) {
             return Ok(found.value);
         }

@@ -28,7 +28,7 @@ impl<'a> RoleRequest<'a> {
     pub(super) fn read(control: &'a Control, form: &'a Form) -> Result<Option<Self>, Error> {
         let arn = form.text("RoleArn");
         let name = arn.rsplit('/').next().unwrap_or_default();
-        let found = control.catalog.read(|documents| documents.get(&keys::role(name)))?;
+        let found = control.catalog.get(&keys::role(name))?;
         let is_meant = |role: &Role| control.iam.arn("role", &role.path, &role.name) == arn;
         let Some(role) = found.map(|found| found.value).filter(is_meant) else { return Ok(None) };
         let name = form.text("RoleSessionName").to_owned();

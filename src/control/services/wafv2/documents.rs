@@ -18,9 +18,7 @@ pub(super) fn by_id(
     kind: Kind,
     id: &str,
 ) -> Result<Option<Stored<Resource>>, Error> {
-    let key = keys::waf_resource(kind.as_str(), id);
-    let Some(found) = catalog.read(|documents| documents.pick(&key)) else { return Ok(None) };
-    Ok(Some(Stored { revision: found.revision(), value: found.read()? }))
+    Ok(catalog.get(&keys::waf_resource(kind.as_str(), id))?)
 }
 
 pub(super) fn by_arn(catalog: &Catalog, arn: &str) -> Result<Option<Stored<Resource>>, Error> {
@@ -30,7 +28,7 @@ pub(super) fn by_arn(catalog: &Catalog, arn: &str) -> Result<Option<Stored<Resou
 
 /// All resources of a type, not yet decoded.
 pub(super) fn all(catalog: &Catalog, kind: Kind) -> Vec<EncodedDocument<Resource>> {
-    catalog.read(|documents| documents.piece(&keys::waf_resources(kind.as_str()), None, usize::MAX))
+    catalog.pick_all(&keys::waf_resources(kind.as_str()))
 }
 
 /// The resources that a resource references, directly or indirectly.

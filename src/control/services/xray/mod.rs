@@ -84,7 +84,7 @@ impl<'a> Target<'a> {
             "GetSamplingRules" => DEFAULT_RULE.to_owned(),
             _ => rule::name(fields.as_ref().unwrap_or(body), by_arn, &arns)?,
         };
-        let stored = control.catalog.read(|it| it.get(&keys::sampling_rule(&name)))?;
+        let stored = control.catalog.get(&keys::sampling_rule(&name))?;
         let mut tags = TagChange::default();
         if matches!(operation, "CreateSamplingRule" | "TagResource") {
             for tag in body.objects("Tags")? {
@@ -167,10 +167,7 @@ impl<'a> Target<'a> {
         self.tags.apply_unchecked(&mut rule.tags);
         TAG_RULES.check(&rule.tags)?;
         let key = keys::sampling_rule(&self.name);
-        let edit = match &self.stored {
-            Some(stored) => Edit::new().update(&key, stored, &rule),
-            None => Edit::new().create(&key, &rule),
-        };
+        let edit = Edit::new().upsert(&key, self.stored.as_ref(), &rule);
         self.commit(edit, &rule).await
     }
 

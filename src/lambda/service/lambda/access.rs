@@ -50,7 +50,7 @@ impl Target<'_> {
                 .with_key("lambda:principal", self.body.text("Principal")?)
                 .with_key("lambda:functionurlauthtype", self.body.text("FunctionUrlAuthType")?);
         }
-        let found = self.control.catalog.read(|it| it.get(&keys::function(&named.name)))?;
+        let found = self.control.catalog.get(&keys::function(&named.name))?;
         Ok(need.with_tag_change(&found.map(|it| it.value.tags).unwrap_or_default(), &change))
     }
 
@@ -82,7 +82,7 @@ impl Target<'_> {
     fn policy_of(&self, named: &Reference) -> Result<Option<ResourcePolicy>, Error> {
         let qualifier = named.qualifier.as_deref().filter(|qualifier| *qualifier != LATEST);
         let key = keys::function_policy(&named.name, qualifier);
-        let Some(found) = self.control.catalog.read(|documents| documents.get(&key))? else {
+        let Some(found) = self.control.catalog.get(&key)? else {
             return Ok(None);
         };
         let arn = self.arn(&named.name, named.qualifier.as_deref());

@@ -84,7 +84,7 @@ impl Target<'_> {
             return Ok(version.has_empty_environment.then(Strings::new));
         }
         let key = keys::function_environment(name, &version.label());
-        let sealed = self.control.catalog.read(|documents| documents.get(&key))?;
+        let sealed = self.control.catalog.get(&key)?;
         let opened = sealed.and_then(|sealed| self.control.catalog.unseal(&sealed.value));
         // Sealed with another cluster's secret: whoever sets them again can read them.
         Ok(opened.and_then(|text| serde_json::from_slice(&text).ok()))

@@ -66,7 +66,7 @@ impl Target<'_> {
     }
 
     fn find_config(&self, named: &Reference) -> Result<Stored<EventInvokeConfig>, Error> {
-        let found = self.control.catalog.read(|documents| documents.get(&key_of(named)))?;
+        let found = self.control.catalog.get(&key_of(named))?;
         found.ok_or_else(|| {
             let arn = self.arn(&named.name, named.qualifier.as_deref().or(Some(LATEST)));
             errors::not_found(format!("The function {arn} doesn't have an EventInvokeConfig"))

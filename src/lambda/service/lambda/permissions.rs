@@ -45,10 +45,7 @@ impl Target<'_> {
         if size > MAX_POLICY {
             return Err(errors::policy_too_long(size, MAX_POLICY));
         }
-        let edit = match &found {
-            Some(found) => edit.update(&key, found, &policy),
-            None => edit.create(&key, &policy),
-        };
+        let edit = edit.upsert(&key, found.as_ref(), &policy);
         self.commit(edit).await?;
         Ok(Answer::json(201, Members::new().set("Statement", shown)))
     }
@@ -57,7 +54,7 @@ impl Target<'_> {
     pub(super) fn get_policy(&self, text: &str) -> Result<Answer, Error> {
         let named = self.read(text)?;
         let key = keys::function_policy(&named.name, named.qualifier.as_deref());
-        let found = self.control.catalog.read(|documents| documents.get(&key))?;
+        let found = self.control.catalog.get(&key)?;
         let policy = found.ok_or_else(errors::no_resource)?.value;
         let document = self.document(&policy, &named);
         Ok(Answer::json(

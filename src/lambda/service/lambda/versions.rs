@@ -47,7 +47,7 @@ impl Target<'_> {
     ) -> Result<(Edit, Version), Error> {
         let name = &function.name;
         let last = keys::function_version(name, function.published);
-        let last = self.control.catalog.read(|documents| documents.get(&last))?;
+        let last = self.control.catalog.get(&last)?;
         let latest = &function.latest;
         // A version has the time of the update that it was published from.
         let is_alike = |last: &Version| last.modified == latest.modified || last.same_as(latest);
@@ -150,6 +150,6 @@ impl Target<'_> {
             return Ok(Some(self.control.catalog.seal(text.as_bytes())));
         }
         let key = keys::function_environment(&function.name, LATEST);
-        Ok(self.control.catalog.read(|documents| documents.get(&key))?.map(|found| found.value))
+        Ok(self.control.catalog.get(&key)?.map(|found| found.value))
     }
 }

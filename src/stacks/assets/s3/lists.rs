@@ -109,7 +109,7 @@ impl Target<'_> {
     ) -> Result<BTreeMap<String, Option<Content>>, Error> {
         let all = keys::bucket_objects::<Object>(&self.bucket()?.value.name);
         let mut entries = BTreeMap::new();
-        for document in self.control.catalog.read(|it| it.piece(&all, None, usize::MAX)) {
+        for document in self.control.catalog.pick_all(&all) {
             let Object { key, content, .. } = document.read()?;
             let Some(rest) = key.strip_prefix(prefix) else { continue };
             match delimiter.and_then(|it| Some(prefix.len() + rest.find(it)? + it.len())) {

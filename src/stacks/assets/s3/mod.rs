@@ -89,7 +89,7 @@ impl<'a> Target<'a> {
     }
 
     fn find_bucket(&self) -> Result<Option<Stored<Bucket>>, Error> {
-        Ok(self.control.catalog.read(|it| it.get(&keys::bucket(&self.address.bucket)))?)
+        Ok(self.control.catalog.get(&keys::bucket(&self.address.bucket))?)
     }
 
     fn bucket(&self) -> Result<Stored<Bucket>, Error> {
@@ -104,7 +104,7 @@ impl<'a> Target<'a> {
         if version.as_ref().is_some_and(|version| version != "null") {
             return Err(errors::invalid("Invalid version id specified"));
         }
-        Ok(self.control.catalog.read(|it| it.get(&keys::bucket_object(bucket, key)))?)
+        Ok(self.control.catalog.get(&keys::bucket_object(bucket, key))?)
     }
 
     fn object(&self) -> Result<Stored<Object>, Error> {

@@ -97,7 +97,7 @@ impl Target<'_> {
             &id,
             part_number(self.call.parameter("partNumber").as_deref())?,
         );
-        let before = catalog.read(|it| it.get(&key))?;
+        let before = catalog.get(&key)?;
         let mut others = catalog.read(|it| it.list(&keys::upload_parts::<Content>(bucket, &id)))?;
         others.retain(|part| before.as_ref().is_none_or(|it| it.value.claim != part.value.claim));
         if others.len() >= MAX_PARTS {
@@ -112,10 +112,7 @@ impl Target<'_> {
         }
         let part = self.keep(payload).await?;
         let edit = Edit::new().require(&keys::bucket_upload::<Upload>(bucket, &id));
-        let edit = match &before {
-            Some(before) => edit.update(&key, before, &part),
-            None => edit.create(&key, &part),
-        };
+        let edit = edit.upsert(&key, before.as_ref(), &part);
         self.commit(Change::default().and(edit, before.map(|it| it.value)), Some(&part)).await?;
         Ok(part.modified)
     }
@@ -157,7 +154,7 @@ impl Target<'_> {
             }
             let key = keys::upload_part::<Content>(&self.address.bucket, &upload.id, number);
             let etag = named.text_of("ETag").unwrap_or_default().trim_matches('"');
-            match self.control.catalog.read(|it| it.get(&key))? {
+            match self.control.catalog.get(&key)? {
                 Some(part) if part.value.etag.trim_matches('"') == etag => parts.push(part.value),
                 _ => {
                     return Err(told(

@@ -59,10 +59,7 @@ impl Target<'_> {
         check(&parameter, &value)?;
         let version = Version { value, kind: parameter.kind.clone(), modified: parameter.modified };
         let sealed = catalog.seal(json!(version).to_string().as_bytes());
-        let edit = match &found {
-            Some(found) => Edit::new().update(&key, found, &parameter),
-            None => Edit::new().create(&key, &parameter),
-        };
+        let edit = Edit::new().upsert(&key, found.as_ref(), &parameter);
         let oldest = keys::parameter_version(&name, parameter.version.saturating_sub(MAX_VERSIONS));
         catalog
             .commit(

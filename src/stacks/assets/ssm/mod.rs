@@ -67,7 +67,7 @@ impl<'a> Target<'a> {
     }
 
     fn find(&self, name: &str) -> Result<Option<Stored<Parameter>>, Error> {
-        Ok(self.control.catalog.read(|it| it.get(&keys::parameter(name)))?)
+        Ok(self.control.catalog.get(&keys::parameter(name))?)
     }
 
     /// Splits a name or an ARN from its `:{version}`, if the operation reads values.

@@ -53,7 +53,7 @@ impl Target<'_> {
     /// A version with its value, if it is still there.
     pub(super) fn show_value(&self, name: &str, number: u64) -> Result<Option<Members>, Error> {
         let (catalog, key) = (&self.control.catalog, keys::parameter_version(name, number));
-        let Some(sealed) = catalog.read(|it| it.get(&key))? else { return Ok(None) };
+        let Some(sealed) = catalog.get(&key)? else { return Ok(None) };
         let opened =
             catalog.unseal(&sealed.value).and_then(|text| serde_json::from_slice(&text).ok());
         let Version { mut value, kind, modified } = opened.ok_or_else(|| {

@@ -123,7 +123,7 @@ impl Target<'_> {
     /// Shows a destination's policy, which is empty if none is set.
     pub(in crate::logs) fn get_destination_policy(&self) -> Result<Members, Error> {
         let key = self.destination_policy_key()?;
-        let found = self.control.catalog.read(|it| it.get(&key))?;
+        let found = self.control.catalog.get(&key)?;
         Ok(Members::new().set("policy", found.map_or(json!({}), |it| shown_policy(&it.value))))
     }
 

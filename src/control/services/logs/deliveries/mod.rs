@@ -125,7 +125,7 @@ impl Target<'_> {
     }
 
     fn lookup<T: Item>(&self, name: &str) -> Result<Option<Stored<T>>, Error> {
-        Ok(self.control.catalog.read(|it| it.get(&T::all().key(name)))?)
+        Ok(self.control.catalog.get(&T::all().key(name))?)
     }
 
     fn find<T: Item>(&self, name: &str) -> Result<Stored<T>, Error> {
@@ -134,8 +134,7 @@ impl Target<'_> {
     }
 
     fn every<T: Item>(&self) -> Result<Vec<T>, Error> {
-        let all = self.control.catalog.read(|it| it.piece(&T::all(), None, usize::MAX));
-        Ok(all.iter().map(|it| it.read()).collect::<Result<Vec<_>, _>>()?)
+        Ok(self.control.catalog.values(&T::all())?)
     }
 
     /// An edit that fails if a source, a destination or a delivery changes from now on. Permissions

@@ -88,7 +88,7 @@ impl Target<'_> {
     /// Rejects a caller who may not change the stage. Anyone who chooses where its log goes can read
     /// the log, so the permissions of CloudWatch Logs are not enough.
     pub(super) fn authorize_stage(&self, source: &Source) -> Result<(), Error> {
-        let api = self.control.catalog.read(|it| it.get(&keys::rest_api(&source.api)))?;
+        let api = self.control.catalog.get(&keys::rest_api(&source.api))?;
         let mut tags = api.map(|api| api.value.tags).unwrap_or_default();
         tags.extend(self.stage_of(source)?.into_iter().flat_map(|stage| stage.tags));
         let arn = format!("{}{}/stages/{}", self.apis_arn(""), source.api, source.stage);
@@ -104,7 +104,7 @@ impl Target<'_> {
 
     fn stage_of(&self, source: &Source) -> Result<Option<Stage>, Error> {
         let key = keys::stage(&source.api, &source.stage);
-        Ok(self.control.catalog.read(|it| it.get(&key))?.map(|found| found.value))
+        Ok(self.control.catalog.get(&key)?.map(|found| found.value))
     }
 
     fn shown_source(&self, source: &Source) -> Result<Value, Error> {

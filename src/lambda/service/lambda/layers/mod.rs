@@ -104,7 +104,7 @@ impl Target<'_> {
             return Err(errors::invalid("Please provide a source for layer content."));
         };
         let (key, code, unpacked) = (keys::layer(&name), package.code.clone(), package.unpacked);
-        let found = catalog.read(|documents| documents.get(&key))?;
+        let found = catalog.get(&key)?;
         let number = found.as_ref().map_or(0, |found| found.value.published) + 1;
         let content = Content { arn: format!("{arn}:{number}"), code, unpacked };
         let (created, policy) = (self.now(), Policy::default());
@@ -121,10 +121,7 @@ impl Target<'_> {
         let edit = claim(Edit::new(), &version.content)
             .create(&keys::layer_version(&name, number), &version);
         let layer = Layer { name, published: number };
-        let edit = match &found {
-            Some(found) => edit.update(&key, found, &layer),
-            None => edit.create(&key, &layer),
-        };
+        let edit = edit.upsert(&key, found.as_ref(), &layer);
         self.commit(edit).await?;
         code::settle(catalog, &version.content.code.sha256).await?;
         let mut members = self.with_content(summary(&version), &version.content);
@@ -201,7 +198,7 @@ impl Target<'_> {
     ) -> Result<Answer, Error> {
         let named = self.named_layer(text)?;
         let key = keys::layer_version(&named.name, version_number(number)?);
-        let found = self.control.catalog.read(|documents| documents.get(&key))?;
+        let found = self.control.catalog.get(&key)?;
         if let Some(found) = found.filter(|it| self.is_version_of(&named, &it.value)) {
             let content = &found.value.content;
             self.commit(release(Edit::new(), content).delete(&key, &found)).await?;

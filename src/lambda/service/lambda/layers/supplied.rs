@@ -56,7 +56,7 @@ pub async fn put(control: &Control, pattern: &str, archive: Bytes) -> Result<Ans
     let id = catalog.keep_blob(archive).await.map_err(|error| errors::not_kept(&error))?;
     let code = Code { sha256: id.to_string(), size };
     let content = Content { arn: pattern.to_owned(), code, unpacked };
-    let found = catalog.read(|documents| documents.get(&key))?;
+    let found = catalog.get(&key)?;
     let edit = match &found {
         Some(found) => release(Edit::new(), &found.value).update(&key, found, &content),
         None => Edit::new().create(&key, &content),
@@ -79,7 +79,7 @@ pub async fn list(control: &Control) -> Result<Answer, Error> {
 /// Removes a supplied layer. Functions keep the content that they were configured with.
 pub async fn remove(control: &Control, pattern: &str) -> Result<Answer, Error> {
     let (catalog, key) = (&control.catalog, keys::supplied_layer(pattern));
-    let found = catalog.read(|documents| documents.get(&key))?.ok_or_else(|| {
+    let found = catalog.get(&key)?.ok_or_else(|| {
         Error::not_found(
             "No layer is supplied under this ARN. Run `turnpike functions supplied-layers` for the \
              list.",

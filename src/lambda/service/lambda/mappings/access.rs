@@ -28,7 +28,7 @@ impl Target<'_> {
     pub(in crate::lambda) fn mapping(&self) -> Needs {
         let uuid = Mapping::uuid_in(self.context.first()).unwrap_or(self.context.first());
         let key = keys::event_sources::<Mapping>().key(uuid);
-        let found = self.control.catalog.read(|documents| documents.get(&key))?;
+        let found = self.control.catalog.get(&key)?;
         let (arn, function, tags) = match found.map(|found| found.value) {
             Some(mapping) => (mapping.arn, Some(mapping.function.arn), mapping.tags),
             None => {

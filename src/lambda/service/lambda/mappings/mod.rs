@@ -136,7 +136,7 @@ impl Target<'_> {
     }
 
     fn find_mapping(&self, uuid: &str) -> Result<Stored<Mapping>, Error> {
-        let found = self.control.catalog.read(|it| it.get(&keys::event_sources().key(uuid)))?;
+        let found = self.control.catalog.get(&keys::event_sources().key(uuid))?;
         found.ok_or_else(errors::no_resource)
     }
 

@@ -72,7 +72,7 @@ impl Target<'_> {
                 Some(_) => {}
             }
         }
-        let status = catalog.read(|it| it.get(&keys::event_progress::<Status>(&mapping.uuid)))?;
+        let status = catalog.get(&keys::event_progress::<Status>(&mapping.uuid))?;
         Ok(status.map(|found| match found.value {
             Status::Ok => "OK".to_owned(),
             Status::Problem(_, reason) => format!("PROBLEM: {reason}"),
