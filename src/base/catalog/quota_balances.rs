@@ -116,15 +116,8 @@ impl Message for Resume {
 }
 
 impl Catalog {
-    /// Registers `report`, which answers this node and others with this node's balances.
-    pub fn on_balance_request(
-        &self,
-        report: impl Fn(&UsagePlanId, &[ApiKeyId]) -> Vec<QuotaBalance> + Send + Sync + 'static,
-    ) {
-        self.on_balance_request_async(move |plan, keys| std::future::ready(report(&plan, &keys)));
-    }
-
-    /// Like [`Catalog::on_balance_request`], for a `report` that waits for commits in flight.
+    /// Registers `report`, which answers this node and others with this node's balances. It may
+    /// wait for commits in flight.
     pub fn on_balance_request_async<F>(
         &self,
         report: impl Fn(UsagePlanId, Vec<ApiKeyId>) -> F + Send + Sync + 'static,
@@ -149,13 +142,8 @@ impl Catalog {
         });
     }
 
-    /// Has all nodes return what they have leased of a key's quota. The leases of a node that does
+    /// Has `members` return what they have leased of a key's quota. The leases of a node that does
     /// not answer in time stay counted as used.
-    pub async fn reclaim_leases(&self, plan: &UsagePlanId, key: &ApiKeyId) -> Result<(), Error> {
-        self.reclaim_leases_of(&self.cluster.member_ids(), plan, key).await
-    }
-
-    /// Like [`Catalog::reclaim_leases`], for some of the members.
     pub async fn reclaim_leases_of(
         &self,
         members: &[NodeId],
@@ -178,23 +166,13 @@ impl Catalog {
         });
     }
 
-    /// Lets all nodes lease a key's quota again after [`Catalog::reclaim_leases`].
+    /// Lets all nodes lease a key's quota again after [`Catalog::reclaim_leases_of`].
     pub fn resume_leases(&self, plan: &UsagePlanId, key: &ApiKeyId) {
         let message = Resume(AskReturn { plan: plan.to_string(), key: key.to_string() });
         let cluster = self.cluster.clone();
         tokio::spawn(async move {
             cluster.ask_each(&cluster.member_ids(), &message, ANSWER_TIMEOUT).await
         });
-    }
-
-    /// Served requests that are not counted as used yet, by key and day; negative where nodes have
-    /// leased tokens that they have not spent.
-    pub async fn uncounted_usage(
-        &self,
-        plan: &UsagePlanId,
-        keys: &[ApiKeyId],
-    ) -> BTreeMap<(String, u32), i64> {
-        self.balances(plan, keys).await.changes
     }
 
     /// Measures the usage of these keys on these days and in their quota periods.
@@ -242,12 +220,7 @@ impl Catalog {
         Ok(measured)
     }
 
-    /// Collects all members' balances of these keys.
-    pub async fn balances(&self, plan: &UsagePlanId, keys: &[ApiKeyId]) -> Balances {
-        self.balances_of(&self.cluster.member_ids(), plan, keys).await
-    }
-
-    /// Like [`Catalog::balances`], for some of the members.
+    /// Collects the balances that `members` have of these keys.
     pub async fn balances_of(
         &self,
         members: &[NodeId],
