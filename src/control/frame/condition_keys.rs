@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::Context;
+use turnpike_model::json::items;
 
 /// The global keys that are supplied, after `aws:`. One that ends in a slash is a prefix.
 const GLOBAL: &str = "currenttime epochtime federatedprovider principalaccount principalarn \
@@ -20,10 +21,7 @@ impl Context {
     /// Warns about the condition keys that never have a value in a policy that the call stores.
     pub fn review_policy(&self, text: &str) {
         let document: Value = serde_json::from_str(text).unwrap_or_default();
-        let statements = match &document["Statement"] {
-            Value::Array(all) => all.as_slice(),
-            one => std::slice::from_ref(one),
-        };
+        let statements = items(&document["Statement"]);
         let conditions = statements.iter().filter_map(|it| it["Condition"].as_object());
         let keys = conditions.flat_map(|it| it.values()).filter_map(Value::as_object).flatten();
         let unknown = keys.filter(|(key, _)| !self.supplies(&key.to_ascii_lowercase()));

@@ -23,12 +23,8 @@ impl Violations {
 
     /// A value must be one of these.
     pub fn one_of(&mut self, value: &str, position: &str, allowed: &[&str]) {
-        if !allowed.contains(&value) {
-            self.0.push(format!(
-                "Value '{value}' at '{position}' failed to satisfy constraint: Member must satisfy enum value set: [{}]",
-                allowed.join(", ")
-            ));
-        }
+        let constraint = format!("Member must satisfy enum value set: [{}]", allowed.join(", "));
+        self.holds(allowed.contains(&value), value, position, &constraint);
     }
 
     /// Like [`Violations::one_of`], for a member that may be absent.
@@ -84,15 +80,9 @@ impl Violations {
 
     /// A status code has three digits.
     pub fn status_code(&mut self, value: &str) {
-        let digits = value.as_bytes();
-        if !(digits.len() == 3
-            && (b'1'..=b'5').contains(&digits[0])
-            && digits.iter().all(u8::is_ascii_digit))
-        {
-            self.0.push(format!(
-                r"Value '{value}' at 'statusCode' failed to satisfy constraint: Member must satisfy regular expression pattern: [1-5]\d\d"
-            ));
-        }
+        let is_valid = matches!(value.as_bytes(), [b'1'..=b'5', b'0'..=b'9', b'0'..=b'9']);
+        let constraint = r"Member must satisfy regular expression pattern: [1-5]\d\d";
+        self.holds(is_valid, value, "statusCode", constraint);
     }
 
     /// All in order, or the refusal.

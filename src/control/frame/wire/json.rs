@@ -118,31 +118,19 @@ impl Input {
 
     /// An object.
     pub fn object(&self, name: &str) -> Result<Option<Self>, Error> {
-        let read = |value: &Value| match value {
-            Value::Object(members) => Ok(members.clone().into()),
-            other => Err(mismatch(other, "structure")),
-        };
-        self.member(name).map(read).transpose()
+        self.member(name).map(structure).transpose()
     }
 
     /// All members, each an object: what AWS calls a map of structures.
     pub fn entries(&self) -> Result<Vec<(String, Self)>, Error> {
         let Value::Object(members) = &self.0.0 else { return Ok(Default::default()) };
         bounded(members.len())?;
-        let read = |(name, value): (&String, &Value)| match value {
-            Value::Object(members) => Ok((name.clone(), members.clone().into())),
-            other => Err(mismatch(other, "structure")),
-        };
-        members.iter().map(read).collect()
+        members.iter().map(|(name, value)| Ok((name.clone(), structure(value)?))).collect()
     }
 
     /// A list of objects.
     pub fn objects(&self, name: &str) -> Result<Vec<Self>, Error> {
-        let read = |value: &Value| match value {
-            Value::Object(members) => Ok(members.clone().into()),
-            other => Err(mismatch(other, "structure")),
-        };
-        self.list(name)?.into_iter().flatten().map(read).collect()
+        self.list(name)?.into_iter().flatten().map(structure).collect()
     }
 
     /// A list of texts.
@@ -223,6 +211,13 @@ fn text(value: &Value) -> Result<String, Error> {
         }
         Value::String(text) => Ok(text.clone()),
         other => Err(mismatch(other, "String")),
+    }
+}
+
+fn structure(value: &Value) -> Result<Input, Error> {
+    match value {
+        Value::Object(members) => Ok(members.clone().into()),
+        other => Err(mismatch(other, "structure")),
     }
 }
 

@@ -75,6 +75,12 @@ impl Page {
         (page, position)
     }
 
+    /// Like [`Page::take`], for items that are paired with their keys.
+    pub fn take_keyed<T>(&self, items: Vec<(String, T)>) -> (Vec<T>, Option<String>) {
+        let (page, position) = self.take(items, |(key, _)| key);
+        (page.into_iter().map(|(_, item)| item).collect(), position)
+    }
+
     /// The response of a V1 list operation: this page of `items`, which are sorted by `key`.
     pub fn list<T>(
         &self,

@@ -127,8 +127,7 @@ impl<'a> Target<'a> {
         })?;
         items.sort_by(|a, b| a.0.cmp(&b.0));
         items.dedup_by(|a, b| a.0 == b.0);
-        let (items, marker) = page.take(items, |(key, _)| key);
-        Ok((items.into_iter().map(|(_, item)| item).collect(), marker))
+        Ok(page.take_keyed(items))
     }
 
     /// The response of a list operation, with the requested page of `items` in the member `name`.

@@ -44,10 +44,12 @@ impl Target<'_> {
             let mut entity = found.value.clone();
             let attached = &mut entity.policies_mut().attached;
             if !attached.iter().any(|known| known == arn) {
-                let mut kind = E::KIND.to_owned();
-                kind[..1].make_ascii_uppercase();
                 let count = attached.len() as u64;
-                limits::check(count, limits::ATTACHED as u64, &format!("PoliciesPer{kind}"))?;
+                limits::check(
+                    count,
+                    limits::ATTACHED as u64,
+                    &format!("PoliciesPer{}", E::title()),
+                )?;
                 attached.push(arn.to_owned());
             }
             Ok(required.update(&E::key(entity.name()), &found, &entity))

@@ -25,12 +25,3 @@ pub(crate) fn check_trust(text: &str) -> Result<Value, Error> {
 fn check(text: &str, kind: DocumentKind) -> Result<Value, Error> {
     check_document(text, kind).map_err(|error| malformed(error.to_string()))
 }
-
-/// The statements of a policy, of which there may be one that is in no list.
-pub(crate) fn statements(document: &Value) -> &[Value] {
-    match document.get("Statement") {
-        Some(Value::Array(statements)) => statements,
-        Some(statement) => std::slice::from_ref(statement),
-        None => &[],
-    }
-}

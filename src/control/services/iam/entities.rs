@@ -19,6 +19,11 @@ pub(super) trait Entity: Document + Clone {
     fn path(&self) -> &str;
     fn id(&self) -> &str;
 
+    /// [`Entity::KIND`] with a capital first letter.
+    fn title() -> String {
+        Self::KIND[..1].to_ascii_uppercase() + &Self::KIND[1..]
+    }
+
     /// The one that a call names.
     fn named(target: &Target<'_>, documents: &Documents<'_>) -> Result<Stored<Self>, Error>;
 }

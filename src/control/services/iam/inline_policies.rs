@@ -30,11 +30,9 @@ impl Target<'_> {
         let entity = self.read(|documents| E::named(self, documents))?.value;
         let name = self.text("PolicyName");
         let text = entity.policies().inline.get(name).ok_or_else(|| no_policy::<E>(name))?;
-        let mut holder = E::KIND.to_owned();
-        holder[..1].make_ascii_uppercase();
         Ok(Some(
             Members::new()
-                .set(&format!("{holder}Name"), entity.name())
+                .set(&format!("{}Name", E::title()), entity.name())
                 .set("PolicyName", name)
                 .set("PolicyDocument", show::document(text)),
         ))
@@ -42,7 +40,8 @@ impl Target<'_> {
 
     pub(super) fn list_inline_policies<E: Holder>(&self) -> Output {
         let entity = self.read(|documents| E::named(self, documents))?.value;
-        self.paged_names("PolicyNames", entity.policies().inline.keys().cloned().collect())
+        let names = entity.policies().inline.keys().map(|name| (name.clone(), name.as_str()));
+        self.paged("PolicyNames", names.collect())
     }
 
     pub(super) async fn delete_inline_policy<E: Holder>(&self) -> Output {

@@ -3,12 +3,13 @@
 use std::ops::RangeInclusive;
 
 use super::entities::Entity;
-use super::{Target, errors, show};
+use super::{Target, errors};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::query::Output;
 use turnpike_control::wire::{Error, Members};
 use turnpike_iam::{LoginProfile, PasswordError, PasswordHash};
 use turnpike_model::iam::User;
+use turnpike_observe::clock::rfc3339;
 
 /// Length of a password, in characters.
 const LENGTH: RangeInclusive<usize> = 8..=128;
@@ -110,7 +111,7 @@ fn refused(error: PasswordError) -> Error {
 fn shown(user: &User, profile: &LoginProfile) -> Members {
     let members = Members::new()
         .set("UserName", user.name.as_str())
-        .set("CreateDate", show::time(profile.created))
+        .set("CreateDate", rfc3339(profile.created))
         .set("PasswordResetRequired", profile.must_change);
     Members::new().set("LoginProfile", members)
 }

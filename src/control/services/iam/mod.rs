@@ -40,7 +40,6 @@ use turnpike_identity::sigv4::{self, Refusal};
 
 use entities::Entity;
 
-pub(crate) use show::time;
 pub(crate) use tags::read as read_tags;
 
 /// The release level from which on all nodes know users, groups, roles and policies.
@@ -157,17 +156,9 @@ impl<'a> Target<'a> {
     }
 
     /// The page of a list that is asked for. Items come with what they are sorted by.
-    fn paged(&self, name: &str, mut items: Vec<(String, Members)>) -> Output {
+    fn paged<T: Into<serde_json::Value>>(&self, name: &str, mut items: Vec<(String, T)>) -> Output {
         items.sort_by(|one, other| one.0.cmp(&other.0));
-        let (page, marker) = self.form.page()?.take(items, |(key, _)| key);
-        let page: Vec<_> = page.into_iter().map(|(_, item)| item.into()).collect();
-        Ok(Some(list_of(name, page, marker)))
-    }
-
-    /// The same for a list of names.
-    fn paged_names(&self, name: &str, mut names: Vec<String>) -> Output {
-        names.sort();
-        let (page, marker) = self.form.page()?.take(names, |name| name);
+        let (page, marker) = self.form.page()?.take_keyed(items);
         Ok(Some(list_of(name, page.into_iter().map(Into::into).collect(), marker)))
     }
 

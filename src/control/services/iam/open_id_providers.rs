@@ -3,12 +3,13 @@
 use serde_json::json;
 
 use super::entities::Entity;
-use super::{Target, errors, limits, show, tags};
+use super::{Target, errors, limits, tags};
 use turnpike_aws::client::issuers::check_url;
 use turnpike_catalog::{Documents, Edit, Key, Prefix, Stored, keys};
 use turnpike_control::wire::query::Output;
 use turnpike_control::wire::{Error, Members, tag_list};
 use turnpike_model::iam::OpenIdProvider;
+use turnpike_observe::clock::rfc3339;
 
 /// Length of a thumbprint, in hexadecimal digits.
 const THUMBPRINT: usize = 40;
@@ -53,7 +54,7 @@ impl Target<'_> {
                 .set("Url", provider.name())
                 .set("ClientIDList", provider.client_ids)
                 .set("ThumbprintList", provider.thumbprints)
-                .set("CreateDate", show::time(provider.created))
+                .set("CreateDate", rfc3339(provider.created))
                 .set("Tags", tag_list(&provider.tags)),
         ))
     }

@@ -2,27 +2,16 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
-use time::OffsetDateTime;
-use time::format_description::BorrowedFormatItem;
-use time::macros::format_description;
 
 use super::Target;
 use super::entities::Entity;
 use turnpike_control::wire::{Members, tag_list};
 use turnpike_model::iam::{AccessKey, Group, ManagedPolicy, PolicyVersion, Role, User};
-
-const TIME: &[BorrowedFormatItem<'_>] =
-    format_description!("[year]-[month]-[day]T[hour]:[minute]:[second]Z");
+use turnpike_observe::clock::rfc3339;
 
 /// What stands for itself in a policy that is shown: everything else is percent-encoded.
 const PLAIN: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'*');
-
-/// A time, given in seconds since 1970.
-pub(crate) fn time(seconds: i64) -> String {
-    let time = OffsetDateTime::from_unix_timestamp(seconds).ok();
-    time.and_then(|time| time.format(TIME).ok()).unwrap_or_default()
-}
 
 /// A policy as answers contain it.
 pub(super) fn document(text: &str) -> String {
@@ -40,7 +29,7 @@ impl Target<'_> {
             .set(name, entity.name())
             .set(id, entity.id())
             .set("Arn", self.arn(entity))
-            .set("CreateDate", time(created))
+            .set("CreateDate", rfc3339(created))
     }
 
     /// A user as lists have it.
@@ -92,8 +81,8 @@ impl Target<'_> {
             .set("AttachmentCount", attached)
             .set("PermissionsBoundaryUsageCount", boundaries)
             .set("IsAttachable", true)
-            .set("CreateDate", time(policy.created))
-            .set("UpdateDate", time(policy.updated))
+            .set("CreateDate", rfc3339(policy.created))
+            .set("UpdateDate", rfc3339(policy.updated))
     }
 }
 
@@ -103,7 +92,7 @@ pub(super) fn version(policy: &ManagedPolicy, version: &PolicyVersion, whole: bo
         .some("Document", whole.then(|| document(&version.document)))
         .set("VersionId", format!("v{}", version.number))
         .set("IsDefaultVersion", version.number == policy.default_version)
-        .set("CreateDate", time(version.created))
+        .set("CreateDate", rfc3339(version.created))
 }
 
 /// An access key without its secret. AWS's clients ignore its expiry.
@@ -118,6 +107,6 @@ pub(super) fn access_key(key: &AccessKey, now: i64) -> Members {
         .set("UserName", key.user.as_str())
         .set("AccessKeyId", key.id.as_str())
         .set("Status", status)
-        .set("CreateDate", time(key.created))
-        .some("Expiration", key.expires.map(time))
+        .set("CreateDate", rfc3339(key.created))
+        .some("Expiration", key.expires.map(rfc3339))
 }

@@ -6,13 +6,14 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::documents::{check_trust, statements};
+use super::documents::check_trust;
 use super::entities::Entity;
 use super::errors::malformed;
 use super::{Target, limits};
 use turnpike_catalog::Documents;
 use turnpike_control::wire::Error;
 use turnpike_model::iam::{Role, User};
+use turnpike_model::json::items;
 use turnpike_model::rest::Strings;
 
 /// The accounts, users and roles that a statement's principal names.
@@ -21,11 +22,7 @@ pub(crate) fn principals(statement: &Value) -> Vec<&str> {
         Some(Value::Object(kinds)) => kinds.get("AWS"),
         everybody => everybody,
     };
-    match named {
-        Some(Value::Array(list)) => list.iter().filter_map(Value::as_str).collect(),
-        Some(Value::String(one)) => vec![one],
-        _ => Vec::new(),
-    }
+    named.into_iter().flat_map(items).filter_map(Value::as_str).collect()
 }
 
 impl Target<'_> {
@@ -41,7 +38,7 @@ impl Target<'_> {
             return Err(super::errors::quota("ACLSizePerRole", limits::TRUST_POLICY));
         }
         let mut ids = Strings::new();
-        for arn in statements(&document).iter().flat_map(principals) {
+        for arn in items(&document["Statement"]).iter().flat_map(principals) {
             let id = match arn.split_once(":user/").is_some() {
                 true => self.id_of::<User>(documents, arn)?,
                 false => self.id_of::<Role>(documents, arn)?,

@@ -8,6 +8,7 @@ use turnpike_control::wire::{Error, Members};
 use turnpike_iam::{LoginProfile, new_id};
 use turnpike_identity::principal::Kind;
 use turnpike_model::iam::User;
+use turnpike_observe::clock::rfc3339;
 
 impl Target<'_> {
     pub(super) async fn create_user(&self) -> Output {
@@ -52,7 +53,7 @@ impl Target<'_> {
                 .set("UserId", principal.id.as_str())
                 .set("Arn", principal.arn.as_str())
                 .set("Path", "/")
-                .set("CreateDate", super::show::time(0));
+                .set("CreateDate", rfc3339(0));
             return Ok(Some(Members::new().set("User", root)));
         }
         let user = self.read(|documents| User::named(self, documents))?;
@@ -146,9 +147,7 @@ fn already<E: Entity>(name: &str) -> Error {
             "A policy called {name} already exists. Duplicate names are not allowed."
         ));
     }
-    let mut kind = E::KIND.to_owned();
-    kind[..1].make_ascii_uppercase();
-    errors::exists(format!("{kind} with name {name} already exists."))
+    errors::exists(format!("{} with name {name} already exists.", E::title()))
 }
 
 /// What entities are sorted by in lists.

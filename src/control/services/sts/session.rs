@@ -3,13 +3,14 @@
 use serde_json::json;
 
 use super::{Target, told};
-use crate::iam::{documents, read_tags, time};
+use crate::iam::{documents, read_tags};
 use turnpike_control::Control;
 use turnpike_control::wire::query::{Form, Output};
 use turnpike_control::wire::{Error, Members};
 use turnpike_iam::{Issued, Session, SessionOf};
 use turnpike_identity::principal::Kind;
 use turnpike_model::rest::Strings;
+use turnpike_observe::clock::rfc3339;
 
 /// Duration of a session in seconds, if the caller doesn't say it.
 const DURATION: i64 = 43_200;
@@ -150,5 +151,5 @@ pub(super) fn credentials(issued: &Issued) -> Members {
         .set("AccessKeyId", issued.credentials.access_key_id.as_str())
         .set("SecretAccessKey", issued.credentials.secret_access_key.as_str())
         .set("SessionToken", issued.token.as_str())
-        .set("Expiration", time(issued.expires))
+        .set("Expiration", rfc3339(issued.expires))
 }

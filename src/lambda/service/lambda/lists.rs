@@ -30,8 +30,6 @@ impl Page {
         items: Vec<T>,
         position: impl Fn(&T) -> String,
     ) -> (Vec<T>, Option<String>) {
-        let items = items.into_iter().map(|item| (position(&item), item)).collect();
-        let (page, marker) = self.0.take(items, |(position, _)| position);
-        (page.into_iter().map(|(_, item)| item).collect(), marker)
+        self.0.take_keyed(items.into_iter().map(|item| (position(&item), item)).collect())
     }
 }
