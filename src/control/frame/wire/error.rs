@@ -39,7 +39,8 @@ pub enum ErrorKind {
 }
 
 impl Error {
-    fn told(status: u16, code: &'static str, message: impl Into<String>) -> Self {
+    /// An error with this status and code.
+    pub fn told(status: u16, code: &'static str, message: impl Into<String>) -> Self {
         Self::Told { status, code, message: message.into() }
     }
 

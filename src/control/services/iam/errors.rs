@@ -2,14 +2,9 @@
 
 use turnpike_control::wire::Error;
 
-/// An error with this status and code.
-pub(super) fn told(status: u16, code: &'static str, message: impl Into<String>) -> Error {
-    Error::Told { status, code, message: message.into() }
-}
-
 /// There is no such thing.
 pub(super) fn missing(message: impl Into<String>) -> Error {
-    told(404, "NoSuchEntity", message)
+    Error::told(404, "NoSuchEntity", message)
 }
 
 /// There is no user, group, role or inline policy with this name.
@@ -29,17 +24,17 @@ pub(super) fn not_attachable(arn: &str) -> Error {
 
 /// There is one with this name already.
 pub(super) fn exists(message: impl Into<String>) -> Error {
-    told(409, "EntityAlreadyExists", message)
+    Error::told(409, "EntityAlreadyExists", message)
 }
 
 /// Something else would be left without what is to be deleted.
 pub(super) fn in_use(message: &str) -> Error {
-    told(409, "DeleteConflict", message)
+    Error::told(409, "DeleteConflict", message)
 }
 
 /// There is more than a quota allows.
 pub(super) fn limit(message: impl Into<String>) -> Error {
-    told(409, "LimitExceeded", message)
+    Error::told(409, "LimitExceeded", message)
 }
 
 /// The same for a quota with a name.
@@ -49,15 +44,15 @@ pub(super) fn quota(name: &str, quota: impl std::fmt::Display) -> Error {
 
 /// A value that makes no sense.
 pub(super) fn invalid(message: impl Into<String>) -> Error {
-    told(400, "InvalidInput", message)
+    Error::told(400, "InvalidInput", message)
 }
 
 /// Something that only its service may change.
 pub(super) fn unmodifiable(message: impl Into<String>) -> Error {
-    told(400, "UnmodifiableEntity", message)
+    Error::told(400, "UnmodifiableEntity", message)
 }
 
 /// A policy that says nothing that IAM understands.
 pub(super) fn malformed(message: impl Into<String>) -> Error {
-    told(400, "MalformedPolicyDocument", message)
+    Error::told(400, "MalformedPolicyDocument", message)
 }

@@ -69,7 +69,7 @@ impl Target<'_> {
     /// Changes the caller's own password.
     pub(super) async fn change_password(&self) -> Output {
         self.user_name().map_err(|_| {
-            errors::told(400, "InvalidUserType", "Only IAM Users can change their own password.")
+            Error::told(400, "InvalidUserType", "Only IAM Users can change their own password.")
         })?;
         let (user, found) = self.read(|documents| self.profile(documents))?;
         let old = self.text("OldPassword");
@@ -96,7 +96,7 @@ async fn hashed(password: &str) -> Result<PasswordHash, Error> {
     if !LENGTH.contains(&password.chars().count()) || kinds < KINDS {
         let message = "A password must have 8 to 128 characters and include at least three of the \
                        following: uppercase letters, lowercase letters, digits, symbols.";
-        return Err(errors::told(400, "PasswordPolicyViolation", message));
+        return Err(Error::told(400, "PasswordPolicyViolation", message));
     }
     PasswordHash::new(password).await.map_err(refused)
 }
@@ -104,7 +104,7 @@ async fn hashed(password: &str) -> Result<PasswordHash, Error> {
 fn refused(error: PasswordError) -> Error {
     match error {
         PasswordError::Wrong => Error::access_denied("The old password is incorrect.".to_owned()),
-        PasswordError::Throttled => errors::told(400, "Throttling", error.to_string()),
+        PasswordError::Throttled => Error::told(400, "Throttling", error.to_string()),
     }
 }
 

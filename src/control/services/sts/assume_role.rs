@@ -1,7 +1,7 @@
 //! Sessions of roles, for callers who sign.
 
+use super::Target;
 use super::role_request::{RoleRequest, seconds};
-use super::{Target, told};
 use turnpike_control::wire::Error;
 use turnpike_control::wire::query::Output;
 use turnpike_iam::Session;
@@ -46,7 +46,7 @@ impl Target<'_> {
         let mut session = self.within_own(session);
         for (key, value) in &caller.transitive_tags {
             if session.tags.keys().any(|given| given.eq_ignore_ascii_case(key)) {
-                return Err(told(
+                return Err(Error::told(
                     400,
                     "InvalidParameterValue",
                     "One of the specified transitive tag keys can't be set because it conflicts with a transitive tag key \
@@ -72,7 +72,7 @@ impl Target<'_> {
 
     /// There are no providers whose assertions could be verified.
     pub(super) fn assume_role_with_saml(&self) -> Output {
-        Err(told(
+        Err(Error::told(
             400,
             "InvalidIdentityToken",
             "Turnpike does not support SAML providers. Use AssumeRole or \

@@ -1,6 +1,6 @@
 //! Whose credentials these are.
 
-use super::{Target, told};
+use super::Target;
 use turnpike_control::wire::query::Output;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::migration::RELEASE_HEADER;
@@ -25,13 +25,17 @@ impl Target<'_> {
         let id = self.text("AccessKeyId");
         let iam = &self.control.iam;
         if !(id.starts_with("ASIA") || iam.has_access_key(id)) {
-            return Err(told(403, "AccessDenied", format!("The access key {id} is unknown.")));
+            return Err(Error::told(
+                403,
+                "AccessDenied",
+                format!("The access key {id} is unknown."),
+            ));
         }
         Ok(Some(Members::new().set("Account", self.control.settings.account.as_str())))
     }
 
     /// No service here answers with encoded messages.
     pub(super) fn decode_authorization_message(&self) -> Output {
-        Err(told(400, "InvalidAuthorizationMessageException", "Message is not valid"))
+        Err(Error::told(400, "InvalidAuthorizationMessageException", "Message is not valid"))
     }
 }

@@ -81,7 +81,3 @@ impl<'a> Target<'a> {
 fn arn(control: &Control, resource: &str) -> String {
     format!("arn:{}:sts::{}:{resource}", control.iam.partition(), control.settings.account)
 }
-
-fn told(status: u16, code: &'static str, message: impl Into<String>) -> Error {
-    Error::Told { status, code, message: message.into() }
-}

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{Target, told};
+use super::Target;
 use crate::iam::{documents, read_tags};
 use turnpike_control::Control;
 use turnpike_control::wire::query::{Form, Output};
@@ -138,7 +138,7 @@ pub(super) fn packed_size(session: &Session) -> Result<usize, Error> {
         return Ok(size * 100 / PACKED);
     }
     let percent = size * 100 / PACKED;
-    Err(told(
+    Err(Error::told(
         400,
         "PackedPolicyTooLarge",
         format!("Packed policy consumes {percent}% of allotted space, please use smaller policy."),

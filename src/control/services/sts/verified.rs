@@ -1,6 +1,5 @@
 //! What a web identity token has proved.
 
-use super::told;
 use turnpike_control::wire::Error;
 
 /// The identity in a token that was verified.
@@ -21,16 +20,16 @@ pub(super) struct Verified {
 
 /// The refusal of a token that proves nothing.
 pub(super) fn invalid(message: impl Into<String>) -> Error {
-    told(400, "InvalidIdentityToken", message)
+    Error::told(400, "InvalidIdentityToken", message)
 }
 
 /// The refusal of a token that has expired.
 pub(super) fn expired() -> Error {
-    told(400, "ExpiredTokenException", "Token expired")
+    Error::told(400, "ExpiredTokenException", "Token expired")
 }
 
 /// The refusal of a token whose provider doesn't answer; SDKs try again. The reason is for the log
 /// alone: the caller is a stranger so far.
 pub(super) fn unreachable() -> Error {
-    told(400, "IDPCommunicationError", "The identity provider could not be reached.")
+    Error::told(400, "IDPCommunicationError", "The identity provider could not be reached.")
 }

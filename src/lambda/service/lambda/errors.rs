@@ -30,13 +30,9 @@ pub(super) const WEIGHTED_LATEST: &str =
 /// The message for a missing resource that AWS does not name.
 pub(super) const NO_RESOURCE: &str = "The resource you requested does not exist.";
 
-fn told(status: u16, code: &'static str, message: impl Into<String>) -> Error {
-    Error::Told { status, code, message: message.into() }
-}
-
 /// Something that there isn't, 404.
 pub(super) fn not_found(message: impl Into<String>) -> Error {
-    told(404, "ResourceNotFoundException", message)
+    Error::told(404, "ResourceNotFoundException", message)
 }
 
 /// A function that there isn't, or not with this qualifier.
@@ -66,23 +62,23 @@ pub(super) fn missing_as(message: &str) -> impl Fn(Error) -> Error + '_ {
 
 /// A package that is too large for a request, 413.
 pub(super) fn too_large(message: String) -> Error {
-    told(413, "RequestEntityTooLargeException", message)
+    Error::told(413, "RequestEntityTooLargeException", message)
 }
 
 /// Something that is there already, 409.
 pub(super) fn conflict(message: impl Into<String>) -> Error {
-    told(409, "ResourceConflictException", message)
+    Error::told(409, "ResourceConflictException", message)
 }
 
 /// A parameter that makes no sense, 400. The frame checks the constraints of the service model.
 pub(super) fn invalid(message: impl Into<String>) -> Error {
-    told(400, "InvalidParameterValueException", message)
+    Error::told(400, "InvalidParameterValueException", message)
 }
 
 /// A policy that grows over the limit with the statement that is to be added.
 pub(super) fn policy_too_long(size: usize, limit: usize) -> Error {
     let message = format!("The final policy size ({size}) is bigger than the limit ({limit}).");
-    told(400, "PolicyLengthExceededException", message)
+    Error::told(400, "PolicyLengthExceededException", message)
 }
 
 /// The caller has seen an older revision. `source` names the operations that return the current one.
@@ -91,13 +87,13 @@ pub(super) fn outdated_revision(source: &str) -> Error {
         "The Revision Id provided does not match the latest Revision Id. Call the {source} API to \
          retrieve the latest Revision Id"
     );
-    told(412, "PreconditionFailedException", message)
+    Error::told(412, "PreconditionFailedException", message)
 }
 
 /// The package can't be kept at the moment.
 pub(super) fn not_kept(error: &dyn std::fmt::Display) -> Error {
     tracing::error!(%error, "failed to store a function's package");
-    told(
+    Error::told(
         500,
         "ServiceException",
         format!("The function's package could not be stored: {error}. Nothing was changed."),

@@ -1,6 +1,6 @@
 //! Whether a caller may act on a bucket or an object.
 
-use super::{Address, Target, errors};
+use super::{Address, Target};
 use turnpike_control::access::{Conditions, Need, Needs};
 use turnpike_control::wire::Error;
 use turnpike_identity::circumstances::Circumstances;
@@ -102,7 +102,7 @@ impl Target<'_> {
 
 /// Reads a bucket's policy.
 pub(super) fn parse_policy(text: &str) -> Result<ResourcePolicy, Error> {
-    let malformed = |why: &str| errors::told(400, "MalformedPolicy", why);
+    let malformed = |why: &str| Error::told(400, "MalformedPolicy", why);
     let document = turnpike_identity::json::parse(text).map_err(|cause| {
         malformed(&format!("Policies must be valid JSON and the first byte must be '{{' ({cause})"))
     })?;

@@ -2,7 +2,6 @@
 
 use percent_encoding::percent_decode_str;
 
-use super::errors::told;
 use turnpike_control::wire::{Call, Error};
 
 /// Maximum length of a key, in bytes: AWS's.
@@ -45,12 +44,12 @@ impl Address {
 
     /// Reads `/bucket/key`, which is percent-encoded.
     pub(super) fn parse(path: &str, version: Option<String>) -> Result<Self, Error> {
-        let invalid = || told(400, "InvalidURI", "Couldn't parse the specified URI.");
+        let invalid = || Error::told(400, "InvalidURI", "Couldn't parse the specified URI.");
         let path = percent_decode_str(path).decode_utf8().map_err(|_| invalid())?;
         let path = path.strip_prefix('/').unwrap_or(&path);
         let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
         if key.len() > MAX_KEY {
-            return Err(told(400, "KeyTooLongError", "Your key is too long"));
+            return Err(Error::told(400, "KeyTooLongError", "Your key is too long"));
         } else if bucket.is_empty() && !key.is_empty() {
             return Err(invalid());
         }

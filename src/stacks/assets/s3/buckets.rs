@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 
 use super::address::OWN_PATHS;
 use super::content::Change;
-use super::errors::told;
 use super::records::{Bucket, Object, Upload};
 use super::{Target, settings, xml};
 use turnpike_catalog::{Edit, keys};
@@ -34,9 +33,13 @@ impl Target<'_> {
         let (name, catalog, region) =
             (&self.address.bucket, &self.control.catalog, &self.control.settings.region);
         if !is_name(name) {
-            return Err(told(400, "InvalidBucketName", "The specified bucket is not valid."));
+            return Err(Error::told(
+                400,
+                "InvalidBucketName",
+                "The specified bucket is not valid.",
+            ));
         } else if OWN_PATHS.contains(&name.as_str()) || name == "health" {
-            return Err(told(
+            return Err(Error::told(
                 409,
                 "BucketAlreadyExists",
                 "The requested bucket name is not available.",
@@ -52,7 +55,7 @@ impl Target<'_> {
             let document = xml::parse(body, "CreateBucketConfiguration")?;
             let wanted = document.text_of("LocationConstraint");
             if wanted.is_some_and(|it| !self.control.serves_region(it)) {
-                return Err(told(
+                return Err(Error::told(
                     400,
                     "InvalidLocationConstraint",
                     format!("The location constraint must match this cluster's region, {region}."),
@@ -64,9 +67,9 @@ impl Target<'_> {
         settings::set_tags(&mut settings, tags)?;
         if self.find_bucket()?.is_some() {
             let message = "Your previous request to create the named bucket succeeded and you already own it.";
-            return Err(told(409, "BucketAlreadyOwnedByYou", message));
+            return Err(Error::told(409, "BucketAlreadyOwnedByYou", message));
         } else if catalog.read(|it| it.has_at_least(&keys::buckets::<Bucket>(), MAX_BUCKETS)) {
-            return Err(told(
+            return Err(Error::told(
                 400,
                 "TooManyBuckets",
                 format!("There may be at most {MAX_BUCKETS} buckets."),
@@ -119,7 +122,11 @@ impl Target<'_> {
             (keys::bucket_objects::<Object>(name), keys::bucket_uploads::<Upload>(name));
         let edit = self.control.catalog.read(|documents| match documents.count(&objects) {
             0 => Ok(Edit::new().unchanged(documents, &objects).unchanged(documents, &uploads)),
-            _ => Err(told(409, "BucketNotEmpty", "The bucket you tried to delete is not empty")),
+            _ => Err(Error::told(
+                409,
+                "BucketNotEmpty",
+                "The bucket you tried to delete is not empty",
+            )),
         })?;
         let mut change = Change::default().and(edit.delete(&keys::bucket(name), &found), None);
         for upload in self.uploads()? {

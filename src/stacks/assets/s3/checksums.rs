@@ -43,7 +43,7 @@ pub(super) fn compare(name: &str, stated: &str, sum: &[u8]) -> Result<(), Error>
     if stated == BASE64.encode(sum) {
         return Ok(());
     }
-    Err(errors::told(
+    Err(Error::told(
         400,
         "BadDigest",
         format!("The {name} you specified did not match the calculated checksum."),

@@ -65,7 +65,7 @@ impl Target<'_> {
         let asked = self.call.header("range").and_then(|header| range(header, content.size));
         if let Some(Range { start, end }) = &asked {
             if start >= end {
-                return Err(errors::told(
+                return Err(Error::told(
                     416,
                     "InvalidRange",
                     "The requested range is not satisfiable",

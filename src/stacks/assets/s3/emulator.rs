@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::errors::told;
 use super::{Address, MAX_OBJECT};
 use turnpike_aws::client::{As, Input, Place};
 use turnpike_aws::protocol::ServiceError;
@@ -42,9 +41,9 @@ pub(super) async fn read(context: &Context, address: &Address) -> Option<Result<
                 true => error.message,
                 false => format!("{} (from the emulator: {status})", error.message),
             };
-            Err(told(404, code, message))
+            Err(Error::told(404, code, message))
         }
-        Err(error) => Err(told(
+        Err(error) => Err(Error::told(
             404,
             "NoSuchBucket",
             format!("The cluster has no such bucket, and the emulator can't be read: {error}"),

@@ -4,16 +4,12 @@ use super::MAX_OBJECT;
 use turnpike_aws::protocol::ServiceError;
 use turnpike_control::wire::{Answer, Error};
 
-pub(super) fn told(status: u16, code: &'static str, message: impl Into<String>) -> Error {
-    Error::Told { status, code, message: message.into() }
-}
-
 pub(super) fn invalid(message: impl Into<String>) -> Error {
-    told(400, "InvalidArgument", message)
+    Error::told(400, "InvalidArgument", message)
 }
 
 pub(super) fn not_implemented(what: &str) -> Error {
-    told(
+    Error::told(
         501,
         "NotImplemented",
         format!(
@@ -26,11 +22,11 @@ pub(super) fn not_implemented(what: &str) -> Error {
 pub(super) fn too_large() -> Error {
     let message =
         format!("Your proposed upload exceeds the maximum allowed size of {MAX_OBJECT} bytes");
-    told(400, "EntityTooLarge", message)
+    Error::told(400, "EntityTooLarge", message)
 }
 
 pub(super) fn too_many(what: &str, limit: usize) -> Error {
-    told(
+    Error::told(
         400,
         "InvalidRequest",
         format!("A bucket can have at most {limit} {what} in Turnpike. Remove some first."),
@@ -38,7 +34,11 @@ pub(super) fn too_many(what: &str, limit: usize) -> Error {
 }
 
 pub(super) fn precondition_failed() -> Error {
-    told(412, "PreconditionFailed", "At least one of the pre-conditions you specified did not hold")
+    Error::told(
+        412,
+        "PreconditionFailed",
+        "At least one of the pre-conditions you specified did not hold",
+    )
 }
 
 /// Status, name and message. What the planes share has names of API Gateway's.

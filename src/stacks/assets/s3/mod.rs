@@ -94,8 +94,7 @@ impl<'a> Target<'a> {
 
     fn bucket(&self) -> Result<Stored<Bucket>, Error> {
         let found = self.find_bucket()?;
-        found
-            .ok_or_else(|| errors::told(404, "NoSuchBucket", "The specified bucket does not exist"))
+        found.ok_or_else(|| Error::told(404, "NoSuchBucket", "The specified bucket does not exist"))
     }
 
     fn find_object(&self) -> Result<Option<Stored<Object>>, Error> {
@@ -113,7 +112,7 @@ impl<'a> Target<'a> {
             // Only who may list a bucket learns what is not in it.
             let bucket = Address { key: String::new(), ..self.address.clone() };
             self.at(bucket).authorize("ListBucket")?;
-            return Err(errors::told(404, "NoSuchKey", "The specified key does not exist."));
+            return Err(Error::told(404, "NoSuchKey", "The specified key does not exist."));
         };
         Ok(found)
     }

@@ -83,7 +83,7 @@ impl Target<'_> {
             let message = format!(
                 "Your metadata headers exceed the maximum allowed size of {MAX_METADATA} bytes"
             );
-            return Err(errors::told(400, "MetadataTooLarge", message));
+            return Err(Error::told(400, "MetadataTooLarge", message));
         }
         Ok(fields)
     }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::errors::{self, told};
+use super::errors;
 use super::records::Fields;
 use super::{MAX_OBJECT, checksums};
 use turnpike_control::wire::{Call, Error};
@@ -62,17 +62,20 @@ pub(super) fn is_chunked(head: &Call) -> bool {
 fn decode(call: &Call) -> Result<(Bytes, Fields), Error> {
     match call.header("x-amz-content-sha256") {
         _ if is_chunked(call) => join_chunks(call),
-        Some(hash) if hash != "UNSIGNED-PAYLOAD" && hash != hex_sha256(&call.body) => Err(told(
-            400,
-            "XAmzContentSHA256Mismatch",
-            "The provided 'x-amz-content-sha256' header does not match what was computed.",
-        )),
+        Some(hash) if hash != "UNSIGNED-PAYLOAD" && hash != hex_sha256(&call.body) => {
+            Err(Error::told(
+                400,
+                "XAmzContentSHA256Mismatch",
+                "The provided 'x-amz-content-sha256' header does not match what was computed.",
+            ))
+        }
         _ => Ok((call.body.clone(), Fields::new())),
     }
 }
 
 fn join_chunks(call: &Call) -> Result<(Bytes, Fields), Error> {
-    let incomplete = || told(400, "IncompleteBody", "The request body terminated unexpectedly");
+    let incomplete =
+        || Error::told(400, "IncompleteBody", "The request body terminated unexpectedly");
     let Chunked { chunks, trailers } = Chunked::parse(&call.body).ok_or_else(incomplete)?;
     let data = chunks.iter().map(|(data, _)| *data).collect::<Vec<_>>().concat();
     if call.header("x-amz-decoded-content-length").is_some_and(|it| it.parse() != Ok(data.len())) {
@@ -83,7 +86,7 @@ fn join_chunks(call: &Call) -> Result<(Bytes, Fields), Error> {
         .header("x-amz-trailer")
         .is_some_and(|it| !checksums.contains_key(&it.to_ascii_lowercase()))
     {
-        return Err(told(
+        return Err(Error::told(
             400,
             "MalformedTrailerError",
             "The request declares a trailer but does not include it.",

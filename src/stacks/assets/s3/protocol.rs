@@ -47,7 +47,7 @@ impl Protocol for RestXml {
         if is_of_s3_control(call) {
             // For this code, Terraform falls back to S3's own operations on tags.
             let message = "Turnpike does not support S3 Control. Use the operations of S3.";
-            return Err(errors::told(405, "MethodNotAllowed", message));
+            return Err(Error::told(405, "MethodNotAllowed", message));
         }
         let is_unserved = |name: &str| UNSERVED_HEADERS.iter().any(|start| name.starts_with(start));
         if let Some((name, _)) = call.headers.iter().find(|(name, _)| is_unserved(name)) {

@@ -90,7 +90,7 @@ pub(super) fn set_tags(
     let stored = tags_in(stored.as_ref().and_then(|it| it.find("TagSet")));
     let mut tags = system_tags::added_to(system_tags::split(&stored).0);
     system_tags::change(&mut tags, |tags| tags.extend(given))
-        .map_err(|why| errors::told(400, "InvalidTag", why))?;
+        .map_err(|why| Error::told(400, "InvalidTag", why))?;
     if !tags.is_empty() {
         let document = xml::answer("Tagging", json!({"TagSet": {"Tag": tag_list(&tags)}}));
         settings.insert(TAGGING.to_owned(), setting.checked(&document.body)?);
@@ -122,7 +122,7 @@ impl Target<'_> {
             })),
             (None, None) => Ok(xml::answer(setting.root.unwrap_or_default(), "")),
             (None, Some(code)) => {
-                Err(errors::told(404, code, format!("The bucket {} does not exist", setting.query)))
+                Err(Error::told(404, code, format!("The bucket {} does not exist", setting.query)))
             }
         }
     }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::content::Change;
-use super::errors::{self, told};
+use super::errors;
 use super::payload::{Payload, aside};
 use super::records::{Bucket, Content, Upload};
 use super::{MAX_OBJECT, Target, checksums, objects, xml};
@@ -125,7 +125,7 @@ impl Target<'_> {
         let size = parts.iter().map(|part| part.size as usize).sum::<usize>();
         if self.call.header("x-amz-mp-object-size").is_some_and(|it| it.parse() != Ok(size)) {
             let message = format!("The stated size of the object differs from its {size} bytes.");
-            return Err(told(400, "InvalidRequest", message));
+            return Err(Error::told(400, "InvalidRequest", message));
         }
         let _memory = self.control.bodies.reserve(size.min(MAX_OBJECT)).await?;
         let payload = self.join(&parts).await?;
@@ -146,7 +146,7 @@ impl Target<'_> {
         for named in document.all("Part") {
             let number = part_number(named.text_of("PartNumber"))?;
             if number <= std::mem::replace(&mut last, number) {
-                return Err(told(
+                return Err(Error::told(
                     400,
                     "InvalidPartOrder",
                     "The list of parts was not in ascending order.",
@@ -157,7 +157,7 @@ impl Target<'_> {
             match self.control.catalog.get(&key)? {
                 Some(part) if part.value.etag.trim_matches('"') == etag => parts.push(part.value),
                 _ => {
-                    return Err(told(
+                    return Err(Error::told(
                         400,
                         "InvalidPart",
                         "One or more of the specified parts could not be found.",
@@ -167,7 +167,7 @@ impl Target<'_> {
         }
         let (_, first) = parts.split_last().ok_or_else(xml::malformed)?;
         if first.iter().any(|part| part.size < MIN_PART) {
-            return Err(told(
+            return Err(Error::told(
                 400,
                 "EntityTooSmall",
                 "Your proposed upload is smaller than the minimum allowed size",
@@ -224,7 +224,8 @@ impl Target<'_> {
         let id = self.call.parameter("uploadId").unwrap_or_default();
         let found =
             self.uploads()?.into_iter().find(|it| it.id == id && it.key == self.address.key);
-        found.ok_or_else(|| told(404, "NoSuchUpload", "The specified upload does not exist."))
+        found
+            .ok_or_else(|| Error::told(404, "NoSuchUpload", "The specified upload does not exist."))
     }
 
     /// Adds the removal of an upload and its parts to a change.

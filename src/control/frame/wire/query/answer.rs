@@ -41,11 +41,8 @@ impl Protocol {
     /// An error for an action that the service doesn't have, or that is not served here.
     pub(crate) fn unknown_action(self, action: &str, version: Option<&str>) -> Error {
         let version = version.unwrap_or(self.version);
-        Error::Told {
-            status: 400,
-            code: "InvalidAction",
-            message: format!("Could not find operation {action} for version {version}"),
-        }
+        let message = format!("Could not find operation {action} for version {version}");
+        Error::told(400, "InvalidAction", message)
     }
 
     fn format(self, call: &Call) -> Format {
