@@ -189,7 +189,7 @@ pub struct Policy {
 }
 
 /// A statement of a policy: allows an action to a principal, under conditions.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Statement {
     /// The statement ID.
     pub sid: String,

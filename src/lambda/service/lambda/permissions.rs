@@ -8,7 +8,7 @@ use turnpike_functions::policy::{self, principal_of};
 use turnpike_model::function::{Alias, LATEST, Policy, Statement, Version};
 
 /// Maximum size of a function's policy, in bytes: AWS's 20 KB.
-pub(super) const MAX_POLICY: usize = 20_480;
+const MAX_POLICY: usize = 20_480;
 /// The action of calls to a function's URL.
 const INVOKE_URL: &str = "lambda:InvokeFunctionUrl";
 /// The endings of service principals.
@@ -29,22 +29,12 @@ impl Target<'_> {
         let key = keys::function_policy(&named.name, named.qualifier.as_deref());
         let (found, revision, edit) = self.begin_change(&named, self.body.text("RevisionId")?)?;
         let mut policy = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
-        if policy.statements.iter().any(|known| known.sid == statement.sid) {
-            return Err(errors::conflict(format!(
-                "The statement id ({}) provided already exists. Please provide a new statement id, or remove the existing \
-                 statement.",
-                statement.sid
-            )));
-        }
+        add_statement(&mut policy, &statement)?;
         let resource = self.arn(&named.name, named.qualifier.as_deref());
         let shown = policy::shown(&statement, &resource).to_string();
         self.warn_of_unreachable_source(&resource, &statement);
-        policy.statements.push(statement);
         policy.revision_id = revision;
-        let size = self.document(&policy, &named).len();
-        if size > MAX_POLICY {
-            return Err(errors::policy_too_long(size, MAX_POLICY));
-        }
+        check_size(&policy, &resource)?;
         let edit = edit.upsert(&key, found.as_ref(), &policy);
         self.commit(edit).await?;
         Ok(Answer::json(201, Members::new().set("Statement", shown)))
@@ -56,7 +46,8 @@ impl Target<'_> {
         let key = keys::function_policy(&named.name, named.qualifier.as_deref());
         let found = self.control.catalog.get(&key)?;
         let policy = found.ok_or_else(errors::no_resource)?.value;
-        let document = self.document(&policy, &named);
+        let resource = self.arn(&named.name, named.qualifier.as_deref());
+        let document = policy::document(&policy, &resource).to_string();
         Ok(Answer::json(
             200,
             Members::new().set("Policy", document).set("RevisionId", policy.revision_id),
@@ -73,12 +64,7 @@ impl Target<'_> {
             self.begin_change(&named, self.call.parameter("RevisionId"))?;
         let found = found.ok_or_else(errors::no_policy)?;
         let mut policy = found.value.clone();
-        policy.statements.retain(|statement| statement.sid != sid);
-        if policy.statements.len() == found.value.statements.len() {
-            return Err(errors::not_found(format!(
-                "Statement {sid} is not found in resource policy."
-            )));
-        }
+        remove_statement(&mut policy, sid)?;
         policy.revision_id = revision;
         let key = keys::function_policy(&named.name, named.qualifier.as_deref());
         let edit = match policy.statements.is_empty() {
@@ -192,9 +178,34 @@ impl Target<'_> {
         }
         Ok(statement)
     }
+}
 
-    /// A policy's document, as a text.
-    fn document(&self, policy: &Policy, named: &Reference) -> String {
-        policy::document(policy, &self.arn(&named.name, named.qualifier.as_deref())).to_string()
+/// Adds a statement to the policy of a function or a layer version, unless its ID is taken.
+pub(super) fn add_statement(policy: &mut Policy, statement: &Statement) -> Result<(), Error> {
+    if policy.statements.iter().any(|known| known.sid == statement.sid) {
+        return Err(errors::conflict(format!(
+            "The statement id ({}) provided already exists. Please provide a new statement id, or \
+             remove the existing statement.",
+            statement.sid
+        )));
     }
+    policy.statements.push(statement.clone());
+    Ok(())
+}
+
+/// Removes a statement, which must exist.
+pub(super) fn remove_statement(policy: &mut Policy, sid: &str) -> Result<(), Error> {
+    let missing = || errors::not_found(format!("Statement {sid} is not found in resource policy."));
+    let at = policy.statements.iter().position(|it| it.sid == sid).ok_or_else(missing)?;
+    policy.statements.remove(at);
+    Ok(())
+}
+
+/// Rejects a policy whose document for `resource` is too long.
+pub(super) fn check_size(policy: &Policy, resource: &str) -> Result<(), Error> {
+    let size = policy::document(policy, resource).to_string().len();
+    if size > MAX_POLICY {
+        return Err(errors::policy_too_long(size, MAX_POLICY));
+    }
+    Ok(())
 }

@@ -6,7 +6,7 @@
 
 use serde_json::Value;
 
-use super::super::permissions::MAX_POLICY;
+use super::super::permissions::{add_statement, check_size, remove_statement};
 use super::super::{Target, errors, revisions};
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members};
@@ -22,17 +22,7 @@ impl Target<'_> {
         number: &str,
     ) -> Result<Answer, Error> {
         let statement = self.layer_statement()?;
-        let add = |statements: &mut Vec<Statement>| {
-            if statements.iter().any(|known| known.sid == statement.sid) {
-                return Err(errors::conflict(format!(
-                    "The statement id ({}) provided already exists. Please provide a new statement \
-                     id, or remove the existing statement.",
-                    statement.sid
-                )));
-            }
-            statements.push(statement.clone());
-            Ok(())
-        };
+        let add = |policy: &mut Policy| add_statement(policy, &statement);
         let (arn, policy) = self.change_layer_policy(text, number, add).await?;
         let shown = policy::shown(&statement, &arn).to_string();
         let members = Members::new().set("Statement", shown).set("RevisionId", policy.revision_id);
@@ -61,13 +51,7 @@ impl Target<'_> {
         number: &str,
         sid: &str,
     ) -> Result<Answer, Error> {
-        let remove = |statements: &mut Vec<Statement>| {
-            let missing =
-                || errors::not_found(format!("Statement {sid} is not found in resource policy."));
-            statements.remove(statements.iter().position(|it| it.sid == sid).ok_or_else(missing)?);
-            Ok(())
-        };
-        self.change_layer_policy(text, number, remove).await?;
+        self.change_layer_policy(text, number, |policy| remove_statement(policy, sid)).await?;
         Ok(Answer::empty(204))
     }
 
@@ -88,18 +72,15 @@ impl Target<'_> {
         &self,
         text: &str,
         number: &str,
-        change: impl FnOnce(&mut Vec<Statement>) -> Result<(), Error>,
+        change: impl FnOnce(&mut Policy) -> Result<(), Error>,
     ) -> Result<(String, Policy), Error> {
         let (name, found) = self.find_shared(text, number)?;
         let mut version = found.value.clone();
         let given = self.call.parameter("RevisionId");
         revisions::check(given, &[version.policy.revision_id.as_str()], "GetLayerPolicy")?;
-        change(&mut version.policy.statements)?;
+        change(&mut version.policy)?;
         version.policy.revision_id = revisions::new();
-        let size = policy::document(&version.policy, &version.content.arn).to_string().len();
-        if size > MAX_POLICY {
-            return Err(errors::policy_too_long(size, MAX_POLICY));
-        }
+        check_size(&version.policy, &version.content.arn)?;
         let key = keys::layer_version(&name, version.number);
         self.commit(Edit::new().update(&key, &found, &version)).await?;
         Ok((version.content.arn, version.policy))
@@ -109,16 +90,6 @@ impl Target<'_> {
         let text = |name: &str| Ok::<_, Error>(self.body.text(name)?.unwrap_or_default());
         let (sid, action, principal) = (text("StatementId")?, text("Action")?, text("Principal")?);
         let organization = self.body.non_empty("OrganizationId")?;
-        Ok(Statement {
-            sid,
-            principal,
-            action,
-            organization,
-            source_arn: None,
-            source_account: None,
-            event_source_token: None,
-            url_authorization: None,
-            invoked_via_url: false,
-        })
+        Ok(Statement { sid, principal, action, organization, ..Statement::default() })
     }
 }
