@@ -45,14 +45,17 @@ const MAX_DECOMPRESSED: u64 = 256 * 1024 * 1024;
 /// A type that the catalog can store. The encoding is JSON, because fields come and go between
 /// releases.
 pub trait Document: Serialize + DeserializeOwned {
+    /// Whether the JSON is stored with deflate compression.
+    const IS_COMPRESSED: bool = false;
+
     /// The bytes to store.
     fn encode(&self) -> std::io::Result<Vec<u8>> {
-        Ok(serde_json::to_vec(self)?)
+        if Self::IS_COMPRESSED { compress(self) } else { Ok(serde_json::to_vec(self)?) }
     }
 
     /// Reads stored bytes.
     fn decode(bytes: &[u8]) -> std::io::Result<Self> {
-        Ok(serde_json::from_slice(bytes)?)
+        if Self::IS_COMPRESSED { decompress(bytes) } else { Ok(serde_json::from_slice(bytes)?) }
     }
 
     /// Its values that need a permission of their own to be changed.
@@ -254,57 +257,27 @@ impl Document for ApiKey {
 /// Compressed, because a snapshot is repetitive, written once, and read only when a stage is
 /// compiled.
 impl Document for Snapshot {
-    fn encode(&self) -> std::io::Result<Vec<u8>> {
-        compress(self)
-    }
-
-    fn decode(bytes: &[u8]) -> std::io::Result<Self> {
-        decompress(bytes)
-    }
+    const IS_COMPRESSED: bool = true;
 }
 
 /// Compressed, for the same reasons.
 impl Document for http::Snapshot {
-    fn encode(&self) -> std::io::Result<Vec<u8>> {
-        compress(self)
-    }
-
-    fn decode(bytes: &[u8]) -> std::io::Result<Self> {
-        decompress(bytes)
-    }
+    const IS_COMPRESSED: bool = true;
 }
 
 /// Compressed, for the same reasons.
 impl Document for DocumentationVersion {
-    fn encode(&self) -> std::io::Result<Vec<u8>> {
-        compress(self)
-    }
-
-    fn decode(bytes: &[u8]) -> std::io::Result<Self> {
-        decompress(bytes)
-    }
+    const IS_COMPRESSED: bool = true;
 }
 
 /// Compressed, for the same reasons.
 impl Document for portal_site::Publication {
-    fn encode(&self) -> std::io::Result<Vec<u8>> {
-        compress(self)
-    }
-
-    fn decode(bytes: &[u8]) -> std::io::Result<Self> {
-        decompress(bytes)
-    }
+    const IS_COMPRESSED: bool = true;
 }
 
 /// Compressed, because every deployment has a copy.
 impl Document for Annotations {
-    fn encode(&self) -> std::io::Result<Vec<u8>> {
-        compress(self)
-    }
-
-    fn decode(bytes: &[u8]) -> std::io::Result<Self> {
-        decompress(bytes)
-    }
+    const IS_COMPRESSED: bool = true;
 }
 
 fn compress(value: &impl Serialize) -> std::io::Result<Vec<u8>> {
