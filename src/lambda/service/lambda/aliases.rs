@@ -82,7 +82,7 @@ impl Target<'_> {
     /// An alias that there isn't is no error, as at AWS. Its policy goes with it.
     pub(super) async fn delete_alias(&self, text: &str, alias: &str) -> Result<Answer, Error> {
         let name = self.read(text)?.name;
-        self.control.catalog.read(|documents| self.find(documents, &name).map(|_| ()))?;
+        self.stored(&name)?;
         let key = keys::function_alias(&name, alias);
         let edit = Edit::new().discard(&key).discard(&keys::function_policy(&name, Some(alias)));
         self.commit(edit.discard(&keys::event_invoke_configs(&name).key(alias))).await?;

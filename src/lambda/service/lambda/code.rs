@@ -16,7 +16,7 @@ use turnpike_identity::sigv4;
 use turnpike_model::function::{Code, FunctionName, LATEST};
 
 /// Maximum size of a package in a call, in bytes: AWS's 50 MB.
-const MAX_PACKAGE: usize = 52_428_800;
+pub(super) const MAX_PACKAGE: usize = 52_428_800;
 /// Validity of a package's URL, in seconds: AWS's ten minutes.
 const READABLE_SECONDS: i64 = 600;
 

@@ -24,7 +24,7 @@ impl Target<'_> {
     /// The answer is empty if nothing is reserved.
     pub(super) fn get_function_concurrency(&self, text: &str) -> Result<Answer, Error> {
         let name = self.read_unqualified(text)?;
-        let found = self.control.catalog.read(|documents| self.find(documents, &name))?;
+        let found = self.stored(&name)?;
         Ok(Answer::json(
             200,
             Members::new().some("ReservedConcurrentExecutions", found.value.reserved),

@@ -161,6 +161,11 @@ impl<'a> Target<'a> {
         }
     }
 
+    /// Like [`Self::find`], outside a read of the catalog.
+    fn stored(&self, name: &FunctionName) -> Result<Stored<Function>, Error> {
+        self.control.catalog.read(|documents| self.find(documents, name))
+    }
+
     fn find(
         &self,
         documents: &Documents<'_>,

@@ -58,7 +58,7 @@ impl Target<'_> {
     pub(super) async fn remove_permission(&self, text: &str, sid: &str) -> Result<Answer, Error> {
         let named = self.read(text)?;
         let unknown = format!("No policy found for: {}", self.arn(&named.name, None));
-        let function = self.control.catalog.read(|documents| self.find(documents, &named.name));
+        let function = self.stored(&named.name);
         function.map_err(errors::missing_as(&unknown))?;
         let (found, revision, edit) =
             self.begin_change(&named, self.call.parameter("RevisionId"))?;

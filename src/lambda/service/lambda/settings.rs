@@ -4,6 +4,7 @@
 
 use serde_json::json;
 
+use super::code::MAX_PACKAGE;
 use super::{Target, errors};
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members};
@@ -13,8 +14,6 @@ use turnpike_model::function::Function;
 
 /// AWS's default of 75 GB, of which nothing is enforced here but the disk's own size.
 const TOTAL_CODE: u64 = 80_530_636_800;
-/// AWS's limit of an upload.
-const ZIPPED: u64 = 52_428_800;
 
 impl Target<'_> {
     /// The limit of concurrent executions is the number of processes that this node runs at once.
@@ -40,7 +39,7 @@ impl Target<'_> {
         let limit = json!({
             "TotalCodeSize": TOTAL_CODE,
             "CodeSizeUnzipped": MAX_UNPACKED,
-            "CodeSizeZipped": ZIPPED,
+            "CodeSizeZipped": MAX_PACKAGE,
             "ConcurrentExecutions": processes,
             "UnreservedConcurrentExecutions": processes.saturating_sub(reserved as usize),
         });
@@ -51,7 +50,7 @@ impl Target<'_> {
     /// Code is not signed here: the answer is AWS's for a function without such a configuration.
     pub(super) fn get_function_code_signing_config(&self, text: &str) -> Result<Answer, Error> {
         let name = self.read(text)?.name;
-        self.control.catalog.read(|documents| self.find(documents, &name).map(|_| ()))?;
+        self.stored(&name)?;
         Ok(Answer::json(200, Members::new()))
     }
 
@@ -63,7 +62,7 @@ impl Target<'_> {
     /// The list is empty for every function that exists.
     pub(super) fn list_function_url_configs(&self, text: &str) -> Result<Answer, Error> {
         let name = self.read(text)?.name;
-        let found = self.control.catalog.read(|documents| self.find(documents, &name));
+        let found = self.stored(&name);
         found.map_err(errors::missing_as("Function does not exist"))?;
         Ok(Answer::json(200, json!({"FunctionUrlConfigs": []})))
     }
@@ -104,7 +103,7 @@ impl Target<'_> {
     /// Functions of earlier releases allow loops.
     pub(super) fn get_function_recursion_config(&self, text: &str) -> Result<Answer, Error> {
         let name = self.read_unqualified(text)?;
-        let found = self.control.catalog.read(|documents| self.find(documents, &name))?;
+        let found = self.stored(&name)?;
         let mode = if found.value.stops_loops { "Terminate" } else { "Allow" };
         Ok(Answer::json(200, json!({"RecursiveLoop": mode})))
     }
@@ -113,7 +112,7 @@ impl Target<'_> {
     pub(super) async fn put_function_recursion_config(&self, text: &str) -> Result<Answer, Error> {
         let name = self.read_unqualified(text)?;
         let mode = self.body.text("RecursiveLoop")?.unwrap_or_default();
-        let found = self.control.catalog.read(|documents| self.find(documents, &name))?;
+        let found = self.stored(&name)?;
         let function = Function { stops_loops: mode == "Terminate", ..found.value.clone() };
         self.commit(Edit::new().update(&keys::function(&name), &found, &function)).await?;
         Ok(Answer::json(200, json!({"RecursiveLoop": mode})))

@@ -76,7 +76,7 @@ impl Target<'_> {
             }
             self.context.tolerate("a qualifier in ListTags", error)?;
         }
-        self.control.catalog.read(|documents| self.find(documents, &named.name))
+        self.stored(&named.name)
     }
 
     /// Applies the call's change to the tags of a function or a mapping.

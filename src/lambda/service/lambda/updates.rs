@@ -18,7 +18,7 @@ impl Target<'_> {
         let Some(Package { code, unpacked }) = self.context.once(self.take_package()).await? else {
             return Err(errors::invalid("Please provide a source for function code."));
         };
-        let found = self.control.catalog.read(|documents| self.find(documents, &name))?;
+        let found = self.stored(&name)?;
         revisions::check_own(self.body.text("RevisionId")?, found.value.latest.revision())?;
         let mut function = found.value.clone();
         let before = function.latest.code.sha256.clone();
@@ -55,7 +55,7 @@ impl Target<'_> {
     pub(super) async fn update_function_configuration(&self, text: &str) -> Result<Answer, Error> {
         let name = self.read_latest(text)?;
         unsupported::reject(self.body)?;
-        let found = self.control.catalog.read(|documents| self.find(documents, &name))?;
+        let found = self.stored(&name)?;
         revisions::check_own(self.body.text("RevisionId")?, found.value.latest.revision())?;
         let mut function = found.value.clone();
         if is_retired(&function.latest.runtime) {

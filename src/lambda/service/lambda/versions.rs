@@ -13,7 +13,7 @@ impl Target<'_> {
     pub(super) async fn publish_version(&self, text: &str) -> Result<Answer, Error> {
         let name = self.read_latest(text)?;
         unsupported::reject(self.body)?;
-        let found = self.control.catalog.read(|documents| self.find(documents, &name))?;
+        let found = self.stored(&name)?;
         let latest = &found.value.latest;
         revisions::check_own(self.body.text("RevisionId")?, latest.revision())?;
         if let Some(sha256) = self.body.non_empty("CodeSha256")? {

@@ -138,8 +138,7 @@ impl Target<'_> {
         filters.iter().try_for_each(|it| it.passes(&Parameter::default()).map(drop))?;
         let page = Page::behind(self.input.get::<String>("NextToken")?.as_deref(), limit)
             .ok_or_else(|| told("InvalidNextToken", "The specified token isn't valid."))?;
-        let all = self.control.catalog.pick_all(&keys::parameters::<Parameter>());
-        let mut all = all.iter().map(|it| it.read()).collect::<Result<Vec<_>, _>>()?;
+        let mut all = self.control.catalog.values(&keys::parameters::<Parameter>())?;
         all.retain(|parameter| filters.iter().all(|it| it.passes(parameter) == Ok(true)));
         all.retain(is_listed);
         all.sort_by(|one, other| one.name.cmp(&other.name));
