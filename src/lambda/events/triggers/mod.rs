@@ -6,6 +6,7 @@
 
 mod bridge;
 mod cron;
+mod declared;
 mod input;
 mod invoker;
 mod log_group;
@@ -18,6 +19,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, join_all};
 
+pub use declared::{QUEUE_PREFIX, is_bridge};
 pub use input::Input;
 pub use schedule::Schedule;
 pub use trigger::{Target, Trigger};
@@ -27,8 +29,6 @@ use crate::{Job, Lease, Services, Work};
 use invoker::Invoker;
 use turnpike_catalog::{Error, keys};
 
-/// Prefix of the names of the queues that triggers consume.
-pub const QUEUE_PREFIX: &str = "turnpike-bridge-";
 /// Prefix of the names of triggers' jobs.
 const JOB: &str = "trigger:";
 

@@ -7,18 +7,15 @@ use super::Target;
 use turnpike_catalog::Edit;
 use turnpike_control::access::{Need, Needs};
 use turnpike_control::wire::Error;
-use turnpike_events::source::{Kind, Resource};
-use turnpike_events::triggers::{self, Input, QUEUE_PREFIX, Trigger};
+use turnpike_events::triggers::{self, Trigger, is_bridge};
 use turnpike_model::arn;
-use turnpike_model::json::{items, members, scalar, take, text};
+use turnpike_model::json::{items, scalar, text};
 use turnpike_model::logs::LogGroup;
 
 /// Maximum number of targets in one call: AWS's limit.
 const MAX_TARGETS: usize = 10;
 /// Maximum size of a target that the cluster stores, in bytes of JSON.
 const MAX_SIZE: usize = 32 * 1024;
-/// The members of a target that the cluster applies, and the emulator must not.
-const APPLIED: [&str; 4] = ["Input", "InputPath", "InputTransformer", "RoleArn"];
 
 impl Target<'_> {
     /// Returns `true` if a target is a function or log group of the cluster.
@@ -66,7 +63,6 @@ impl Target<'_> {
     pub(super) async fn put_targets(&self) -> Result<Value, Error> {
         let given = self.given_targets()?;
         // The cluster would deliver these events with the permissions of the bridge's own rule.
-        let is_bridge = |it: &str| it.contains(":sqs:") && it.contains(QUEUE_PREFIX);
         if given.iter().any(|target| {
             is_bridge(text(&target["Arn"])) || is_bridge(text(&target["DeadLetterConfig"]["Arn"]))
         }) {
@@ -117,17 +113,7 @@ impl Target<'_> {
 
     /// Validates one of the cluster's own targets.
     fn parse(&self, given: &Value) -> Result<triggers::Target, Error> {
-        let target = triggers::Target {
-            id: text(&given["Id"]).to_owned(),
-            function: text(&given["Arn"]).to_owned(),
-            input: input(given),
-            role: scalar(&given["RoleArn"]),
-            dead_letters: scalar(&given["DeadLetterConfig"]["Arn"]),
-            max_age: given["RetryPolicy"]["MaximumEventAgeInSeconds"].as_i64(),
-            since: self.control.clock.seconds(),
-            ..triggers::Target::default()
-        };
-        let is_queue = |arn: &String| Resource::parse(arn).is_some_and(|it| it.kind == Kind::Queue);
+        let target = triggers::Target::from_declared(given, self.control.clock.seconds());
         let problem = match (self.functions, &target.role) {
             (None, _) => "the node does not deliver events; start it with --functions on".into(),
             _ if target.id.is_empty() => "Id is required".into(),
@@ -141,7 +127,7 @@ impl Target<'_> {
             (_, Some(role)) if self.control.iam.role(role)?.is_none() => {
                 format!("the role {role} does not exist in the cluster")
             }
-            _ if !target.dead_letters.iter().all(is_queue) => {
+            _ if !target.has_valid_dead_letters() => {
                 "DeadLetterConfig must have the ARN of an SQS queue".into()
             }
             _ => match target.input.check() {
@@ -158,11 +144,7 @@ impl Target<'_> {
         let own = given.iter_mut().filter(|target| self.is_own(target));
         for (target, (id, trigger)) in own.zip(bridged) {
             let queue = self.create_queue(id).await?;
-            for name in APPLIED {
-                take(target, name);
-            }
-            target["Arn"] = json!(queue);
-            trigger.targets[0].queue = Some(queue);
+            trigger.targets[0].redirect(target, queue);
         }
         input["Targets"] = given.into();
         self.relay_as(input).await
@@ -184,7 +166,7 @@ impl Target<'_> {
             let trigger = self.trigger(&self.trigger_id(text(&shown["Id"])))?;
             let target = trigger.and_then(|mut trigger| trigger.targets.pop());
             if let Some(target) = target.filter(|it| it.queue.as_deref() == shown["Arn"].as_str()) {
-                restore(shown, target);
+                target.restore(shown);
             }
         }
         Ok(response)
@@ -207,35 +189,5 @@ impl Target<'_> {
         }
         response["RuleNames"] = names.into();
         Ok(response)
-    }
-}
-
-fn input(target: &Value) -> Input {
-    let transformer = &target["InputTransformer"];
-    if !transformer.is_null() {
-        let paths = members(&transformer["InputPathsMap"]);
-        let paths = paths.map(|(name, path)| (name.clone(), text(path).to_owned())).collect();
-        return Input::Template(text(&transformer["InputTemplate"]).to_owned(), paths);
-    }
-    match (text(&target["Input"]), text(&target["InputPath"])) {
-        ("", "") => Input::Event,
-        ("", path) => Input::Path(path.to_owned()),
-        (constant, _) => Input::Constant(constant.to_owned()),
-    }
-}
-
-/// Puts back what the emulator did not get.
-fn restore(shown: &mut Value, target: triggers::Target) {
-    shown["Arn"] = target.function.into();
-    if let Some(role) = target.role {
-        shown["RoleArn"] = role.into();
-    }
-    match target.input {
-        Input::Event => {}
-        Input::Constant(constant) => shown["Input"] = constant.into(),
-        Input::Path(path) => shown["InputPath"] = path.into(),
-        Input::Template(template, paths) => {
-            shown["InputTransformer"] = json!({"InputPathsMap": paths, "InputTemplate": template});
-        }
     }
 }

@@ -16,7 +16,6 @@ use crate::handler::Step;
 use crate::template::text;
 use turnpike_catalog::Edit;
 use turnpike_control::wire::Error;
-use turnpike_events::source::{Kind, Resource};
 use turnpike_events::triggers::{Schedule, Target, Trigger};
 use turnpike_functions::policy;
 use turnpike_identity::sigv4::hex_sha256;
@@ -83,13 +82,12 @@ fn authorize(step: &Step<'_>, trigger: &Trigger) -> Result<Edit, Error> {
     }
     let mut grants = Edit::new();
     for target in &trigger.targets {
+        if !target.has_valid_dead_letters() {
+            return Err(Error::validation(
+                "A target's dead-letter queue must be the ARN of an SQS queue.",
+            ));
+        }
         if let Some(queue) = &target.dead_letters {
-            // The node would also publish to a topic, which needs another permission.
-            if Resource::parse(queue).is_none_or(|it| it.kind != Kind::Queue) {
-                return Err(Error::validation(
-                    "A target's dead-letter queue must be the ARN of an SQS queue.",
-                ));
-            }
             client.authorize("sqs:SendMessage", &sources::in_own_account(step, queue))?;
         }
         if let Some(group) = target.log_group() {

@@ -7,13 +7,13 @@ use time::format_description::well_known::Iso8601;
 use crate::Stacks;
 use crate::handler::{Declared, Step};
 use crate::resources::services::properties::{merged, pick, refusal};
-use crate::template::{items, members, scalar, text};
+use crate::template::{items, scalar, text};
 use turnpike_catalog::keys;
 use turnpike_control::wire::Error;
-use turnpike_events::triggers::{Input, QUEUE_PREFIX, Schedule, Target};
+use turnpike_events::triggers::{Schedule, Target, is_bridge};
 use turnpike_functions::ArnScope;
 use turnpike_model::arn;
-use turnpike_model::json::{take, written};
+use turnpike_model::json::take;
 use turnpike_model::logs::LogGroup;
 
 pub(super) const RULE: &str = "AWS::Events::Rule";
@@ -98,20 +98,15 @@ pub(super) fn targets(step: &Step<'_>) -> Result<Vec<Target>, Error> {
         if all.iter().any(|known| known.id == id && known.function == function) {
             continue;
         }
-        let input = input(item);
-        input.check().map_err(|why| refusal(&step.declared(), &why))?;
-        let max_age = scalar(&item["RetryPolicy"]["MaximumEventAgeInSeconds"]);
+        let target = Target::from_declared(item, step.began / 1000);
+        target.input.check().map_err(|why| refusal(&step.declared(), &why))?;
+        // Topics and buckets have their own names for these members.
+        let redrive = scalar(&item["RedrivePolicy"]["deadLetterTargetArn"]);
         all.push(Target {
             id: id.to_owned(),
             function: function.to_owned(),
-            queue: None,
-            input,
-            role: scalar(&item["RoleArn"]),
-            dead_letters: scalar(&item["DeadLetterConfig"]["Arn"])
-                .or_else(|| scalar(&item["RedrivePolicy"]["deadLetterTargetArn"])),
-            max_age: max_age.and_then(|seconds| seconds.parse().ok()),
-            since: step.began / 1000,
-            is_retired: false,
+            dead_letters: target.dead_letters.or(redrive),
+            ..target
         });
     }
     Ok(all)
@@ -120,24 +115,10 @@ pub(super) fn targets(step: &Step<'_>) -> Result<Vec<Target>, Error> {
 /// Whether any property has the ARN of a bridge's queue. A template's nesting limits the recursion.
 fn names_bridge(value: &Value) -> bool {
     match value {
-        Value::String(it) => it.contains(":sqs:") && it.contains(QUEUE_PREFIX),
+        Value::String(it) => is_bridge(it),
         Value::Array(all) => all.iter().any(names_bridge),
         Value::Object(all) => all.values().any(names_bridge),
         Value::Null | Value::Bool(_) | Value::Number(_) => false,
-    }
-}
-
-fn input(target: &Value) -> Input {
-    let transformer = &target["InputTransformer"];
-    if !transformer.is_null() {
-        let paths = members(&transformer["InputPathsMap"]);
-        let paths = paths.map(|(name, path)| (name.clone(), text(path).to_owned())).collect();
-        return Input::Template(text(&transformer["InputTemplate"]).to_owned(), paths);
-    }
-    match (target.get("Input").map(written), text(&target["InputPath"])) {
-        (Some(constant), _) if !constant.is_empty() => Input::Constant(constant),
-        (_, "") => Input::Event,
-        (_, path) => Input::Path(path.to_owned()),
     }
 }
 
