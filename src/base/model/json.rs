@@ -35,6 +35,11 @@ pub fn written(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
+/// Escapes a name as one segment of a JSON pointer or of a patch operation's path.
+pub fn pointer_segment(name: &str) -> String {
+    name.replace('~', "~0").replace('/', "~1")
+}
+
 /// Removes a member from an object, and keeps the order of the others. Null if it is absent.
 pub fn take(object: &mut Value, name: &str) -> Value {
     object.as_object_mut().and_then(|members| members.shift_remove(name)).unwrap_or_default()

@@ -7,18 +7,13 @@ use crate::compare::is_same;
 use crate::item::Item;
 use crate::run::Run;
 use crate::side::{GATEWAY, Rejected};
-use turnpike_model::json::{items, members, scalar, text};
+use turnpike_model::json::{items, members, pointer_segment, scalar, text};
 
 /// The operations that turn `present` into `wanted`, grouped by member.
 pub(crate) struct Patch<'a> {
     pub(crate) wanted: &'a Value,
     pub(crate) present: &'a Value,
     groups: Vec<(String, Vec<Value>)>,
-}
-
-/// Escapes one segment of a path.
-pub(crate) fn segment(name: &str) -> String {
-    name.replace('~', "~0").replace('/', "~1")
 }
 
 impl<'a> Patch<'a> {
@@ -74,10 +69,10 @@ impl<'a> Patch<'a> {
     pub(crate) fn map(&mut self, path: &str) {
         let Some((wanted, present)) = self.changed(path) else { return };
         for (name, _) in members(present).filter(|(name, _)| wanted.get(name).is_none()) {
-            self.add(path, "remove", &format!("{path}/{}", segment(name)), &Value::Null);
+            self.add(path, "remove", &format!("{path}/{}", pointer_segment(name)), &Value::Null);
         }
         for (name, value) in members(wanted) {
-            self.add(path, "replace", &format!("{path}/{}", segment(name)), value);
+            self.add(path, "replace", &format!("{path}/{}", pointer_segment(name)), value);
         }
     }
 

@@ -16,6 +16,7 @@ use crate::template::{
     MASK, Secrets, Target, UNKNOWN, function, has_unknown, members, scalar, text,
 };
 use turnpike_control::wire::Error;
+use turnpike_model::json::pointer_segment;
 
 /// Maximum size of the property values of one change set, in bytes. Once the description without
 /// values has this size, each further property gets only its strongest cause.
@@ -381,7 +382,7 @@ fn policy_action(policy: &Value) -> &'static str {
 
 /// The JSON pointer of a member.
 fn below(path: &str, name: &str) -> String {
-    format!("{path}/{}", name.replace('~', "~0").replace('/', "~1"))
+    format!("{path}/{}", pointer_segment(name))
 }
 
 /// A `BeforeValue` or an `AfterValue`.

@@ -13,6 +13,7 @@ use crate::template::{
 };
 use crate::{Stacks, macros};
 use turnpike_control::wire::Error;
+use turnpike_model::json::pointer_segment;
 use turnpike_model::work;
 
 const SAM: &str = "AWS::Serverless-2016-10-31";
@@ -226,9 +227,7 @@ fn take_transforms(value: &mut Value, pointer: &mut String, found: &mut Vec<(Str
             found.extend(
                 items(&calls).iter().take(room).map(|call| (pointer.clone(), call.clone())),
             );
-            all.iter_mut()
-                .map(|(name, member)| (name.replace('~', "~0").replace('/', "~1"), member))
-                .collect()
+            all.iter_mut().map(|(name, member)| (pointer_segment(name), member)).collect()
         }
         _ => return,
     };

@@ -9,10 +9,10 @@ use super::version::{Place, imported};
 use crate::compare::is_same;
 use crate::item::Item;
 use crate::members::without;
-use crate::patch::{Patch, segment};
+use crate::patch::Patch;
 use crate::run::Run;
 use crate::side::{GATEWAY, found};
-use turnpike_model::json::{members, text, without_nulls};
+use turnpike_model::json::{members, pointer_segment, text, without_nulls};
 
 /// The schema of a model while the models that it refers to may not exist.
 const BLANK_SCHEMA: &str = "{}";
@@ -91,7 +91,7 @@ impl Writer<'_> {
         );
         patch.scalars("securityPolicy endpointAccessMode");
         patch.set("binaryMediaTypes", |it| {
-            (format!("binaryMediaTypes/{}", segment(it)), Value::Null)
+            (format!("binaryMediaTypes/{}", pointer_segment(it)), Value::Null)
         });
         if let Some((new, old)) = patch.changed("endpointConfiguration/types") {
             patch.add(

@@ -10,14 +10,14 @@ use super::deployments::{Deployments, pinned};
 use super::version::Place;
 use crate::item::Item;
 use crate::members::{Members, without};
-use crate::patch::{Patch, segment};
+use crate::patch::Patch;
 use crate::report::Level;
 use crate::run::Run;
 use crate::side::{GATEWAY, Rejected, Side, found};
 use crate::tags::remove_system_tags;
 use crate::web_acls;
 use turnpike_mapping::query::encoded;
-use turnpike_model::json::{items, members, take, text};
+use turnpike_model::json::{items, members, pointer_segment, take, text};
 
 const KIND: &str = "stage";
 // botocore: apigateway Stage
@@ -218,8 +218,8 @@ fn patch_rest_stage(patch: &mut Patch<'_>) {
             patch.add("canarySettings", "remove", "canarySettings", &Value::Null);
         }
         let overrides = members(&wanted["stageVariableOverrides"]);
-        let overrides =
-            overrides.map(|(name, it)| (format!("stageVariableOverrides/{}", segment(name)), it));
+        let overrides = overrides
+            .map(|(name, it)| (format!("stageVariableOverrides/{}", pointer_segment(name)), it));
         for (name, value) in members(wanted)
             .filter(|(_, it)| !it.is_object())
             .map(|(name, it)| (name.clone(), it))

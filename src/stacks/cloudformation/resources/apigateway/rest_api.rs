@@ -2,12 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::entity::{Entity, Key, Kind, Patch, Update, call_once, document, pointer, take};
+use super::entity::{Entity, Key, Kind, Patch, Update, call_once, document, take};
 use crate::client::Request;
 use crate::handler::Step;
 use crate::plan::changed;
 use crate::template::{items, members, text};
 use turnpike_control::wire::Error;
+use turnpike_model::json::pointer_segment;
 
 pub(super) struct RestApi;
 
@@ -127,7 +128,11 @@ fn patch(patch: &mut Patch<'_>) {
     let Some((old, new)) = patch.change("binaryMediaTypes") else { return };
     for (op, types) in [("remove", old), ("add", new)] {
         for one in items(types) {
-            patch.push(op, &format!("binaryMediaTypes/{}", pointer(text(one))), &Value::Null);
+            patch.push(
+                op,
+                &format!("binaryMediaTypes/{}", pointer_segment(text(one))),
+                &Value::Null,
+            );
         }
     }
 }

@@ -23,7 +23,7 @@ pub(crate) use calls::{call_once, document, find, is_undone, path_of};
 pub(crate) use kind::{Key, Kind, Update};
 pub(crate) use merge::Merge;
 pub(crate) use names::{only, take};
-pub(crate) use patch::{Patch, pointer};
+pub(crate) use patch::Patch;
 
 /// Errors that end once another resource is created or deleted. Templates name stages and models
 /// without `DependsOn`, which works at AWS because its steps take seconds.

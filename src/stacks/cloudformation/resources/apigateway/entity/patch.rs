@@ -9,14 +9,10 @@ use crate::client::Request;
 use crate::handler::Step;
 use crate::template::{items, members, scalar};
 use turnpike_control::wire::Error;
+use turnpike_model::json::pointer_segment;
 
 /// Maximum number of operations of one call.
 const MAX_OPERATIONS: usize = 500;
-
-/// A name as one part of an operation's path.
-pub(crate) fn pointer(name: &str) -> String {
-    name.replace('~', "~0").replace('/', "~1")
-}
 
 /// A patch that is being written. Paths are without their first slash.
 pub(crate) struct Patch<'a> {
@@ -59,7 +55,7 @@ impl<'a> Patch<'a> {
     pub(crate) fn entries(&mut self, op: &str, path: &str) {
         let Some((old, new)) = self.change(path) else { return };
         for (key, value) in members(old).filter(|(key, _)| new[key].is_null()).chain(members(new)) {
-            let path = format!("{path}/{}", pointer(key));
+            let path = format!("{path}/{}", pointer_segment(key));
             self.push(op, &path, value);
             if new[key].is_null() {
                 self.push("remove", &path, &Value::Null);
@@ -84,9 +80,9 @@ impl<'a> Patch<'a> {
     fn set_all(&mut self, path: &str, value: &Value) {
         match value {
             Value::Null => {}
-            Value::Object(all) => all
-                .iter()
-                .for_each(|(name, one)| self.set_all(&format!("{path}/{}", pointer(name)), one)),
+            Value::Object(all) => all.iter().for_each(|(name, one)| {
+                self.set_all(&format!("{path}/{}", pointer_segment(name)), one)
+            }),
             _ => self.push("replace", path, value),
         }
     }

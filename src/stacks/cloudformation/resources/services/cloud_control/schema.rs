@@ -14,6 +14,7 @@ use crate::template::{items, members, scalar, text};
 use turnpike_aws::client::{Endpoint, Retries};
 use turnpike_control::wire::Error;
 use turnpike_mapping::query;
+use turnpike_model::json::pointer_segment;
 
 const REGISTRY: Service = Service {
     name: "cloudformation",
@@ -172,7 +173,7 @@ fn within(pointer: &str, outer: &str) -> bool {
 
 /// The JSON pointer of a property.
 pub(super) fn pointer(name: &str) -> String {
-    format!("/{}", name.replace('~', "~0").replace('/', "~1"))
+    format!("/{}", pointer_segment(name))
 }
 
 /// The patch from `old` properties to `new` ones for a resource that reads as `now`. If anything
