@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::calls::{Part, tag_parts, update};
-use super::properties::{exists_already, item_with, merged, name, pick, refuse, shown, tag};
+use super::properties::{item_with, merged, name, pick, refuse, require_new, shown, tag};
 use crate::Stacks;
 use crate::client::{Request, if_found, json_call};
 use crate::handler::{Declared, Handler, ResourceType, Step, row};
@@ -61,10 +61,8 @@ impl Handler for Alarm {
 
     async fn create(step: &Step<'_>) -> Result<(), Error> {
         let name = name(step, "AlarmName", 255);
-        let exists = async || Ok(if_found(describe(step, &name).await)?.is_some().into());
-        if step.remember("existed", exists).await? == true {
-            return Err(exists_already(step, &name));
-        }
+        let exists = async || Ok(if_found(describe(step, &name).await)?.is_some());
+        require_new(step, &name, exists).await?;
         step.change(put(&name, &step.properties, pick(&step.properties, "Tags"))).await?;
         step.set("Arn", step.context.stacks.arn("cloudwatch", &format!("alarm:{name}")));
         step.made(name);

@@ -133,6 +133,16 @@ pub(super) fn exists_already(step: &Step<'_>, name: &str) -> Error {
     ))
 }
 
+/// Fails if a resource with this name existed when the step was first run.
+pub(super) async fn require_new(
+    step: &Step<'_>,
+    name: &str,
+    exists: impl AsyncFnOnce() -> Result<bool, Error>,
+) -> Result<(), Error> {
+    let existed = step.remember("existed", async || exists().await.map(Value::from)).await?;
+    if existed == true { Err(exists_already(step, name)) } else { Ok(()) }
+}
+
 /// The item of a list that has this value as a member, or the error that there is no such thing.
 pub(super) fn item_with(list: &Value, member: &str, value: &str) -> Result<Value, Error> {
     let found = list.as_array().into_iter().flatten().find(|item| item[member] == value);

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::bridges;
 use super::calls::{Operation, Part, Service, tag_parts, update};
 use super::properties::{
-    changed_attributes, exists_already, fifo_name, from_attributes, ignored, merged, pick, refuse,
-    repeat_as_attributes, shown, tag,
+    changed_attributes, fifo_name, from_attributes, ignored, merged, pick, refuse,
+    repeat_as_attributes, require_new, shown, tag,
 };
 use crate::Stacks;
 use crate::handler::{Declared, Handler, Step};
@@ -58,11 +58,8 @@ impl Handler for Topic {
         step.set("TopicName", name.as_str());
         // A topic can't be asked for by its name, and its account need not be the cluster's.
         let is_it = |topic: &Value| text(&topic["TopicArn"]).ends_with(&format!(":{name}"));
-        let exists =
-            async || Ok(find(step, "ListTopics", "Topics", &is_it).await?.is_some().into());
-        if step.remember("existed", exists).await? == true {
-            return Err(exists_already(step, &name));
-        }
+        let exists = async || Ok(find(step, "ListTopics", "Topics", &is_it).await?.is_some());
+        require_new(step, &name, exists).await?;
         let mut attributes = changed_attributes(&Value::Null, &step.properties, DEFAULTS);
         if step.properties["FifoTopic"] == true {
             attributes["FifoTopic"] = "true".into();

@@ -8,7 +8,7 @@ use super::outside::Service;
 use super::wait::{Patience, Wait};
 use crate::client::{Request, if_found};
 use crate::handler::Step;
-use crate::resources::services::properties::exists_already;
+use crate::resources::services::properties::require_new;
 use turnpike_control::wire::Error;
 use turnpike_identity::sigv4::hex_sha256;
 
@@ -163,11 +163,9 @@ impl Operation {
             let mut is_resumed = true;
             let look = async || {
                 is_resumed = false;
-                find().await.map(|found| found.is_some().into())
+                find().await.map(|found| found.is_some())
             };
-            if step.remember("existed", look).await? == true {
-                return Err(exists_already(step, name));
-            }
+            require_new(step, name, look).await?;
             match self.outside {
                 Some(_) => self.change_once(step, is_resumed, &|| Box::pin(find())).await.map(drop),
                 None => self.change(step).await.map(drop),

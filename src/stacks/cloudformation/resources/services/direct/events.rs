@@ -6,7 +6,7 @@ use super::kind::{Api, Kind, NAME, Subject, Tagging, document, resource_of};
 use crate::client::if_found;
 use crate::resources::services::bridges;
 use crate::resources::services::calls::{Operation, Service, json_1_1_call};
-use crate::resources::services::properties::{exists_already, merged, or_defaults, pick};
+use crate::resources::services::properties::{merged, or_defaults, pick, require_new};
 use crate::template::{items, text};
 use turnpike_control::wire::{Error, tag_list};
 
@@ -215,10 +215,8 @@ async fn statements(it: &Subject<'_>) -> Result<Vec<Value>, Error> {
 async fn create_statement(it: &Subject<'_>) -> Result<(), Error> {
     check_bus(it, bus(&it.properties))?;
     let id = it.own_name();
-    let exists = async || Ok(statements(it).await?.iter().any(|one| one["Sid"] == *id).into());
-    if it.remember("existed", exists).await? == true {
-        return Err(exists_already(it, &id));
-    }
+    let exists = async || Ok(statements(it).await?.iter().any(|one| one["Sid"] == *id));
+    require_new(it, &id, exists).await?;
     put_statement(it).await?;
     it.made(on_bus(it, '|'));
     Ok(())

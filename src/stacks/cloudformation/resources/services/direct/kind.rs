@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::client::{Request, if_found};
 use crate::handler::Step;
 use crate::resources::services::calls::{Operation, Service, Wait};
-use crate::resources::services::properties::{exists_already, merged, pick};
+use crate::resources::services::properties::{exists_already, merged, pick, require_new};
 use crate::stack::Status;
 use crate::template::{items, text};
 use turnpike_control::wire::Error;
@@ -228,11 +228,8 @@ impl Subject<'_> {
 
     /// Fails if a resource with this name existed when the step was first run.
     pub(super) async fn require_unused_name(&self) -> Result<(), Error> {
-        let exists = async || Ok(if_found(self.describe().await)?.is_some().into());
-        if self.remember("existed", exists).await? == true {
-            return Err(exists_already(self, &self.own_name()));
-        }
-        Ok(())
+        let exists = async || Ok(if_found(self.describe().await)?.is_some());
+        require_new(self, &self.own_name(), exists).await
     }
 
     /// Creates a resource that can be described by its name, unless that name is in use.

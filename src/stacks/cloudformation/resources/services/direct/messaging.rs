@@ -6,7 +6,7 @@ use super::kind::{Api, Fallback, IDENTITY, Kind, Subject, document, resource_of}
 use crate::client::{if_found, is_passing};
 use crate::resources::services::bridges;
 use crate::resources::services::calls::{Operation, Service, json_call};
-use crate::resources::services::properties::{changed_attributes, exists_already, pick};
+use crate::resources::services::properties::{changed_attributes, pick, require_new};
 use crate::resources::services::sns;
 use crate::template::{items, members, text};
 use turnpike_aws::protocol::query;
@@ -131,9 +131,8 @@ async fn has_policy(it: &Subject<'_>, holder: &str) -> Result<bool, Error> {
 /// As at AWS, only the inline types refuse to overwrite a policy.
 async fn create_policy(it: &Subject<'_>) -> Result<(), Error> {
     let name = it.own_name();
-    let exists = async || has_policy(it, &name).await.map(Value::from);
-    if it.kind.name.ends_with("InlinePolicy") && it.remember("existed", exists).await? == true {
-        return Err(exists_already(it, &name));
+    if it.kind.name.ends_with("InlinePolicy") {
+        require_new(it, &name, async || has_policy(it, &name).await).await?;
     }
     it.set("Id", name.as_str());
     it.made(name);

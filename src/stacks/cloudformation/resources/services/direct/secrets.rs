@@ -7,7 +7,7 @@ use super::kind::{Api, Kind, Subject, Tagging, document, resource_of};
 use crate::Stacks;
 use crate::client::Client;
 use crate::resources::services::calls::{Service, json_1_1_call};
-use crate::resources::services::properties::{exists_already, merged, pick, written};
+use crate::resources::services::properties::{merged, pick, require_new, written};
 use crate::stack::{Stack, Status};
 use crate::template::{items, members, text};
 use turnpike_control::wire::{Error, tag_list};
@@ -165,11 +165,9 @@ async fn update_value(it: &Subject<'_>, old: &Value) -> Result<(), Error> {
 async fn create_policy(it: &Subject<'_>) -> Result<(), Error> {
     let exists = async || {
         let found = it.about("GetResourcePolicy", json!({})).read(it).await?;
-        Ok((!text(&found["ResourcePolicy"]).is_empty()).into())
+        Ok(!text(&found["ResourcePolicy"]).is_empty())
     };
-    if it.remember("existed", exists).await? == true {
-        return Err(exists_already(it, &it.own_name()));
-    }
+    require_new(it, &it.own_name(), exists).await?;
     it.perform("PutResourcePolicy", it.input()).await?;
     it.made(it.own_name());
     it.set("Id", it.id());

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::super::calls::{Part, tag_parts};
-use super::super::properties::{exists_already, merged, tag};
+use super::super::properties::{merged, require_new, tag};
 use crate::client::{Request, if_found, signed_for};
 use crate::handler::Step;
 use crate::template::{items, scalar, text};
@@ -58,10 +58,8 @@ pub(super) async fn create(
     input: &Value,
     lookup: impl AsyncFn() -> Result<Value, Error>,
 ) -> Result<Value, Error> {
-    let exists = async || Ok(if_found(lookup().await)?.is_some().into());
-    if step.remember("existed", exists).await? == true {
-        return Err(exists_already(step, name));
-    }
+    let exists = async || Ok(if_found(lookup().await)?.is_some());
+    require_new(step, name, exists).await?;
     let tags = json!({"Tags": step.properties.get("Tags").filter(|it| !items(it).is_empty())});
     step.change(call(&format!("Create{noun}"), &merged(tags, input))).await?;
     let found = lookup().await?;
