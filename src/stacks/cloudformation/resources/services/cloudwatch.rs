@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::calls::{Part, tag_parts, update};
-use super::properties::{item_with, merged, name, pick, refuse, require_new, shown, tag};
+use super::calls::{Part, listed_tags, update};
+use super::properties::{item_with, merged, name, pick, refuse, require_new, shown};
 use crate::Stacks;
 use crate::client::{Request, if_found, json_call};
 use crate::handler::{Declared, Handler, ResourceType, Step, row};
@@ -107,11 +107,7 @@ async fn describe(step: &Step<'_>, name: &str) -> Result<Value, Error> {
 
 fn parts(step: &Step<'_>, properties: &Value) -> Vec<Part> {
     let mut parts = vec![Part::always(put(&step.id(), properties, json!({})))];
-    parts.extend(tag_parts(properties, &|key, value| {
-        Part::new(
-            by_arn(step, "TagResource", tag(key, value)),
-            by_arn(step, "UntagResource", json!({"TagKeys": [key]})),
-        )
-    }));
+    let of_resource = |action: &str, input| by_arn(step, action, input).into();
+    parts.extend(listed_tags(properties, ["TagResource", "UntagResource"], &of_resource));
     parts
 }

@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use super::bridges;
-use super::calls::{Operation, Part, Service, tag_parts, update};
+use super::calls::{Operation, Part, Service, listed_tags, update};
 use super::properties::{
     changed_attributes, fifo_name, from_attributes, ignored, merged, pick, refuse,
-    repeat_as_attributes, require_new, shown, tag,
+    repeat_as_attributes, require_new, shown,
 };
 use crate::Stacks;
 use crate::handler::{Declared, Handler, Step};
@@ -154,10 +154,6 @@ async fn subscribe(step: &Step<'_>, old: &Value) -> Result<(), Error> {
 }
 
 fn parts(step: &Step<'_>, properties: &Value) -> Vec<Part> {
-    tag_parts(properties, &|key, value| {
-        Part::new(
-            call(step, "TagResource", tag(key, value)),
-            call(step, "UntagResource", json!({"TagKeys": [key]})),
-        )
-    })
+    let of_resource = |action: &str, input| call(step, action, input);
+    listed_tags(properties, ["TagResource", "UntagResource"], &of_resource)
 }

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::calls::{Part, tag_parts, update};
-use super::properties::{item_with, merged, pick, refusal, refuse, set_attributes, shown, tag};
+use super::calls::{Part, listed_tags, update};
+use super::properties::{item_with, merged, pick, refusal, refuse, set_attributes, shown};
 use crate::Stacks;
 use crate::client::{Request, json_call};
 use crate::handler::{Declared, Handler, Step};
@@ -77,11 +77,11 @@ fn parts(step: &Step<'_>, properties: &Value) -> Vec<Part> {
         json!({"Name": step.id(), "Overwrite": true, "AllowedPattern": "", "Description": ""});
     let mut parts =
         vec![Part::always(call("PutParameter", &merged(input, &pick(properties, MEMBERS))))];
-    parts.extend(tag_parts(properties, &|key, value| {
-        Part::new(
-            tagging(step, "AddTagsToResource", tag(key, value)),
-            tagging(step, "RemoveTagsFromResource", json!({"TagKeys": [key]})),
-        )
-    }));
+    let of_resource = |action: &str, input| tagging(step, action, input).into();
+    parts.extend(listed_tags(
+        properties,
+        ["AddTagsToResource", "RemoveTagsFromResource"],
+        &of_resource,
+    ));
     parts
 }

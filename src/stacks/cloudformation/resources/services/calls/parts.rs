@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::LocalBoxFuture;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::operation::Operation;
 use crate::client::{if_found, is_passing};
 use crate::handler::Step;
+use crate::resources::services::properties::tag;
 use crate::resources::tags;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::Strings;
@@ -38,6 +39,17 @@ impl Part {
 /// A part for the key and the value of each tag.
 pub(crate) fn tag_parts(properties: &Value, part: &dyn Fn(&str, &str) -> Part) -> Vec<Part> {
     tags::of(properties).iter().map(|(key, value)| part(key, value)).collect()
+}
+
+/// A part for each tag, for a service whose two actions take the lists `Tags` and `TagKeys`.
+pub(crate) fn listed_tags(
+    properties: &Value,
+    [set, unset]: [&str; 2],
+    call: &dyn Fn(&str, Value) -> Operation,
+) -> Vec<Part> {
+    tag_parts(properties, &|key, value| {
+        Part::new(call(set, tag(key, value)), call(unset, json!({"TagKeys": [key]})))
+    })
 }
 
 /// Goes from the tags of `old` properties to the step's, with one call that removes tags and one

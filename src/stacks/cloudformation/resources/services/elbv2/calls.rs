@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::super::calls::{Part, tag_parts};
-use super::super::properties::{merged, require_new, tag};
+use super::super::calls::{Part, listed_tags};
+use super::super::properties::{merged, require_new};
 use crate::client::{Request, if_found, signed_for};
 use crate::handler::Step;
 use crate::template::{items, scalar, text};
@@ -74,14 +74,9 @@ pub(super) async fn delete(step: &Step<'_>, noun: &str) -> Result<(), Error> {
 
 /// A part for each tag.
 pub(super) fn tags(step: &Step<'_>, properties: &Value) -> Vec<Part> {
-    let of_resource =
-        |action, input| call(action, &merged(input, &json!({"ResourceArns": [step.id()]})));
-    tag_parts(properties, &|key, value| {
-        Part::new(
-            of_resource("AddTags", tag(key, value)),
-            of_resource("RemoveTags", json!({"TagKeys": [key]})),
-        )
-    })
+    let resource = json!({"ResourceArns": [step.id()]});
+    let of_resource = |action: &str, input| call(action, &merged(input, &resource)).into();
+    listed_tags(properties, ["AddTags", "RemoveTags"], &of_resource)
 }
 
 /// The current value of the property `Tags`.

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::{call, document, get};
 use crate::client::Request;
 use crate::handler::Step;
-use crate::resources::services::calls::{Part, tag_parts};
-use crate::resources::services::properties::{item_with, merged, pick, shown, tag, written};
+use crate::resources::services::calls::{Part, listed_tags};
+use crate::resources::services::properties::{item_with, merged, pick, shown, written};
 use crate::template::{items, text};
 use turnpike_control::wire::Error;
 
@@ -96,12 +96,8 @@ impl Holder {
 
     /// `Tags`, `PermissionsBoundary` and `Path`.
     pub(super) fn settings(&self, properties: &Value) -> Vec<Part> {
-        let mut parts = tag_parts(properties, &|key, value| {
-            Part::new(
-                self.call("Tag*", tag(key, value)),
-                self.call("Untag*", json!({"TagKeys": [key]})),
-            )
-        });
+        let of_resource = |action: &str, input| self.call(action, input).into();
+        let mut parts = listed_tags(properties, ["Tag*", "Untag*"], &of_resource);
         if !text(&properties["PermissionsBoundary"]).is_empty() {
             let put = self.call("Put*PermissionsBoundary", pick(properties, "PermissionsBoundary"));
             parts.push(Part::new(put, self.call("Delete*PermissionsBoundary", json!({}))));

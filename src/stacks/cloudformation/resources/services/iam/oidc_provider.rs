@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::{call, get};
 use crate::client::Request;
 use crate::handler::{Handler, Step};
-use crate::resources::services::calls::{Part, tag_parts, update};
-use crate::resources::services::properties::{pick, shown, tag};
+use crate::resources::services::calls::{Part, listed_tags, update};
+use crate::resources::services::properties::{pick, shown};
 use crate::template::items;
 use turnpike_control::wire::Error;
 use turnpike_model::iam::OpenIdProvider;
@@ -50,12 +50,8 @@ fn about(step: &Step<'_>, action: &str, mut input: Value) -> Request {
 }
 
 fn parts(step: &Step<'_>, properties: &Value) -> Vec<Part> {
-    let mut parts = tag_parts(properties, &|key, value| {
-        Part::new(
-            about(step, "Tag*", tag(key, value)),
-            about(step, "Untag*", json!({"TagKeys": [key]})),
-        )
-    });
+    let of_resource = |action: &str, input| about(step, action, input).into();
+    let mut parts = listed_tags(properties, ["Tag*", "Untag*"], &of_resource);
     for id in items(&properties["ClientIdList"]) {
         let with_id = |action| about(step, action, json!({"ClientID": id}));
         parts.push(Part::new(with_id("AddClientIDTo*"), with_id("RemoveClientIDFrom*")));

@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::require_functions;
+use super::{require_functions, tag_calls, tagging};
 use crate::Stacks;
 use crate::client::{Request, segment};
 use crate::handler::{Declared, Handler, Step};
-use crate::resources::services::calls::{Part, tag_parts, update};
+use crate::resources::services::calls::{Part, update};
 use crate::resources::services::properties::{merged, or_defaults, pick, refuse, shown};
 use crate::resources::tags;
 use crate::template::text;
@@ -67,18 +67,14 @@ impl Handler for EventSourceMapping {
         let found = step.read(about(step, "GET")).await?;
         let mut actual = shown(&found, SETTINGS);
         actual["Enabled"] = json!(found["State"] == "Enabled");
-        actual["Tags"] = tag_list(&tags::of(&step.read(tagging(step, "GET")).await?));
+        let listing = tagging("GET", text(&step.attribute("EventSourceMappingArn")));
+        actual["Tags"] = tag_list(&tags::of(&step.read(listing).await?));
         Ok(Some(actual))
     }
 }
 
 fn about(step: &Step<'_>, method: &str) -> Request {
     Request::new(method, format!("{PATH}/{}", segment(&step.id())))
-}
-
-fn tagging(step: &Step<'_>, method: &str) -> Request {
-    let arn = step.attribute("EventSourceMappingArn");
-    Request::new(method, format!("/2017-03-31/tags/{}", segment(text(&arn))))
 }
 
 /// All settings, with defaults, so that an update resets the properties that were removed.
@@ -106,10 +102,7 @@ fn settings(properties: &Value) -> Value {
 }
 
 fn parts(step: &Step<'_>, properties: &Value) -> Vec<Part> {
-    let mut parts = tag_parts(properties, &|key, value| {
-        let removal = tagging(step, "DELETE").query("tagKeys", &key.into());
-        Part::new(tagging(step, "POST").json(&json!({"Tags": {key: value}})), removal)
-    });
+    let mut parts = tag_calls(text(&step.attribute("EventSourceMappingArn")), properties);
     parts.push(Part::always(about(step, "PUT").json(&settings(properties))));
     parts
 }

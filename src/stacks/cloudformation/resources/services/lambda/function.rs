@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::{call, inline_code, require_functions};
+use super::{call, inline_code, require_functions, tag_calls};
 use crate::Stacks;
 use crate::client::{Request, is_passing, segment};
 use crate::handler::{Declared, Handler, Step};
-use crate::resources::services::calls::{Part, converge, tag_parts, update};
+use crate::resources::services::calls::{Part, converge, update};
 use crate::resources::services::properties::{
     ignored, merged, name, or_defaults, pick, refusal, refuse, shown,
 };
@@ -134,15 +134,7 @@ fn code(properties: &Value) -> Value {
 }
 
 fn parts(step: &Step<'_>, properties: &Value) -> Vec<Part> {
-    let tagging = |method| {
-        Request::new(method, format!("/2017-03-31/tags/{}", segment(text(&step.attribute("Arn")))))
-    };
-    let mut parts = tag_parts(properties, &|key, value| {
-        Part::new(
-            tagging("POST").json(&json!({"Tags": {key: value}})),
-            tagging("DELETE").query("tagKeys", &key.into()),
-        )
-    });
+    let mut parts = tag_calls(text(&step.attribute("Arn")), properties);
     parts.push(Part::always(
         call("PUT", &step.id(), "/configuration").json(&configuration(properties)),
     ));

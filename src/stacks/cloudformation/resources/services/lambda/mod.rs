@@ -9,6 +9,9 @@ pub(super) mod layer;
 pub(super) mod permission;
 pub(super) mod version;
 
+use serde_json::{Value, json};
+
+use super::calls::{Part, tag_parts};
 use super::properties::refusal;
 use crate::Stacks;
 use crate::client::{Request, segment};
@@ -18,6 +21,19 @@ use turnpike_control::wire::Error;
 /// A call about a function, which has a name or an ARN.
 fn call(method: &str, function: &str, rest: &str) -> Request {
     Request::new(method, format!("/2015-03-31/functions/{}{rest}", segment(function)))
+}
+
+/// A call about the tags of the resource with this ARN.
+fn tagging(method: &str, arn: &str) -> Request {
+    Request::new(method, format!("/2017-03-31/tags/{}", segment(arn)))
+}
+
+/// A part for each tag of the resource with this ARN.
+fn tag_calls(arn: &str, properties: &Value) -> Vec<Part> {
+    tag_parts(properties, &|key, value| {
+        let removal = tagging("DELETE", arn).query("tagKeys", &key.into());
+        Part::new(tagging("POST", arn).json(&json!({"Tags": {key: value}})), removal)
+    })
 }
 
 /// The ARN of a version or an alias of the function that the step's properties name.

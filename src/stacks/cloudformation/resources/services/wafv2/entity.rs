@@ -13,7 +13,7 @@ use crate::Stacks;
 use crate::handler::{Declared, Handler, Step};
 use crate::resources::tags;
 use crate::template::{items, listed, members, text};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, tag_list};
 use turnpike_model::json::take;
 use turnpike_model::rest::Strings;
 use turnpike_model::waf::Kind;
@@ -150,10 +150,6 @@ fn definition(properties: &Value) -> Result<Value, Error> {
         take(&mut input, name);
     }
     Ok(input)
-}
-
-fn tag_list(tags: &Strings) -> Value {
-    tags.iter().map(|(key, value)| json!({"Key": key, "Value": value})).collect()
 }
 
 async fn create(step: &Step<'_>, kind: Kind) -> Result<(), Error> {
