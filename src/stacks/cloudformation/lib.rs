@@ -123,8 +123,3 @@ fn ask_outside<'a>(
 ) -> LocalBoxFuture<'a, Result<serde_json::Value, Error>> {
     resources::ask_outside(stacks, service, action, input)
 }
-
-/// An error of the caller's with a name of CloudFormation's own.
-fn refusal(code: &'static str, message: String) -> Error {
-    Error::Told { status: 400, code, message }
-}

@@ -7,9 +7,10 @@ use crate::stack::{
     Claim, Link, OnFailure, Operation, Output, Resource, STACK_TYPE, Stack, Status,
 };
 use crate::store::{Store, new_id};
-use crate::{Stacks, exports, refusal};
+use crate::{Stacks, exports};
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::wire::Error;
+use turnpike_control::wire::aws_json::told;
 
 /// The release level from which on nodes carry out stacks.
 const LEVEL: u32 = 2;
@@ -60,12 +61,9 @@ impl<'a> Draft<'a> {
                  first.",
             ));
         } else if store.find(name)?.is_some() {
-            return Err(refusal(
-                "AlreadyExistsException",
-                format!("Stack [{name}] already exists"),
-            ));
+            return Err(told("AlreadyExistsException", format!("Stack [{name}] already exists")));
         } else if store.catalog.read(|documents| documents.has_at_least(&names, MAX_STACKS)) {
-            return Err(refusal(
+            return Err(told(
                 "LimitExceededException",
                 format!("Limit for stack has been exceeded: {MAX_STACKS}"),
             ));

@@ -13,6 +13,7 @@ use crate::template::{Lookup, Secrets, format_error, parse, structure};
 use crate::transforms::{Calls, Transformer};
 use crate::{Stacks, examine, exports, notifications};
 use turnpike_control::wire::Error;
+use turnpike_control::wire::aws_json::told;
 use turnpike_model::rest::Strings;
 
 /// Maximum number of dry runs: the name of what is looked up may itself have been looked up.
@@ -188,7 +189,7 @@ impl Preparation<'_> {
 fn require(capabilities: &[String], needed: &str) -> Result<(), Error> {
     match capabilities.iter().any(|capability| capability == needed) {
         true => Ok(()),
-        false => Err(crate::refusal(
+        false => Err(told(
             "InsufficientCapabilitiesException",
             format!("Requires capabilities : [{needed}]"),
         )),

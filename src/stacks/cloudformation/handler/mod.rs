@@ -75,7 +75,8 @@ pub(crate) struct Declared<'a> {
     pub(crate) properties: &'a Value,
 }
 
-type Work<'a, T> = LocalBoxFuture<'a, Result<T, Error>>;
+/// A boxed future of a handler.
+pub(crate) type Work<'a, T = ()> = LocalBoxFuture<'a, Result<T, Error>>;
 
 /// A [`Handler`] as a row of the table of types.
 pub(crate) struct ResourceType {
@@ -84,13 +85,13 @@ pub(crate) struct ResourceType {
     pub(crate) attributes: &'static str,
     pub(crate) check: fn(&Stacks, &Declared<'_>) -> Result<(), Error>,
     pub(crate) warnings: fn(&Stacks, &Declared<'_>) -> Vec<String>,
-    pub(crate) create: for<'a> fn(&'a Step<'a>) -> Work<'a, ()>,
-    pub(crate) update: for<'a> fn(&'a Step<'a>, &'a Value) -> Work<'a, ()>,
-    pub(crate) delete: for<'a> fn(&'a Step<'a>) -> Work<'a, ()>,
+    pub(crate) create: for<'a> fn(&'a Step<'a>) -> Work<'a>,
+    pub(crate) update: for<'a> fn(&'a Step<'a>, &'a Value) -> Work<'a>,
+    pub(crate) delete: for<'a> fn(&'a Step<'a>) -> Work<'a>,
     pub(crate) read: for<'a> fn(&'a Step<'a>) -> Work<'a, Option<Value>>,
     pub(crate) is_setting: bool,
     pub(crate) refreshes: bool,
-    pub(crate) refresh: for<'a> fn(&'a Step<'a>) -> Work<'a, ()>,
+    pub(crate) refresh: for<'a> fn(&'a Step<'a>) -> Work<'a>,
 }
 
 impl ResourceType {

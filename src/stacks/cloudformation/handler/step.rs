@@ -135,9 +135,7 @@ impl<'a> Step<'a> {
 
     /// The ARN of something in the cluster's account and the stack's region.
     pub(crate) fn arn(&self, service: &str, resource: &str) -> String {
-        let control = &self.context.stacks.control;
-        let (partition, account) = (control.iam.partition(), &control.settings.account);
-        format!("arn:{partition}:{service}:{}:{account}:{resource}", self.region())
+        self.context.stacks.arn_in(self.region(), service, resource)
     }
 
     /// The physical ID, which is what `Ref` gives.

@@ -12,9 +12,10 @@ use crate::review::Review;
 use crate::stack::{OnFailure, Operation, Stack, Status};
 use crate::store::{new_id, timestamp};
 use crate::template::items;
-use crate::{exports, policy, refusal, warnings};
+use crate::{exports, policy, warnings};
 use turnpike_catalog::Edit;
 use turnpike_control::wire::Error;
+use turnpike_control::wire::aws_json::told;
 
 /// Maximum number of change sets of a stack. Those that cannot be executed make room for new ones.
 const MAX_CHANGE_SETS: usize = 100;
@@ -56,7 +57,7 @@ fn summary(stack: &Stack, set: &ChangeSet) -> Value {
 
 /// The error for a stack that has no room for another change set.
 fn too_many() -> Error {
-    refusal(
+    told(
         "LimitExceededException",
         format!(
             "A stack can have at most {MAX_CHANGE_SETS} change sets. Delete unused ones first."
@@ -137,7 +138,7 @@ impl<'a> Target<'a> {
         if let Some(same) = others.iter().filter(is_waiting).find(|set| set.name == name) {
             return match token.is_some() && same.token == token {
                 true => Ok(json!({"Id": same.arn, "StackId": stack.arn})),
-                false => Err(refusal(
+                false => Err(told(
                     "AlreadyExistsException",
                     format!("ChangeSet [{name}] already exists"),
                 )),
@@ -253,7 +254,7 @@ impl<'a> Target<'a> {
     pub(super) async fn execute_change_set(&self) -> Reply {
         let (set, mut draft) = (self.change_set()?, self.draft()?);
         let refused = |status: &str| {
-            Err(refusal(
+            Err(told(
                 "InvalidChangeSetStatus",
                 format!("ChangeSet [{}] cannot be executed in its current {status}", set.arn),
             ))

@@ -2,12 +2,13 @@
 
 use super::Target;
 use crate::client::Client;
+use crate::policy;
 use crate::prepare::{Preparation, Prepared, Proposal};
 use crate::stack::{OnFailure, Operation, Stack};
 use crate::template::{Secrets, listed, members, text};
-use crate::{policy, refusal};
 use turnpike_control::tag_limits;
 use turnpike_control::wire::Error;
+use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::query::Form;
 use turnpike_identity::policy::Wildcards;
 use turnpike_model::rest::Strings;
@@ -116,7 +117,7 @@ impl Target<'_> {
     pub(super) fn repeated(&self) -> Result<Option<&Stack>, Error> {
         let Some(token) = self.form.get("ClientRequestToken") else { return Ok(None) };
         match self.stack().ok().filter(|stack| stack.operation.token.as_deref() == Some(token)) {
-            Some(stack) if stack.operation.action != self.form.text("Action") => Err(refusal(
+            Some(stack) if stack.operation.action != self.form.text("Action") => Err(told(
                 "TokenAlreadyExistsException",
                 format!("The token {token} was already used for a different operation."),
             )),

@@ -16,7 +16,7 @@ use turnpike_catalog::{Document, Edit, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::arn;
 
-const EVENTS: Service =
+pub(super) const EVENTS: Service =
     Service { name: "events", actions: "events", setting: "AWS_ENDPOINT_URL_EVENTBRIDGE" };
 const SCHEDULER: Service =
     Service { name: "scheduler", actions: "scheduler", setting: "AWS_ENDPOINT_URL_SCHEDULER" };

@@ -12,7 +12,8 @@ use crate::resources::tags;
 use crate::template::text;
 use turnpike_control::wire::{Error, tag_list};
 
-const SQS: Service = Service { name: "sqs", actions: "sqs", setting: "AWS_ENDPOINT_URL_SQS" };
+pub(super) const SQS: Service =
+    Service { name: "sqs", actions: "sqs", setting: "AWS_ENDPOINT_URL_SQS" };
 
 /// The properties that are attributes of a queue, with their defaults.
 const DEFAULTS: &[(&str, &str)] = &[

@@ -7,12 +7,11 @@
 mod queue;
 mod sources;
 
-use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 
 pub(super) use sources::{is_cluster_function, schedule};
 
-use crate::handler::Step;
+use crate::handler::{Step, Work};
 use crate::template::text;
 use turnpike_catalog::Edit;
 use turnpike_control::wire::Error;
@@ -24,8 +23,6 @@ use turnpike_identity::sigv4::hex_sha256;
 const TRIGGER: &str = "#Trigger";
 /// Maximum number of functions that one resource may target.
 const MAX_TARGETS: usize = 100;
-
-type Work<'a> = LocalBoxFuture<'a, Result<(), Error>>;
 
 fn read(step: &Step<'_>) -> Result<Trigger, Error> {
     let catalog = &step.context.stacks.store.catalog;

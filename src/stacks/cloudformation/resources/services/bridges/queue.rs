@@ -9,15 +9,15 @@ use super::sources;
 use crate::client::if_found;
 use crate::handler::Step;
 use crate::resources::services::calls::{Operation, Service, json_call};
+use crate::resources::services::sqs::SQS;
 use crate::template::text;
 use turnpike_control::wire::Error;
 use turnpike_events::triggers::{QUEUE_PREFIX, Target, Trigger};
 use turnpike_identity::sigv4::hex_sha256;
 
-const FOR_RULES: Service =
-    Service { name: "sqs", actions: "events", setting: "AWS_ENDPOINT_URL_SQS" };
-const FOR_TOPICS: Service = Service { actions: "sns", ..FOR_RULES };
-const FOR_BUCKETS: Service = Service { actions: "s3", ..FOR_RULES };
+const FOR_RULES: Service = Service { actions: "events", ..SQS };
+const FOR_TOPICS: Service = Service { actions: "sns", ..SQS };
+const FOR_BUCKETS: Service = Service { actions: "s3", ..SQS };
 
 /// The calls of SQS for one trigger.
 struct Calls {

@@ -1,13 +1,12 @@
 //! A call, wherever it goes.
 
-use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 
 use super::errors::{NOT_IMPLEMENTED, has_code, is_unclear, with_remedy};
 use super::outside::Service;
 use super::wait::{Patience, Wait};
 use crate::client::{Request, if_found};
-use crate::handler::Step;
+use crate::handler::{Step, Work};
 use crate::resources::services::properties::require_new;
 use turnpike_control::wire::Error;
 use turnpike_identity::sigv4::hex_sha256;
@@ -16,8 +15,6 @@ use turnpike_identity::sigv4::hex_sha256;
 const MAX_MISSES: usize = 20;
 /// How often the effect of a call with a lost response is looked for: for about six seconds.
 const MAX_LOOKS: usize = 11;
-
-type Work<'a, T = Value> = LocalBoxFuture<'a, Result<T, Error>>;
 
 /// Looks for the effect of a call.
 type Find<'a> = &'a dyn Fn() -> Work<'a, Option<Value>>;
@@ -75,7 +72,7 @@ impl Operation {
     }
 
     /// Makes the call, and returns its answer.
-    pub(crate) fn read<'a>(self, step: &'a Step<'_>) -> LocalBoxFuture<'a, Result<Value, Error>> {
+    pub(crate) fn read<'a>(self, step: &'a Step<'_>) -> Work<'a, Value> {
         Box::pin(async move { self.send(step, None, false).await })
     }
 
@@ -109,7 +106,7 @@ impl Operation {
 
     /// Makes a change that the step has not made yet. Only one outside has an answer, and is repeated
     /// if the node dies before it has noted that.
-    pub(crate) fn change<'a>(self, step: &'a Step<'_>) -> LocalBoxFuture<'a, Result<Value, Error>> {
+    pub(crate) fn change<'a>(self, step: &'a Step<'_>) -> Work<'a, Value> {
         Box::pin(async move {
             if self.outside.is_none() {
                 return step.change(self.request).await.map(|()| Value::Null);
@@ -138,7 +135,12 @@ impl Operation {
         self.change_once(step, is_resumed, &|| Box::pin(find())).await
     }
 
-    fn change_once<'a>(self, step: &'a Step<'_>, is_resumed: bool, find: Find<'a>) -> Work<'a> {
+    fn change_once<'a>(
+        self,
+        step: &'a Step<'_>,
+        is_resumed: bool,
+        find: Find<'a>,
+    ) -> Work<'a, Value> {
         Box::pin(async move {
             step.context.interruption()?;
             let send = async || {
@@ -152,12 +154,7 @@ impl Operation {
     }
 
     /// Makes what `probe` does not find: many services answer the creation of what exists with success.
-    pub(crate) fn create<'a>(
-        self,
-        step: &'a Step<'_>,
-        name: &'a str,
-        probe: Self,
-    ) -> LocalBoxFuture<'a, Result<(), Error>> {
+    pub(crate) fn create<'a>(self, step: &'a Step<'_>, name: &'a str, probe: Self) -> Work<'a> {
         Box::pin(async move {
             let find = async || if_found(probe.clone().read(step).await);
             let mut is_resumed = true;

@@ -2,18 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
 use super::operation::Operation;
 use crate::client::{if_found, is_passing};
-use crate::handler::Step;
+use crate::handler::{Step, Work};
 use crate::resources::services::properties::tag;
 use crate::resources::tags;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::Strings;
-
-type Work<'a> = LocalBoxFuture<'a, Result<(), Error>>;
 
 /// The parts that a step's resource has with these properties.
 type Parts = fn(&Step<'_>, &Value) -> Vec<Part>;

@@ -2,11 +2,10 @@
 
 use std::ops::Deref;
 
-use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
 use crate::client::{Request, if_found};
-use crate::handler::Step;
+use crate::handler::{Step, Work};
 use crate::resources::services::calls::{Operation, Service, Wait};
 use crate::resources::services::properties::{exists_already, merged, pick, require_new};
 use crate::stack::Status;
@@ -22,7 +21,6 @@ pub(super) const NAME: &str = "#Name";
 /// if that exists already.
 pub(super) const IDENTITY: &str = "#Identity";
 
-pub(super) type Work<'a> = LocalBoxFuture<'a, Result<(), Error>>;
 type Action = for<'a> fn(&'a Subject<'a>) -> Work<'a>;
 /// Goes from the old properties to the step's.
 type Change = for<'a> fn(&'a Subject<'a>, &'a Value) -> Work<'a>;
