@@ -24,6 +24,7 @@ pub use highlight::text_block;
 pub use markdown::{
     markdown, markdown_page, plain_text, summary, unresolved_targets, without_front_matter,
 };
+pub use schema::resolve;
 pub use view::{Options, badge, document_page, models};
 
 /// The style sheet for [`markdown()`], [`badge`] and [`Operation::render`].

@@ -25,8 +25,8 @@ fn target<'a>(document: &'a Value, reference: &str) -> &'a Value {
     pointer.and_then(|pointer| document.pointer(&pointer)).unwrap_or(&Value::Null)
 }
 
-/// Follows the `$ref` of a parameter, a response or another component.
-pub(crate) fn resolve<'a>(document: &'a Value, mut value: &'a Value) -> &'a Value {
+/// Follows the `$ref` of a parameter, a response or another component. A broken one gives null.
+pub fn resolve<'a>(document: &'a Value, mut value: &'a Value) -> &'a Value {
     for _ in 0..MAX_PARTS {
         match value["$ref"].as_str() {
             Some(reference) => value = target(document, reference),

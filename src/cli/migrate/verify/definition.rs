@@ -9,7 +9,9 @@ use super::requests::{NO_PATH, NO_VALUE, Request, Requests};
 use crate::remote::{Remote, encoded};
 use turnpike_import::apis::{ApiType, find_typed};
 use turnpike_mapping::query;
-use turnpike_model::json::text;
+use turnpike_model::json::{scalar, text};
+use turnpike_model::rest::Verb;
+use turnpike_reference::{Operation, Reference};
 
 /// Exports what a stage of the cluster serves.
 pub(super) async fn export(remote: &Remote, api: &str, stage: &str) -> Result<Value> {
@@ -25,33 +27,26 @@ pub(super) async fn export(remote: &Remote, api: &str, stage: &str) -> Result<Va
 /// Adds one request for each operation. `given` has the headers that all requests get.
 pub(super) fn collect(document: &Value, given: &HeaderMap, requests: &mut Requests) {
     let parts = &document["x-amazon-apigateway-documentation"]["documentationParts"];
-    for (path, item) in document["paths"].as_object().into_iter().flatten() {
-        for (name, operation) in item.as_object().into_iter().flatten() {
-            let method = match name.as_str() {
-                "x-amazon-apigateway-any-method" => "GET".to_owned(),
-                _ if name.starts_with("x-") || !operation.is_object() => continue,
-                _ => name.to_ascii_uppercase(),
-            };
-            if path == "/$default" {
-                requests.skipped.add(NO_PATH, "$default");
-            } else if let Some(method) = requests.safe(&method, path) {
-                let lists = [operation, item].map(|it| it["parameters"].as_array());
-                let parameters: Vec<_> = lists.into_iter().flatten().flatten().collect();
-                let request = Request { method, target: path.clone(), headers: Vec::new() };
-                add(request, &parameters, (given, parts), requests);
-            }
+    for operation in Reference::new(document).operations_as_written() {
+        let path = operation.path();
+        let verb = if operation.verb() == Verb::Any { Verb::Get } else { operation.verb() };
+        if path == "/$default" {
+            requests.skipped.add(NO_PATH, "$default");
+        } else if let Some(method) = requests.safe(verb.as_str(), path) {
+            let request = Request { method, target: path.to_owned(), headers: Vec::new() };
+            add(request, operation, (given, parts), requests);
         }
     }
 }
 
 fn add(
     Request { method, target: path, mut headers }: Request,
-    parameters: &[&Value],
+    operation: Operation<'_>,
     (given, parts): (&HeaderMap, &Value),
     all: &mut Requests,
 ) {
     let mut query = String::new();
-    for parameter in parameters.iter().filter(|it| it["required"] == true) {
+    for parameter in operation.declared_parameters().filter(|it| it["required"] == true) {
         let (name, place) = (text(&parameter["name"]), text(&parameter["in"]));
         if place == "path" || place == "header" && given.contains_key(name) {
             continue;
@@ -83,11 +78,7 @@ fn example(parts: &Value, kind: &str, path: &str, name: &str) -> Option<String> 
             && location["name"] == name
             && below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };
-    let value = |part: &Value| match &part["properties"]["example"] {
-        Value::String(text) => Some(text.clone()),
-        value @ (Value::Number(_) | Value::Bool(_)) => Some(value.to_string()),
-        _ => None,
-    };
+    let value = |part: &Value| scalar(&part["properties"]["example"]);
     let found = parts.as_array()?.iter().filter(applies);
     let found =
         found.filter_map(|part| Some((text(&part["location"]["path"]).len(), value(part)?)));

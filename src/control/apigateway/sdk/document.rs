@@ -9,9 +9,8 @@ use crate::description::GATEWAY_PATH;
 use crate::openapi::extensions::AUTHTYPE;
 use turnpike_model::json::{items, members};
 use turnpike_model::rest::Verb;
+use turnpike_reference::{self as reference, Reference, resolve};
 
-/// Maximum length of a chain of references to a parameter, a body or a response.
-const MAX_REFERENCES: usize = 16;
 /// The reference to the model that every REST API has for bodies without a description.
 const EMPTY: &str = "#/components/schemas/Empty";
 
@@ -21,13 +20,9 @@ impl Interface {
         let schemas =
             members(&document["components"]["schemas"]).map(|(name, it)| (name.as_str(), it));
         let mut reader = OperationReader { document, types: Reader::new(schemas) };
-        let mut operations = Vec::new();
-        for (path, item) in members(&document["paths"]) {
-            for (key, operation) in members(item) {
-                let verb = Verb::parse(&key.to_ascii_uppercase()).filter(|verb| *verb != Verb::Any);
-                operations.extend(verb.map(|verb| reader.operation(verb, path, item, operation)));
-            }
-        }
+        let described = Reference::new(document).operations_as_written().into_iter();
+        let callable = described.filter(|operation| operation.verb() != Verb::Any);
+        let operations = callable.map(|operation| reader.operation(operation)).collect();
         let url = document["servers"][0]["url"].as_str().unwrap_or_default();
         Self {
             name: text(&document["info"]["title"]).unwrap_or_default(),
@@ -45,8 +40,10 @@ struct OperationReader<'a> {
 }
 
 impl<'a> OperationReader<'a> {
-    fn operation(&mut self, verb: Verb, path: &str, item: &'a Value, own: &'a Value) -> Operation {
-        let mut operation = Operation::new(verb, path, own["operationId"].as_str());
+    fn operation(&mut self, described: reference::Operation<'a>) -> Operation {
+        let own = described.definition;
+        let mut operation =
+            Operation::new(described.verb(), described.path(), own["operationId"].as_str());
         operation.gateway_path = text(&own[GATEWAY_PATH]);
         operation.summary = text(&own["summary"]);
         operation.description = text(&own["description"]);
@@ -54,8 +51,8 @@ impl<'a> OperationReader<'a> {
         operation.needs = self.needs(own);
         let words = operation.words();
         let named = |word: &str| [words.clone(), names::words(word)].concat();
-        for parameter in items(&item["parameters"]).iter().chain(items(&own["parameters"])) {
-            let Some(parameter) = self.parameter(self.resolve(parameter), named) else { continue };
+        for parameter in described.declared_parameters() {
+            let Some(parameter) = self.parameter(parameter, named) else { continue };
             let is_variable =
                 || operation.names_in(Place::Path).any(|it| it.name == parameter.name);
             if (parameter.style(Place::Path).is_none() || is_variable())
@@ -64,7 +61,7 @@ impl<'a> OperationReader<'a> {
                 operation.add(parameter);
             }
         }
-        let body = self.resolve(&own["requestBody"]);
+        let body = resolve(self.document, &own["requestBody"]);
         if let Some((content_type, value)) = self.content(body, &named("request")) {
             let is_open = matches!(content_type, "*/*" | "application/*");
             let content_type = if is_open { JSON } else { content_type }.to_owned();
@@ -74,7 +71,8 @@ impl<'a> OperationReader<'a> {
         }
         let successes = members(&own["responses"]).filter(|(status, _)| status.starts_with('2'));
         if let Some((_, response)) = successes.min_by_key(|(status, _)| *status)
-            && let Some((_, answer)) = self.content(self.resolve(response), &named("response"))
+            && let Some((_, answer)) =
+                self.content(resolve(self.document, response), &named("response"))
         {
             operation.answer = answer;
         }
@@ -130,17 +128,6 @@ impl<'a> OperationReader<'a> {
             }
         }
         needs
-    }
-
-    fn resolve(&self, mut value: &'a Value) -> &'a Value {
-        for _ in 0..MAX_REFERENCES {
-            let pointer = value["$ref"].as_str().and_then(|it| it.strip_prefix('#'));
-            match pointer.and_then(|pointer| self.document.pointer(pointer)) {
-                Some(target) => value = target,
-                None => break,
-            }
-        }
-        value
     }
 }
 

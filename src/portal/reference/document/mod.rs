@@ -75,6 +75,25 @@ impl<'a> Reference<'a> {
         members(&self.document["paths"]).flat_map(|(path, item)| self.at(path, item)).collect()
     }
 
+    /// All operations, with the verbs of each path in the document's order.
+    pub fn operations_as_written(&self) -> Vec<Operation<'a>> {
+        let mut operations = Vec::new();
+        for (path, item) in members(&self.document["paths"]) {
+            for (key, definition) in members(item).filter(|(_, member)| member.is_object()) {
+                if let Some((_, verb)) = VERBS.into_iter().find(|(known, _)| known == key) {
+                    operations.push(Operation {
+                        document: self.document,
+                        path,
+                        verb,
+                        item,
+                        definition,
+                    });
+                }
+            }
+        }
+        operations
+    }
+
     /// The operation with exactly this path template and verb.
     pub fn operation(&self, path: &str, verb: Verb) -> Option<Operation<'a>> {
         let (path, item) = self.document["paths"].as_object()?.get_key_value(path)?;

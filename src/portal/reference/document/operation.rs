@@ -23,7 +23,8 @@ pub struct Operation<'a> {
     pub(crate) verb: Verb,
     /// The path item, which can have a description and parameters for all its operations.
     pub(crate) item: &'a Value,
-    pub(crate) definition: &'a Value,
+    /// The operation object.
+    pub definition: &'a Value,
 }
 
 impl<'a> Operation<'a> {
@@ -82,10 +83,15 @@ impl<'a> Operation<'a> {
         words.join(" ")
     }
 
+    /// The parameter objects of the operation and then of its path, with references resolved.
+    pub fn declared_parameters(self) -> impl Iterator<Item = &'a Value> {
+        let lists = [self.definition, self.item].map(|holder| items(&holder["parameters"]));
+        lists.into_iter().flatten().map(move |value| resolve(self.document, value))
+    }
+
     /// The parameters, ordered by location. Every variable of the path has one, declared or not.
     pub fn parameters(&self) -> Vec<Parameter<'a>> {
-        let declared = [self.definition, self.item].map(|holder| items(&holder["parameters"]));
-        let declared = declared.into_iter().flatten().take(MAX_PARAMETERS);
+        let declared = self.declared_parameters().take(MAX_PARAMETERS);
         let declared = declared.filter_map(|value| Parameter::new(self.document, value));
         let variables: Vec<&str> = pieces(self.path)
             .filter_map(|(_, variable)| Some(variable?.trim_end_matches('+')))

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::budget::PARAMETER_EXAMPLE_BYTES;
 use crate::example;
-use crate::schema::{Direction, Schema, resolve};
+use crate::schema::{Direction, Schema};
 use turnpike_model::json::{items, members, scalar, text, written};
 
 /// Headers that belong to the HTTP client. A parameter must not redirect or reframe a request.
@@ -70,8 +70,7 @@ pub struct Parameter<'a> {
 }
 
 impl<'a> Parameter<'a> {
-    pub(super) fn new(document: &'a Value, value: &'a Value) -> Option<Self> {
-        let definition = resolve(document, value);
+    pub(super) fn new(document: &'a Value, definition: &'a Value) -> Option<Self> {
         let location = Location::parse(&definition["in"])?;
         let name = definition["name"].as_str().filter(|it| (1..=MAX_NAME).contains(&it.len()))?;
         let reserved = CLIENT_HEADERS.iter().any(|header| header.eq_ignore_ascii_case(name));

@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 
 use super::{Declaration, Field, Shape, Type, Types};
 use crate::sdk::names;
+use turnpike_model::json::members;
 
 /// Maximum depth of `allOf` and references from which an object collects its members.
 const MAX_COMPOSITION: usize = 200;
@@ -40,8 +41,8 @@ impl<'a> Reader<'a> {
             reader.types.models.insert(name.to_owned(), number);
         }
         for number in 0..reader.sources.len() {
-            let definitions = reader.sources[number].0.get("definitions");
-            for (name, definition) in definitions.and_then(Value::as_object).into_iter().flatten() {
+            let (schema, _) = reader.sources[number];
+            for (name, definition) in members(&schema["definitions"]) {
                 let mut words = reader.types.declarations[number].words.clone();
                 words.extend(names::words(name));
                 let index = reader.declare(definition, number, words);
@@ -103,8 +104,7 @@ impl<'a> Reader<'a> {
     fn object(&mut self, parts: Parts<'a>, words: &[String]) -> Shape {
         let mut fields = Vec::new();
         for (name, (schema, model)) in parts.properties {
-            let mut longer = words.to_vec();
-            longer.extend(names::words(name));
+            let longer = [words, &names::words(name)].concat();
             let value = self.value(schema, model, &longer);
             let required = parts.required.contains(name)
                 && (self.keeps_required || !self.is_one_way(schema, model));
@@ -149,9 +149,7 @@ impl<'a> Reader<'a> {
         if !is_record(schema) && schema.get("type").is_some_and(|kind| kind != "object") {
             return false;
         }
-        for (name, property) in
-            schema.get("properties").and_then(Value::as_object).into_iter().flatten()
-        {
+        for (name, property) in members(&schema["properties"]) {
             parts.add(name, property, model);
         }
         let required = schema.get("required").and_then(Value::as_array).into_iter().flatten();
@@ -287,8 +285,7 @@ impl<'a> Parts<'a> {
 
 /// Whether a schema describes an object with members that have names.
 fn is_record(schema: &Value) -> bool {
-    let has_properties =
-        schema.get("properties").and_then(Value::as_object).is_some_and(|all| !all.is_empty());
+    let has_properties = members(&schema["properties"]).next().is_some();
     let composed = |part: &Value| part.get("$ref").is_some() || is_record(part);
     let parts = schema.get("allOf").and_then(Value::as_array);
     let of_objects = schema.get("type").is_none_or(|kind| kind == "object");
