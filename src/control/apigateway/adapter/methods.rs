@@ -5,9 +5,10 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use serde_json::{Value, json};
 
 use super::paths::Slashes;
-use super::security::{Guard, guard, guards, scheme, schemes_path};
+use super::security::{Guard, guard, guards, scheme};
 use super::{
-    Log, Options, base_path, keep_original, method, object, operations_of, path_of, resolved,
+    Log, Options, base_path, dialect, keep_original, method, object, operations_of, path_of,
+    resolved,
 };
 use crate::definition::expressions::is_name;
 use crate::openapi::extensions::{
@@ -296,7 +297,7 @@ fn variables(path: &str) -> impl Iterator<Item = &str> {
 /// Adds the security scheme, and the validator of a REST API or the tag of an HTTP API.
 fn add_definitions(root: &mut Value, options: &Options) {
     if options.require_api_key {
-        object(root, schemes_path(root))[KEY_SCHEME] =
+        object(root, dialect(root).schemes())[KEY_SCHEME] =
             json!({"type": "apiKey", "in": "header", "name": "x-api-key"});
     }
     let Some(current) = &options.http_features else {

@@ -13,10 +13,10 @@ mod security;
 
 use std::collections::BTreeSet;
 
-use percent_encoding::percent_decode_str;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::openapi::dialect::{Dialect, MAX_HOPS, local_pointer, verb_of};
 use crate::openapi::extensions::{ANY_METHOD, INTEGRATION, ORIGINAL};
 use crate::openapi::import::{MAX_PATHS, parse_verbatim};
 pub use security::Guard;
@@ -25,10 +25,6 @@ use turnpike_mapping::uri::Uri;
 use turnpike_model::json::{items, members, scalar, take, text};
 use turnpike_model::rest::Strings;
 
-/// The members of a path item that become methods.
-const VERBS: [&str; 8] = ["get", "put", "post", "delete", "patch", "options", "head", ANY_METHOD];
-/// Maximum length of a chain of references.
-const MAX_HOPS: usize = 32;
 /// Maximum size of everything that is copied in place of references, in bytes.
 const MAX_COPIED: usize = 64 << 20;
 
@@ -226,8 +222,7 @@ fn object<'a>(root: &'a mut Value, path: &[&str]) -> &'a mut Value {
 /// Follows `$ref` within the document. A broken reference is returned for the import to report.
 fn resolved<'a>(root: &'a Value, mut value: &'a Value) -> &'a Value {
     for _ in 0..MAX_HOPS {
-        let pointer = text(&value["$ref"]).strip_prefix('#');
-        match pointer.and_then(|it| root.pointer(&percent_decode_str(it).decode_utf8_lossy())) {
+        match local_pointer(text(&value["$ref"])).and_then(|pointer| root.pointer(&pointer)) {
             Some(target) => value = target,
             None => break,
         }
@@ -237,8 +232,7 @@ fn resolved<'a>(root: &'a Value, mut value: &'a Value) -> &'a Value {
 
 /// The operations of a path item, by the names of their members.
 fn operations_of(item: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    members(item)
-        .filter(|(verb, operation)| VERBS.contains(&verb.as_str()) && operation.is_object())
+    members(item).filter(|(verb, operation)| verb_of(verb).is_some() && operation.is_object())
 }
 
 /// The HTTP method of a path item's member.
@@ -249,7 +243,8 @@ fn method(verb: &str) -> String {
 /// The path of the document's first server, without leading and trailing slashes.
 fn base_path(root: &Value) -> String {
     let server = &root["servers"][0];
-    let template = text(if is_swagger(root) { &root["basePath"] } else { &server["url"] });
+    let template =
+        text(if dialect(root) == Dialect::Swagger { &root["basePath"] } else { &server["url"] });
     let url = Uri::compile(template, &Strings::new())
         .render(|name| server["variables"][name]["default"].as_str());
     path_of(&url).trim_matches('/').to_owned()
@@ -263,13 +258,8 @@ fn path_of(url: &str) -> &str {
     }
 }
 
-fn is_swagger(root: &Value) -> bool {
-    root.get("swagger").is_some()
-}
-
-/// The JSON pointer of the named schemas.
-fn models_pointer(root: &Value) -> &'static str {
-    if is_swagger(root) { "/definitions" } else { "/components/schemas" }
+fn dialect(root: &Value) -> Dialect {
+    if root.get("swagger").is_some() { Dialect::Swagger } else { Dialect::OpenApi }
 }
 
 #[cfg(test)]

@@ -5,12 +5,12 @@ use std::collections::{HashMap, HashSet};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-use super::{Log, models_pointer};
+use super::{Log, dialect};
 use turnpike_model::json::{items, text};
 
 /// Renames schemas such as `Page_Order_` or `shop.Order`, and updates the references to them.
 pub(super) fn rename(root: &mut Value, log: &mut Log) {
-    let pointer = models_pointer(root);
+    let pointer = dialect(root).schemas();
     let Some(Value::Object(schemas)) = root.pointer_mut(pointer) else { return };
     let mut taken: HashSet<String> = schemas.keys().cloned().collect();
     let (mut renamed, mut numbers) = (HashMap::new(), HashMap::new());

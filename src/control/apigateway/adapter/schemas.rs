@@ -7,7 +7,7 @@ use std::collections::HashSet;
 
 use serde_json::{Map, Number, Value, json};
 
-use super::{Log, models_pointer};
+use super::{Log, dialect};
 use crate::openapi::extensions::ANY_METHOD;
 use crate::openapi::import::DROPPED;
 use turnpike_mapping::schema::{Schema, check_patterns};
@@ -42,7 +42,7 @@ struct Rewriter<'a> {
 /// Rewrites all schemas that become models.
 pub(super) fn repair(root: &mut Value, goal: Goal, log: &mut Log) {
     let mut rewriter = Rewriter { goal, log };
-    let pointer = models_pointer(root);
+    let pointer = dialect(root).schemas();
     if let Some(Value::Object(schemas)) = root.pointer_mut(pointer) {
         if goal.validate {
             rewriter.remove_subtype_cycles(schemas, pointer);

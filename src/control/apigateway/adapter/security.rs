@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{is_swagger, resolved};
+use super::{dialect, resolved};
 use crate::openapi::extensions::{AUTH, AUTHORIZER, AUTHTYPE};
 use turnpike_model::json::{items, members, text};
 
@@ -19,14 +19,9 @@ pub enum Guard {
     Authorizer(String, String),
 }
 
-/// The location of the security schemes.
-pub(super) fn schemes_path(root: &Value) -> &'static [&'static str] {
-    if is_swagger(root) { &["securityDefinitions"] } else { &["components", "securitySchemes"] }
-}
-
 /// A scheme's definition, or null.
 pub(super) fn scheme<'a>(root: &'a Value, name: &str) -> &'a Value {
-    resolved(root, &schemes_path(root).iter().fold(root, |parent, it| &parent[*it])[name])
+    resolved(root, &dialect(root).schemes().iter().fold(root, |parent, it| &parent[*it])[name])
 }
 
 /// The check that the import makes of a requirement, if any.

@@ -21,7 +21,8 @@ use serde_json::{Map, Value, json};
 
 use crate::openapi::annotations::fields::{INFO_TEXTS, pick};
 use crate::openapi::annotations::{self, Converter};
-use crate::openapi::export::{self, operation_key};
+use crate::openapi::dialect::operation_key;
+use crate::openapi::export;
 use parts::Parts;
 pub(crate) use paths::GATEWAY_PATH;
 use security::Security;

@@ -10,7 +10,7 @@ use super::security::Security;
 use super::source::Source;
 use crate::openapi::annotations::fields::{PATH_TEXTS, pick};
 use crate::openapi::annotations::{Converter, concrete};
-use crate::openapi::export::operation_key;
+use crate::openapi::dialect::operation_key;
 use turnpike_model::annotations::AnnotatedOperation;
 use turnpike_model::http::RouteKey;
 use turnpike_model::rest::{LocationType, Method, Verb};

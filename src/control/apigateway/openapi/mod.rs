@@ -5,6 +5,7 @@
 //! anything is decided; an export writes what a deployment holds; a page shows an export to people.
 
 pub(crate) mod annotations;
+pub(crate) mod dialect;
 pub mod export;
 pub(crate) mod extensions;
 pub(crate) mod import;

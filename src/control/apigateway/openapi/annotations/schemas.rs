@@ -5,11 +5,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value, json};
 
 use super::fields::is_name_character;
 use super::keywords;
+use crate::openapi::dialect::{Dialect, MAX_HOPS, local_pointer};
 use turnpike_model::json::{items, members, text};
 use turnpike_model::rest::schema::Reference;
 
@@ -19,8 +19,6 @@ pub(crate) const COMPONENTS: &str = "#/components/schemas/";
 const MAX_COPIED: usize = 16 << 20;
 /// Maximum nesting of schemas; deeper ones allow any value. Stored JSON is limited to 128 levels.
 const MAX_DEPTH: usize = 40;
-/// Maximum length of a chain of references.
-const MAX_HOPS: usize = 32;
 /// Maximum length of a name that is derived from a location, in characters.
 const MAX_NAME: usize = 64;
 
@@ -44,8 +42,9 @@ pub(crate) struct Converter<'a> {
 impl<'a> Converter<'a> {
     /// Creates a converter for a Swagger 2.0 or OpenAPI 3 document.
     pub(crate) fn new(root: &'a Value) -> Self {
-        let home =
-            if root.get("openapi").is_some() { "/components/schemas" } else { "/definitions" };
+        let dialect =
+            if root.get("openapi").is_some() { Dialect::OpenApi } else { Dialect::Swagger };
+        let home = dialect.schemas();
         let named = || root.pointer(home).into_iter().flat_map(members);
         let mut subtypes: HashMap<&str, Vec<&str>> = HashMap::new();
         for (name, schema) in named() {
@@ -239,7 +238,7 @@ impl<'a> Converter<'a> {
 
 /// The JSON pointer of a local reference. A location in another model has a second `#`.
 fn pointer_of(reference: &str) -> Option<String> {
-    Some(percent_decode_str(reference.strip_prefix('#')?).decode_utf8_lossy().replace("#/", "/"))
+    Some(local_pointer(reference)?.replace("#/", "/"))
 }
 
 /// Returns `true` for the name that an import gives to a schema without one, here or at AWS.

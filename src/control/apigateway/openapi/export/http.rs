@@ -5,7 +5,8 @@
 use serde_json::{Map, Value, json};
 
 use super::integrations::strings;
-use super::{Dialect, Documentation, Extensions, Options, Problem, Subject, operations};
+use super::{Dialect, Documentation, Extensions, Options, Problem, Subject};
+use crate::openapi::dialect::operation_key;
 use crate::openapi::extensions::{
     AUTHORIZER, AUTHTYPE, CORS, IMPORT_EXPORT_VERSION, INTEGRATION, INTEGRATIONS, TAG_VALUE,
 };
@@ -74,7 +75,7 @@ pub(crate) fn document(
 
 fn operation<'a>(document: &'a mut Value, route: &Route) -> Option<&'a mut Value> {
     let (verb, path) = RouteKey::parse(&route.key)?.as_method();
-    document["paths"].get_mut(path)?.get_mut(operations::key(verb))
+    document["paths"].get_mut(path)?.get_mut(operation_key(verb))
 }
 
 fn path_parameters(path: &str) -> Value {

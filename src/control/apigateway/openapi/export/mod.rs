@@ -18,9 +18,9 @@ pub mod yaml;
 
 use serde_json::{Map, Value, json};
 
+pub use super::dialect::Dialect;
 use super::extensions::{DOCUMENTATION, ENDPOINT_CONFIGURATION};
 pub use documentation::Documentation;
-pub(crate) use operations::key as operation_key;
 use schemas::Schemas;
 pub(crate) use schemas::local_schema;
 use security::Names;
@@ -54,15 +54,6 @@ pub struct Options {
     pub extensions: Extensions,
 }
 
-/// A version of OpenAPI.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dialect {
-    /// Swagger 2.0.
-    Swagger,
-    /// OpenAPI 3.0.
-    OpenApi,
-}
-
 /// Which of API Gateway's extensions a document has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Extensions {
@@ -87,33 +78,6 @@ pub enum Problem {
         /// What it describes.
         content_type: String,
     },
-}
-
-impl Dialect {
-    /// Reads AWS's name of an export type.
-    pub fn parse(text: &str) -> Option<Self> {
-        match text {
-            "swagger" => Some(Self::Swagger),
-            "oas30" => Some(Self::OpenApi),
-            _ => None,
-        }
-    }
-
-    /// AWS's name.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Swagger => "swagger",
-            Self::OpenApi => "oas30",
-        }
-    }
-
-    /// The reference to a schema of this name.
-    fn schema(self, name: &str) -> String {
-        match self {
-            Self::Swagger => format!("#/definitions/{name}"),
-            Self::OpenApi => format!("#/components/schemas/{name}"),
-        }
-    }
 }
 
 impl Extensions {

@@ -8,15 +8,11 @@ use super::documentation::Place;
 use super::integrations::integration;
 use super::schemas::main;
 use super::{Dialect, Writer};
-use crate::openapi::extensions::{ANY_METHOD, INTEGRATION, REQUEST_VALIDATOR};
+use crate::openapi::dialect::operation_key;
+use crate::openapi::extensions::{INTEGRATION, REQUEST_VALIDATOR};
 use turnpike_control::wire::Members;
-use turnpike_model::rest::{LocationType, Method, MethodResponse, SnapshotResource, Verb};
+use turnpike_model::rest::{LocationType, Method, MethodResponse, SnapshotResource};
 use turnpike_observe::map_order;
-
-/// The name of a method's operation in its path.
-pub(crate) fn key(verb: Verb) -> String {
-    if verb == Verb::Any { ANY_METHOD.to_owned() } else { verb.as_str().to_ascii_lowercase() }
-}
 
 /// The media types of a method's request models and request templates.
 fn consumed(method: &Method) -> Vec<String> {
@@ -44,7 +40,7 @@ impl Writer<'_> {
             self.subject.documentation.resource(&resource.path, &mut item);
         }
         for method in &resource.methods {
-            item.insert(key(method.verb), self.operation(resource, method));
+            item.insert(operation_key(method.verb), self.operation(resource, method));
         }
         Value::Object(item)
     }

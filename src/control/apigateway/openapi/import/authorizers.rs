@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use super::super::extensions::{AUTH, AUTHORIZER, AUTHTYPE};
-use super::{Dialect, Node, Reader};
+use super::{Node, Reader};
 use crate::definition::authorizers::{self, MAX_AUTHORIZERS, auth_type};
 use crate::definition::expressions::is_name;
 use crate::jwt_configuration;
@@ -35,10 +35,7 @@ pub(super) enum Scheme {
 
 impl<'a> Reader<'a> {
     pub(super) fn schemes(&self) -> Option<Node<'a>> {
-        match self.dialect {
-            Dialect::Swagger => self.root.get("securityDefinitions"),
-            Dialect::OpenApi => self.root.within(&["components", "securitySchemes"]),
-        }
+        self.root.within(self.dialect.schemes())
     }
 
     /// The authorizers of all schemes that have one, used or not.

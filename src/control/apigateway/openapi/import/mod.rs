@@ -20,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) use text::{parse_verbatim, yaml_budget};
 
 use super::annotations::{self, Imported};
+use super::dialect::Dialect;
 use indexmap::IndexMap;
 use node::Node;
 pub(crate) use paths::MAX_PATHS;
@@ -134,15 +135,6 @@ pub(crate) struct Description {
     pub(crate) documentation: IndexMap<Location, String>,
     /// The details for the API reference; `None` if they were not requested or are too large.
     pub(crate) annotations: Option<Annotations>,
-}
-
-/// The two kinds of documents.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Dialect {
-    /// Swagger 2.0.
-    Swagger,
-    /// OpenAPI 3.0.
-    OpenApi,
 }
 
 /// A document while it is read.

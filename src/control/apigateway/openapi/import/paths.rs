@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::super::extensions::ANY_METHOD;
 use super::root::OF_PATHS;
 use super::{Dialect, Node, Reader};
+use crate::openapi::dialect::verb_of;
 use turnpike_model::rest::{Method, Verb};
 use turnpike_model::work;
 
@@ -87,16 +87,5 @@ impl<'a> Reader<'a> {
             }
         }
         methods
-    }
-}
-
-/// The verb that a member of a path item is the operation of.
-pub(super) fn verb_of(name: &str) -> Option<Verb> {
-    match name {
-        ANY_METHOD => Some(Verb::Any),
-        "get" | "put" | "post" | "delete" | "patch" | "options" | "head" => {
-            Verb::parse(&name.to_ascii_uppercase())
-        }
-        _ => None,
     }
 }

@@ -5,11 +5,10 @@ use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use super::{Dialect, Node, Reader};
+use crate::openapi::dialect::{MAX_HOPS, local_pointer};
 use turnpike_model::rest::schema;
 use turnpike_model::work;
 
-/// Maximum length of a chain of references.
-const MAX_HOPS: usize = 32;
 /// Steps for each value that a reference repeats: roughly the bytes that a copy of it takes.
 const VALUE_STEPS: usize = 64;
 
@@ -20,8 +19,7 @@ impl<'a> Reader<'a> {
         let mut current = node;
         for _ in 0..MAX_HOPS {
             let Some(reference) = current.value.get("$ref") else { return Some(current) };
-            let pointer = reference.as_str().and_then(|text| text.strip_prefix('#'));
-            let Some(pointer) = pointer else {
+            let Some(pointer) = reference.as_str().and_then(local_pointer) else {
                 self.report.refuse(
                     &current,
                     format!(
@@ -31,7 +29,6 @@ impl<'a> Reader<'a> {
                 );
                 return None;
             };
-            let pointer = percent_decode_str(pointer).decode_utf8_lossy();
             let Some(value) = self.root.value.pointer(&pointer) else {
                 self.report.refuse(
                     &current,
@@ -77,7 +74,7 @@ impl<'a> Reader<'a> {
             self.warn_of_missing(name);
             return None;
         }
-        let Some(pointer) = reference.strip_prefix('#') else {
+        let Some(pointer) = local_pointer(reference) else {
             self.report.refuse(
                 schema,
                 format!(
@@ -87,7 +84,6 @@ impl<'a> Reader<'a> {
             );
             return None;
         };
-        let pointer = percent_decode_str(pointer).decode_utf8_lossy();
         match self.root.value.pointer(&pointer) {
             Some(target) if target.is_object() => Some(self.model_at(&pointer, target)),
             _ => {
@@ -101,11 +97,8 @@ impl<'a> Reader<'a> {
 
     /// The name in a reference to a schema of the document that has one, or to a model of an API.
     fn named_model(&self, reference: &str) -> Option<String> {
-        let start = match self.dialect {
-            Dialect::Swagger => "#/definitions/",
-            Dialect::OpenApi => "#/components/schemas/",
-        };
-        match (reference.strip_prefix(start), schema::Reference::parse(reference)) {
+        let start = self.dialect.schema("");
+        match (reference.strip_prefix(&start), schema::Reference::parse(reference)) {
             (Some(name), _) if !name.contains('/') => {
                 let name = percent_decode_str(name).decode_utf8_lossy();
                 Some(name.replace("~1", "/").replace("~0", "~"))

@@ -2,8 +2,9 @@
 
 use serde_json::{Map, Value, json};
 
-use super::super::paths::{BESIDE_VERBS, verb_of};
+use super::super::paths::BESIDE_VERBS;
 use super::{DescribedRoute, HttpReader, Node, as_flag, ignored_without};
+use crate::openapi::dialect::verb_of;
 use crate::openapi::extensions::{ANY_METHOD, AUTH, INTEGRATION};
 use turnpike_model::http::{DEFAULT, RestFeature, RouteKey};
 use turnpike_model::rest::{Method, Verb};
