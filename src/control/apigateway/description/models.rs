@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 
 use super::parts::Parts;
 use super::source::Source;
-use crate::openapi::annotations::fields::pick;
+use crate::openapi::annotations::fields::{pick, texts_of};
 use crate::openapi::annotations::{Converter, model_fingerprint};
 use crate::openapi::export::local_schema;
 use turnpike_model::rest::LocationType;
@@ -38,7 +38,7 @@ pub(super) fn schemas(
     for (name, schema) in &mut schemas {
         let part = parts.about(LocationType::Model, "", name);
         if let Some(schema) = schema.as_object_mut().filter(|it| !it.contains_key("$ref")) {
-            schema.extend(pick(part, "title description externalDocs example"));
+            schema.extend(pick(part, texts_of(LocationType::Model)));
         }
     }
     schemas

@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet};
 use serde_json::{Map, Value};
 
 use super::source::Source;
-use crate::openapi::annotations::fields::{OPERATION_TEXTS, pick};
+use crate::openapi::annotations::fields::{pick, texts_of};
 use turnpike_model::json::text;
 use turnpike_model::rest::{LocationType, Verb};
 
@@ -95,8 +95,7 @@ impl<'a> Parts<'a> {
         else {
             return;
         };
-        let fields = if kind == LocationType::Method { OPERATION_TEXTS } else { "description" };
-        for (field, value) in pick(properties, fields) {
+        for (field, value) in pick(properties, texts_of(kind)) {
             if key.2 != ALL || !target.contains_key(&field) {
                 target.insert(field, value);
             }

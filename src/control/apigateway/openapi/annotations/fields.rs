@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 
 use turnpike_model::json::{items, scalar};
+use turnpike_model::rest::LocationType;
 
 /// The texts of an operation.
 pub(crate) const OPERATION_TEXTS: &str = "tags summary description externalDocs deprecated";
@@ -12,6 +13,16 @@ pub(crate) const PATH_TEXTS: &str = "summary description";
 pub(crate) const INFO_TEXTS: &str = "description termsOfService contact license";
 /// Maximum nesting of an example or a default. Stored JSON can be at most 128 levels deep.
 const MAX_VALUE_DEPTH: usize = 24;
+
+/// The fields that a documentation part of this type gives to its OpenAPI object.
+pub(crate) fn texts_of(kind: LocationType) -> &'static str {
+    match kind {
+        LocationType::Method => OPERATION_TEXTS,
+        LocationType::Resource => PATH_TEXTS,
+        LocationType::Model => "title description externalDocs example",
+        _ => "description",
+    }
+}
 
 /// Copies the valid fields among `names`, which are separated by spaces.
 pub(crate) fn pick(from: &Value, names: &str) -> Map<String, Value> {

@@ -6,22 +6,13 @@
 
 use serde_json::{Map, Value};
 
+use crate::openapi::annotations::fields::{INFO_TEXTS, texts_of};
 use turnpike_control::wire::Members;
 use turnpike_model::rest::{DocumentationPart, DocumentationVersion, Location, LocationType};
 use turnpike_observe::clock::rfc3339;
 
-/// What OpenAPI knows of an operation's texts.
-const OPERATION: &[&str] = &["tags", "summary", "description", "externalDocs", "deprecated"];
-/// Of a resource's, which is a path item.
-const PATH_ITEM: &[&str] = &["summary", "description"];
-/// Of a model's, which is a schema.
-const SCHEMA: &[&str] = &["title", "description", "externalDocs", "example"];
-/// Of an API's `info`; its title and version are the API's own.
-const INFO: &[&str] = &["description", "termsOfService", "contact", "license"];
-/// Of an API's, beside `info`.
-const ROOT: &[&str] = &["tags", "externalDocs"];
-/// Of everything else.
-const DESCRIPTION: &[&str] = &["description"];
+/// The texts of an API that stand beside `info`.
+const ROOT: &str = "tags externalDocs";
 /// Any verb, any status code.
 const ANY: &str = "*";
 
@@ -87,21 +78,11 @@ impl Documentation {
         else {
             return;
         };
-        copy(properties, DESCRIPTION, info);
+        copy(properties, texts_of(LocationType::Api), info);
         if let Some(Value::Object(properties)) = properties.get("info") {
-            copy(properties, INFO, info);
+            copy(properties, INFO_TEXTS, info);
         }
         copy(properties, ROOT, document);
-    }
-
-    /// The texts of an authorizer's scheme.
-    pub(super) fn authorizer(&self, name: &str, into: &mut Map<String, Value>) {
-        self.named(LocationType::Authorizer, name, DESCRIPTION, into);
-    }
-
-    /// The texts of a model's schema.
-    pub(super) fn model(&self, name: &str, into: &mut Map<String, Value>) {
-        self.named(LocationType::Model, name, SCHEMA, into);
     }
 
     /// The texts of a resource: its own alone, no other's.
@@ -110,16 +91,22 @@ impl Documentation {
             place.kind == LocationType::Resource && place.path.as_deref() == Some(path)
         };
         if let Some((_, properties)) = self.parts.iter().find(|(place, _)| of(place)) {
-            copy(properties, PATH_ITEM, into);
+            copy(properties, texts_of(LocationType::Resource), into);
         }
     }
 
-    /// The texts of an operation.
-    pub(super) fn operation(&self, place: Place<'_>, into: &mut Map<String, Value>) {
-        self.merge(LocationType::Method, place, None, OPERATION, into);
+    /// The texts of an authorizer's scheme or a model's schema.
+    pub(super) fn named(&self, kind: LocationType, name: &str, into: &mut Map<String, Value>) {
+        let found = self
+            .parts
+            .iter()
+            .find(|(place, _)| place.kind == kind && place.name.as_deref() == Some(name));
+        if let Some((_, properties)) = found {
+            copy(properties, texts_of(kind), into);
+        }
     }
 
-    /// The description of a parameter, a body, an answer or an answer's header.
+    /// The texts of an operation, a parameter, a body, a response or a response's header.
     pub(super) fn describe(
         &self,
         kind: LocationType,
@@ -127,32 +114,11 @@ impl Documentation {
         name: Option<&str>,
         into: &mut Map<String, Value>,
     ) {
-        self.merge(kind, place, name, DESCRIPTION, into);
-    }
-
-    fn named(&self, kind: LocationType, name: &str, known: &[&str], into: &mut Map<String, Value>) {
-        let found = self
-            .parts
-            .iter()
-            .find(|(place, _)| place.kind == kind && place.name.as_deref() == Some(name));
-        if let Some((_, properties)) = found {
-            copy(properties, known, into);
-        }
-    }
-
-    fn merge(
-        &self,
-        kind: LocationType,
-        place: Place<'_>,
-        name: Option<&str>,
-        known: &[&str],
-        into: &mut Map<String, Value>,
-    ) {
         let about =
             self.parts.iter().filter(|(part, _)| part.kind == kind && part.name.as_deref() == name);
         let ranked = about.filter_map(|(part, properties)| Some((rank(part, place)?, properties)));
         if let Some((_, properties)) = ranked.max_by_key(|(rank, _)| *rank) {
-            copy(properties, known, into);
+            copy(properties, texts_of(kind), into);
         }
     }
 }
@@ -171,10 +137,10 @@ fn rank(part: &Location, place: Place<'_>) -> Option<(usize, bool, bool)> {
     below.then_some((path.len(), status, verb))
 }
 
-fn copy(properties: &Map<String, Value>, known: &[&str], into: &mut Map<String, Value>) {
-    for name in known {
-        if let Some(value) = properties.get(*name) {
-            into.insert((*name).to_owned(), value.clone());
+fn copy(properties: &Map<String, Value>, known: &str, into: &mut Map<String, Value>) {
+    for name in known.split_whitespace() {
+        if let Some(value) = properties.get(name) {
+            into.insert(name.to_owned(), value.clone());
         }
     }
 }

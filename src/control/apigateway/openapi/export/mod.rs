@@ -27,7 +27,7 @@ use security::Names;
 use turnpike_control::ApiAddress;
 use turnpike_control::wire::Members;
 use turnpike_model::id::StageName;
-use turnpike_model::rest::Snapshot;
+use turnpike_model::rest::{LocationType, Snapshot};
 use turnpike_observe::clock::rfc3339;
 
 /// What is exported.
@@ -118,7 +118,9 @@ pub fn document(subject: &Subject<'_>, options: Options) -> Result<Value, Proble
     let mut schemas =
         Schemas::of(subject.snapshot, options.dialect, options.extensions.apigateway)?;
     for model in &subject.snapshot.models {
-        schemas.change(&model.name, |schema| subject.documentation.model(&model.name, schema));
+        schemas.change(&model.name, |schema| {
+            subject.documentation.named(LocationType::Model, &model.name, schema)
+        });
     }
     let names = Names::of(&subject.snapshot.authorizers);
     Ok(Writer { subject, options, schemas, names }.write())

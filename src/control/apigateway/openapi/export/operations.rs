@@ -48,7 +48,7 @@ impl Writer<'_> {
     fn operation(&self, resource: &SnapshotResource, method: &Method) -> Value {
         let place = Place { path: &resource.path, verb: method.verb.as_str(), status: "" };
         let mut operation = Map::new();
-        self.subject.documentation.operation(place, &mut operation);
+        self.subject.documentation.describe(LocationType::Method, place, None, &mut operation);
         let mut parameters = self.parameters(place, method);
         let mut body = None;
         match self.options.dialect {

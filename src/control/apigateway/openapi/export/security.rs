@@ -6,7 +6,7 @@ use super::Subject;
 use crate::jwt_configuration;
 use crate::openapi::extensions::{AUTHORIZER, AUTHTYPE};
 use turnpike_control::wire::Members;
-use turnpike_model::rest::{AuthorizationType, Authorizer, AuthorizerType, Method};
+use turnpike_model::rest::{AuthorizationType, Authorizer, AuthorizerType, LocationType, Method};
 
 /// Where a caller's token is, if an authorizer doesn't say.
 const TOKEN_HEADER: &str = "Authorization";
@@ -77,7 +77,7 @@ impl Names {
         }
         for (name, scheme) in &mut schemes {
             if let Value::Object(scheme) = scheme {
-                subject.documentation.authorizer(name, scheme);
+                subject.documentation.named(LocationType::Authorizer, name, scheme);
             }
         }
         schemes

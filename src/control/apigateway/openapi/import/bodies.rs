@@ -4,8 +4,9 @@
 //! checked against it. A request without its model is refused, as at AWS
 //! (docs/internals/aws/openapi.md#errors-and-warnings).
 
+use super::documentation::location;
 use super::{Dialect, Node, Reader};
-use turnpike_model::rest::{Method, Strings, Verb};
+use turnpike_model::rest::{LocationType, Method, Strings, Verb};
 
 /// Maximum number of content types of a body.
 const MAX_TYPES: usize = 100;
@@ -20,7 +21,10 @@ impl<'a> Reader<'a> {
         operation: &Node<'a>,
         parameter: &Node<'a>,
     ) {
-        self.document_body(path, method.verb, parameter);
+        self.document(
+            location(LocationType::RequestBody, Some(path), Some(method.verb)),
+            parameter,
+        );
         let Some(schema) = parameter.get("schema") else {
             return self.report.refuse(parameter, "a body parameter must have a schema");
         };
@@ -45,7 +49,7 @@ impl<'a> Reader<'a> {
         let Some(body) = operation.get("requestBody").and_then(|body| self.resolve(body)) else {
             return;
         };
-        self.document_body(path, method.verb, &body);
+        self.document(location(LocationType::RequestBody, Some(path), Some(method.verb)), &body);
         for (content_type, schema) in self.content(&body) {
             if let Some(model) = self.request_model(method.verb, path, &schema) {
                 method.request_models.insert(content_type, model);

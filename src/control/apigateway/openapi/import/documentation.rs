@@ -10,7 +10,7 @@ use turnpike_model::rest::{Location, LocationType, Verb};
 use turnpike_model::work;
 
 /// Where something is, as far as it has such places.
-fn location(kind: LocationType, path: Option<&str>, verb: Option<Verb>) -> Location {
+pub(super) fn location(kind: LocationType, path: Option<&str>, verb: Option<Verb>) -> Location {
     work::charge(path.map_or(0, str::len));
     let method = verb.map(|verb| if verb == Verb::Any { "*".to_owned() } else { verb.to_string() });
     Location { kind, path: path.map(str::to_owned), method, status_code: None, name: None }
@@ -47,20 +47,12 @@ impl<'a> Reader<'a> {
     fn document_names(&mut self) {
         for (name, scheme) in self.schemes().map(|node| node.members()).unwrap_or_default() {
             if self.description.authorizers.contains_key(name) {
-                let place = Location {
-                    name: Some(name.to_owned()),
-                    ..location(LocationType::Authorizer, None, None)
-                };
-                self.document(place, &scheme, &["description"]);
+                self.document_named(location(LocationType::Authorizer, None, None), name, &scheme);
             }
         }
         for (name, schema) in self.schemas().map(|node| node.members()).unwrap_or_default() {
             if self.description.models.contains_key(name) {
-                let place = Location {
-                    name: Some(name.to_owned()),
-                    ..location(LocationType::Model, None, None)
-                };
-                self.document(place, &schema, &["title", "description"]);
+                self.document_named(location(LocationType::Model, None, None), name, &schema);
             }
         }
     }
@@ -102,75 +94,25 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(super) fn document_resource(&mut self, path: &str, item: &Node<'a>) {
-        self.document(
-            location(LocationType::Resource, Some(path), None),
-            item,
-            &["summary", "description"],
-        );
-    }
-
-    pub(super) fn document_method(&mut self, path: &str, verb: Verb, operation: &Node<'a>) {
-        let keys = ["tags", "summary", "description", "deprecated", "externalDocs"];
-        self.document(location(LocationType::Method, Some(path), Some(verb)), operation, &keys);
-    }
-
-    pub(super) fn document_parameter(
-        &mut self,
-        path: &str,
-        verb: Verb,
-        kind: LocationType,
-        name: &str,
-        node: &Node<'a>,
-    ) {
-        let place =
-            Location { name: Some(name.to_owned()), ..location(kind, Some(path), Some(verb)) };
-        self.document(place, node, &["description"]);
-    }
-
-    pub(super) fn document_body(&mut self, path: &str, verb: Verb, body: &Node<'a>) {
-        self.document(
-            location(LocationType::RequestBody, Some(path), Some(verb)),
-            body,
-            &["description"],
-        );
-    }
-
-    pub(super) fn document_response(
-        &mut self,
-        path: &str,
-        verb: Verb,
-        status: &str,
-        response: &Node<'a>,
-    ) {
-        let place = Location {
-            status_code: Some(status.to_owned()),
-            ..location(LocationType::Response, Some(path), Some(verb))
+    /// Makes a part of the texts that `node` has for this type of location.
+    pub(super) fn document(&mut self, place: Location, node: &Node<'a>) {
+        let keys: &[&str] = match place.kind {
+            LocationType::Resource => &["summary", "description"],
+            LocationType::Method => {
+                &["tags", "summary", "description", "deprecated", "externalDocs"]
+            }
+            LocationType::Model => &["title", "description"],
+            _ => &["description"],
         };
-        self.document(place, response, &["description"]);
-    }
-
-    pub(super) fn document_header(
-        &mut self,
-        path: &str,
-        verb: Verb,
-        status: &str,
-        name: &str,
-        header: &Node<'a>,
-    ) {
-        let place = Location {
-            status_code: Some(status.to_owned()),
-            name: Some(name.to_owned()),
-            ..location(LocationType::ResponseHeader, Some(path), Some(verb))
-        };
-        self.document(place, header, &["description"]);
-    }
-
-    fn document(&mut self, place: Location, node: &Node<'a>, keys: &[&str]) {
         let said = picked(node, keys);
         if !said.is_empty() {
             self.add_part(place, Value::Object(said));
         }
+    }
+
+    /// Makes the part of a parameter, a header, a model or an authorizer.
+    pub(super) fn document_named(&mut self, place: Location, name: &str, node: &Node<'a>) {
+        self.document(Location { name: Some(name.to_owned()), ..place }, node);
     }
 
     fn add_part(&mut self, place: Location, properties: Value) {

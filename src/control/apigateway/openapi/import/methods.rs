@@ -1,9 +1,10 @@
 //! Operations become methods, with what they answer and what they call.
 
 use super::super::extensions::{INTEGRATION, REQUEST_VALIDATOR};
+use super::documentation::location;
 use super::root::OF_OPERATIONS;
 use super::{Node, Reader};
-use turnpike_model::rest::{Flags, Method, MethodResponse, Verb};
+use turnpike_model::rest::{Flags, Location, LocationType, Method, MethodResponse, Verb};
 
 /// Maximum number of responses of a method.
 pub(super) const MAX_RESPONSES: usize = 500;
@@ -25,7 +26,7 @@ impl<'a> Reader<'a> {
             ..Method::new(verb)
         };
         self.note(path, verb, item, operation);
-        self.document_method(path, verb, operation);
+        self.document(location(LocationType::Method, Some(path), Some(verb)), operation);
         self.secure(&mut method, operation);
         self.read_parameters(&mut method, path, item, operation);
         self.read_request_body(&mut method, path, operation);
@@ -58,7 +59,10 @@ impl<'a> Reader<'a> {
                 continue;
             }
             let Some(response) = self.resolve(node) else { continue };
-            self.document_response(path, method.verb, status, &response);
+            self.document(
+                in_response(LocationType::Response, path, method.verb, status),
+                &response,
+            );
             let parameters = self.read_headers(method.verb, path, status, &response);
             let models = self.response_models(method.verb, operation, &response);
             method.responses.insert(status.to_owned(), MethodResponse { parameters, models });
@@ -76,11 +80,17 @@ impl<'a> Reader<'a> {
         let mut flags = Flags::new();
         for (name, header) in headers.members() {
             let Some(header) = self.resolve(header) else { continue };
-            self.document_header(path, verb, status, name, &header);
+            let place = in_response(LocationType::ResponseHeader, path, verb, status);
+            self.document_named(place, name, &header);
             flags.insert(format!("method.response.header.{name}"), false);
         }
         (!flags.is_empty()).then_some(flags)
     }
+}
+
+/// The location of a response's documentation part, or of its headers' parts.
+fn in_response(kind: LocationType, path: &str, verb: Verb, status: &str) -> Location {
+    Location { status_code: Some(status.to_owned()), ..location(kind, Some(path), Some(verb)) }
 }
 
 /// Whether a text is a status code.

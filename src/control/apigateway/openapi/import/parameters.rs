@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::documentation::location;
 use super::{Dialect, Node, Reader};
 use turnpike_model::rest::{Flags, LocationType, Method, PathPart};
 
@@ -63,7 +64,7 @@ impl<'a> Reader<'a> {
                     continue;
                 }
             };
-            self.document_parameter(path, method.verb, kind, &name, &parameter);
+            self.document_named(location(kind, Some(path), Some(method.verb)), &name, &parameter);
             let required =
                 parameter.get("required").and_then(|flag| flag.flag()).unwrap_or_default();
             flags.insert(format!("method.request.{place}.{name}"), required);

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use super::documentation::location;
 use super::root::OF_PATHS;
 use super::{Dialect, Node, Reader};
 use crate::openapi::dialect::verb_of;
-use turnpike_model::rest::{Method, Verb};
+use turnpike_model::rest::{LocationType, Method, Verb};
 use turnpike_model::work;
 
 /// Maximum number of paths of a document.
@@ -66,7 +67,7 @@ impl<'a> Reader<'a> {
             self.report.refuse(item, "expected an object");
             return methods;
         }
-        self.document_resource(path, item);
+        self.document(location(LocationType::Resource, Some(path), None), item);
         self.warn_of_unknown(item, OF_PATHS);
         for (name, operation) in item.members() {
             match verb_of(name) {
