@@ -76,10 +76,9 @@ impl Target<'_> {
             |unknown| Error::bad_request(format!("Invalid extensions specified: {unknown}")),
         )?;
         let notation = notation(self.call.header("accept").unwrap_or_default())?;
-        let region = &self.control.settings.region;
         let endpoint = &self.control.settings.endpoint(api.as_str());
         let documentation = &documentation;
-        let subject = Subject { snapshot: &snapshot, stage, documentation, region, endpoint };
+        let subject = Subject { snapshot: &snapshot, stage, documentation, endpoint };
         let document = document(&subject, Options { dialect, extensions })?;
         let (text, ending) = match notation {
             Notation::Json => (json::print(&document), "json"),
@@ -93,17 +92,13 @@ impl Target<'_> {
         Ok(Answer { content_type, body: text.into(), headers, ..Answer::empty(200) })
     }
 
-    /// What a stage of a REST API or of an HTTP API offers its callers, with its documentation.
-    pub(super) fn offered(
-        &self,
-        api: &ApiId,
-        stage: &StageName,
-    ) -> Result<(Snapshot, Option<Documentation>), Error> {
+    /// What a stage of a REST API or of an HTTP API offers its callers.
+    pub(super) fn offered(&self, api: &ApiId, stage: &StageName) -> Result<Snapshot, Error> {
         let found = self.control.catalog.read(|documents| documents.get(&keys::api(api)))?;
         if found.is_some_and(|found| found.value.protocol == Protocol::Http) {
-            return Ok((deployed_v2(self.control, api, stage)?.rest_view(), None));
+            return Ok(deployed_v2(self.control, api, stage)?.rest_view());
         }
-        self.exported(api, stage)
+        Ok(self.exported(api, stage)?.0)
     }
 
     /// What a stage serves, and the version of its documentation if it has one, as of one commit.

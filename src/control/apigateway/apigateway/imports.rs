@@ -124,20 +124,8 @@ impl Target<'_> {
         api: &ApiId,
         models: BTreeSet<String>,
     ) -> Result<(Description, Report), Error> {
-        let options = Options {
-            api: api.clone(),
-            region: self.control.region_for(self.call),
-            account: self.control.settings.account.clone(),
-            base_path: self.base_path()?,
-            documentation: !self
-                .call
-                .parameters("ignore")
-                .iter()
-                .any(|what| what == "documentation"),
-            annotate: true,
-            models,
-            is_lenient: !self.control.aws_rejections,
-        };
+        let documentation = !self.call.parameters("ignore").iter().any(|it| it == "documentation");
+        let options = Options { documentation, models, ..self.import_options(api)? };
         let body = self.call.body.clone();
         let read = work::carried(move || import::read(&body, &options));
         let reading = tokio::task::spawn_blocking(read).await;
@@ -201,8 +189,19 @@ impl Target<'_> {
         self.call.parameter(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
+    /// The options that imports of REST and HTTP APIs share.
+    pub(crate) fn import_options(&self, api: &ApiId) -> Result<Options, Error> {
+        let region = self.control.region_for(self.call);
+        Ok(Options {
+            base_path: self.base_path()?,
+            annotate: true,
+            is_lenient: !self.control.aws_rejections,
+            ..Options::new(api.clone(), &region, &self.control.settings.account)
+        })
+    }
+
     /// What the call wants done with the document's base path.
-    pub(crate) fn base_path(&self) -> Result<BasePath, Error> {
+    fn base_path(&self) -> Result<BasePath, Error> {
         let value = self.call.parameter("basepath").or_else(|| self.call.parameter("basePath"));
         match value.as_deref() {
             None | Some("" | "ignore") => Ok(BasePath::Ignore),

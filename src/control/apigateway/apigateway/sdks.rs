@@ -33,7 +33,7 @@ impl Target<'_> {
         stage: &StageName,
         sdk_type: &str,
     ) -> Result<Answer, Error> {
-        let (snapshot, _) = self.offered(api, stage)?;
+        let snapshot = self.offered(api, stage)?;
         let path = stage_path(stage.as_str());
         let kind = sdk_types::find(sdk_type)
             .ok_or_else(|| Error::bad_request(format!("SDK type '{sdk_type}' is not supported")))?;

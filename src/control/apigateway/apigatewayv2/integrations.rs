@@ -10,6 +10,7 @@ use super::references::routes_using;
 use super::vpc_links::rely_on_link;
 use super::{Target, check_number, expressions, find_api, find_in, http_integrations};
 use crate::apigateway::integrations::{check_call, check_millis};
+use crate::definition::integrations::{DEFAULT_HTTP_TIMEOUT, DEFAULT_TIMEOUT};
 use turnpike_catalog::keys;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{Api, Integration, Protocol, Subtype};
@@ -27,10 +28,6 @@ const MAX_URI: usize = 2048;
 const MAX_NAME: usize = 1024;
 /// Maximum size of a mapping template, in bytes: AWS's limit.
 const MAX_TEMPLATE: usize = 300 * 1024;
-/// How long an endpoint may take, if nothing is said, in milliseconds.
-const DEFAULT_TIMEOUT: u32 = 29_000;
-/// The same in an HTTP API.
-const DEFAULT_HTTP_TIMEOUT: u32 = 30_000;
 /// Members that only HTTP APIs have.
 const OF_HTTP_APIS: &[&str] = &["integrationSubtype", "responseParameters"];
 

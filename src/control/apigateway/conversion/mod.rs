@@ -52,7 +52,7 @@ fn convert(control: &Control, call: &Call, api: &ApiId) -> Result<Answer, Error>
             check_common(snapshot, &mut findings);
             let (stage, documentation) = (&StageName::new(""), &Documentation::default());
             let region = control.settings.region.as_str();
-            let subject = Subject { snapshot, stage, documentation, region, endpoint };
+            let subject = Subject { snapshot, stage, documentation, endpoint };
             let extensions = Extensions { apigateway: true, ..Extensions::default() };
             let options = Options { dialect: Dialect::OpenApi, extensions };
             Members::new()

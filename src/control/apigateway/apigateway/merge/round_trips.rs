@@ -63,7 +63,6 @@ fn what_is_imported_comes_back_from_an_export() {
                 snapshot: &snapshot,
                 stage: &StageName::new("live"),
                 documentation: &Documentation::default(),
-                region: "us-east-1",
                 endpoint: &ApiAddress::at_aws("abc", "us-east-1"),
             };
             let extensions = Extensions::parse("apigateway").expect("it is known");

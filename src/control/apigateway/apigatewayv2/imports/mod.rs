@@ -86,12 +86,9 @@ impl Target<'_> {
 
     /// `unchanged` relies on the API being as `before` has it; a new API has none.
     async fn import(&self, before: &Snapshot, unchanged: Option<Edit>) -> Result<Answer, Error> {
-        let (v1, settings, api) = (self.as_v1(), &self.control.settings, &before.api.id);
+        let (v1, api) = (self.as_v1(), &before.api.id);
         let text = self.body.text("body")?.ok_or_else(|| missing("body"))?;
-        let options =
-            Options::new(api.clone(), &self.control.region_for(self.call), &settings.account);
-        let is_lenient = !self.control.aws_rejections;
-        let options = Options { base_path: v1.base_path()?, annotate: true, is_lenient, ..options };
+        let options = v1.import_options(api)?;
         let tags = before.api.tags.clone();
         // The body holds the memory that is reserved for this work, even if the call is cancelled.
         let body = self.call.body.clone();

@@ -4,8 +4,8 @@
 
 use serde_json::{Map, Value, json};
 
-use super::integrations::strings;
 use super::{Dialect, Documentation, Extensions, Options, Problem, Subject};
+use crate::definition::integrations::DEFAULT_HTTP_TIMEOUT;
 use crate::openapi::dialect::operation_key;
 use crate::openapi::extensions::{
     AUTHORIZER, AUTHTYPE, CORS, IMPORT_EXPORT_VERSION, INTEGRATION, INTEGRATIONS, TAG_VALUE,
@@ -17,9 +17,6 @@ use turnpike_model::http::{
 };
 use turnpike_model::id::StageName;
 use turnpike_model::rest::Passthrough;
-
-/// AWS's time limit where none was set, in milliseconds.
-const DEFAULT_TIMEOUT: u32 = 30_000;
 
 /// The document of an API that callers reach at `endpoint`, with all extensions or without them.
 pub(crate) fn document(
@@ -37,7 +34,6 @@ pub(crate) fn document(
         snapshot: &view,
         stage: &StageName::new(stage.filter(|stage| *stage != DEFAULT).unwrap_or_default()),
         documentation: &Documentation::default(),
-        region: "",
         endpoint,
     };
     let extensions = Extensions { apigateway: with_extensions, ..Extensions::default() };
@@ -165,7 +161,7 @@ fn integration(found: &SnapshotIntegration) -> Value {
         .unless_empty("responses", responses)
         .some(
             "timeoutInMillis",
-            Some(integration.timeout_millis).filter(|it| *it != DEFAULT_TIMEOUT),
+            Some(integration.timeout_millis).filter(|it| *it != DEFAULT_HTTP_TIMEOUT),
         )
         .some("tlsConfig", server_name.map(|name| json!({"serverNameToVerify": name})))
         .into()
@@ -177,7 +173,7 @@ fn response(response: &IntegrationResponse) -> (String, Value) {
     let mut parameters = response.response_parameters.clone().unwrap_or_default();
     let members = Members::new()
         .some("statusCode", parameters.remove("overwrite:statuscode"))
-        .unless_empty("responseParameters", strings(&parameters))
+        .unless_empty("responseParameters", json!(parameters))
         .unless_empty("responseTemplates", json!(response.response_templates))
         .some("contentHandling", response.content_handling.map(|it| it.as_str()));
     (pattern.unwrap_or("default").to_owned(), members.into())

@@ -2,14 +2,12 @@
 
 use serde_json::{Map, Value, json};
 
+use crate::definition::integrations::DEFAULT_TIMEOUT;
 use turnpike_control::wire::Members;
 use turnpike_model::rest::{
-    ConnectionType, Integration, IntegrationResponse, SnapshotResource, Strings, Templates,
-    TransferMode,
+    ConnectionType, Integration, IntegrationResponse, SnapshotResource, Templates, TransferMode,
 };
 
-/// AWS's time limit where none was set, in milliseconds.
-const DEFAULT_TIMEOUT: u32 = 29_000;
 /// The response without a pattern, by the name that the extension has for it.
 const DEFAULT: &str = "default";
 
@@ -33,7 +31,7 @@ pub(super) fn integration(resource: &SnapshotResource, integration: &Integration
         .some("connectionId", integration.connection_id.clone())
         .some("integrationTarget", integration.target.clone())
         .unless_empty("responses", responses(integration))
-        .unless_empty("requestParameters", strings(&integration.request_parameters))
+        .unless_empty("requestParameters", json!(integration.request_parameters))
         .some("requestTemplates", integration.request_templates.as_ref().map(templates))
         .set("passthroughBehavior", lower(integration.passthrough.as_str()))
         .some("contentHandling", integration.content_handling.map(|handling| handling.as_str()))
@@ -61,21 +59,13 @@ fn responses(integration: &Integration) -> Value {
 fn response(status: &str, response: &IntegrationResponse) -> Value {
     Members::new()
         .set("statusCode", status)
-        .some("responseParameters", response.parameters.as_ref().map(strings))
+        .some_map("responseParameters", response.parameters.as_ref())
         .some("responseTemplates", response.templates.as_ref().map(templates))
         .some("contentHandling", response.content_handling.map(|handling| handling.as_str()))
         .into()
 }
 
-/// A map of texts.
-pub(super) fn strings(strings: &Strings) -> Value {
-    Value::Object(strings.iter().map(|(name, text)| (name.clone(), text.as_str().into())).collect())
-}
-
 /// An empty template is `null` inside AWS, and an empty text in documents.
 fn templates(templates: &Templates) -> Value {
-    let texts = templates
-        .iter()
-        .map(|(media, text)| (media.clone(), text.as_deref().unwrap_or_default().into()));
-    Value::Object(texts.collect())
+    templates.iter().map(|(media, text)| (media, text.as_deref().unwrap_or_default())).collect()
 }

@@ -39,8 +39,6 @@ pub struct Subject<'a> {
     pub stage: &'a StageName,
     /// Its documentation.
     pub documentation: &'a Documentation,
-    /// The region that its host is in.
-    pub region: &'a str,
     /// Where callers reach the API.
     pub endpoint: &'a ApiAddress,
 }
@@ -136,7 +134,7 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     fn write(self) -> Value {
-        let Subject { snapshot, stage, documentation, endpoint, .. } = self.subject;
+        let Subject { snapshot, stage, documentation, endpoint } = self.subject;
         let mut info = info(snapshot);
         let mut root = Map::new();
         documentation.api(&mut info, &mut root);

@@ -1,9 +1,8 @@
 //! What an API is beside its operations, as extensions at the root of a document. Defaults are left
 //! out.
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
-use super::integrations::strings;
 use crate::openapi::extensions::{
     API_KEY_SOURCE, BINARY_MEDIA_TYPES, ENDPOINT_ACCESS_MODE, GATEWAY_RESPONSES,
     MINIMUM_COMPRESSION_SIZE, POLICY, REQUEST_VALIDATORS, SECURITY_POLICY,
@@ -59,7 +58,7 @@ fn response(response: &GatewayResponse) -> Value {
     let status = response.status.as_deref().and_then(|status| status.parse::<u16>().ok());
     Members::new()
         .some("statusCode", status)
-        .unless_empty("responseParameters", strings(&response.parameters))
-        .unless_empty("responseTemplates", strings(&response.templates))
+        .unless_empty("responseParameters", json!(response.parameters))
+        .unless_empty("responseTemplates", json!(response.templates))
         .into()
 }

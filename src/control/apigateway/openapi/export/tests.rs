@@ -362,7 +362,7 @@ fn exported(
     let stage = StageName::new("prod");
     let region = "eu-central-1";
     let endpoint = &ApiAddress::at_aws(snapshot.api.id.as_str(), region);
-    let subject = Subject { snapshot, stage: &stage, documentation, region, endpoint };
+    let subject = Subject { snapshot, stage: &stage, documentation, endpoint };
     let extensions = Extensions::parse(extensions).expect("known extensions");
     document(&subject, Options { dialect, extensions }).expect("a document")
 }
@@ -415,7 +415,6 @@ fn a_model_of_something_else_than_json_is_refused_where_it_is_used() {
             snapshot,
             stage: &stage,
             documentation: &Documentation::default(),
-            region: "eu-central-1",
             endpoint: &ApiAddress::at_aws("abc", "eu-central-1"),
         };
         let extensions = Extensions::parse(extensions).expect("known extensions");

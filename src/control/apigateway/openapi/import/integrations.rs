@@ -3,7 +3,8 @@
 
 use serde_json::{Map, Value, json};
 
-use super::methods::{MAX_RESPONSES, is_status};
+use super::methods::MAX_RESPONSES;
+use super::root::is_status;
 use super::{Node, Reader};
 use crate::definition::content_types;
 use crate::definition::integrations;

@@ -2,7 +2,7 @@
 
 use super::super::extensions::{INTEGRATION, REQUEST_VALIDATOR};
 use super::documentation::location;
-use super::root::OF_OPERATIONS;
+use super::root::{OF_OPERATIONS, is_status};
 use super::{Node, Reader};
 use turnpike_model::rest::{Flags, Location, LocationType, Method, MethodResponse, Verb};
 
@@ -91,9 +91,4 @@ impl<'a> Reader<'a> {
 /// The location of a response's documentation part, or of its headers' parts.
 fn in_response(kind: LocationType, path: &str, verb: Verb, status: &str) -> Location {
     Location { status_code: Some(status.to_owned()), ..location(kind, Some(path), Some(verb)) }
-}
-
-/// Whether a text is a status code.
-pub(super) fn is_status(text: &str) -> bool {
-    text.len() == 3 && text.parse().is_ok_and(|code| (100..=599).contains(&code))
 }

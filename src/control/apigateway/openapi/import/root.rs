@@ -159,9 +159,6 @@ impl<'a> Reader<'a> {
                 continue;
             };
             let status = node.text_of("statusCode");
-            let is_status = |text: &str| {
-                text.len() == 3 && text.parse().is_ok_and(|code| (100..=599).contains(&code))
-            };
             self.expect(
                 &node,
                 status.as_deref().is_none_or(is_status),
@@ -285,3 +282,8 @@ pub(super) const OF_OPERATIONS: &[&str] =
     &[INTEGRATION, REQUEST_VALIDATOR, super::super::extensions::AUTH];
 /// Extensions that a path may have.
 pub(super) const OF_PATHS: &[&str] = &[ANY_METHOD];
+
+/// Whether a text is a status code.
+pub(super) fn is_status(text: &str) -> bool {
+    text.len() == 3 && text.parse().is_ok_and(|code| (100..=599).contains(&code))
+}
