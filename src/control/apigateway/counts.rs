@@ -34,10 +34,14 @@ pub(crate) fn bounded(
     what: &str,
     limit: usize,
 ) -> Result<Option<String>, Error> {
-    match text {
-        Some(text) if text.chars().count() > limit => {
-            Err(Error::bad_request(format!("Invalid {what}, can be at most {limit} characters.")))
-        }
-        text => Ok(text),
+    check_length(what, text.as_ref(), limit).map(|()| text)
+}
+
+/// Rejects a string of more than `limit` characters.
+pub(crate) fn check_length(what: &str, text: Option<&String>, limit: usize) -> Result<(), Error> {
+    if text.is_some_and(|text| text.chars().count() > limit) {
+        let message = format!("Invalid {what}, can be at most {limit} characters.");
+        return Err(Error::bad_request(message));
     }
+    Ok(())
 }

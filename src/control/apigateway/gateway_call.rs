@@ -71,3 +71,28 @@ impl<'a, const VERSION: u8> GatewayCall<'a, VERSION> {
 pub(crate) fn values<T>(found: Vec<Stored<T>>) -> Vec<T> {
     found.into_iter().map(|found| found.value).collect()
 }
+
+/// Adds the condition that a document exists until the commit. If the document is missing now, the
+/// call is a bad request with the message `missing`.
+pub(crate) fn require<T: Document>(
+    documents: &Documents<'_>,
+    edit: Edit,
+    key: &Key<T>,
+    missing: &str,
+) -> Result<Edit, Error> {
+    if documents.exists(key) { Ok(edit.require(key)) } else { Err(Error::bad_request(missing)) }
+}
+
+/// Fails with `taken` if a document under a prefix is a rival. Otherwise, the returned edit relies
+/// on no rival appearing until the commit.
+pub(crate) fn refuse_rivals<T: Document>(
+    documents: &Documents<'_>,
+    prefix: &Prefix<T>,
+    is_rival: impl Fn(&T) -> bool,
+    taken: Error,
+) -> Result<Edit, Error> {
+    if documents.list(prefix)?.iter().any(|other| is_rival(&other.value)) {
+        return Err(taken);
+    }
+    Ok(Edit::new().unchanged(documents, prefix))
+}

@@ -6,6 +6,7 @@ use super::references::{self, refuse_used};
 use crate::choices::option;
 use crate::counts::check_room;
 use crate::definition::authorizers::{MAX_AUTHORIZERS, auth_type, check, ttl};
+use crate::gateway_call::refuse_rivals;
 use crate::jwt_configuration;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{
@@ -71,9 +72,8 @@ impl Target<'_> {
                 ));
             }
             check_room("An API", documents.count(&authorizers), MAX_AUTHORIZERS, "authorizers")?;
-            check_name(documents, api, &authorizer)?;
-            // No other may take the name between this look and the commit.
-            Ok(Edit::new().require(&keys::rest_api(api)).unchanged(documents, &authorizers))
+            let unique = check_name(documents, api, &authorizer)?;
+            Ok(Edit::new().require(&keys::rest_api(api)).and(unique))
         })?;
         self.commit(edit.create(&keys::authorizer(api, &authorizer.id), &authorizer)).await?;
         Ok(Answer::json(201, members(&authorizer)))
@@ -106,8 +106,7 @@ impl Target<'_> {
             check(&changed)?;
             let mut edit = Edit::new();
             if changed.name != found.value.name {
-                check_name(documents, api, &changed)?;
-                edit = edit.unchanged(documents, &keys::authorizers(api));
+                edit = check_name(documents, api, &changed)?;
             }
             if breaks_methods(&found.value, &changed) {
                 let users = references::methods(documents, api)?;
@@ -193,20 +192,18 @@ fn complete(authorizer: &mut Authorizer) {
     }
 }
 
-/// Two authorizers of an API never share a name.
+/// Two authorizers of an API never share a name; the edit relies on that until the commit.
 fn check_name(
     documents: &Documents<'_>,
     api: &ApiId,
     authorizer: &Authorizer,
-) -> Result<(), Error> {
+) -> Result<Edit, Error> {
     let name = &authorizer.name;
-    let known = documents.list(&keys::authorizers(api))?;
-    if known.iter().any(|found| found.value.name == *name && found.value.id != authorizer.id) {
-        return Err(Error::bad_request(format!(
-            "Authorizer name must be unique. Authorizer {name} already exists in this RestApi."
-        )));
-    }
-    Ok(())
+    let is_rival = |other: &Authorizer| other.name == *name && other.id != authorizer.id;
+    let taken = format!(
+        "Authorizer name must be unique. Authorizer {name} already exists in this RestApi."
+    );
+    refuse_rivals(documents, &keys::authorizers(api), is_rival, Error::bad_request(taken))
 }
 
 /// What of an authorizer can be patched, and how. `jwt` is what the patch replaces the

@@ -8,6 +8,7 @@ use super::{Place, Target, find_resource, integrations, request_validators};
 use crate::choices::option;
 use crate::counts::check_count;
 use crate::definition::expressions;
+use crate::gateway_call::require;
 use crate::openapi::annotations::Previous;
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{
@@ -121,10 +122,7 @@ fn check(documents: &Documents<'_>, api: &ApiId, method: &Method) -> Result<Edit
     let mut edit = rely_on_authorizer(documents, api, method, Edit::new())?;
     if let Some(id) = &method.request_validator_id {
         let key = keys::request_validator(api, &RequestValidatorId::new(id.as_str()));
-        if !documents.exists(&key) {
-            return Err(Error::bad_request(request_validators::MISSING));
-        }
-        edit = edit.require(&key);
+        edit = require(documents, edit, &key, request_validators::MISSING)?;
     }
     check_parameters(&method.request_parameters)?;
     method_responses::rely_on_models(documents, api, &method.request_models, edit)

@@ -7,13 +7,15 @@ use super::stage_variables;
 use super::{Target, bounded, canary, mappings, method_settings, plan_stages};
 use crate::choices::option;
 use crate::counts::check_room;
+use crate::gateway_call::require;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Op, Operation, as_boolean, operations};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{AccessLog, Stage};
 
 const MISSING: &str = "Invalid stage identifier specified";
-const NO_DEPLOYMENT: &str = "Deployment id does not exist";
+/// The error message for a stage whose deployment is missing.
+pub(crate) const NO_DEPLOYMENT: &str = "Deployment id does not exist";
 const MAX_DESCRIPTION: usize = 1024;
 /// Maximum size of an access log's format: AWS's 3 KB.
 pub(crate) const MAX_LOG_FORMAT: usize = 3072;
@@ -164,10 +166,7 @@ pub(super) fn new(
 ) -> Result<Stage, Error> {
     let body = target.body;
     let now = target.control.clock.seconds();
-    let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
-    if name.as_str().len() > 128 || !name.as_str().bytes().all(legal) {
-        return Err(Error::bad_request("Stage name only allows a-zA-Z0-9_-"));
-    }
+    check_name(name.as_str())?;
     let variables = body.strings("variables")?.unwrap_or_default();
     stage_variables::check(&variables)?;
     let description = body.non_empty(description)?;
@@ -194,6 +193,15 @@ pub(super) fn new(
     })
 }
 
+/// Checks the name of a stage of either version.
+pub(crate) fn check_name(name: &str) -> Result<(), Error> {
+    let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
+    if name.is_empty() || name.len() > 128 || !name.bytes().all(legal) {
+        return Err(Error::bad_request("Stage name only allows a-zA-Z0-9_-"));
+    }
+    Ok(())
+}
+
 /// A stage's deployments and its documentation must exist, and go on existing until the commit.
 fn rely_on_deployments(
     documents: &Documents<'_>,
@@ -203,18 +211,11 @@ fn rely_on_deployments(
 ) -> Result<Edit, Error> {
     let canary = stage.canary.as_ref().map(|canary| &canary.deployment);
     for deployment in [Some(&stage.deployment), canary].into_iter().flatten() {
-        let key = keys::deployment(api, deployment);
-        if !documents.exists(&key) {
-            return Err(Error::bad_request(NO_DEPLOYMENT));
-        }
-        edit = edit.require(&key);
+        edit = require(documents, edit, &keys::deployment(api, deployment), NO_DEPLOYMENT)?;
     }
     if let Some(version) = &stage.documentation_version {
         let key = keys::documentation_version(api, version);
-        if !documents.exists(&key) {
-            return Err(Error::bad_request("Documentation version does not exist"));
-        }
-        edit = edit.require(&key);
+        edit = require(documents, edit, &key, "Documentation version does not exist")?;
     }
     Ok(edit)
 }

@@ -6,6 +6,7 @@ use super::references::routes_using;
 use super::{Target, check_number, expressions, find_api, find_in, http_authorizers, http_routes};
 use crate::counts::check_count;
 use crate::definition::authorizers::{check_function, check_validation};
+use crate::gateway_call::refuse_rivals;
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{Api, Authorizer, Protocol};
@@ -124,18 +125,11 @@ fn refuse_taken(
     api: &ApiId,
     authorizer: &Authorizer,
 ) -> Result<Edit, Error> {
-    let prefix = keys::api_authorizers(api);
-    let (name, id) = (&authorizer.name, &authorizer.id);
-    match documents
-        .list(&prefix)?
-        .iter()
-        .any(|other| other.value.name == *name && other.value.id != *id)
-    {
-        true => Err(Error::bad_request(format!(
-            "Authorizer name must be unique. Authorizer {name} already exists in this Api."
-        ))),
-        false => Ok(Edit::new().unchanged(documents, &prefix)),
-    }
+    let name = &authorizer.name;
+    let is_rival = |other: &Authorizer| other.name == *name && other.id != authorizer.id;
+    let taken =
+        format!("Authorizer name must be unique. Authorizer {name} already exists in this Api.");
+    refuse_rivals(documents, &keys::api_authorizers(api), is_rival, Error::bad_request(taken))
 }
 
 /// The new authorizer that a body describes, checked. Its issuer is not asked.

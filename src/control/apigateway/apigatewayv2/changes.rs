@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use serde::de::DeserializeOwned;
 
 use crate::choices::named;
+pub(super) use crate::counts::check_length;
 use turnpike_control::wire::{Error, Input};
 use turnpike_model::http::Protocol;
 use turnpike_model::rest::{Flags, Strings};
@@ -131,16 +132,6 @@ impl Changes<'_> {
 /// Refuses a text that is too long.
 pub(super) fn bounded(name: &str, text: String, longest: usize) -> Result<String, Error> {
     check_length(name, Some(&text), longest).map(|()| text)
-}
-
-/// The same for a text that stays where it is.
-pub(super) fn check_length(name: &str, text: Option<&String>, longest: usize) -> Result<(), Error> {
-    match text.is_some_and(|text| text.chars().count() > longest) {
-        true => {
-            Err(Error::bad_request(format!("Invalid {name}, can be at most {longest} characters.")))
-        }
-        false => Ok(()),
-    }
 }
 
 /// Refuses the first of these members that is set: HTTP APIs don't have them.

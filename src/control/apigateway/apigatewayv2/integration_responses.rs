@@ -4,6 +4,7 @@
 use super::changes::{Changes, check_length, missing, not_one_of};
 use super::integrations::check_templates;
 use super::{Target, check_number, expressions, find_api, find_in, find_named, http_integrations};
+use crate::gateway_call::refuse_rivals;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_mapping::pattern::Pattern;
@@ -144,16 +145,9 @@ fn refuse_taken(
 ) -> Result<Edit, Error> {
     let prefix = keys::integration_responses(api, integration);
     let key = &response.key;
-    match documents
-        .list(&prefix)?
-        .iter()
-        .any(|other| other.value.key == *key && other.value.id != response.id)
-    {
-        true => Err(Error::conflict(format!(
-            "IntegrationResponse with key {key} already exists for this Integration"
-        ))),
-        false => Ok(Edit::new().unchanged(documents, &prefix)),
-    }
+    let is_rival = |other: &IntegrationResponse| other.key == *key && other.id != response.id;
+    let taken = format!("IntegrationResponse with key {key} already exists for this Integration");
+    refuse_rivals(documents, &prefix, is_rival, Error::conflict(taken))
 }
 
 /// The new integration response that a body describes, not yet checked.

@@ -5,6 +5,7 @@ use super::references::routes_using;
 use super::{Target, check_number, find_api, find_in};
 use crate::apigateway::{kinds, model_templates};
 use crate::definition::model_schemas;
+use crate::gateway_call::refuse_rivals;
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{Api, Model, RestFeature};
@@ -92,16 +93,9 @@ impl Target<'_> {
 
 /// A name is one model's; the edit relies on none taking it until the commit.
 fn refuse_taken(documents: &Documents<'_>, api: &ApiId, model: &Model) -> Result<Edit, Error> {
-    let prefix = keys::api_models(api);
-    let name = &model.name;
-    match documents
-        .list(&prefix)?
-        .iter()
-        .any(|other| other.value.name == *name && other.value.id != model.id)
-    {
-        true => Err(Error::conflict(format!("Model name {name} already exists for this API"))),
-        false => Ok(Edit::new().unchanged(documents, &prefix)),
-    }
+    let is_rival = |other: &Model| other.name == model.name && other.id != model.id;
+    let taken = format!("Model name {} already exists for this API", model.name);
+    refuse_rivals(documents, &keys::api_models(api), is_rival, Error::conflict(taken))
 }
 
 /// Refuses what can't be done to a model that routes or route responses use; the edit relies on

@@ -3,6 +3,7 @@
 use super::changes::{Changes, check_length, missing, not_one_of};
 use super::references::{rely_on_models, routes_using};
 use super::{Target, check_number, constraints, expressions, find_api, find_in, http_routes};
+use crate::gateway_call::require;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{Api, AuthorizationType, Protocol, Route};
@@ -254,13 +255,8 @@ fn refuse_taken(documents: &Documents<'_>, api: &Api, route: &Route) -> Result<E
 fn rely_on_ends(documents: &Documents<'_>, api: &ApiId, route: &Route) -> Result<Edit, Error> {
     let mut edit = Edit::new();
     if let Some(id) = &route.target {
-        let key = keys::integration(api, id);
-        if !documents.exists(&key) {
-            return Err(Error::bad_request(format!(
-                "Invalid Integration identifier specified {id}"
-            )));
-        }
-        edit = edit.require(&key);
+        let missing = format!("Invalid Integration identifier specified {id}");
+        edit = require(documents, edit, &keys::integration(api, id), &missing)?;
     }
     if let Some(id) = &route.authorizer {
         let key = keys::api_authorizer(api, id);

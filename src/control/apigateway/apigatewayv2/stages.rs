@@ -5,8 +5,9 @@ use super::changes::{Changes, bounded, missing, not_for};
 use super::{Target, check_number, date, find_api, find_stage, route_settings};
 use crate::apigateway::client_certificates::rely_on_certificate;
 use crate::apigateway::stage_variables;
-use crate::apigateway::stages::MAX_LOG_FORMAT;
+use crate::apigateway::stages::{MAX_LOG_FORMAT, NO_DEPLOYMENT, check_name};
 use crate::apigateway::{self, mappings, plan_stages};
+use crate::gateway_call::require;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members};
@@ -251,10 +252,7 @@ pub(super) fn deploys_itself(name: &StageName) -> Error {
 }
 
 fn name(text: String) -> Result<StageName, Error> {
-    let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
-    if text.is_empty() || text.len() > MAX_NAME || !text.bytes().all(legal) {
-        return Err(Error::bad_request("Stage name only allows a-zA-Z0-9_-"));
-    }
+    check_name(&text)?;
     Ok(StageName::new(text))
 }
 
@@ -317,11 +315,7 @@ fn rely_on_deployment(
     edit: Edit,
 ) -> Result<Edit, Error> {
     let Some(deployment) = stage.served().shown().deployment else { return Ok(edit) };
-    let key = keys::api_deployment(api, &deployment);
-    match documents.exists(&key) {
-        true => Ok(edit.require(&key)),
-        false => Err(Error::bad_request("Deployment id does not exist")),
-    }
+    require(documents, edit, &keys::api_deployment(api, &deployment), NO_DEPLOYMENT)
 }
 
 fn members(stage: &Stage) -> Members {

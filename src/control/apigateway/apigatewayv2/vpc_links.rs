@@ -4,6 +4,7 @@ use super::changes::{Changes, bounded, missing};
 use super::http_integrations::unlinked_listener;
 use super::{Target, date, find_named, room_in};
 use crate::apigateway::tagging;
+use crate::gateway_call::require;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::balancer::ResourceName;
@@ -114,10 +115,7 @@ pub(super) fn rely_on_link(
     let named = link_of(integration).filter(|id| !id.starts_with("${stageVariables."));
     let (Some(id), Protocol::Http) = (named, api.protocol) else { return Ok(Edit::new()) };
     let key = keys::vpc_link_v2(&VpcLinkId::new(id));
-    match documents.exists(&key) {
-        true => Ok(Edit::new().require(&key)),
-        false => Err(Error::bad_request(format!("Invalid VpcLink identifier specified {id}"))),
-    }
+    require(documents, Edit::new(), &key, &format!("Invalid VpcLink identifier specified {id}"))
 }
 
 fn rely_on_listener(documents: &Documents<'_>, arn: &str) -> Result<Edit, Error> {
