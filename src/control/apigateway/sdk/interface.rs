@@ -226,6 +226,13 @@ impl Operation {
         parts(&self.path)
     }
 
+    /// The parameters with their identifiers, which are in snake case and never `reserved`.
+    pub(super) fn arguments(&self, reserved: &[&'static str]) -> Vec<(String, &Parameter)> {
+        let mut scope = names::Scope::new(reserved);
+        let parameters = self.parameters.iter();
+        parameters.map(|it| (scope.name(&names::snake(&names::words(&it.name))), it)).collect()
+    }
+
     /// The names of the parameters in one place.
     pub(super) fn names_in(&self, place: Place) -> impl Iterator<Item = &Parameter> {
         self.parameters.iter().filter(move |parameter| parameter.style(place).is_some())

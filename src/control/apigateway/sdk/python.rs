@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::archive::File;
 use super::comments;
 use super::interface::{Body, Interface, Operation, Parameter, Part, Place};
-use super::names::{self, Scope, python as quote};
+use super::names::{self, python as quote};
 use super::readme::{self, fill};
 use super::types::{Shape, Type, Types};
 
@@ -161,12 +161,7 @@ impl Writer<'_> {
     }
 
     fn method(&self, name: &str, operation: &Operation, text: &mut String) {
-        let mut scope = Scope::new(&[KEYWORDS, RESERVED].concat());
-        let arguments: Vec<(String, _)> = operation
-            .parameters
-            .iter()
-            .map(|parameter| (scope.name(&names::snake(&names::words(&parameter.name))), parameter))
-            .collect();
+        let arguments = operation.arguments(&[KEYWORDS, RESERVED].concat());
         let _ = write!(text, "\n    def {name}(\n        self,\n        *,\n");
         for (argument, parameter) in &arguments {
             let value = match (&parameter.value, parameter.style(Place::Path)) {

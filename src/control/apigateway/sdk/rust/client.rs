@@ -55,7 +55,7 @@ impl Writer<'_> {
         let mut structs = String::new();
         for (name, operation) in named {
             let parameters = scope.name(&format!("{}Params", names::pascal(&names::words(name))));
-            let members = members(operation);
+            let members = operation.arguments(KEYWORDS);
             self.method(name, &parameters, operation, &members, &mut text);
             if !members.is_empty() {
                 let _ = writeln!(structs, "\n/// The parameters of [`Client::{name}`].");
@@ -158,12 +158,6 @@ impl Writer<'_> {
             );
         }
     }
-}
-
-fn members(operation: &Operation) -> Vec<Member<'_>> {
-    let mut scope = Scope::new(KEYWORDS);
-    let named = operation.parameters.iter();
-    named.map(|it| (scope.name(&names::snake(&names::words(&it.name))), it)).collect()
 }
 
 /// An expression for a parameter, or `None` if the parameter is not sent in `place`.
