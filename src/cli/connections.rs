@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::endpoint::Gateway;
 use super::output::{self, Output};
 use super::remote::{Refused, Remote, encoded};
+use turnpike_import::Client;
 
 /// The columns of a listing.
 const COLUMNS: [&str; 8] =

@@ -53,10 +53,10 @@ fn remote(url: Option<&str>, default: &str) -> anyhow::Result<Remote> {
     {
         // Its own credentials: those in the environment may be somebody's at AWS.
         let credentials = Secrets::of_environment().root()?.unwrap_or_else(|| left.credentials());
-        return Remote::new(&left.endpoint, credentials, &left.region);
+        return Remote::new(&left.endpoint, credentials, None, &left.region);
     }
     let (credentials, token) = credentials()?;
-    Ok(Remote::new(url.unwrap_or(default), credentials, REGION)?.in_session(token))
+    Remote::new(url.unwrap_or(default), credentials, token, REGION)
 }
 
 /// The credentials and session token from the environment, or else the quickstart's credentials.

@@ -221,7 +221,7 @@ fn target(Arguments { data, admin_url, region, .. }: &Arguments) -> anyhow::Resu
 
 fn of_cluster(url: &str, region: Option<&str>) -> anyhow::Result<Target> {
     let (credentials, token) = endpoint::credentials()?;
-    let remote = Remote::new(url, credentials.clone(), endpoint::REGION)?.in_session(token.clone());
+    let remote = Remote::new(url, credentials.clone(), token.clone(), endpoint::REGION)?;
     let status = match region {
         Some(_) => Value::Null,
         None => {

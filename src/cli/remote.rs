@@ -1,5 +1,6 @@
 //! Calls to a node, signed as any AWS client signs them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -11,6 +12,7 @@ use serde_json::Value;
 use tokio::sync::OnceCell;
 
 use super::output;
+use turnpike_aws::client::{Scope, Session};
 use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, query};
 use turnpike_control::{PublicUrl, WAS_SAVED};
 use turnpike_http::client::{Proxy, builder, plain_builder};
@@ -85,9 +87,7 @@ pub(super) struct Remote {
     client: reqwest::Client,
     endpoint: String,
     authority: String,
-    credentials: Credentials,
-    /// The session token, if the credentials are temporary ones.
-    token: Option<String>,
+    session: Arc<Session>,
     region: String,
     /// What calls are signed for.
     service: &'static str,
@@ -99,6 +99,7 @@ impl Remote {
     pub(super) fn new(
         endpoint: &str,
         credentials: Credentials,
+        token: Option<String>,
         region: &str,
     ) -> anyhow::Result<Self> {
         let endpoint = endpoint.trim_end_matches('/').to_owned();
@@ -111,12 +112,13 @@ impl Remote {
         let client = if is_plain { plain_builder() } else { builder(Proxy::Direct) };
         let client = client.connect_timeout(DEADLINE).build()?;
         let region = region.to_owned();
+        let session =
+            Session::new(credentials.access_key_id, credentials.secret_access_key, token, None);
         Ok(Self {
             client,
             endpoint,
             authority,
-            credentials,
-            token: None,
+            session: Arc::new(session),
             region,
             service: "apigateway",
             clock: Clock::system(),
@@ -136,14 +138,9 @@ impl Remote {
             .await
     }
 
-    /// The credentials and the session token.
-    pub(super) fn credentials(&self) -> (Credentials, Option<String>) {
-        (self.credentials.clone(), self.token.clone())
-    }
-
-    /// The same with temporary credentials.
-    pub(super) fn in_session(self, token: Option<String>) -> Self {
-        Self { token, ..self }
+    /// The credentials that sign the calls.
+    pub(super) fn session(&self) -> Arc<Session> {
+        Arc::clone(&self.session)
     }
 
     /// The same, for calls to another service than API Gateway's control plane.
@@ -158,9 +155,7 @@ impl Remote {
         target: &str,
         body: Option<Value>,
     ) -> anyhow::Result<Value> {
-        let body = body.map(|body| body.to_string()).unwrap_or_default();
-        let request = Request::new(method, target).header("content-type", "application/json");
-        read(self.exchange(request.body(body)).await?).await
+        Client::call(self, method, target, body).await
     }
 
     /// Calls an operation of IAM and gives its result.
@@ -188,18 +183,6 @@ impl Remote {
     pub(super) async fn operation(&self, target: &str, input: &Value) -> anyhow::Result<Value> {
         let request = Request::aws_json(target, input).header("content-type", JSON_1_1);
         read(self.exchange(request).await?).await
-    }
-
-    /// Makes a call whose body is a document of its own.
-    pub(super) async fn send_document(
-        &self,
-        method: &str,
-        target: &str,
-        document: Vec<u8>,
-    ) -> anyhow::Result<Value> {
-        let request =
-            Request::new(method, target).header("content-type", "application/octet-stream");
-        read(self.exchange(request.body(document)).await?).await
     }
 
     /// Makes a call whose answer is read piece by piece, for as long as it takes.
@@ -234,14 +217,18 @@ impl Remote {
     pub(super) fn presigned(&self, target: &str, seconds: i64) -> String {
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let headers = [("host", self.authority.as_str())];
-        let token = self.token.as_deref();
+        let token = self.session.token.as_deref();
         let token = token.map(|token| format!("X-Amz-Security-Token={}&", encoded(token)));
         let query = format!("{}{query}", token.unwrap_or_default());
         let request =
             sigv4::Request { method: "GET", path, query: &query, headers: &headers, body: b"" };
         let now = self.clock.seconds();
+        let credentials = Credentials {
+            access_key_id: self.session.access_key_id.clone(),
+            secret_access_key: self.session.secret_access_key.clone(),
+        };
         let query =
-            sigv4::presign(&request, &self.credentials, &self.region, self.service, now, seconds);
+            sigv4::presign(&request, &credentials, &self.region, self.service, now, seconds);
         format!("{}{path}?{query}", self.endpoint)
     }
 
@@ -266,19 +253,10 @@ impl Remote {
 
     /// The head of a request, signed for a body with this hash.
     fn signed(&self, request: &Request, hash: &str) -> anyhow::Result<RequestBuilder> {
-        let Request { method, path, query, headers, .. } = request;
-        let mut headers: Vec<_> = headers.iter().map(|(name, value)| (&**name, &**value)).collect();
-        headers.extend(self.token.as_deref().map(|token| ("x-amz-security-token", token)));
         let url = format!("{}{}", self.endpoint, request.target());
-        let builder = self.client.request(method.parse()?, url);
-        let builder = headers.iter().fold(builder, |all, (name, value)| all.header(*name, *value));
-        // Proxies may rewrite the standard headers, so only `host` and AWS's own are signed.
-        headers.retain(|(name, _)| name.starts_with("x-amz-"));
-        headers.push(("host", &self.authority));
-        let head = sigv4::Request { method, path, query, headers: &headers, body: b"" };
-        let now = self.clock.seconds();
-        let signed = sigv4::sign(&head, hash, &self.credentials, &self.region, self.service, now);
-        Ok(signed.into_iter().fold(builder, |all, (name, value)| all.header(name, value)))
+        let builder = self.client.request(request.method.parse()?, url);
+        let scope = Scope::new(&self.authority, &self.region, self.service);
+        Ok(self.session.sign(builder, &scope, request, hash, self.clock.seconds()))
     }
 
     /// Sends a request. A response with an error status is returned as [`Refused`].

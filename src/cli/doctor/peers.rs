@@ -48,7 +48,7 @@ async fn ask(config: &Config) -> anyhow::Result<[Value; 4]> {
         secret_access_key: "none".to_owned(),
     });
     let endpoint = format!("http://{}", from_here(config.admin));
-    let remote = Remote::new(&endpoint, credentials, &config.region)?;
+    let remote = Remote::new(&endpoint, credentials, None, &config.region)?;
     let status = remote.call("GET", STATUS, None).await?;
     // A node of release e5a54ed does not compare clocks.
     let clocks = remote.call("GET", "/_turnpike/cluster/clocks", None).await.unwrap_or_default();

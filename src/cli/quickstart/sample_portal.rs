@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use crate::remote::{Refused, Remote};
 use turnpike_console::selling::new_portal;
+use turnpike_import::Client;
 use turnpike_model::json::text;
 
 const API: &str = include_str!("sample_api.yaml");

@@ -10,38 +10,31 @@ use turnpike_model::json::items;
 /// Number of items on a page of a list.
 const PAGE: usize = 500;
 
+/// The JSON of a successful response.
+type Reply<'a> = LocalBoxFuture<'a, anyhow::Result<Value>>;
+
 /// Calls API Gateway's control plane and the admin API with one person's credentials.
 pub trait Client {
     /// Sends a request, and returns the JSON of a successful response.
-    fn request(&self, request: Request) -> LocalBoxFuture<'_, anyhow::Result<Value>>;
+    fn request(&self, request: Request) -> Reply<'_>;
 
     /// The status of the response that caused an error of [`Client::request`].
     fn status_of(&self, error: &anyhow::Error) -> Option<u16>;
 
     /// An API's URL without the stage.
     fn address<'a>(&'a self, api: &'a str) -> LocalBoxFuture<'a, String>;
-}
 
-impl dyn Client + '_ {
-    pub(crate) async fn call(
-        &self,
-        method: &str,
-        target: &str,
-        body: Option<Value>,
-    ) -> anyhow::Result<Value> {
+    /// Sends a request with an optional JSON body.
+    fn call(&self, method: &str, target: &str, body: Option<Value>) -> Reply<'_> {
         let request = Request::new(method, target).header("content-type", "application/json");
-        self.request(request.body(body.map(|body| body.to_string()).unwrap_or_default())).await
+        self.request(request.body(body.map(|body| body.to_string()).unwrap_or_default()))
     }
 
-    pub(crate) async fn send_document(
-        &self,
-        method: &str,
-        target: &str,
-        document: Vec<u8>,
-    ) -> anyhow::Result<Value> {
+    /// Sends a request whose body is an opaque document.
+    fn send_document(&self, method: &str, target: &str, document: Vec<u8>) -> Reply<'_> {
         let request =
             Request::new(method, target).header("content-type", "application/octet-stream");
-        self.request(request.body(document)).await
+        self.request(request.body(document))
     }
 }
 

@@ -9,10 +9,10 @@ use bytes::{Bytes, BytesMut};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use turnpike_aws::client::{As, Aws, Environment, retry_after};
+use turnpike_aws::client::{As, Aws, Environment, Scope, Session, retry_after};
 use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, TARGET, query, xml};
 use turnpike_http::client::{Proxy, Upstream, builder};
-use turnpike_identity::sigv4::{self, Credentials};
+use turnpike_identity::sigv4;
 use turnpike_model::json::text;
 use turnpike_model::migration::{
     REHEARSAL_ELSEWHERE, REHEARSAL_ENDED, RELEASE_HEADER, REPORTED_HEADER,
@@ -64,7 +64,7 @@ pub struct Side {
 
 enum Access {
     Profile(Aws),
-    Node { url: String, credentials: Credentials, token: Option<String> },
+    Node { url: String, session: Arc<Session> },
 }
 
 impl Rejected {
@@ -96,13 +96,8 @@ impl Side {
     }
 
     /// The cluster with this admin address. Calls are signed for `region`.
-    pub fn of_node(
-        url: &str,
-        credentials: Credentials,
-        token: Option<String>,
-        region: &str,
-    ) -> Result<Self> {
-        let access = Access::Node { url: url.to_owned(), credentials, token };
+    pub fn of_node(url: &str, session: Arc<Session>, region: &str) -> Result<Self> {
+        let access = Access::Node { url: url.to_owned(), session };
         Self::new(access, Proxy::Direct, region.to_owned(), Duration::ZERO)
     }
 
@@ -257,17 +252,13 @@ impl Side {
     }
 
     async fn signed(&self, service: &str, request: &Request) -> Result<reqwest::RequestBuilder> {
-        let (url, region, credentials, token) = match &self.access {
-            Access::Node { url, credentials, token } => {
-                (url.clone(), self.region.clone(), credentials.clone(), token.clone())
+        let (url, region, session) = match &self.access {
+            Access::Node { url, session } => {
+                (url.clone(), self.region.clone(), Arc::clone(session))
             }
             Access::Profile(aws) => {
-                let (endpoint, session) =
-                    (aws.endpoint(service, &self.region)?, aws.session(As::Node).await?);
-                let (access_key_id, secret_access_key) =
-                    (session.access_key_id.clone(), session.secret_access_key.clone());
-                let credentials = Credentials { access_key_id, secret_access_key };
-                (endpoint.url(), endpoint.region.clone(), credentials, session.token.clone())
+                let endpoint = aws.endpoint(service, &self.region)?;
+                (endpoint.url(), endpoint.region.clone(), aws.session(As::Node).await?)
             }
         };
         let rehearsal = self
@@ -278,30 +269,20 @@ impl Side {
         let sent = rehearsal.unwrap_or_else(|| url.clone()) + &request.target();
         let url = reqwest::Url::parse(&(url + &request.target()))?;
         let hash = sigv4::hex_sha256(&request.body);
-        let mut headers: Vec<_> =
-            request.headers.iter().map(|(name, it)| (&**name, &**it)).collect();
-        headers.extend(token.as_deref().map(|token| ("x-amz-security-token", token)));
-        headers.extend(self.moves_customers.get().then_some((REPORTED_HEADER, "true")));
+        let mut request = request.clone();
+        request.path = url.path().to_owned();
+        request.query = url.query().unwrap_or_default().to_owned();
+        if self.moves_customers.get() {
+            request = request.header(REPORTED_HEADER, "true");
+        }
         // Without this header, version 1 of API Gateway responds in another format (HAL).
-        headers.extend((service == GATEWAY).then_some(("accept", "application/json")));
+        if service == GATEWAY {
+            request = request.header("accept", "application/json");
+        }
         let builder = self.client.request(request.method.parse()?, sent).timeout(TIMEOUT);
-        let builder = headers.iter().fold(builder, |all, (name, value)| all.header(*name, *value));
-        headers.retain(|(name, _)| name.starts_with("x-amz-"));
-        headers.push(("host", url.authority()));
-        let (method, path, query) = (&request.method, url.path(), url.query().unwrap_or_default());
-        let head = sigv4::Request { method, path, query, headers: &headers, body: b"" };
-        let now = Clock::system().seconds();
-        let signer = sigv4::Signer {
-            access_key_id: &credentials.access_key_id,
-            session_token: None,
-            key: &sigv4::SigningKey::new(&credentials.secret_access_key, now, &region, service),
-            paths: if service == "s3" { sigv4::Paths::Encoded } else { sigv4::Paths::Normalized },
-            sends_hash: true,
-        };
-        let signed = signer.sign(&head, &hash, now);
-        let builder =
-            signed.into_iter().fold(builder, |all, (name, value)| all.header(name, value));
-        Ok(builder.body(request.body.clone()))
+        let scope = Scope::new(url.authority(), &region, service);
+        let builder = session.sign(builder, &scope, &request, &hash, Clock::system().seconds());
+        Ok(builder.body(request.body))
     }
 
     /// Makes one attempt. A failure comes with the pause that the server asks for.

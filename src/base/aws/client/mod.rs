@@ -59,6 +59,7 @@ pub use private_target::PrivateTarget;
 pub use reachable::{Reachable, STREAMING_PATH};
 pub use retry::Retries;
 pub use session::Session;
+pub use sign::Scope;
 pub use turnpike_http::client::retry_after;
 pub use uri::{AwsUri, Callee, Place, Style, is_name_byte};
 

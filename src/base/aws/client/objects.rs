@@ -3,11 +3,13 @@
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{RequestBuilder, StatusCode};
 
+use super::sign::Scope;
 use super::sts::refusal;
 use super::uri::is_name_byte;
 use super::{Aws, Operation, Style};
 use crate::client::fetching::{answer, read_bytes};
-use turnpike_identity::sigv4::{self, Paths, Signer};
+use crate::protocol::Request;
+use turnpike_identity::sigv4;
 
 impl Aws {
     /// The text of an object, or of one of its versions. Nobody is called without credentials.
@@ -57,23 +59,11 @@ impl Aws {
         let key = utf8_percent_encode(key, NON_ALPHANUMERIC).to_string();
         let versions: Vec<_> = version.into_iter().collect();
         let target = Operation::new(Style::Path, &key, &versions, false, &endpoint).target;
-        let (path, query) = target.split_once('?').unwrap_or((&target, ""));
-        let now = self.0.clock.seconds();
-        let signer = Signer {
-            access_key_id: &session.access_key_id,
-            session_token: session.token.as_deref(),
-            key: &session.key(now, &endpoint.region, &endpoint.signing),
-            paths: Paths::Encoded,
-            sends_hash: true,
-        };
         let authority = endpoint.origin.authority.as_str();
-        let headers = [("host", authority)];
-        let signed = sigv4::Request { method: "GET", path, query, headers: &headers, body: b"" };
         let scheme = if endpoint.origin.secure { "https" } else { "http" };
-        let mut request = self.0.fetcher.client()?.get(format!("{scheme}://{authority}{target}"));
-        for (name, value) in signer.sign(&signed, &sigv4::hex_sha256(b""), now) {
-            request = request.header(name, value);
-        }
-        Ok(request)
+        let builder = self.0.fetcher.client()?.get(format!("{scheme}://{authority}{target}"));
+        let request = Request::new("GET", target);
+        let hash = sigv4::hex_sha256(b"");
+        Ok(session.sign(builder, &Scope::of(&endpoint), &request, &hash, self.0.clock.seconds()))
     }
 }

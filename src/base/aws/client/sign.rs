@@ -2,10 +2,12 @@
 
 use http::header::AUTHORIZATION;
 use http::{HeaderName, HeaderValue};
+use reqwest::RequestBuilder;
 
 use super::Error;
 use super::endpoints::Endpoint;
 use super::session::Session;
+use crate::protocol::Request;
 use turnpike_http::client::http1;
 use turnpike_http::{Body, Known};
 use turnpike_identity::sigv4::{self, Paths, Signer};
@@ -18,6 +20,69 @@ const OURS: [HeaderName; 4] = [
     HeaderName::from_static("x-amz-content-sha256"),
 ];
 
+/// The recipient of a signature.
+pub struct Scope<'a> {
+    host: &'a str,
+    region: &'a str,
+    service: &'a str,
+    is_s3: bool,
+    sends_hash: bool,
+}
+
+impl<'a> Scope<'a> {
+    /// The scope of a command's request, which always declares the hash of its body.
+    pub fn new(host: &'a str, region: &'a str, service: &'a str) -> Self {
+        Self { host, region, service, is_s3: service == "s3", sends_hash: true }
+    }
+
+    /// The scope of a node's call to an AWS service.
+    pub(super) fn of(endpoint: &'a Endpoint) -> Self {
+        let scope =
+            Self::new(endpoint.origin.authority.as_str(), &endpoint.region, &endpoint.signing);
+        Self { is_s3: endpoint.service.s3, sends_hash: endpoint.service.s3, ..scope }
+    }
+}
+
+impl Session {
+    /// Adds the headers of `request` to `builder`, with a signature for a body with this hash.
+    pub fn sign(
+        &self,
+        builder: RequestBuilder,
+        scope: &Scope<'_>,
+        request: &Request,
+        hash: &str,
+        now: i64,
+    ) -> RequestBuilder {
+        let Request { method, path, query, headers, .. } = request;
+        let mut headers: Vec<_> = headers.iter().map(|(name, value)| (&**name, &**value)).collect();
+        let builder = headers.iter().fold(builder, |all, (name, value)| all.header(*name, *value));
+        // Proxies may rewrite the standard headers, so only `host` and AWS's own are signed.
+        headers.retain(|(name, _)| name.starts_with("x-amz-"));
+        headers.push(("host", scope.host));
+        let head = sigv4::Request { method, path, query, headers: &headers, body: b"" };
+        let signature = self.signature(scope, &head, hash, now);
+        signature.into_iter().fold(builder, |all, (name, value)| all.header(name, value))
+    }
+
+    /// Returns the headers of a signature that covers all headers of `request`.
+    pub(super) fn signature(
+        &self,
+        scope: &Scope<'_>,
+        request: &sigv4::Request<'_>,
+        hash: &str,
+        now: i64,
+    ) -> Vec<(&'static str, String)> {
+        let signer = Signer {
+            access_key_id: &self.access_key_id,
+            session_token: self.token.as_deref(),
+            key: &self.key(now, scope.region, scope.service),
+            paths: if scope.is_s3 { Paths::Encoded } else { Paths::Normalized },
+            sends_hash: scope.sends_hash,
+        };
+        signer.sign(request, hash, now)
+    }
+}
+
 /// Adds the signature's headers to a call. The body is read whole, because its hash is signed.
 pub(super) async fn sign(
     call: &mut http1::Call,
@@ -25,7 +90,6 @@ pub(super) async fn sign(
     session: &Session,
     now: i64,
 ) -> Result<(), Error> {
-    let is_s3 = endpoint.service.s3;
     if let Body::Stream { .. } = call.body {
         let body = std::mem::replace(&mut call.body, Body::Empty);
         call.body = Body::Whole(
@@ -48,15 +112,7 @@ pub(super) async fn sign(
     let (path, query) = call.target.split_once('?').unwrap_or((&call.target, ""));
     let request =
         sigv4::Request { method: call.method.as_str(), path, query, headers: &headers, body: b"" };
-    let key = session.key(now, &endpoint.region, &endpoint.signing);
-    let signer = Signer {
-        access_key_id: &session.access_key_id,
-        session_token: session.token.as_deref(),
-        key: &key,
-        paths: if is_s3 { Paths::Encoded } else { Paths::Normalized },
-        sends_hash: is_s3,
-    };
-    for (name, value) in signer.sign(&request, &hash, now) {
+    for (name, value) in session.signature(&Scope::of(endpoint), &request, &hash, now) {
         let value =
             HeaderValue::from_str(&value).map_err(|_| Error::Unsignable(name.to_owned()))?;
         call.headers.set(HeaderName::from_static(name), value);

@@ -8,9 +8,10 @@ use time::format_description::well_known::Rfc3339;
 
 use super::endpoints::{Configured, Endpoint, Endpoints};
 use super::session::Session;
+use super::sign::Scope;
 use crate::client::fetching::{Fetcher, answer};
 use crate::protocol::{ServiceError, query, xml};
-use turnpike_identity::sigv4::{self, Paths, Signer};
+use turnpike_identity::sigv4;
 use turnpike_observe::clock::Clock;
 
 /// Asks STS for sessions.
@@ -105,14 +106,7 @@ impl Sts {
         let mut request = request.header("content-type", content_type).header("accept", "text/xml");
         if let Some(session) = by {
             let now = self.clock.seconds();
-            let key = session.key(now, &endpoint.region, &endpoint.signing);
-            let signer = Signer {
-                access_key_id: &session.access_key_id,
-                session_token: session.token.as_deref(),
-                key: &key,
-                paths: Paths::Normalized,
-                sends_hash: false,
-            };
+            let hash = sigv4::hex_sha256(&body);
             let headers = [("content-type", content_type), ("host", authority)];
             let signed = sigv4::Request {
                 method: "POST",
@@ -121,7 +115,7 @@ impl Sts {
                 headers: &headers,
                 body: b"",
             };
-            for (name, value) in signer.sign(&signed, &sigv4::hex_sha256(&body), now) {
+            for (name, value) in session.signature(&Scope::of(endpoint), &signed, &hash, now) {
                 request = request.header(name, value);
             }
         }
