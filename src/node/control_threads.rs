@@ -5,7 +5,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use actix_http::Request;
 use actix_web::body::{BodySize, BodyStream, BoxBody, MessageBody, SizedStream};
@@ -17,11 +16,11 @@ use actix_web::{HttpMessage, HttpRequest, HttpResponse};
 use bytes::Bytes;
 use futures_util::future::{LocalBoxFuture, pending};
 use futures_util::{FutureExt, TryStreamExt, stream};
-use parking_lot::Mutex;
-use tokio::sync::{mpsc, oneshot};
-use tokio::task::{LocalSet, spawn_local};
+use tokio::sync::oneshot;
+use tokio::task::spawn_local;
 
 use super::relay::{Relayed, relay};
+use super::thread_pool::{Limits, Load, Queue, ThreadPool};
 use turnpike_control::listener::{self, Https};
 use turnpike_control::wire::Error;
 use turnpike_http::memory::{Budget, Holder};
@@ -31,31 +30,15 @@ use turnpike_http::server::{Application, Inbound};
 const MAX_THREADS: usize = 4;
 /// Maximum number of requests that a thread has not started yet. Further ones wait in the listener.
 const MAX_QUEUED: usize = 64;
-/// Stack size of a control thread and of its helpers, in bytes. The readers of documents recurse once
-/// for each level of nesting, and take more than the default when they are not optimized.
-const STACK: usize = 8 << 20;
 /// Maximum number of helper threads of a control thread, for blocking work. Their stacks count
 /// against a limit on the process's memory.
 const MAX_HELPERS: usize = 8;
-/// Time without a pause after which a thread is avoided, however few requests it has.
-const BUSY_AFTER: Duration = Duration::from_millis(5);
-
-type Factory = dyn Fn() -> LocalBoxFuture<'static, Result<Application, ()>> + Send + Sync;
 
 /// The pool that all listeners share. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct ControlThreads {
-    threads: Arc<Mutex<Vec<Thread>>>,
-    factory: Arc<Factory>,
+    pool: Arc<ThreadPool<Job>>,
     memory: Budget,
-}
-
-struct Thread {
-    jobs: mpsc::Sender<Job>,
-    /// Since when it has been running; `None` while it waits for events.
-    running: Arc<Mutex<Option<Instant>>>,
-    /// Each of its requests holds a clone until the end of the response.
-    load: Arc<()>,
 }
 
 /// A request on its way to a control thread.
@@ -64,7 +47,6 @@ struct Job {
     is_secure: bool,
     body: Relayed<Result<Bytes, PayloadError>>,
     reply: oneshot::Sender<Reply>,
-    load: Arc<()>,
 }
 
 /// A response on its way back.
@@ -86,7 +68,9 @@ impl ControlThreads {
         memory: Budget,
         factory: impl Fn() -> LocalBoxFuture<'static, Result<Application, ()>> + Send + Sync + 'static,
     ) -> Self {
-        Self { threads: Arc::default(), factory: Arc::new(factory), memory }
+        let limits = Limits { threads: MAX_THREADS, queued: MAX_QUEUED, helpers: MAX_HELPERS };
+        let main = Arc::new(move |queue| work(factory(), queue).boxed_local());
+        Self { pool: Arc::new(ThreadPool::new("control", limits, main)), memory }
     }
 
     /// Serves a request on the least busy thread. Dropping the future cancels the request.
@@ -98,11 +82,11 @@ impl ControlThreads {
     ) -> HttpResponse {
         let (body, pump) = relay(payload);
         let replied = async {
-            let ((jobs, load), (reply, replied)) = (self.choose()?, oneshot::channel());
+            let (reply, replied) = oneshot::channel();
             let (method, uri) = (request.method().clone(), request.uri().clone());
             let head =
                 (method, uri, request.version(), request.headers().clone(), request.peer_addr());
-            jobs.send(Job { head, is_secure, body, reply, load }).await.ok()?;
+            self.pool.send(Job { head, is_secure, body, reply }).await?;
             replied.await.ok()
         };
         let reply = tokio::select! {
@@ -114,55 +98,19 @@ impl ControlThreads {
         let response = reply.ok_or_else(Error::internal).and_then(|it| it.into_response(hold));
         response.unwrap_or_else(|error| listener::respond(error.answer()))
     }
-
-    /// The queue of the least busy thread, which is a new one if all have work.
-    fn choose(&self) -> Option<(mpsc::Sender<Job>, Arc<()>)> {
-        let mut threads = self.threads.lock();
-        threads.retain(|thread| !thread.jobs.is_closed());
-        if threads.len() < MAX_THREADS && threads.iter().all(|it| it.occupancy() != (false, 0)) {
-            match Thread::start(Arc::clone(&self.factory)) {
-                Ok(thread) => threads.push(thread),
-                Err(error) => tracing::error!(%error, "failed to start a control thread"),
-            }
-        }
-        let thread = threads.iter().min_by_key(|thread| thread.occupancy())?;
-        Some((thread.jobs.clone(), Arc::clone(&thread.load)))
-    }
 }
 
-impl Thread {
-    fn start(factory: Arc<Factory>) -> io::Result<Self> {
-        let (jobs, mut queue) = mpsc::channel::<Job>(MAX_QUEUED);
-        let running = Arc::new(Mutex::new(None));
-        let (parked, woken) = (Arc::clone(&running), Arc::clone(&running));
-        let mut runtime = tokio::runtime::Builder::new_current_thread();
-        runtime.thread_stack_size(STACK).max_blocking_threads(MAX_HELPERS);
-        runtime.on_thread_park(move || *parked.lock() = None);
-        runtime.on_thread_unpark(move || *woken.lock() = Some(Instant::now()));
-        let run = move || match runtime.enable_all().build() {
-            Ok(runtime) => LocalSet::new().block_on(&runtime, async {
-                let Ok(application) = factory().await else { return };
-                while let Some(job) = queue.recv().await {
-                    spawn_local(job.run(application.clone()));
-                }
-            }),
-            Err(error) => tracing::error!(%error, "failed to start a control thread"),
-        };
-        *running.lock() = Some(Instant::now());
-        std::thread::Builder::new().name("control".to_owned()).stack_size(STACK).spawn(run)?;
-        Ok(Self { jobs, running, load: Arc::default() })
-    }
-
-    /// Whether it is in the middle of long work, and its number of requests.
-    fn occupancy(&self) -> (bool, usize) {
-        let is_busy = self.running.lock().is_some_and(|since| since.elapsed() > BUSY_AFTER);
-        (is_busy, Arc::strong_count(&self.load) - 1)
+/// Serves the requests of one thread.
+async fn work(application: LocalBoxFuture<'_, Result<Application, ()>>, mut queue: Queue<Job>) {
+    let Ok(application) = application.await else { return };
+    while let Some((job, load)) = queue.recv().await {
+        spawn_local(job.run(application.clone(), load));
     }
 }
 
 impl Job {
-    async fn run(self, application: Application) {
-        let Self { head: parts, is_secure, body, mut reply, load } = self;
+    async fn run(self, application: Application, load: Load) {
+        let Self { head: parts, is_secure, body, mut reply } = self;
         let payload = Box::pin(body.or(Err(PayloadError::Incomplete(None))));
         let mut request: Request = Request::with_payload(actix_http::Payload::Stream { payload });
         let head = request.head_mut();

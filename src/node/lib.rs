@@ -51,6 +51,7 @@ mod stacks;
 mod stages;
 mod systemd;
 mod telemetry;
+mod thread_pool;
 mod throttling;
 pub mod tls;
 
