@@ -23,7 +23,7 @@ mod uri;
 pub mod usage;
 
 pub use body::{Body, BodyError, ByteStream, MAX_UNCOUNTED};
-pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name};
+pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name, cookie};
 pub use presence::Presence;
 pub use reply::Reply;
 pub use splice::observe_lengths;

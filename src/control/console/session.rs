@@ -8,6 +8,7 @@ use subtle::ConstantTimeEq;
 
 use crate::host::{Host, Login, Person};
 use crate::{COOKIES, ROOT};
+use turnpike_http::cookie;
 
 /// The purpose of the cookie that has the session.
 pub(crate) const SESSION: &str = "session";
@@ -17,23 +18,19 @@ pub(crate) fn header<'r>(request: &'r HttpRequest, name: &str) -> &'r str {
     request.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
-/// The value of one of the console's cookies. Of two with one name neither counts: another port of
-/// the host has planted one.
+/// The value of one of the console's cookies.
 pub(crate) fn cookie<'r>(request: &'r HttpRequest, name: &str) -> Option<&'r str> {
-    let start = format!("{COOKIES}-{name}=");
-    let fields = request.headers().get_all("cookie");
-    let all = fields.flat_map(|field| field.as_bytes().split(|byte| *byte == b';'));
-    let mut found = all.filter_map(|it| str::from_utf8(it).ok()?.trim().strip_prefix(&start));
-    found.next().filter(|_| found.next().is_none())
+    let fields = request.headers().get_all("cookie").map(|field| field.as_bytes());
+    cookie::find(fields, &format!("{COOKIES}-{name}"))
 }
 
 /// The `Set-Cookie` by which a browser keeps `content` until `seconds` have passed.
 pub(crate) fn keep(host: &dyn Host, purpose: &str, content: &Value, seconds: i64) -> String {
     let plain = json!([purpose, host.now() + seconds, content]).to_string();
     let (site, value) = (host.site(), BASE64.encode(host.seal(plain.as_bytes())));
-    let (cluster, secure) = (&site.cluster, if site.is_secure { "; Secure" } else { "" });
-    let attributes = format!("Path={ROOT}/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
-    format!("{COOKIES}-{purpose}-{cluster}={value}; {attributes}")
+    // Browsers accept the prefix `__Host-` only with the path `/`, which would include APIs.
+    let name = format!("{COOKIES}-{purpose}-{}", site.cluster);
+    cookie::set(&name, &value, &format!("{ROOT}/"), seconds, site.is_secure)
 }
 
 /// What the browser has kept for a purpose, unless its time is over.

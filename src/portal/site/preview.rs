@@ -5,6 +5,7 @@ use subtle::ConstantTimeEq;
 use crate::request::Request;
 use crate::response::Response;
 use turnpike_catalog::Catalog;
+use turnpike_http::cookie;
 use turnpike_model::portal_site::{PREVIEW_LIFETIME, PREVIEW_TOKEN, Release};
 
 const COOKIE: &str = "portal-preview";
@@ -25,10 +26,8 @@ pub(crate) fn admit(
 
 /// Adds the cookie to a response, and keeps search engines and caches away from the response.
 pub(crate) fn mark(response: Response, request: &Request, token: &str) -> Response {
-    let secure = if request.is_secure() { "; Secure" } else { "" };
-    let attributes = format!("Path=/; Max-Age={PREVIEW_LIFETIME}; HttpOnly; SameSite=Lax{secure}");
     response
-        .with_cookie(&format!("{COOKIE}={token}; {attributes}"))
+        .with_cookie(&cookie::set(COOKIE, token, "/", PREVIEW_LIFETIME, request.is_secure()))
         .with_header("x-robots-tag", "noindex")
         .with_header("cache-control", "no-store")
 }

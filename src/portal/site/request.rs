@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use bytes::Bytes;
 use http::{HeaderMap, Method};
 
+use turnpike_http::cookie;
 use turnpike_http::server::Via;
 use turnpike_mapping::query::Query;
 
@@ -45,9 +46,7 @@ impl Request {
 
     /// The value of a cookie.
     pub fn cookie(&self, name: &str) -> Option<&str> {
-        let fields = self.headers.get_all("cookie").into_iter().filter_map(|it| it.to_str().ok());
-        let mut cookies = fields.flat_map(|field| field.split(';'));
-        cookies.find_map(|cookie| cookie.trim().strip_prefix(name)?.strip_prefix('='))
+        cookie::find(self.headers.get_all("cookie").into_iter().map(|field| field.as_bytes()), name)
     }
 
     /// The decoded parameters of the query.

@@ -3,6 +3,7 @@
 //!
 //! Look-ups are always inlined: for a constant name that is absent they become the test of a bit.
 
+pub mod cookie;
 mod known;
 mod lookalikes;
 mod name;

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::request::Request;
 use turnpike_catalog::Catalog;
+use turnpike_http::cookie;
 
 /// One kind of cookie.
 pub(crate) struct Cookie {
@@ -49,9 +50,7 @@ impl Jar<'_> {
     }
 
     fn header(self, cookie: &Cookie, value: &str, lifetime: i64) -> String {
-        let (name, secure) = (self.name(cookie), self.request.is_secure().then_some("; Secure"));
-        let secure = secure.unwrap_or_default();
-        format!("{name}={value}; Path=/; Max-Age={lifetime}; HttpOnly; SameSite=Lax{secure}")
+        cookie::set(&self.name(cookie), value, "/", lifetime, self.request.is_secure())
     }
 
     /// The prefix `__Host-` keeps sibling subdomains from setting the cookie.
