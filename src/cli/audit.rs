@@ -117,7 +117,7 @@ async fn verify(Verify { directory, bucket, admin, output }: &Verify) -> anyhow:
         directory.canonicalize()?.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let bucket = bucket.as_ref().unwrap_or(&folder);
     let target = format!("/_turnpike/digests/{}", encoded(bucket));
-    let expected = admin.remote()?.call("GET", &target, None).await?;
+    let expected = admin.remote()?.get(&target).await?;
     let expected: Expected = serde_json::from_value(expected)?;
     ensure!(
         !expected.is_empty(),

@@ -7,12 +7,12 @@ use anyhow::Context;
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
+use super::canary_view;
 use super::endpoint::Admin;
 use super::feed::Feed;
 use super::output::{self, Output};
 use super::remote::{Remote, encoded};
 use super::rollout_wait::{POLL, Wait};
-use super::{block_on, canary_view};
 use turnpike_import::apis::{ApiType, find_any};
 use turnpike_import::fate::{self, Fate};
 use turnpike_model::json::{text, without_nulls};
@@ -187,11 +187,7 @@ fn variable(text: &str) -> Result<(String, String), String> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
-pub(super) fn run(arguments: Arguments) -> anyhow::Result<()> {
-    block_on(carry_out(arguments))
-}
-
-async fn carry_out(Arguments { command, admin, output }: Arguments) -> anyhow::Result<()> {
+pub(super) async fn run(Arguments { command, admin, output }: Arguments) -> anyhow::Result<()> {
     let remote = admin.remote()?;
     let (stage, action, document) = match &command {
         Command::Start(start) => return start.run(&remote, output).await,
@@ -207,7 +203,7 @@ async fn carry_out(Arguments { command, admin, output }: Arguments) -> anyhow::R
     };
     let place = place(&remote, stage).await?;
     remote.call("POST", &format!("{place}{action}"), Some(document)).await?;
-    show(&remote.call("GET", &place, None).await?, output)
+    show(&remote.get(&place).await?, output)
 }
 
 /// Shows the rollout of a deployment, or the latest one. With `--wait`, shows its result.
@@ -218,7 +214,7 @@ async fn conclude(
     wait: &Wait,
     output: Output,
 ) -> anyhow::Result<()> {
-    let mut standing = remote.call("GET", place, None).await?;
+    let mut standing = remote.get(place).await?;
     let stage = &standing["stage"];
     let waiting = stage["canaryDeploymentId"].as_str().filter(|_| stage["awaitsRollout"] == true);
     // The first deployment of a stage has no rollout.
@@ -234,7 +230,7 @@ async fn conclude(
 async fn watch(remote: &Remote, stage: &Stage, once: bool, output: Output) -> anyhow::Result<()> {
     let place = place(remote, stage).await?;
     if once || output != Output::Table || !io::stdout().is_terminal() {
-        return show(&remote.call("GET", &place, None).await?, output);
+        return show(&remote.get(&place).await?, output);
     }
     let mut feed = Feed::new(POLL);
     loop {

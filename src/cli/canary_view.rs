@@ -7,7 +7,8 @@ use time::OffsetDateTime;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
-use super::output::table;
+use super::output::{cell, table};
+use turnpike_model::json::items;
 
 const TIME: &[BorrowedFormatItem<'static>] = format_description!("[hour]:[minute]:[second]");
 /// Width of a bar of the chart.
@@ -21,8 +22,7 @@ pub(super) fn text(standing: &Value) -> String {
     if rollout.is_null() {
         return "no rollout for this stage yet; see turnpike canary start --help".to_owned();
     }
-    let text = |value: &Value| value.as_str().unwrap_or("-").to_owned();
-    let (new, old) = (text(&rollout["deploymentId"]), text(&rollout["baseDeploymentId"]));
+    let (new, old) = (cell(&rollout["deploymentId"]), cell(&rollout["baseDeploymentId"]));
     let shares = match rollout["state"].as_str() {
         Some("promoted") => format!("deployment {new} replaced deployment {old}"),
         Some("rolled-back") => format!("deployment {old} was kept instead of deployment {new}"),
@@ -32,7 +32,7 @@ pub(super) fn text(standing: &Value) -> String {
             rollout["percentTraffic"]
         ),
     };
-    let mut out = format!("rollout {}: {}, {shares}\n", rollout["number"], text(&rollout["state"]));
+    let mut out = format!("rollout {}: {}, {shares}\n", rollout["number"], cell(&rollout["state"]));
     if let Some(steps) = rollout["plan"]["steps"].as_array() {
         let steps: Vec<String> = steps.iter().map(ToString::to_string).collect();
         let hold = &rollout["plan"]["holdSeconds"];
@@ -63,7 +63,7 @@ fn mirror(report: &Value) -> String {
         "\nmirror step: {} compared ({} without their bodies), {} dropped\n",
         report["compared"], report["bodiesSkipped"], report["dropped"]
     );
-    for difference in report["differences"].as_array().into_iter().flatten() {
+    for difference in items(&report["differences"]) {
         let text = |name: &str| difference[name].as_str().unwrap_or_default();
         let _ = writeln!(out, "  {:<9}  {}", text("result"), text("message"));
     }
@@ -118,7 +118,7 @@ fn comparison(now: &Value) -> String {
 
 /// The latest decisions, with their reasons.
 fn decisions(log: &Value) -> String {
-    let all = log.as_array().map(Vec::as_slice).unwrap_or_default();
+    let all = items(log);
     let latest = &all[all.len().saturating_sub(SHOWN)..];
     let rows: Vec<Vec<String>> = latest
         .iter()

@@ -10,6 +10,7 @@ use super::endpoint::Gateway;
 use super::output::{self, Output};
 use super::remote::{Refused, Remote, encoded};
 use turnpike_import::Client;
+use turnpike_model::json::items;
 
 /// The columns of a listing.
 const COLUMNS: [&str; 8] =
@@ -126,7 +127,7 @@ async fn talk(arguments: &Arguments) -> anyhow::Result<()> {
         }
         Some(Sub::Show { id }) => {
             let target = format!("{stage}/@connections?connectionId={}", encoded(id));
-            let answer = remote.call("GET", &target, None).await?["connections"][0].take();
+            let answer = remote.get(&target).await?["connections"][0].take();
             output.print(&answer, details(&answer))
         }
         Some(Sub::Send { message, audience }) => {
@@ -178,7 +179,7 @@ async fn list(remote: &Remote, stage: &str, filter: &Filter) -> anyhow::Result<V
                 target.push_str(&format!("&{name}={}", encoded(value)));
             }
         }
-        let mut page = remote.call("GET", &target, None).await?;
+        let mut page = remote.get(&target).await?;
         for (all, name) in [(&mut connections, "connections"), (&mut unreachable, "unreachable")] {
             if let Some(part) = page[name].as_array_mut() {
                 all.append(part);
@@ -196,10 +197,8 @@ async fn list(remote: &Remote, stage: &str, filter: &Filter) -> anyhow::Result<V
 /// A value, for people.
 fn text(value: &Value) -> String {
     match value {
-        Value::Null => "-".to_owned(),
-        Value::String(text) => text.clone(),
         Value::Array(all) => all.iter().map(text).collect::<Vec<_>>().join(", "),
-        other => other.to_string(),
+        other => output::cell(other),
     }
 }
 
@@ -222,7 +221,7 @@ fn details(one: &Value) -> String {
 }
 
 fn table(answer: &Value) -> String {
-    let connections = answer["connections"].as_array().into_iter().flatten();
+    let connections = items(&answer["connections"]).iter();
     let rows: Vec<Vec<String>> = connections
         .map(|one| {
             let mut row: Vec<String> =
@@ -236,7 +235,7 @@ fn table(answer: &Value) -> String {
         })
         .collect();
     let mut said = output::table(&COLUMNS, &rows);
-    for node in answer["unreachable"].as_array().into_iter().flatten() {
+    for node in items(&answer["unreachable"]) {
         said.push_str(&format!("\nnode {node} did not respond"));
     }
     said

@@ -13,7 +13,7 @@ use super::output::{self, Output};
 use super::remote::{Remote, encoded};
 use turnpike_import::apis::{ApiType, find_typed};
 use turnpike_import::dry;
-use turnpike_model::json::text;
+use turnpike_model::json::{items, text};
 
 /// Create an HTTP API from a REST API, or a REST API from an HTTP API.
 ///
@@ -51,7 +51,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     };
     let target =
         format!("/_turnpike/conversions/{source}?restFeatures={}", arguments.rest_features);
-    let mut conversion = remote.call("GET", &target, None).await?;
+    let mut conversion = remote.get(&target).await?;
     let title = &mut conversion["document"]["info"]["title"];
     let name = arguments.name.clone().unwrap_or_else(|| format!("{}-{word}", text(title)));
     *title = name.as_str().into();
@@ -101,7 +101,7 @@ async fn make(
         remote.call(verb, &dry(target), Some(body)).await.context("the API can't be converted")?;
         return Ok(None);
     }
-    let mut findings = conversion["findings"].as_array().into_iter().flatten();
+    let mut findings = items(&conversion["findings"]).iter();
     if findings.any(|finding| finding["effect"] == "locked") && !arguments.lock_routes {
         bail!(
             "no API was created, because the routes listed as locked would lose their \

@@ -7,10 +7,10 @@ use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
 use super::endpoint::Admin;
-use super::output::{self, Output};
+use super::output::{self, Output, cell};
 use super::remote::encoded;
 use turnpike_import::apis::find_any;
-use turnpike_model::json::written;
+use turnpike_model::json::{items, written};
 
 const TIME: &[BorrowedFormatItem<'static>] =
     format_description!("[year]-[month]-[day] [hour]:[minute] UTC");
@@ -64,7 +64,7 @@ pub(super) async fn show(arguments: History) -> anyhow::Result<()> {
         }
         _ => format!("/_turnpike/deployments/{api}/{}", encoded(&arguments.stage)),
     };
-    let answer = remote.call("GET", &target, None).await?;
+    let answer = remote.get(&target).await?;
     let describe = if arguments.diff.is_empty() { history } else { differences };
     arguments.output.print(&answer, describe(&answer))
 }
@@ -86,27 +86,25 @@ pub(super) async fn roll_back(arguments: Rollback) -> anyhow::Result<()> {
 }
 
 fn history(answer: &Value) -> String {
-    let text = |value: &Value| value.as_str().unwrap_or("-").to_owned();
     let mut rows = Vec::new();
     if let Some(canary) = answer["canary"].as_object() {
         let share = format!("canary, {} %", canary["percentTraffic"]);
-        rows.push(vec![text(&canary["deploymentId"]), share, "-".to_owned(), "-".to_owned()]);
+        rows.push(vec![cell(&canary["deploymentId"]), share, "-".to_owned(), "-".to_owned()]);
     }
-    for past in answer["deployments"].as_array().into_iter().flatten() {
+    for past in items(&answer["deployments"]) {
         let since = past["since"].as_i64();
         let since = since.and_then(|since| OffsetDateTime::from_unix_timestamp(since).ok());
         let since = since.and_then(|since| since.format(TIME).ok());
-        let id = text(&past["deploymentId"]);
+        let id = cell(&past["deploymentId"]);
         let id = if past["isDeleted"] == true { format!("{id} (deleted)") } else { id };
         let since = since.unwrap_or_else(|| "-".to_owned());
-        rows.push(vec![id, since, text(&past["by"]), text(&past["description"])]);
+        rows.push(vec![id, since, cell(&past["by"]), cell(&past["description"])]);
     }
     output::table(&["DEPLOYMENT", "SINCE", "BY", "DESCRIPTION"], &rows)
 }
 
 fn differences(answer: &Value) -> String {
-    let found = answer["differences"].as_array();
-    let lines = found.into_iter().flatten().map(|found| {
+    let lines = items(&answer["differences"]).iter().map(|found| {
         let part = |name: &str| found[name].as_str().unwrap_or_default();
         let (of, member) = (part("of"), part("member"));
         match (found.get("before"), found.get("after")) {

@@ -3,9 +3,9 @@
 use clap::Args;
 
 use super::endpoint::Admin;
+use super::items::api_with_stage;
 use super::output;
 use super::remote::encoded;
-use turnpike_import::apis::{ApiType, find_any, find_typed};
 
 /// A link is good for a week at most, as all presigned URLs.
 const MAX_MINUTES: i64 = 7 * 24 * 60;
@@ -29,14 +29,9 @@ pub(super) struct Arguments {
 
 pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let remote = arguments.admin.remote()?;
-    let (kind, api) = match find_typed(&remote, &arguments.api).await {
-        Ok(found) => found,
-        // The stages of a WebSocket API have the same paths as those of an HTTP API.
-        Err(error) => (ApiType::Http, find_any(&remote, &arguments.api).await.map_err(|_| error)?),
-    };
-    // So that a wrong name is told here, and not in the browser.
+    // Report a wrong name here, and not in the browser.
+    let api = api_with_stage(&remote, &arguments.api, &arguments.stage).await?;
     let stage = encoded(&arguments.stage);
-    remote.call("GET", &format!("{}/stages/{stage}", kind.path(&api)), None).await?;
     let link = remote.presigned(&format!("/docs/{api}/{stage}"), arguments.valid_minutes * 60);
     output::say(link);
     Ok(())

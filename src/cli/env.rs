@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::endpoint::{self, variable};
 use super::remote::{Remote, STATUS};
-use super::{default_data, emulator, output, quickstart};
+use super::{block_on, default_data, emulator, output, quickstart};
 use turnpike_aws::client::CLUSTER_SERVICES;
 use turnpike_identity::sigv4::Credentials;
 
@@ -224,13 +224,8 @@ fn of_cluster(url: &str, region: Option<&str>) -> anyhow::Result<Target> {
     let remote = Remote::new(url, credentials.clone(), token.clone(), endpoint::REGION)?;
     let status = match region {
         Some(_) => Value::Null,
-        None => {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            let status = runtime.block_on(remote.call("GET", STATUS, None));
-            status.context(
-                "can't read the region from the cluster status (--region avoids this call)",
-            )?
-        }
+        None => block_on(remote.get(STATUS))
+            .context("can't read the region from the cluster status (--region avoids this call)")?,
     };
     let region = region.or(status["region"].as_str()).context(
         "the node runs an earlier release that does not report its region; pass --admin-url and \

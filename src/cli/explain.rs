@@ -5,10 +5,10 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
 use super::endpoint::Admin;
+use super::items::api_with_stage;
 use super::output;
 use super::remote::{Remote, encoded};
-use turnpike_import::apis::{ApiType, find_any, find_typed};
-use turnpike_model::json::written;
+use turnpike_model::json::{items, written};
 use turnpike_observe::clock::rfc3339;
 
 /// Explain a request's response: why it failed, or what each phase decided.
@@ -51,7 +51,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         return allow(&remote, place, arguments.valid_minutes).await;
     }
     let request = encoded(arguments.request.as_deref().unwrap_or_default());
-    let told = remote.call("GET", &format!("/_turnpike/requests/{request}"), None).await?;
+    let told = remote.get(&format!("/_turnpike/requests/{request}")).await?;
     match arguments.output {
         Output::Json => output::json(&told)?,
         Output::Text => output::say(text(&told)),
@@ -63,13 +63,7 @@ async fn allow(remote: &Remote, place: &str, minutes: i64) -> anyhow::Result<()>
     let Some((api, stage)) = place.rsplit_once('/') else {
         bail!("invalid value '{place}' for --allow: expected API/STAGE")
     };
-    let (kind, api) = match find_typed(remote, api).await {
-        Ok(found) => found,
-        // A WebSocket API has the same paths as an HTTP API.
-        Err(error) => (ApiType::Http, find_any(remote, api).await.map_err(|_| error)?),
-    };
-    // So that a wrong name is told here.
-    remote.call("GET", &format!("{}/stages/{}", kind.path(&api), encoded(stage)), None).await?;
+    let api = api_with_stage(remote, api, stage).await?;
     let asked = json!({"restApiId": api, "stageName": stage, "validSeconds": minutes * 60});
     let pass = remote.call("POST", "/_turnpike/explain", Some(asked)).await?;
     let part = |name: &str| pass[name].as_str().unwrap_or_default().to_owned();
@@ -116,14 +110,14 @@ fn text(told: &Value) -> String {
     }
     lines.push(String::new());
     // The last step of a rejected request is not a phase, and only repeats the reason.
-    let steps = trace["phases"].as_array().into_iter().flatten();
+    let steps = items(&trace["phases"]).iter();
     for step in steps.filter(|step| step["phase"] != "refusal") {
         let took = format!("{} µs", step["tookMicros"]);
         let (phase, decision) = (written(&step["phase"]), written(&step["decision"]));
         lines.push(format!("{phase:<22} {took:>10}  {decision}"));
     }
     lines.push(String::new());
-    for entry in trace["log"].as_array().into_iter().flatten().map(written) {
+    for entry in items(&trace["log"]).iter().map(written) {
         // Bodies have line breaks. The indentation keeps their lines from passing as log entries.
         let indented = |(at, line)| format!("{}{line}", if at == 0 { "" } else { "  " });
         lines.extend(entry.lines().enumerate().map(indented));

@@ -5,9 +5,10 @@ use serde_json::Value;
 
 use super::endpoint::Admin;
 use super::output::{self, Output};
-use super::remote::{Refused, encoded};
+use super::remote::encoded;
+use turnpike_import::Client;
 use turnpike_import::apis::find_any;
-use turnpike_model::json::written;
+use turnpike_model::json::{items, written};
 use turnpike_observe::clock::rfc3339;
 
 /// List a stage's recent failed requests and their reasons.
@@ -38,9 +39,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let remote = arguments.admin.remote()?;
     let api = match find_any(&remote, &arguments.api).await {
         // A user who may not list APIs can still specify an ID.
-        Err(error) if error.downcast_ref::<Refused>().is_some_and(|it| it.status == 403) => {
-            arguments.api.clone()
-        }
+        Err(error) if remote.status_of(&error) == Some(403) => arguments.api.clone(),
         found => found?,
     };
     let (stage, limit) = (encoded(&arguments.stage), arguments.limit);
@@ -48,16 +47,16 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if let Some(status) = &arguments.status {
         path += &format!("&status={}", encoded(status));
     }
-    let list = remote.call("GET", &path, None).await?;
+    let list = remote.get(&path).await?;
     for (field, why) in [
         ("unreachableNodes", "did not respond"),
         ("unsupportedNodes", "runs a release that does not record failures"),
     ] {
-        for node in list[field].as_array().into_iter().flatten() {
+        for node in items(&list[field]) {
             output::mention(format!("warning: the list is incomplete: node {node} {why}"));
         }
     }
-    let rows: Vec<_> = list["failures"].as_array().into_iter().flatten().map(row).collect();
+    let rows: Vec<_> = items(&list["failures"]).iter().map(row).collect();
     let head = ["TIME", "REQUEST ID", "NODE", "STATUS", "REQUEST", "TYPE", "REASON"];
     let text = match rows.is_empty() {
         true => "No recent failures.".to_owned(),

@@ -73,7 +73,7 @@ impl Feed {
             if let Some(message) = self.next(remote, target).await {
                 return Ok(message);
             }
-            if let Some(response) = self.outcome(remote.call("GET", target, None).await)? {
+            if let Some(response) = self.outcome(remote.get(target).await)? {
                 return Ok(response);
             }
         }

@@ -1,4 +1,4 @@
-//! Finds usage plans and API keys by name or ID, and formats lists of a node's responses.
+//! Finds stages, usage plans and API keys by name or ID, and formats lists of a node's responses.
 
 use anyhow::{Context, bail};
 use serde_json::Value;
@@ -6,8 +6,25 @@ use serde_json::Value;
 use super::output;
 use super::remote::{Remote, encoded};
 use turnpike_import::all;
-use turnpike_model::json::{scalar, text};
+use turnpike_import::apis::{ApiType, find_any, find_typed};
+use turnpike_model::json::text;
 use turnpike_observe::clock::rfc3339;
+
+/// The ID of the API with this name or ID, which may be a WebSocket API. Fails unless the API has
+/// the stage.
+pub(super) async fn api_with_stage(
+    remote: &Remote,
+    wanted: &str,
+    stage: &str,
+) -> anyhow::Result<String> {
+    let (kind, api) = match find_typed(remote, wanted).await {
+        Ok(found) => found,
+        // The stages of a WebSocket API have the same paths as those of an HTTP API.
+        Err(error) => (ApiType::Http, find_any(remote, wanted).await.map_err(|_| error)?),
+    };
+    remote.get(&format!("{}/stages/{}", kind.path(&api), encoded(stage))).await?;
+    Ok(api)
+}
 
 /// The ID of the usage plan with this name or ID.
 pub(super) async fn plan(remote: &Remote, wanted: &str) -> anyhow::Result<String> {
@@ -19,7 +36,7 @@ pub(super) async fn plan(remote: &Remote, wanted: &str) -> anyhow::Result<String
 
 /// The ID of the API key with this name or ID.
 pub(super) async fn api_key(remote: &Remote, wanted: &str) -> anyhow::Result<String> {
-    let by_id = remote.call("GET", &format!("/apikeys/{}", encoded(wanted)), None).await;
+    let by_id = remote.get(&format!("/apikeys/{}", encoded(wanted))).await;
     if by_id.is_ok_and(|key| key["id"] == wanted) {
         return Ok(wanted.to_owned());
     }
@@ -62,7 +79,7 @@ pub(super) fn table(columns: &[(&str, &str)], rows: &[Value], advice: &str) -> S
             ["created", "createdDate", "expires", "resets", "since", "start", "end", "lastUsed"]
                 .iter()
                 .any(|it| pointer.ends_with(it));
-        if is_time { time(value) } else { scalar(value).unwrap_or_else(|| "-".to_owned()) }
+        if is_time { time(value) } else { output::cell(value) }
     };
     let cells = |row| columns.iter().map(|(_, pointer)| cell(row, pointer)).collect();
     let head: Vec<_> = columns.iter().map(|(title, _)| *title).collect();

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::endpoint::Admin;
 use super::items::{api_key, choose, table};
-use super::output::{self, Output, Progress};
+use super::output::{self, Outcome, Output, Progress};
 use super::remote::Remote;
 use turnpike_import::all;
 use turnpike_model::json::{items, text};
@@ -53,9 +53,6 @@ enum Command {
         key: String,
     },
 }
-
-/// A command's result as JSON and as text.
-type Outcome = anyhow::Result<(Value, String)>;
 
 impl Arguments {
     pub(super) async fn run(&self) -> anyhow::Result<()> {

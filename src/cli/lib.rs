@@ -169,10 +169,10 @@ fn carry_out(
         Sub::Migrate(arguments) => block_on(Box::pin(arguments.run())),
         Sub::Convert(arguments) => block_on(convert::run(&arguments)),
         Sub::Docs(arguments) => block_on(docs::run(&arguments)),
-        Sub::Logs(arguments) => logs::run(&arguments),
+        Sub::Logs(arguments) => block_on(logs::run(&arguments)),
         Sub::Failures(arguments) => block_on(failures::run(&arguments)),
         Sub::Explain(arguments) => block_on(explain::run(&arguments)),
-        Sub::Canary(arguments) => canary::run(arguments),
+        Sub::Canary(arguments) => block_on(canary::run(arguments)),
         Sub::Deployments(arguments) => block_on(deployments::show(arguments)),
         Sub::Rollback(arguments) => block_on(deployments::roll_back(arguments)),
         Sub::Template(arguments) => template::run(&arguments),
@@ -180,7 +180,7 @@ fn carry_out(
         Sub::Backends(arguments) => block_on(arguments.run()),
         Sub::Functions(arguments) => block_on(functions::run(&arguments)),
         Sub::FunctionProcess(arguments) => return Ok(function_process::run(arguments)),
-        Sub::Top(arguments) => top::run(&arguments),
+        Sub::Top(arguments) => block_on(top::run(&arguments)),
         Sub::Audit(arguments) => block_on(audit::run(&arguments)),
         Sub::Usage(arguments) => block_on(usage::run(&arguments)),
         Sub::Portal(arguments) => block_on(arguments.run()),
@@ -204,7 +204,7 @@ fn in_one_line(error: &str) -> String {
 }
 
 /// Runs a command that only calls nodes, on this thread.
-fn block_on(command: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+fn block_on<T>(command: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(command)
 }
 

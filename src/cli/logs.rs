@@ -7,7 +7,6 @@ use serde_json::Value;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-use super::block_on;
 use super::endpoint::Admin;
 use super::feed::Feed;
 use super::output::{self, Output};
@@ -48,34 +47,32 @@ fn millis(text: &str) -> Result<i64, &'static str> {
     millis.ok_or("expected a duration, such as 90s, 2h or 7d")
 }
 
-pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    block_on(async {
-        let (remote, clock) = (arguments.admin.remote()?, Clock::system());
-        let start = (clock.millis() - arguments.since).max(0);
-        let groups = groups(&remote, arguments).await?.into_iter().map(|group| (group, start));
-        let mut tail = Tail::new(groups, arguments.filter.clone(), clock);
-        let logs = arguments.admin.remote()?.of_service("logs");
-        let (mut feed, mut missing) = (Feed::new(log_tail::INTERVAL), Vec::new());
-        loop {
-            let pushed = match arguments.follow && tail.is_at_end() {
-                true => feed.next(&remote, &feed_target(&tail, arguments)).await,
-                false => None,
-            };
-            let batch = match pushed {
-                Some(batch) => Ok(tail.merge(batch)),
-                None => tail.next(async |input| search(&logs, &input).await).await,
-            };
-            let batch = if arguments.follow { feed.outcome(batch)? } else { Some(batch?) };
-            let Some(batch) = batch else {
-                tail.discard_pages();
-                continue;
-            };
-            show(batch, &mut missing, arguments.output)?;
-            if output::is_closed() || (!arguments.follow && tail.is_at_end()) {
-                return Ok(());
-            }
+pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let (remote, clock) = (arguments.admin.remote()?, Clock::system());
+    let start = (clock.millis() - arguments.since).max(0);
+    let groups = groups(&remote, arguments).await?.into_iter().map(|group| (group, start));
+    let mut tail = Tail::new(groups, arguments.filter.clone(), clock);
+    let logs = arguments.admin.remote()?.of_service("logs");
+    let (mut feed, mut missing) = (Feed::new(log_tail::INTERVAL), Vec::new());
+    loop {
+        let pushed = match arguments.follow && tail.is_at_end() {
+            true => feed.next(&remote, &feed_target(&tail, arguments)).await,
+            false => None,
+        };
+        let batch = match pushed {
+            Some(batch) => Ok(tail.merge(batch)),
+            None => tail.next(async |input| search(&logs, &input).await).await,
+        };
+        let batch = if arguments.follow { feed.outcome(batch)? } else { Some(batch?) };
+        let Some(batch) = batch else {
+            tail.discard_pages();
+            continue;
+        };
+        show(batch, &mut missing, arguments.output)?;
+        if output::is_closed() || (!arguments.follow && tail.is_at_end()) {
+            return Ok(());
         }
-    })
+    }
 }
 
 /// The feed that continues where the tail is.
@@ -104,8 +101,7 @@ async fn groups(remote: &Remote, arguments: &Arguments) -> anyhow::Result<BTreeS
         true => (ApiType::Rest, rest_execution_group(&api, name)),
         false => (ApiType::Http, socket_execution_group(&api, name)),
     };
-    let stage =
-        remote.call("GET", &format!("{}/stages/{}", kind.path(&api), encoded(name)), None).await?;
+    let stage = remote.get(&format!("{}/stages/{}", kind.path(&api), encoded(name))).await?;
     let access =
         stage["accessLogSettings"]["destinationArn"].as_str().and_then(Destination::of_arn);
     if access.is_none() && !has_level(&stage) {

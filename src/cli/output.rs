@@ -10,9 +10,14 @@ use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
 use serde::Serialize;
+use serde_json::Value;
 
 use turnpike_console::spreadsheet;
+use turnpike_model::json::scalar;
 use turnpike_observe::log_event::{is_control, plain_json};
+
+/// A command's result, as JSON and as text.
+pub(super) type Outcome = anyhow::Result<(Value, String)>;
 
 /// The control characters that lay text out.
 const LAYOUT: &[char] = &['\n', '\t'];
@@ -182,6 +187,11 @@ fn printable(text: &str, kept: &[char]) -> String {
 /// Joins lines. A line break inside a line is replaced, so that no value can forge another line.
 pub(super) fn lines(lines: impl IntoIterator<Item = String>) -> String {
     lines.into_iter().map(|line| printable(&line, &['\t'])).collect::<Vec<_>>().join("\n")
+}
+
+/// A string, number or boolean as a table cell. Any other value is shown as a dash.
+pub(super) fn cell(value: &Value) -> String {
+    scalar(value).unwrap_or_else(|| "-".to_owned())
 }
 
 /// A table with its columns aligned.

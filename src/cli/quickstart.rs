@@ -28,6 +28,7 @@ use turnpike_functions::{CredentialsOf, Settings};
 use turnpike_http::client::Destinations;
 use turnpike_identity::sigv4::Credentials;
 use turnpike_model::arn;
+use turnpike_model::json::items;
 use turnpike_node::{Config, Connections, Limits, Node, Tls};
 use turnpike_observe::clock::Clock;
 use turnpike_traffic::execute::PrivateNetwork;
@@ -253,8 +254,8 @@ async fn sample(remote: &Remote, backend_port: u16) -> anyhow::Result<(String, b
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
     let uri = |path: &str| format!("http://${{stageVariables.backend}}/{path}");
     let host = format!("127.0.0.1:{backend_port}");
-    let apis = remote.call("GET", "/restapis?limit=500", None).await?;
-    let known = apis["item"].as_array().into_iter().flatten().find(|api| api["name"] == API_NAME);
+    let apis = remote.get("/restapis?limit=500").await?;
+    let known = items(&apis["item"]).iter().find(|api| api["name"] == API_NAME);
     if let Some(api) = known {
         let id = text(&api["id"]);
         let patch = json!({"patchOperations": [{"op": "replace", "path": "/variables/backend", "value": host}]});

@@ -133,9 +133,7 @@ impl Remote {
 
     /// The cluster's status at the first call, or null if the caller may not read it.
     pub(super) async fn status(&self) -> &Value {
-        self.status
-            .get_or_init(async || self.call("GET", STATUS, None).await.unwrap_or_default())
-            .await
+        self.status.get_or_init(async || self.get(STATUS).await.unwrap_or_default()).await
     }
 
     /// The credentials that sign the calls.
@@ -146,6 +144,11 @@ impl Remote {
     /// The same, for calls to another service than API Gateway's control plane.
     pub(super) fn of_service(self, service: &'static str) -> Self {
         Self { service, ..self }
+    }
+
+    /// Reads a resource.
+    pub(super) async fn get(&self, target: &str) -> anyhow::Result<Value> {
+        self.call("GET", target, None).await
     }
 
     /// Makes a call and reads its answer; an error's message is the error.

@@ -6,10 +6,10 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::Value;
 
-use super::block_on;
 use super::endpoint::Admin;
 use super::feed::Feed;
 use super::output::{self, Output, table};
+use turnpike_model::json::items;
 
 const ACTIVITY: &str = "/_turnpike/activity";
 /// Pause between two polls of a node that offers no feed.
@@ -42,24 +42,18 @@ pub(super) struct Arguments {
     output: Output,
 }
 
-pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    block_on(async {
-        let remote = arguments.admin.remote()?;
-        if arguments.once || arguments.output == Output::Json || !io::stdout().is_terminal() {
-            let activity = remote.call("GET", ACTIVITY, None).await?;
-            match arguments.output {
-                Output::Json => output::json(&activity)?,
-                Output::Table => output::say(tables(&activity, arguments.stages)),
-            }
-            return Ok(());
-        }
-        let mut feed = Feed::new(POLL);
-        loop {
-            let activity = feed.response(&remote, ACTIVITY).await?;
-            output::clear_screen();
-            output::say(tables(&activity, arguments.stages));
-        }
-    })
+pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let remote = arguments.admin.remote()?;
+    if arguments.once || arguments.output == Output::Json || !io::stdout().is_terminal() {
+        let activity = remote.get(ACTIVITY).await?;
+        return arguments.output.print(&activity, tables(&activity, arguments.stages));
+    }
+    let mut feed = Feed::new(POLL);
+    loop {
+        let activity = feed.response(&remote, ACTIVITY).await?;
+        output::clear_screen();
+        output::say(tables(&activity, arguments.stages));
+    }
 }
 
 fn tables(activity: &Value, stages: usize) -> String {
@@ -67,22 +61,10 @@ fn tables(activity: &Value, stages: usize) -> String {
         let (members, titles): (Vec<&str>, Vec<&str>) =
             names.iter().chain(&FIGURES).copied().unzip();
         let row = |row: &Value| members.iter().map(|member| cell(&row[member])).collect();
-        table(
-            &titles,
-            &activity[list]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .take(most)
-                .map(row)
-                .collect::<Vec<_>>(),
-        )
+        table(&titles, &items(&activity[list]).iter().take(most).map(row).collect::<Vec<_>>())
     };
-    let silent = activity["silent"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .map(|node| format!("\nnode {node} does not respond"));
+    let silent =
+        items(&activity["silent"]).iter().map(|node| format!("\nnode {node} does not respond"));
     let stages = of("stages", &[("api", "API"), ("name", "NAME"), ("stage", "STAGE")], stages);
     format!(
         "{}{}\n\n{stages}",
@@ -92,10 +74,8 @@ fn tables(activity: &Value, stages: usize) -> String {
 }
 
 fn cell(value: &Value) -> String {
-    match (value, value.as_f64().filter(|_| value.is_f64())) {
-        (_, Some(number)) => format!("{number:.1}"),
-        (Value::String(text), _) => text.clone(),
-        (Value::Null, _) => "-".to_owned(),
-        (other, _) => other.to_string(),
+    match value.as_f64() {
+        Some(number) if value.is_f64() => format!("{number:.1}"),
+        _ => output::cell(value),
     }
 }

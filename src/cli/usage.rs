@@ -100,7 +100,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let remote = report.admin.remote()?;
     let (from, to) = report.days.range()?;
     let plans = match &report.plan {
-        Some(id) => vec![remote.call("GET", &format!("/usageplans/{}", encoded(id)), None).await?],
+        Some(id) => vec![remote.get(&format!("/usageplans/{}", encoded(id))).await?],
         None => all(&remote, "/usageplans?", "item").await?,
     };
     let days = format!("startDate={}&endDate={}", from.format(DATE)?, to.format(DATE)?);

@@ -4,9 +4,9 @@ use anyhow::{bail, ensure};
 use clap::{Args, ValueEnum, value_parser};
 use serde_json::{Value, json};
 
-use super::api::{Api, Outcome, items, text};
+use super::api::{Api, items, text};
 use super::target::{Target, addresses};
-use crate::output;
+use crate::output::{self, Outcome};
 use turnpike_model::balancer::{PoolSettings, attribute};
 use turnpike_model::json::{members, without_nulls};
 

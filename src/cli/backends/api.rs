@@ -9,9 +9,6 @@ pub(super) use turnpike_model::json::{items, text};
 
 const VERSION: &str = "2015-12-01";
 
-/// A command's result as JSON and as text.
-pub(super) type Outcome = anyhow::Result<(Value, String)>;
-
 /// A client of a node's ELBv2 service and of its route for health.
 pub(super) struct Api {
     service: Remote,
@@ -96,13 +93,13 @@ impl Api {
     /// The health of the targets of one pool or of all pools, on all nodes.
     pub(super) async fn health(&self, name: Option<&str>) -> anyhow::Result<Value> {
         let query = name.map(|name| format!("?group={name}")).unwrap_or_default();
-        self.node.call("GET", &format!("/_turnpike/backends{query}"), None).await
+        self.node.get(&format!("/_turnpike/backends{query}")).await
     }
 
     /// The deployed stages that call a pool, as `API/STAGE`.
     pub(super) async fn stages_of(&self, name: &str) -> anyhow::Result<Vec<String>> {
         let target = format!("/_turnpike/backends?group={name}&stages=true");
-        let found = self.node.call("GET", &target, None).await?;
+        let found = self.node.get(&target).await?;
         let stages = found["stages"].as_array().context("the node runs an earlier release")?;
         Ok(stages.iter().map(|stage| text(stage).to_owned()).collect())
     }

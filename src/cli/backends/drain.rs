@@ -6,10 +6,10 @@ use anyhow::{Context, bail, ensure};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::api::{Api, Outcome, items, node_list};
+use super::api::{Api, items, node_list};
 use super::consent::Consent;
 use super::target::{Target, addresses};
-use crate::output::Progress;
+use crate::output::{Outcome, Progress};
 
 /// The interval between checks of the progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::api::{Api, Outcome, items, node_list, text};
-use crate::output;
-use turnpike_model::json::scalar;
+use super::api::{Api, items, node_list, text};
+use crate::output::{self, Outcome, cell};
 
 /// Lists one pool, or all pools.
 pub(super) async fn run(api: &Api, name: Option<&str>) -> Outcome {
@@ -34,7 +33,6 @@ pub(super) async fn run(api: &Api, name: Option<&str>) -> Outcome {
 }
 
 fn tables(pools: &[Value]) -> String {
-    let cell = |value: &Value| scalar(value).unwrap_or_else(|| "-".to_owned());
     let (mut urls, mut rows) = (Vec::new(), Vec::new());
     for pool in pools {
         let targets = items(&pool["targets"]);

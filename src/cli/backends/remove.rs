@@ -3,8 +3,9 @@
 use anyhow::{bail, ensure};
 use serde_json::{Value, json};
 
-use super::api::{Api, Outcome, items, no_pool, text};
+use super::api::{Api, items, no_pool, text};
 use super::consent::Consent;
+use crate::output::Outcome;
 
 /// Maximum number of stages that a warning names.
 const MAX_NAMED: usize = 5;

@@ -96,7 +96,7 @@ pub(crate) async fn restore(
     let summary = backup::verify(&mut input).with_context(unusable)?;
     let hash = hex::encode(input.hash.finish().as_ref());
     // Asked before all of it is sent.
-    remote.call("GET", RESTORE, None).await?;
+    remote.get(RESTORE).await?;
     let sent = Arc::new(AtomicU64::new(0));
     let body =
         Body::wrap_stream(pieces(File::open(file).with_context(unusable)?, Arc::clone(&sent)));
@@ -127,7 +127,7 @@ async fn watch(remote: &Remote, summary: &Summary, sent: &AtomicU64) -> std::con
         if sent < summary.bytes {
             let all = output::size(summary.bytes);
             progress.show(format!("sent {} of {all}", output::size(sent)));
-        } else if let Ok(status) = remote.call("GET", STATUS, None).await {
+        } else if let Ok(status) = remote.get(STATUS).await {
             let (restored, all) = (&status["node"]["documents"], summary.header.documents);
             progress.show(format!("restored {restored} of {all} documents"));
         }
@@ -178,15 +178,8 @@ fn describe(file: &Path, summary: &Summary) -> Value {
 
 /// A backup, for people.
 pub(crate) fn table(backup: &Value) -> String {
-    let text = |name: &str| backup[name].as_str().unwrap_or("-").to_owned();
-    let row = vec![
-        backup["index"].to_string(),
-        backup["documents"].to_string(),
-        backup["bytes"].to_string(),
-        text("made"),
-        text("cluster"),
-        text("file"),
-    ];
+    let members = ["index", "documents", "bytes", "made", "cluster", "file"];
+    let row = members.map(|name| output::cell(&backup[name])).to_vec();
     output::table(&["INDEX", "DOCUMENTS", "BYTES", "MADE", "CLUSTER", "FILE"], &[row])
 }
 

@@ -26,13 +26,11 @@ const HEAD: [&str; 12] = [
 
 pub(crate) fn table(answer: &Value) -> String {
     let text = |value: &Value| match value {
-        Value::Null => "-".to_owned(),
-        Value::String(text) => text.clone(),
         Value::Bool(true) => "yes".to_owned(),
         Value::Bool(false) => "NO".to_owned(),
-        other => other.to_string(),
+        other => output::cell(other),
     };
-    let members = answer["members"].as_array().into_iter().flatten();
+    let members = items(&answer["members"]).iter();
     let furthest =
         members.clone().filter_map(|member| member["applied"].as_u64()).max().unwrap_or_default();
     let rows: Vec<Vec<String>> = members
@@ -56,7 +54,7 @@ pub(crate) fn table(answer: &Value) -> String {
         ),
         None => String::new(),
     };
-    let drained = answer["drained"].as_array().into_iter().flatten();
+    let drained = items(&answer["drained"]).iter();
     let drained: String =
         drained.map(|node| format!("\nnode {node} is drained until it restarts")).collect();
     let encryption = encryption::state(&answer["encryption"]);
@@ -100,7 +98,7 @@ pub(crate) fn problems(status: &Value) -> Vec<String> {
 
 /// Fails if the cluster is unhealthy.
 pub(crate) fn check(status: &Value) -> anyhow::Result<()> {
-    let members = status["members"].as_array().into_iter().flatten();
+    let members = items(&status["members"]).iter();
     let furthest = members.clone().filter_map(|member| member["applied"].as_u64()).max();
     let mut problems = problems(status);
     problems.extend(
@@ -116,7 +114,7 @@ pub(crate) async fn require_voters(
     expected: usize,
     output: Output,
 ) -> anyhow::Result<()> {
-    let problems = match remote.call("GET", STATUS, None).await {
+    let problems = match remote.get(STATUS).await {
         Ok(status) => {
             output.print(&status, table(&status))?;
             voter_problems(&status, expected)

@@ -40,7 +40,7 @@ pub(crate) async fn make(remote: &Remote, node: u64, over: Option<u32>) -> anyho
             );
         }
         sleep(LOOK).await;
-        state = remote.call("GET", &place, None).await?;
+        state = remote.get(&place).await?;
         if state["phase"] != "drained" {
             bail!("node {node} is no longer drained: the drain was undone, or the node restarted");
         }

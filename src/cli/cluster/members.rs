@@ -13,7 +13,7 @@ use turnpike_model::json::items;
 pub(crate) async fn find(remote: &Remote, name: &str) -> anyhow::Result<u64> {
     match name.parse() {
         Ok(number) => Ok(number),
-        Err(_) => choose(name, &remote.call("GET", STATUS, None).await?["members"]),
+        Err(_) => choose(name, &remote.get(STATUS).await?["members"]),
     }
 }
 

@@ -181,7 +181,7 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             return cluster_status::require_voters(&remote()?, *expected, output).await;
         }
         Command::Status { check, .. } => {
-            let status = remote()?.call("GET", STATUS, None).await?;
+            let status = remote()?.get(STATUS).await?;
             output.print(&status, cluster_status::table(&status))?;
             return if *check { cluster_status::check(&status) } else { Ok(()) };
         }

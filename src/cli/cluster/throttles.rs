@@ -37,7 +37,7 @@ fn rate(text: &str) -> Result<f64, &'static str> {
 pub(crate) async fn run(remote: &Remote, arguments: &Arguments) -> anyhow::Result<Value> {
     let Arguments { scope, account_rate, account_burst, no_account_limit } = arguments;
     if scope.is_none() && account_rate.is_none() && !no_account_limit {
-        return remote.call("GET", PATH, None).await;
+        return remote.get(PATH).await;
     }
     let account = account_rate.map(|rate| json!({"rateLimit": rate, "burstLimit": account_burst}));
     let change = json!({"scope": scope, "account": account, "removeAccount": no_account_limit});

@@ -10,6 +10,7 @@ use turnpike_identity::sigv4::Credentials;
 use super::{Finding, web_acls};
 use crate::cluster::{cluster_status, secret_rotation, throttles};
 use crate::remote::{Remote, STATUS};
+use turnpike_model::json::items;
 use turnpike_node::Config;
 
 /// Difference of two clocks, in milliseconds, from which on quotas are counted for the wrong day
@@ -30,7 +31,7 @@ pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
             findings.extend(secret(&status["secret"]));
             findings.extend(throttle_scope(&throttling));
             findings.extend(web_acls::check(&web_acls));
-            findings.extend(clocks["clocks"].as_array().into_iter().flatten().filter_map(clock));
+            findings.extend(items(&clocks["clocks"]).iter().filter_map(clock));
             findings
         }
         Err(error) => {
@@ -49,12 +50,12 @@ async fn ask(config: &Config) -> anyhow::Result<[Value; 4]> {
     });
     let endpoint = format!("http://{}", from_here(config.admin));
     let remote = Remote::new(&endpoint, credentials, None, &config.region)?;
-    let status = remote.call("GET", STATUS, None).await?;
+    let status = remote.get(STATUS).await?;
     // A node of release e5a54ed does not compare clocks.
-    let clocks = remote.call("GET", "/_turnpike/cluster/clocks", None).await.unwrap_or_default();
+    let clocks = remote.get("/_turnpike/cluster/clocks").await.unwrap_or_default();
     // A node of 0.2.0 has neither throttle settings nor web ACLs.
-    let throttling = remote.call("GET", throttles::PATH, None).await.unwrap_or_default();
-    let web_acls = remote.call("GET", web_acls::PATH, None).await.unwrap_or_default();
+    let throttling = remote.get(throttles::PATH).await.unwrap_or_default();
+    let web_acls = remote.get(web_acls::PATH).await.unwrap_or_default();
     Ok([status, clocks, throttling, web_acls])
 }
 
@@ -98,7 +99,7 @@ fn throttle_scope(settings: &Value) -> Option<Finding> {
 }
 
 fn members(status: &Value) -> Vec<Finding> {
-    let members = status["members"].as_array().into_iter().flatten();
+    let members = items(&status["members"]).iter();
     members
         .map(|member| {
             let (check, address) = (format!("node {}", member["id"]), &member["address"]);

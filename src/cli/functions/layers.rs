@@ -10,6 +10,7 @@ use crate::remote::{Remote, encoded};
 use turnpike_functions::archive;
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_lambda::lambda::supplied_layers::MAX_ARCHIVE;
+use turnpike_model::json::items;
 
 const LAYERS: &str = "/_turnpike/layers";
 
@@ -35,12 +36,12 @@ pub(super) async fn supply(
 
 /// Prints the supplied layers.
 pub(super) async fn list(remote: &Remote, format: Output) -> anyhow::Result<()> {
-    let response = remote.call("GET", LAYERS, None).await?;
+    let response = remote.get(LAYERS).await?;
     let row = |layer: &Value| {
         let text = |name: &str| layer[name].as_str().unwrap_or_default().to_owned();
         vec![text("arn"), output::size(layer["size"].as_u64().unwrap_or_default()), text("sha256")]
     };
-    let rows: Vec<_> = response["layers"].as_array().into_iter().flatten().map(row).collect();
+    let rows: Vec<_> = items(&response["layers"]).iter().map(row).collect();
     format.print(&response, output::table(&["ARN", "SIZE", "SHA-256"], &rows))
 }
 

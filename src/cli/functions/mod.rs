@@ -14,6 +14,7 @@ use time::format_description::well_known::Rfc3339;
 use super::endpoint::Admin;
 use super::output::{self, Output};
 use super::remote::{Remote, encoded};
+use turnpike_model::json::items;
 
 /// Show function logs, supply public layers, and install the AWS SDKs for functions.
 #[derive(Args)]
@@ -76,8 +77,8 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
 
 async fn log(remote: &Remote, function: &str) -> anyhow::Result<()> {
     let target = format!("/_turnpike/functions/{}/log", encoded(function));
-    let told = remote.call("GET", &target, None).await?;
-    for line in told["lines"].as_array().into_iter().flatten() {
+    let told = remote.get(&target).await?;
+    for line in items(&told["lines"]) {
         output::say(shown(line)?);
     }
     Ok(())

@@ -12,7 +12,7 @@ use turnpike_model::rest::ROLLOUT_TAG;
 pub(super) async fn of(remote: &Remote, kind: ApiType, id: &str, existed: bool) -> Vec<String> {
     let mut found = Ok(Value::Null);
     if existed {
-        found = remote.call("GET", &format!("{}/stages", kind.path(id)), None).await;
+        found = remote.get(&format!("{}/stages", kind.path(id))).await;
     }
     let Ok(found) = found else {
         return vec!["to deploy it, import again with --stage NAME".to_owned()];

@@ -8,9 +8,6 @@ use crate::items::choose;
 use crate::remote::Remote;
 use turnpike_import::all;
 
-/// A command's result as JSON and as text.
-pub(super) type Outcome = anyhow::Result<(Value, String)>;
-
 /// The portal that a command is about.
 #[derive(Args)]
 pub(super) struct Portal {

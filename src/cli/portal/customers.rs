@@ -4,9 +4,9 @@ use anyhow::{Context, bail};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::api::{Outcome, Portal};
+use super::api::Portal;
 use crate::items::{api_key, choose, plan, table, time};
-use crate::output;
+use crate::output::{self, Outcome};
 use crate::remote::{Remote, encoded};
 use turnpike_import::all;
 use turnpike_model::json::{items, text, without_nulls};
@@ -92,7 +92,7 @@ impl Invite {
 
 impl Customer {
     pub(super) async fn show(&self, remote: &Remote) -> Outcome {
-        Ok(described(remote.call("GET", &self.path(remote).await?, None).await?))
+        Ok(described(remote.get(&self.path(remote).await?).await?))
     }
 
     /// Suspends or resumes the customer.
@@ -139,7 +139,7 @@ impl Customer {
         plan: Option<&str>,
     ) -> anyhow::Result<String> {
         let (path, who) = (self.path(remote).await?, &self.customer);
-        let mut found = items(&remote.call("GET", &path, None).await?["subscriptions"]).to_vec();
+        let mut found = items(&remote.get(&path).await?["subscriptions"]).to_vec();
         found.retain(|it| it["status"] == status);
         let id = match (plan, &found[..]) {
             (Some(plan), _) => choose("usage plan", &found, ["/planId", "/planName"], plan)?

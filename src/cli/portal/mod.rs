@@ -11,10 +11,10 @@ use anyhow::ensure;
 use clap::{Args, Subcommand};
 
 use super::endpoint::Admin;
-use super::output;
+use super::output::{self, Outcome};
 use super::remote::Remote;
 use super::usage::{Days, Output};
-use api::{Outcome, Portal};
+use api::Portal;
 use customers::{Customer, Subscription};
 use turnpike_model::json::items;
 

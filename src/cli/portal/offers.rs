@@ -3,8 +3,9 @@
 use clap::Args;
 use serde_json::json;
 
-use super::api::{Outcome, Portal};
+use super::api::Portal;
 use crate::items::{plan, table};
+use crate::output::Outcome;
 use crate::remote::Remote;
 use turnpike_model::json::{items, without_nulls};
 
@@ -71,7 +72,7 @@ impl Offer {
 
 /// Lists a portal's offers.
 pub(super) async fn list(remote: &Remote, portal: &Portal) -> Outcome {
-    let found = remote.call("GET", &format!("{}/offers", portal.path(remote).await?), None).await?;
+    let found = remote.get(&format!("{}/offers", portal.path(remote).await?)).await?;
     let advice = "no offers; add one with `turnpike portal offer PORTAL PLAN`";
     let text = table(&COLUMNS, items(&found["offers"]), advice);
     Ok((found, text))

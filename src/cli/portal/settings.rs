@@ -6,8 +6,9 @@ use anyhow::{Context, bail};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::api::{Outcome, Portal};
+use super::api::Portal;
 use crate::items::time;
+use crate::output::Outcome;
 use crate::remote::Remote;
 use crate::{output, secrets};
 use turnpike_model::json::{members, text, without_nulls};

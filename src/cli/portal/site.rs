@@ -4,9 +4,9 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::api::{Outcome, Portal, portals};
+use super::api::{Portal, portals};
 use crate::items::table;
-use crate::output::{self, Progress};
+use crate::output::{self, Outcome, Progress};
 use crate::remote::{Remote, encoded};
 use turnpike_console::selling::new_portal;
 use turnpike_import::apis::find_any;
@@ -130,7 +130,7 @@ async fn release(remote: &Remote, id: &str, action: &str, body: Value) -> anyhow
     let progress = Progress::new();
     progress.show("taking a snapshot of the portal");
     remote.call("POST", &format!("/v2/portals/{id}/{action}"), Some(body)).await?;
-    remote.call("GET", &format!("/v2/portals/{id}"), None).await
+    remote.get(&format!("/v2/portals/{id}")).await
 }
 
 /// Reports a `statusException`: as an error after a failure, and otherwise as a warning.

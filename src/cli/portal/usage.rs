@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use super::api::{Outcome, Portal};
+use super::api::Portal;
 use crate::items::table;
-use crate::output::Progress;
+use crate::output::{Outcome, Progress};
 use crate::remote::Remote;
 use crate::usage::Days;
 use turnpike_console::selling::usage_csv;

@@ -8,10 +8,9 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use reqwest::StatusCode;
 use serde_json::{Value, json};
 
-use crate::remote::{Refused, Remote};
+use crate::remote::Remote;
 use turnpike_console::selling::new_portal;
 use turnpike_import::Client;
 use turnpike_model::json::text;
@@ -154,9 +153,8 @@ impl Setup<'_> {
 
     /// Reads a resource that the user may have deleted.
     async fn find(&self, target: &str) -> anyhow::Result<Option<Value>> {
-        let is_missing = |it: &Refused| it.status == StatusCode::NOT_FOUND;
-        match self.remote.call("GET", target, None).await {
-            Err(error) if error.downcast_ref().is_some_and(is_missing) => Ok(None),
+        match self.remote.get(target).await {
+            Err(error) if self.remote.status_of(&error) == Some(404) => Ok(None),
             found => found.map(Some),
         }
     }

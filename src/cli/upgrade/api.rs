@@ -41,7 +41,7 @@ pub(super) async fn run(
     Arguments { api, to, dry_run, yes, output, admin }: Arguments,
 ) -> anyhow::Result<()> {
     let (remote, path) = (admin.remote()?, format!("/_turnpike/behavior/{}", encoded(&api)));
-    let mut shown = remote.call("GET", &path, None).await?;
+    let mut shown = remote.get(&path).await?;
     let version = |name: &str| {
         BehaviorVersion::parse(name).with_context(|| {
             format!("unknown behavior version {name}; use the nodes' release of this command")

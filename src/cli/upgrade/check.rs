@@ -63,8 +63,7 @@ struct Contents {
 
 pub(super) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let accepts = arguments.accept_findings;
-    let mut needs_action = false;
-    block_on(async { check(arguments).await.map(|found| needs_action = found) })?;
+    let needs_action = block_on(check(arguments))?;
     if !needs_action || accepts {
         return Ok(ExitCode::SUCCESS);
     }
@@ -91,7 +90,7 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
     } else {
         let remote = node.remote()?;
         // The backup user may not read the status, and the check works without it.
-        let status = remote.call("GET", STATUS, None).await.unwrap_or_default();
+        let status = remote.get(STATUS).await.unwrap_or_default();
         let members = items(&status["members"]);
         releases.extend(members.iter().filter_map(|it| it["release"].as_str().map(str::to_owned)));
         if if_older

@@ -16,7 +16,7 @@ use clap::{ArgGroup, Args};
 use reqwest::header::{HeaderMap, HeaderName};
 
 use crate::endpoint::Admin;
-use crate::output::{self, Output, Progress};
+use crate::output::{Output, Progress};
 use endpoints::{Endpoint, Pair};
 use report::{Outcome, Report};
 use requests::Requests;
@@ -121,10 +121,7 @@ impl Arguments {
             report.add(checked);
         }
         drop(progress);
-        match self.output {
-            Output::Json => output::json(&report)?,
-            Output::Table => output::say(report.text()),
-        }
+        self.output.print(&report, report.text())?;
         match report.failure() {
             Some(reason) => bail!(reason),
             None => Ok(()),
