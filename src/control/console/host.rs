@@ -94,6 +94,11 @@ impl Site {
         format!("{}://{}", if self.is_secure { "https" } else { "http" }, self.authority)
     }
 
+    /// The ARN of the API Gateway resource at a path.
+    pub(crate) fn gateway_arn(&self, path: &str) -> String {
+        format!("arn:{}:apigateway:{}::{path}", self.partition, self.region)
+    }
+
     /// The ARN of a resource of the account.
     pub(crate) fn arn(&self, service: &str, resource: &str) -> String {
         let region = if service == "iam" { "" } else { &self.region };

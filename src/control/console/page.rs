@@ -140,6 +140,22 @@ impl<'v> Page<'v> {
         self.card(title, forms, view::table(self.visit, columns, rows, advice));
     }
 
+    /// Adds a card with one page of a service's list. `next` is the next page's token.
+    pub(crate) fn paged(
+        &mut self,
+        filters: &[view::Filter<'_>],
+        columns: &[Column<'_>],
+        rows: &[Value],
+        advice: &str,
+        next: &str,
+    ) {
+        self.plain(html! {
+            (view::filters(self.visit, filters))
+            (view::table(self.visit, columns, rows, advice))
+            (view::more(self.visit, next))
+        });
+    }
+
     /// Adds the page's main [list](view::list).
     pub(crate) fn list(&mut self, columns: &[Column<'_>], rows: Vec<Value>, advice: &str) {
         self.plain(view::list(self.visit, columns, rows, advice));

@@ -50,11 +50,10 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Shown("Resources", "shown", resource_links),
         Text("Source IP", "record/sourceIPAddress"),
     ];
-    page.plain(html! {
-        (view::filters(visit, &[("by", "Look up by", ATTRIBUTES), ("q", "Exact value", &[])]))
-        (view::table(visit, &columns, &rows, "No events found. Every change is recorded here."))
-        (view::more(visit, found.str("NextToken")))
-    });
+    let filters: [view::Filter<'_>; 2] =
+        [("by", "Look up by", ATTRIBUTES), ("q", "Exact value", &[])];
+    let advice = "No events found. Every change is recorded here.";
+    page.paged(&filters, &columns, &rows, advice, found.str("NextToken"));
     Ok(page)
 }
 

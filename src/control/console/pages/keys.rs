@@ -72,11 +72,8 @@ async fn list(mut page: Page<'_>) -> Result<Page<'_>> {
         json!({"limit": view::ROWS, "name": visit.query("q"), "position": visit.query("from")});
     let found = visit.call(LIST, asked).await?;
     let columns = [&[Link("Name", "name", "./{id}")], KEYS.columns].concat();
-    page.plain(html! {
-        (view::filters(visit, &[("q", "Name starts with", &[])]))
-        (view::table(visit, &columns, found.list("item"), KEYS.advice))
-        (view::more(visit, found.str("position")))
-    });
+    let filters: [view::Filter<'_>; 1] = [("q", "Name starts with", &[])];
+    page.paged(&filters, &columns, found.list("item"), KEYS.advice, found.str("position"));
     let import = "apigateway ImportApiKeys POST /apikeys?mode=import&format={format} @body";
     let file = Document
         .of("body", "CSV")

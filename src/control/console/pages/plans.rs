@@ -125,11 +125,9 @@ pub(super) async fn usage(visit: &Visit) -> Result<Page<'_>> {
         Act("Remove", "id", "remove"),
     ];
     page.plain(chart.render());
-    page.plain(html! {
-        (view::filters(visit, &[("key", "Key ID", &[])]))
-        (view::table(visit, &columns, &rows, "No keys found. Add one to this plan."))
-        (view::more(visit, found.str("position")))
-    });
+    let filters: [view::Filter<'_>; 1] = [("key", "Key ID", &[])];
+    let advice = "No keys found. Add one to this plan.";
+    page.paged(&filters, &columns, &rows, advice, found.str("position"));
     key_forms(&mut page).await;
     Ok(page)
 }

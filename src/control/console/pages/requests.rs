@@ -7,11 +7,6 @@ use super::prelude::*;
 pub(super) const FIND: &str = "turnpike GetRequestTrace GET /_turnpike/requests/{id}";
 const FAILURES: &str =
     "turnpike GetRequestTrace GET /_turnpike/failures/{api}/{stage}?status={status}";
-/// The operations that list the stages of either kind of API, each with the name of its list.
-const STAGES: [(&str, &str); 2] = [
-    ("apigateway GetStages GET /restapis/{api}/stages", "item"),
-    ("apigatewayv2 GetStages GET /v2/apis/{api}/stages", "items"),
-];
 
 /// The request that the parameter `id` names, or else the failures of `api` and `stage`.
 pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
@@ -41,7 +36,7 @@ async fn failures_of_choice(visit: &Visit) -> Markup {
     let api_options: Vec<_> =
         apis.iter().zip(&labels).map(|(a, it)| (a.str("id"), &**it)).collect();
     let api = chosen(visit.query("api"), &api_options);
-    let stages = stage_names(visit, api).await;
+    let stages = api::stage_names::by_id(visit, api).await;
     let stage_options: Vec<_> = stages.iter().map(|name| (&**name, &**name)).collect();
     // After a change of the API, the parameter still names a stage of the previous API.
     let given = Some(visit.query("stage"))
@@ -65,16 +60,6 @@ async fn failures_of_choice(visit: &Visit) -> Markup {
 
 fn chosen<'a>(given: &'a str, options: &[(&'a str, &'a str)]) -> &'a str {
     options.first().filter(|_| given.is_empty()).map_or(given, |first| first.0)
-}
-
-/// The names of an API's stages; none if the user may not list them.
-async fn stage_names(visit: &Visit, api: &str) -> Vec<String> {
-    for (operation, list) in STAGES.into_iter().filter(|_| !api.is_empty()) {
-        if let Ok(found) = visit.call(operation, json!({"api": api})).await {
-            return found.list(list).iter().map(|stage| stage.text("stageName")).collect();
-        }
-    }
-    Vec::new()
 }
 
 /// A table of a stage's newest failures, filtered by the parameter `status`.

@@ -4,9 +4,8 @@ use super::prelude::*;
 
 /// Adds the tags of what is `shown`. `path` is the template of the path in its ARN.
 pub(super) fn add(page: &mut Page<'_>, path: &str, shown: &Value) {
-    let site = page.visit.host.site();
     let path = text::fill(path, &mut |name| page.visit.name(name).to_owned());
-    let arn = format!("arn:{}:apigateway:{}::{path}", site.partition, site.region);
+    let arn = page.visit.host.site().gateway_arn(&path);
     let is_v2 = path.starts_with("/apis/");
     let (service, verb, root) =
         if is_v2 { ("apigatewayv2", "POST", "/v2") } else { ("apigateway", "PUT", "") };

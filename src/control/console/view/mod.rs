@@ -14,6 +14,7 @@ use crate::text::{Json, clipped};
 use crate::visit::Visit;
 
 pub(crate) use table::{Column, Listing, ROWS, list, more, table};
+pub(crate) use turnpike_observe::clock::rfc3339 as stamp;
 
 /// Maximum length of a name or a cell, in characters.
 pub(crate) const SHORT: usize = 120;
@@ -72,12 +73,6 @@ pub(crate) fn badge(word: &str) -> Markup {
         _ => "plain",
     };
     html! { @if !word.is_empty() { span.badge.(tone) { (clipped(word, SHORT)) } } }
-}
-
-/// A time as RFC 3339 has it, in UTC.
-pub(crate) fn stamp(seconds: i64) -> String {
-    let time = OffsetDateTime::from_unix_timestamp(seconds).ok();
-    time.and_then(|time| time.format(&Rfc3339).ok()).unwrap_or_else(|| stamp(0))
 }
 
 /// Seconds since 1970 of a time in any of the services' forms: text, seconds or milliseconds.

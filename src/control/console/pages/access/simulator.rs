@@ -11,8 +11,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     for operation in ["iam ListUsers", "iam ListGroups", "iam ListRoles"] {
         who = who.options(visit.options(operation, "Arn", "Arn").await);
     }
-    let site = visit.host.site();
-    let apis = format!("arn:{}:apigateway:{}::/restapis", site.partition, site.region);
+    let apis = visit.host.site().gateway_arn("/restapis");
     let form = Form::new("simulate", "Simulate", "iam SimulatePrincipalPolicy").fields(vec![
         who.preset(visit.query("who")),
         Lines.of("ActionNames", "Actions").required().preset(["apigateway:GET", "apigateway:POST"]),

@@ -10,9 +10,8 @@ pub(crate) fn enabling(visit: &Visit, id: &str, api: &Value, feature: RestFeatur
     if api["protocolType"] != "HTTP" || enabled.split(' ').any(|it| it == feature.as_str()) {
         return None;
     }
-    let site = visit.host.site();
     let input = json!({
-        "resourceArn": format!("arn:{}:apigateway:{}::/apis/{id}", site.partition, site.region),
+        "resourceArn": visit.host.site().gateway_arn(&format!("/apis/{id}")),
         "tags": {FEATURES_TAG: format!("{enabled} {feature}").trim()},
     });
     Some(Call::new("apigatewayv2 TagResource POST /v2/tags/{resourceArn}", input))

@@ -14,14 +14,17 @@ pub(crate) async fn of(visit: &Visit, api: &Value) -> Result<Vec<String>> {
     Ok(all.iter().map(|stage| stage.text("stageName")).collect())
 }
 
+/// The stage names of an API of either version. The list is empty if they cannot be read.
+pub(crate) async fn by_id(visit: &Visit, id: &str) -> Vec<String> {
+    for apis in ["restapis", "apis"] {
+        if let Ok(all) = of(visit, &json!({"apis": apis, "id": id})).await {
+            return all;
+        }
+    }
+    Vec::new()
+}
+
 /// The choices of a form's field `stage`, for the API in its field `apiId`.
 pub(super) fn choices<'v>(visit: &'v Visit, values: &'v Value) -> LocalBoxFuture<'v, Vec<String>> {
-    Box::pin(async move {
-        for apis in ["restapis", "apis"] {
-            if let Ok(all) = of(visit, &json!({"apis": apis, "id": values["apiId"]})).await {
-                return all;
-            }
-        }
-        Vec::new()
-    })
+    Box::pin(by_id(visit, values.str("apiId")))
 }

@@ -20,11 +20,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Page<'_>> {
     ];
     let advice = "No log groups found. Enable execution logging or access logging on a stage, \
         then send a request. Functions always write logs.";
-    page.plain(html! {
-        (view::filters(visit, &[("q", "Name contains", &[])]))
-        (view::table(visit, &columns, found.list("logGroups"), advice))
-        (view::more(visit, found.str("nextToken")))
-    });
+    let filters: [view::Filter<'_>; 1] = [("q", "Name contains", &[])];
+    page.paged(&filters, &columns, found.list("logGroups"), advice, found.str("nextToken"));
     Ok(page)
 }
 

@@ -54,11 +54,7 @@ async fn list(visit: &Visit) -> Result<Page<'_>> {
         ("dimension", "Dimension (such as Stage=prod)", &[]),
     ];
     let advice = "No metrics found. They appear within seconds of the first request to a stage.";
-    page.plain(html! {
-        (view::filters(visit, &filters))
-        (view::table(visit, &columns, &rows, advice))
-        (view::more(visit, found.str("NextToken")))
-    });
+    page.paged(&filters, &columns, &rows, advice, found.str("NextToken"));
     Ok(page)
 }
 

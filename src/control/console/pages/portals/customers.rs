@@ -25,11 +25,8 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page<'_>> {
         Time("Created", "created"),
     ];
     let advice = "No customers found. Invite a customer, or set a sign-in provider.";
-    page.plain(html! {
-        (view::filters(visit, &[("q", "Email starts with", &[])]))
-        (view::table(visit, &columns, &rows, advice))
-        (view::more(visit, found.str("position")))
-    });
+    let filters: [view::Filter<'_>; 1] = [("q", "Email starts with", &[])];
+    page.paged(&filters, &columns, &rows, advice, found.str("position"));
     page.action(export(visit));
     let key = Line
         .of("key", "ID of an existing API key")

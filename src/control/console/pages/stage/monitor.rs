@@ -4,6 +4,7 @@ use crate::pages::api::Protocol;
 use crate::pages::metrics::dashboard;
 use crate::pages::prelude::*;
 use crate::pages::requests;
+use turnpike_model::logs::{rest_execution_group, socket_execution_group};
 
 /// Live.
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
@@ -11,8 +12,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.part("Metrics", Vec::new(), dashboard::charts(&api).await);
     let (id, name) = (visit.name("api"), visit.name("stageName"));
     let execution = match api.protocol {
-        Protocol::Rest => Some(format!("API-Gateway-Execution-Logs_{id}/{name}")),
-        Protocol::WebSocket => Some(format!("/aws/apigateway/{id}/{name}")),
+        Protocol::Rest => Some(rest_execution_group(id, name)),
+        Protocol::WebSocket => Some(socket_execution_group(id, name)),
         Protocol::Http => None,
     };
     let access = stage.str("accessLogSettings/destinationArn").split(':').nth(6);

@@ -8,8 +8,7 @@ use crate::pages::prelude::*;
 pub(crate) async fn add_to_stage(page: &mut Page<'_>) {
     let (visit, site) = (page.visit, page.visit.host.site());
     let path = text::fill("/{apis}/{api}/stages/{stageName}", &mut |it| visit.name(it).to_owned());
-    let arn = format!("arn:{}:apigateway:{}::{path}", site.partition, site.region);
-    let stage = json!({"ResourceArn": arn});
+    let stage = json!({"ResourceArn": site.gateway_arn(&path)});
     let resource = match visit.call("wafv2 GetWebACLForResource", stage.clone()).await {
         Ok(found) => Resource::of(&WEB_ACL, found),
         Err(failure) if failure.status == 403 => {
