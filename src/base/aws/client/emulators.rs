@@ -109,20 +109,6 @@ impl Aws {
         (account != *self.0.bridge.cluster.get()?).then_some(account)
     }
 
-    /// An ARN as the emulator of its service spells it. Other ARNs do not change.
-    pub async fn outside_arn(&self, arn: &str) -> String {
-        let parts: Vec<&str> = arn.splitn(6, ':').collect();
-        if let (["arn", _, service, region, account, _], Some(from)) =
-            (&parts[..], self.0.bridge.cluster.get())
-            && account == from
-            && !ClusterService::exists(service)
-            && let Some(to) = self.outside_account(service, region).await
-        {
-            return Accounts { from, to: &to }.in_text(arn);
-        }
-        arn.to_owned()
-    }
-
     /// Replaces the cluster's account with the emulator's in a call that is not signed yet.
     pub async fn bridge(&self, call: &mut Call, endpoint: &Endpoint) -> Result<(), Error> {
         let Some(from) = self.0.bridge.cluster.get().filter(|_| endpoint.is_emulator()) else {
