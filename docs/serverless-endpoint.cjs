@@ -1,4 +1,4 @@
-// Sends the calls of the Serverless Framework 3 to Turnpike and the emulator; see deploy-tools.md.
+// Sends the calls of the Serverless Framework 3 to Turnpike and the emulator; see stacks.md.
 // Its AWS SDK, version 2, reads no endpoints from the environment.
 const Module = require("node:module");
 

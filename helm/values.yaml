@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains these values; values.schema.json validates them.
+# docs/kubernetes.md is the guide to this chart; values.schema.json validates these values.
 
 # Replaces "turnpike" in resource names and in the label app.kubernetes.io/name.
 nameOverride: ""

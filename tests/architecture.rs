@@ -411,9 +411,8 @@ fn the_root_holds_what_a_visitor_expects() {
     }
 }
 
-/// Where the pages are that say how AWS behaves, and what that is known from. In two pieces, so
-/// that this is no pointer itself.
-const EVIDENCE: &str = concat!("docs/", "internals/aws/");
+/// The start of the pointers by which comments and messages cite the manual.
+const EVIDENCE: &str = "docs/";
 
 #[test]
 fn comments_point_to_evidence_that_is_there() {
@@ -427,8 +426,13 @@ fn comments_point_to_evidence_that_is_there() {
                 .map(|pointer| pointer.trim_end_matches('.'))
                 .unwrap_or_default();
             let (page, heading) = pointer.split_once('#').unwrap_or((pointer, ""));
+            if !page.ends_with(".md") {
+                continue;
+            }
+            // Evidence of AWS's behavior is cited by its heading.
+            let is_whole = heading.is_empty() && !page.contains("/aws/");
             let page = fs::read_to_string(page).unwrap_or_default();
-            if !anchors(&page).any(|anchor| anchor == heading) {
+            if !anchors(&page).any(|anchor| is_whole || anchor == heading) {
                 wrong.push(format!("{}: no heading is at {pointer}", file.display()));
             }
         }

@@ -1,5 +1,5 @@
 //! Finding the method for a path and verb, in an API of 10,000 routes. Accepted results are in
-//! `docs/performance.md`.
+//! `docs/internals/performance.md`.
 
 use divan::Bencher;
 use turnpike_model::rest::Verb;

@@ -1,5 +1,5 @@
 //! Validating bodies with a model, including parsing. Accepted results are in
-//! `docs/performance.md`.
+//! `docs/internals/performance.md`.
 
 use divan::Bencher;
 use turnpike_mapping::schema::Schema;

@@ -1,5 +1,5 @@
 //! Signing a call of an AWS service with a body of 1 KB. Accepted results are in
-//! `docs/performance.md`.
+//! `docs/internals/performance.md`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! Mapping templates: what a rendering takes, body read and all. Accepted results are in
-//! `docs/performance.md`.
+//! `docs/internals/performance.md`.
 
 use std::rc::Rc;
 

@@ -300,7 +300,7 @@ async fn traffic_with(learners: usize) -> Result<[usize; 3], String> {
 }
 
 #[test]
-#[expect(clippy::print_stderr, reason = "docs/network.md states these counts")]
+#[expect(clippy::print_stderr, reason = "docs/internals/cluster.md states these counts")]
 fn traffic_grows_linearly_with_the_learners() {
     let [few, many] = [50, 200].map(|count| in_counted_time(1, traffic_with(count)).expect("ran"));
     eprintln!("idle messages, links, messages for a change: 50 learners {few:?}, 200 {many:?}");

@@ -8,10 +8,15 @@ const MANUAL: &str = "../../../docs";
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed={MANUAL}");
     let mut entries = Vec::new();
-    for file in fs::read_dir(MANUAL)? {
-        if let Some(name) = file?.file_name().to_str().and_then(|it| it.strip_suffix(".md")) {
-            let path = format!(r#"concat!(env!("CARGO_MANIFEST_DIR"), "/{MANUAL}/{name}.md")"#);
-            entries.push(format!("({name:?}, include_str!({path})),"));
+    for folder in ["", "internals/"] {
+        for file in fs::read_dir(format!("{MANUAL}/{folder}"))? {
+            if let Some(name) = file?.file_name().to_str().and_then(|it| it.strip_suffix(".md")) {
+                let path = format!(
+                    r#"concat!(env!("CARGO_MANIFEST_DIR"), "/{MANUAL}/{folder}{name}.md")"#
+                );
+                let name = folder.replace('/', ".") + name;
+                entries.push(format!("({name:?}, include_str!({path})),"));
+            }
         }
     }
     entries.sort();

@@ -2,7 +2,7 @@
 //!
 //! [`transform`] turns a template with `AWS::Serverless::*` resources into plain CloudFormation,
 //! with the resources and logical IDs that AWS's translator gives it. It has no clock and no I/O.
-//! `docs/sam.md` lists what is transformed and what is refused.
+//! `docs/stack-resources.md#the-sam-transform` lists what is transformed and what is refused.
 
 mod template;
 

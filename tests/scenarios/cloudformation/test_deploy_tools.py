@@ -1,6 +1,6 @@
 """The CDK, the SAM CLI, the Serverless Framework and the AWS CLI deploy tests/stacks/tools/.
 
-The commands and variables that docs/deploy-tools.md shows are taken from that page.
+The commands and variables that docs/stacks.md#deploy-tools shows are taken from that page.
 """
 
 import json

@@ -349,3 +349,18 @@ def test_links_within_the_manual_lead_to_their_headings(world: World) -> None:
         title = (PROJECT / f"docs/{name}.md").read_text().split("\n")[0]
         assert f'id="{anchor}"' in pages[name] or title.lower() == "# " + anchor.replace("-", " ")
     assert not [name for name, page in pages.items() if "<!--" in page]
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("layers", 'id="layers"'),
+        ("overload", 'id="overload"'),
+        ("architecture", 'id="terms"'),
+        ("README", '/manual/internals.README"'),
+        ("internals.README", '/manual/internals.pools"'),
+        ("internals.README", '/manual/README"'),
+    ],
+)
+def test_the_manual_serves_former_names_and_internals(world, name, expected):
+    assert expected in world.visitor.page(f"/manual/{name}")

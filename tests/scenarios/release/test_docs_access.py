@@ -1,6 +1,6 @@
 """The examples of the guides to identities, permissions, functions and stacks.
 
-test_deploy_tools.py runs those of docs/deploy-tools.md.
+test_deploy_tools.py runs those of docs/stacks.md#deploy-tools.
 """
 
 import shutil

@@ -1,4 +1,4 @@
-//! A REST API as an HTTP API, and back (docs/moving-apis.md).
+//! A REST API as an HTTP API, and back (docs/http-apis.md#convert-between-rest-and-http).
 //!
 //! A conversion changes nothing. It gives the OpenAPI document of the new API, and findings: all
 //! that the new API would not have, or would do differently.

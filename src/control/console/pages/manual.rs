@@ -6,25 +6,44 @@ use pulldown_cmark::{Event, Parser, Tag, TagEnd};
 use super::no_page;
 use super::prelude::*;
 
-/// The name and the Markdown of each page in `docs/`.
+/// The name and the Markdown of each page in `docs/`. A dot in a name stands for a slash.
 const PAGES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/manual.rs"));
 const INDEX: &str = "README";
+/// Pages, with the names that their contents had in earlier releases. People have links to those.
+const FORMER_NAMES: &[(&str, &[&str])] = &[
+    ("backends", &["load-balancers"]),
+    ("events", &["async-invocations", "event-sources"]),
+    ("fault-tolerance", &["faults", "network"]),
+    ("functions", &["layers"]),
+    ("http-apis", &["moving-apis"]),
+    ("internals.architecture", &["architecture"]),
+    ("internals.contributing", &["contributing"]),
+    ("limits", &["overload", "throttling"]),
+    ("portals", &["api-reference", "sdks"]),
+    ("security", &["function-isolation"]),
+    ("stack-resources", &["assets", "sam", "stack-apis"]),
+    ("stacks", &["change-sets", "deploy-tools"]),
+    ("troubleshooting", &["failures"]),
+    ("trusted-proxies", &["behind-a-load-balancer"]),
+];
 
 /// The page that the path names, or the index.
 pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let name = Some(visit.name("page")).filter(|name| !name.is_empty()).unwrap_or(INDEX);
+    let renamed = FORMER_NAMES.iter().find(|(_, former)| former.contains(&name));
+    let name = renamed.map_or(name, |(current, _)| current);
     let (_, markdown) = PAGES.iter().find(|(known, _)| *known == name).ok_or_else(no_page)?;
     let (title, rest) = markdown.split_once('\n').unwrap_or_default();
     let mut page = Page::new(visit, &title.trim_start_matches("# ").replace('`', ""));
     if name != INDEX {
         page = page.below("User manual", "/manual");
     }
-    page.plain(html! { article.manual { (render(visit, rest)) } });
+    page.plain(html! { article.manual { (render(visit, name, rest)) } });
     Ok(page)
 }
 
 /// Renders Markdown without its raw HTML and its images. Links to source files become text.
-fn render(visit: &Visit, markdown: &str) -> Markup {
+fn render(visit: &Visit, page: &str, markdown: &str) -> Markup {
     let events: Vec<_> =
         Parser::new_ext(markdown, pulldown_cmark::Options::ENABLE_TABLES).collect();
     let mut is_linked = false;
@@ -33,7 +52,7 @@ fn render(visit: &Visit, markdown: &str) -> Markup {
         match &mut event {
             Event::Start(Tag::Heading { id, .. }) => *id = Some(anchor(&events[at..]).into()),
             Event::Start(Tag::Link { dest_url, .. }) => {
-                let href = href(visit, dest_url);
+                let href = href(visit, page, dest_url);
                 is_linked = href.is_some();
                 *dest_url = href?.into();
             }
@@ -67,11 +86,16 @@ fn anchor(events: &[Event<'_>]) -> String {
 }
 
 /// The address of a link's target, or `None` if the console cannot show the target.
-fn href(visit: &Visit, target: &str) -> Option<String> {
+fn href(visit: &Visit, page: &str, target: &str) -> Option<String> {
     if target.starts_with('#') || target.starts_with("https://") {
         return Some(target.to_owned());
     }
-    let (name, anchor) = target.split_once(".md")?;
+    let (path, anchor) = target.split_once(".md")?;
+    let name = match (page.split_once('.'), path.strip_prefix("../")) {
+        (Some(_), Some(above)) => above.to_owned(),
+        (Some((folder, _)), None) => format!("{folder}.{path}"),
+        (None, _) => path.replace('/', "."),
+    };
     let exists = PAGES.iter().any(|(known, _)| *known == name);
     exists.then(|| format!("{}/{name}{anchor}", visit.href("/manual")))
 }

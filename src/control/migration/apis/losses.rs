@@ -1,6 +1,6 @@
 //! Tells what an export has lost from what has really changed since the deployment.
 //!
-//! docs/migration.md#exports lists the known losses of AWS's exports, with their sources.
+//! docs/internals/aws/exports.md#losses-of-exports lists the known losses of AWS's exports, with their sources.
 
 use serde_json::{Map, Value, json};
 

@@ -1,4 +1,4 @@
-//! Elastic Load Balancing (ELBv2): declared pools of backends (docs/load-balancers.md).
+//! Elastic Load Balancing (ELBv2): declared pools of backends (docs/backends.md#load-balancers).
 //!
 //! Source: the service model `elbv2/2015-12-01`.
 

@@ -1,4 +1,4 @@
-//! Whether a canary is worse than its base. `docs/canaries.md` has the test in plain words.
+//! Whether a canary is worse than its base. `docs/internals/rollouts.md` has the test in plain words.
 
 mod comparison;
 mod criteria;

@@ -3,7 +3,7 @@
 //! The node decides which paths an environment may use (`layout`), and sends a `plan` to the
 //! environment's supervisor. The supervisor enforces the plan with Landlock (`rules`), seccomp
 //! (`system_calls`) and, below `/tmp` only, `mounts`. The cluster port and each Runtime API check
-//! their callers (`peers`). `docs/function-isolation.md` describes the guarantees and their limits.
+//! their callers (`peers`). `docs/security.md#function-isolation` describes the guarantees and their limits.
 
 mod layout;
 mod mounts;

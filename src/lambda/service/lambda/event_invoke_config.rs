@@ -223,7 +223,7 @@ impl Target<'_> {
                 service,
                 "a function allows a service that cannot reach the cluster, so no events will \
                  arrive; declare the rule, subscription or bucket in a stack, or send the events \
-                 to an SQS queue with an event source mapping (see docs/async-invocations.md)"
+                 to an SQS queue with an event source mapping (see docs/events.md#asynchronous-invocations)"
             );
         }
     }

@@ -2,7 +2,7 @@
 //! [pools](super::pool), reuses connections, and takes no lock while all goes well.
 //!
 //! It is our own because the way to the backend is where a gateway's processor time goes (see
-//! `docs/performance.md`).
+//! `docs/internals/performance.md`).
 
 mod attempts;
 mod body;

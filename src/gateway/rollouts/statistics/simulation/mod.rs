@@ -1,4 +1,4 @@
-//! Thousands of rollouts, which have to end as `docs/canaries.md` promises.
+//! Thousands of rollouts, which have to end as `docs/internals/rollouts.md` promises.
 
 mod matrix;
 mod routes;
@@ -56,7 +56,7 @@ fn errors_of_both_sides_do_not_roll_back_a_canary() {
     }
 }
 
-/// The table of `docs/canaries.md`: how many times the base's error rate of 1 percent, the canary's
+/// The table of `docs/internals/rollouts.md`: how many times the base's error rate of 1 percent, the canary's
 /// share in percent, and the canary's requests within which 95 of 100 rollouts are rolled back.
 const POWER: [(f64, f64, u64); 6] = [
     (1.5, 5.0, 16_500),

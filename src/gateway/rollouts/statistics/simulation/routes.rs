@@ -113,7 +113,7 @@ fn gathered(figures: &[RouteFigures], share: f64, held: u64) -> Gathered {
 }
 
 #[test]
-#[expect(clippy::print_stdout, reason = "docs/canaries.md quotes the output")]
+#[expect(clippy::print_stdout, reason = "docs/internals/rollouts.md quotes the output")]
 fn healthy_canaries_with_fifty_routes_are_rarely_rolled_back() {
     let count = rollouts() / 10;
     let runs: Vec<_> = (0..count).map(|seed| run(seed, 100, MAX_SECONDS, |_, _| {})).collect();
@@ -132,7 +132,7 @@ fn fail(served: &mut Served, is_affected: bool, status: u16, is_lost: bool) {
 }
 
 #[test]
-#[expect(clippy::print_stdout, reason = "docs/canaries.md quotes the output")]
+#[expect(clippy::print_stdout, reason = "docs/internals/rollouts.md quotes the output")]
 fn each_fault_is_rolled_back_at_a_modest_rate_with_its_cause() {
     let rare = Some("GET /10");
     let faults: [(&str, Option<&str>, Fault); 5] = [

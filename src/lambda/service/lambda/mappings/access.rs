@@ -1,4 +1,4 @@
-//! The permissions for event source mappings (docs/event-sources.md#permissions).
+//! The permissions for event source mappings (docs/events.md#permissions).
 
 use std::sync::Arc;
 

@@ -98,7 +98,7 @@ fn run(cell: Cell, seed: u64) -> Option<(&'static str, String)> {
 }
 
 #[test]
-#[expect(clippy::print_stdout, reason = "docs/canaries.md quotes the output")]
+#[expect(clippy::print_stdout, reason = "docs/internals/rollouts.md quotes the output")]
 fn each_cell_of_the_matrix_gets_its_decision() {
     let mut wrong = Vec::new();
     let mut runs = 0;
