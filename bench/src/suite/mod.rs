@@ -92,7 +92,7 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
         report::save(&results, &directory)?;
     }
     output::print(&match options.common.output {
-        Format::Table => report::page(&results),
+        Format::Table => report::page(&results, &goals::judge(&results)),
         Format::Json => report::document(&results).to_string(),
     });
     let seconds = begin.elapsed().as_secs();

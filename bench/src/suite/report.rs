@@ -20,7 +20,8 @@ const GROWTH: &str = "The slope is the scaling exponent at the largest sizes: 0 
 /// Writes all files, in the place of those of an earlier run.
 pub(super) fn save(results: &Results, directory: &Path) -> anyhow::Result<()> {
     for (name, text) in [
-        ("results.md", page(results)),
+        // The page becomes part of the documentation, which lists only measurements.
+        ("results.md", page(results, &[])),
         ("results.json", format!("{:#}\n", document(results))),
         ("requests.svg", duel_chart(results)),
         ("latency.svg", latency_chart(results)),
@@ -38,8 +39,8 @@ pub(super) fn document(results: &Results) -> Value {
     document
 }
 
-/// All results and the goals, in Markdown.
-pub(super) fn page(results: &Results) -> String {
+/// All results and these goals, in Markdown.
+pub(super) fn page(results: &Results, goals: &[Goal]) -> String {
     let mut page = preface(results);
     let mut section = |title: &str, text: &str, head: &[&str], rows: Vec<Vec<String>>| {
         if !rows.is_empty() {
@@ -52,7 +53,7 @@ pub(super) fn page(results: &Results) -> String {
         "Each verdict is based on the median. If the target lies within the measured range, \
          another run may give a different verdict.",
         &["goal", "measured", "target", "verdict"],
-        goals::judge(results).iter().map(goal).collect(),
+        goals.iter().map(goal).collect(),
     );
     section(
         "CPU time per request",
