@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
+use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 
 use crate::item::Item;
@@ -53,10 +54,19 @@ impl Migration {
     }
 
     /// Copies everything that has changed. `progress` gets the name of each resource.
-    pub async fn run(&self, options: &Options, progress: &dyn Fn(&str)) -> Result<Report> {
-        if !options.dry_run {
-            return self.copy(options, progress).await;
+    pub fn run<'a>(
+        &'a self,
+        options: &'a Options,
+        progress: &'a dyn Fn(&str),
+    ) -> LocalBoxFuture<'a, Result<Report>> {
+        if options.dry_run {
+            Box::pin(self.rehearse(options, progress))
+        } else {
+            Box::pin(self.copy(options, progress))
         }
+    }
+
+    async fn rehearse(&self, options: &Options, progress: &dyn Fn(&str)) -> Result<Report> {
         let id = match self.target.call(GATEWAY, "POST", ROUTE, &Value::Null).await {
             Ok(begun) => text(&begun["id"]).to_owned(),
             Err(error) => return self.compare(options, progress, error.downcast()?).await,

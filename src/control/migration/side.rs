@@ -17,6 +17,7 @@ use turnpike_model::json::text;
 use turnpike_model::migration::{
     REHEARSAL_ELSEWHERE, REHEARSAL_ENDED, RELEASE_HEADER, REPORTED_HEADER,
 };
+use turnpike_observe::backoff::Backoff;
 use turnpike_observe::clock::Clock;
 
 /// The name of both versions of API Gateway in endpoints and signatures.
@@ -203,6 +204,7 @@ impl Side {
         );
         let (mut throttled, mut failed) = (0, 0);
         let mut misdirected = 0;
+        let mut backoff = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
         let is_rehearsal = self.rehearsal.borrow().is_some();
         loop {
             self.wait_for_turn(&request).await;
@@ -231,9 +233,7 @@ impl Side {
             } else if failed == MAX_FAILED {
                 return Err(error);
             }
-            let pause = (FIRST_PAUSE * (1 << (throttled + failed - 1))).min(MAX_PAUSE);
-            let pause = pause.mul_f64(rand::random_range(0.5..1.0));
-            sleep(pause.max(asked.unwrap_or_default().min(MAX_PAUSE))).await;
+            sleep(backoff.pause().max(asked.unwrap_or_default().min(MAX_PAUSE))).await;
         }
     }
 
