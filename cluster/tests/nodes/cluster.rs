@@ -407,6 +407,26 @@ async fn nodes_answer_each_others_messages() {
 }
 
 #[tokio::test]
+async fn a_query_to_all_members_reports_its_gaps() {
+    let mut sandbox = Sandbox::three_nodes().await;
+    for node in &sandbox.nodes[..2] {
+        let id = node.id();
+        node.receive(move |_, greet: Greet| async move { format!("{} {id}", greet.0) });
+    }
+    let (node, greet, within) =
+        (sandbox.nodes[0].clone(), Greet("hi".to_owned()), Duration::from_secs(5));
+    let replies = node.ask_all(&greet, within).await;
+    assert_eq!(replies.found, [(1, "hi 1".to_owned()), (2, "hi 2".to_owned())]);
+    assert_eq!(replies.outdated(), [3]);
+    let replies = replies.read(|reply| (reply == "hi 2").then_some(()));
+    assert_eq!((replies.silent(), replies.outdated()), (vec![1, 3], vec![3]));
+    assert_eq!(node.ask_live(&greet, within, Duration::ZERO).await.silent(), [2, 3]);
+    sandbox.nodes.remove(1).stop().await;
+    let replies = node.ask_each(&node.other_ids(), &greet, within).await;
+    assert_eq!((replies.silent(), replies.outdated()), (vec![2, 3], vec![3]));
+}
+
+#[tokio::test]
 async fn who_does_not_know_the_secret_gets_nothing() {
     let sandbox = Sandbox::one_node().await;
     let address = sandbox.nodes[0].address();
