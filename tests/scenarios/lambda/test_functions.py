@@ -769,6 +769,15 @@ def test_lists_of_functions_are_paged(client):
     assert all("State" not in function for function in client.list_functions()["Functions"])
 
 
+def test_a_page_that_ends_at_a_prefix_of_the_next_name_skips_nothing(client):
+    expected = ["prefix1", "prefix1-a", "prefix10", "prefix1_a"]
+    for name in expected:
+        make(client, name, ECHO)
+    pages = client.get_paginator("list_functions").paginate(PaginationConfig={"PageSize": 1})
+    names = [function["FunctionName"] for page in pages for function in page["Functions"]]
+    assert [name for name in names if name in expected] == expected
+
+
 def test_packages_are_kept_as_long_as_a_version_uses_them(client, node):
     blobs = lambda: {path.name for path in node.data.rglob("blob-*")}
     code = package({"app.py": "# only here\n" + ECHO["app.py"]})

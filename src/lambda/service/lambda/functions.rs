@@ -200,7 +200,8 @@ impl Target<'_> {
             Ok::<_, Error>(())
         })?;
         let position = |(name, version): &(FunctionName, Version)| {
-            format!("{name}:{:010}", version.number.unwrap_or(0))
+            // A space sorts before all characters of names, so positions have the order of the list.
+            format!("{name} {:010}", version.number.unwrap_or(0))
         };
         let (found, marker) = page.take(found, position);
         let show = |(name, version): &(FunctionName, Version)| match all_versions {
