@@ -33,7 +33,7 @@ pub(crate) struct Inputs {
 }
 
 /// The settings of a stage that its methods or routes are compiled with.
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 pub(super) enum Settings {
     /// Of a REST API's methods.
     Methods(MethodSettings),

@@ -198,7 +198,7 @@ impl CompiledMethod {
                 .map(Arc::clone),
             scopes: method.authorization_scopes.clone(),
             api_key_required: method.api_key_required,
-            required: if checks_parameters { required(method) } else { Vec::new() },
+            required: required(method.request_parameters.iter().filter(|_| checks_parameters)),
             models: checked
                 .map(|(content_type, name)| {
                     (content_type.to_ascii_lowercase(), shared.models.get(name, &schema))
@@ -220,8 +220,10 @@ impl CompiledMethod {
 
 /// The parameters that a method requires, in the order in which AWS lists them in errors: that of
 /// their full expressions.
-fn required(method: &Method) -> Vec<Required> {
-    let required = method.request_parameters.iter().filter(|(_, required)| **required);
+pub(super) fn required<'p>(
+    parameters: impl Iterator<Item = (&'p String, &'p bool)>,
+) -> Vec<Required> {
+    let required = parameters.filter(|(_, required)| **required);
     let source = |(expression, _): (&String, &bool)| {
         let source = Source::parse(expression, &Strings::new())?;
         let name = match &source {

@@ -125,6 +125,9 @@ impl<S, T: Document> Sources<'_, S, T> {
 struct Common<'a> {
     api: &'a ApiId,
     name: &'a StageName,
+    deployment: &'a DeploymentId,
+    variables: &'a Strings,
+    settings: Settings,
     is_traced: bool,
     monitoring: &'a Monitoring,
     access_log: Option<&'a rest::AccessLog>,
@@ -139,52 +142,20 @@ impl CompiledStage {
         sources: &Sources<'_, Stage, Snapshot>,
         carried_over: &mut CarriedOver,
     ) -> Result<Self, Error> {
-        let Sources { api, stage, upstream, .. } = *sources;
-        let tls = (upstream, sources.identity.as_ref());
-        let mut compile = |side,
-                           id: &DeploymentId,
-                           snapshot: &EncodedDocument<Snapshot>,
-                           variables| {
-            let inputs = Inputs {
-                deployment: id.clone(),
-                revision: snapshot.revision(),
-                origin: sources.origin,
-                variables,
-                settings: Settings::Methods(stage.method_settings.clone()),
-                certificate: sources.certificate,
-                cache: carried_over
-                    .cache_size(stage.canary.as_ref(), side)
-                    .map(|size| (size, side)),
-            };
-            carried_over.deployed(inputs, |carried_over, Inputs { variables, cache, .. }| {
-                let context = SideContext {
-                    api,
-                    stage: &stage.name,
-                    settings: &stage.method_settings,
-                    cached_as: cache.map(|(_, side)| side),
-                    deployment: id,
-                    variables,
-                };
-                Ok(compile_methods(&snapshot.read()?, sources.origin, &context, tls, carried_over))
-            })
-        };
-        let canary =
-            stage.canary.as_ref().zip(sources.canary.as_ref()).map(|(canary, snapshot)| {
-                let variables = overridden(&stage.variables, canary);
-                compile(Side::Canary, &canary.deployment, snapshot, variables)
-            });
-        let canary = canary.transpose()?;
-        let base = compile(Side::Base, &stage.deployment, &sources.base, stage.variables.clone())?;
+        let Sources { api, stage, .. } = *sources;
         let common = Common {
             api,
             name: &stage.name,
+            deployment: &stage.deployment,
+            variables: &stage.variables,
+            settings: Settings::Methods(stage.method_settings.clone()),
             is_traced: stage.method_settings.values().any(|setting| setting.data_trace_enabled),
             monitoring: &Monitoring::of_methods(api, stage),
             access_log: stage.access_log.as_ref(),
             canary: stage.canary.as_ref(),
             tags: &stage.tags,
         };
-        Ok(Self::of(&common, base, canary, carried_over))
+        Self::compile(sources, &common, compile_methods, carried_over)
     }
 
     /// Compiles a stage of an API of V2 in the same way. `deployment` is what it serves.
@@ -194,49 +165,53 @@ impl CompiledStage {
         carried_over: &mut CarriedOver,
     ) -> Result<Self, Error> {
         let Sources { api, stage, .. } = *sources;
-        let mut compile =
-            |side, id: &DeploymentId, snapshot: &EncodedDocument<http::Snapshot>, variables| {
-                let inputs = Inputs {
-                    deployment: id.clone(),
-                    revision: snapshot.revision(),
-                    origin: sources.origin,
-                    variables,
-                    settings: Settings::Routes(
-                        stage.default_route_settings.clone(),
-                        stage.route_settings.clone(),
-                        stage.cache(),
-                    ),
-                    certificate: sources.certificate,
-                    cache: carried_over
-                        .cache_size(stage.canary.as_ref(), side)
-                        .map(|size| (size, side)),
-                };
-                carried_over.deployed(inputs, |carried_over, inputs| {
-                    Ok(compile_routes(&snapshot.read()?, sources, inputs, carried_over))
-                })
-            };
-        let canary =
-            stage.canary.as_ref().zip(sources.canary.as_ref()).map(|(canary, snapshot)| {
-                compile(
-                    Side::Canary,
-                    &canary.deployment,
-                    snapshot,
-                    overridden(&stage.variables, canary),
-                )
-            });
-        let canary = canary.transpose()?;
-        let base = compile(Side::Base, deployment, &sources.base, stage.variables.clone())?;
         let settings = stage.route_settings.values().chain([&stage.default_route_settings]);
         let common = Common {
             api,
             name: &stage.name,
+            deployment,
+            variables: &stage.variables,
+            settings: Settings::Routes(
+                stage.default_route_settings.clone(),
+                stage.route_settings.clone(),
+                stage.cache(),
+            ),
             is_traced: settings.into_iter().any(RouteSettings::is_traced),
             monitoring: &Monitoring::of_routes(api, stage),
             access_log: stage.access_log.as_ref(),
             canary: stage.canary.as_ref(),
             tags: &stage.tags,
         };
-        Ok(Self::of(&common, base, canary, carried_over))
+        Self::compile(sources, &common, compile_routes, carried_over)
+    }
+
+    /// Compiles each side of a stage whose inputs have changed.
+    fn compile<S, T: Document>(
+        sources: &Sources<'_, S, T>,
+        common: &Common<'_>,
+        compile: fn(&T, &Sources<'_, S, T>, &Inputs, &mut CarriedOver) -> Deployed,
+        carried_over: &mut CarriedOver,
+    ) -> Result<Self, Error> {
+        let mut deploy = |side, id: &DeploymentId, snapshot: &EncodedDocument<T>, variables| {
+            let inputs = Inputs {
+                deployment: id.clone(),
+                revision: snapshot.revision(),
+                origin: sources.origin,
+                variables,
+                settings: common.settings.clone(),
+                certificate: sources.certificate,
+                cache: carried_over.cache_size(common.canary, side).map(|size| (size, side)),
+            };
+            carried_over.deployed(inputs, |carried_over, inputs| {
+                Ok(compile(&snapshot.read()?, sources, inputs, carried_over))
+            })
+        };
+        let canary = common.canary.zip(sources.canary.as_ref()).map(|(canary, snapshot)| {
+            deploy(Side::Canary, &canary.deployment, snapshot, overridden(common.variables, canary))
+        });
+        let canary = canary.transpose()?;
+        let base = deploy(Side::Base, common.deployment, &sources.base, common.variables.clone())?;
+        Ok(Self::of(common, base, canary, carried_over))
     }
 
     fn of(
@@ -245,7 +220,7 @@ impl CompiledStage {
         canary: Option<Arc<Deployed>>,
         carried_over: &mut CarriedOver,
     ) -> Self {
-        let Common { api, name, is_traced, monitoring, access_log, canary: settings, tags } =
+        let Common { api, name, is_traced, monitoring, access_log, canary: settings, tags, .. } =
             *common;
         let usage_identifier = usage_identifier(common, &base, canary.as_deref());
         let trial = settings.and_then(|canary| canary.trial.as_ref());
@@ -400,18 +375,27 @@ fn overridden(variables: &Strings, canary: &Canary) -> Strings {
 /// Compiles a deployment of a REST API for one side of a stage.
 fn compile_methods(
     snapshot: &Snapshot,
-    origin: BehaviorVersion,
-    context: &SideContext<'_>,
-    tls: (&Upstream, Option<&Identity>),
+    sources: &Sources<'_, Stage, Snapshot>,
+    inputs: &Inputs,
     carried_over: &mut CarriedOver,
 ) -> Deployed {
-    let SideContext { deployment, variables, .. } = *context;
+    let Sources { api, stage, origin, .. } = *sources;
+    let Inputs { deployment, variables, .. } = inputs;
+    let tls = (sources.upstream, sources.identity.as_ref());
+    let context = SideContext {
+        api,
+        stage: &stage.name,
+        settings: &stage.method_settings,
+        cached_as: inputs.cache.map(|(_, side)| side),
+        deployment,
+        variables,
+    };
     let cache = |authorizer: &CompiledAuthorizer| {
         Some(carried_over.permission_cache(deployment, authorizer))
     };
     let authorizers = authorizer::compile(snapshot, variables, cache);
     let staged = |resource: &SnapshotResource, method: &Method| {
-        carried_over.method_settings(context, resource, method)
+        carried_over.method_settings(&context, resource, method)
     };
     let behavior = snapshot.api.behavior_or(origin);
     Deployed::new(deployment.clone(), behavior, snapshot, variables, tls, authorizers, staged)

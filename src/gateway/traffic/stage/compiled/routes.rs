@@ -178,19 +178,9 @@ pub(super) fn model_text(snapshot: &Snapshot, name: &str) -> Option<String> {
     Some(snapshot.models.iter().find(|model| model.name == name)?.schema.clone())
 }
 
-/// The parameters that a route requires.
+/// The parameters that a route requires. Path parameters are not checked.
 pub(super) fn required(route: &Route) -> Vec<Required> {
-    let required = route.request_parameters.iter().flatten().filter(|(_, required)| **required);
-    let source = |(expression, _): (&String, &bool)| {
-        let source = Source::parse(expression, &Strings::new())?;
-        let (Source::Header(name)
-        | Source::HeaderAll(name)
-        | Source::Query(name)
-        | Source::QueryAll(name)) = &source
-        else {
-            return None;
-        };
-        Some(Required { name: name.clone(), source })
-    };
-    required.filter_map(source).collect()
+    let mut required = super::method::required(route.request_parameters.iter().flatten());
+    required.retain(|it| !matches!(it.source, Source::Path(_)));
+    required
 }
