@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use http::{Method, StatusCode};
 
 use super::state::Outcome;
-use crate::message::{Details, Head, Refusal, Request};
+use crate::message::{Head, Refusal, Request};
 use crate::stage::{BasePaths, CompiledMethod, CompiledStage, Deployed, Directory, Side};
 use turnpike_mapping::parameters::Source;
 use turnpike_mapping::path;
@@ -111,6 +111,5 @@ fn too_many() -> Refusal {
 
 fn ambiguous(other: String) -> Refusal {
     let reason = format!("the request is ambiguous: a backend could take it for {other}");
-    let refusal = Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request");
-    Refusal::from(Details { reason: Cow::Owned(reason), ..refusal.into_details() })
+    Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request").because(reason)
 }

@@ -1,6 +1,5 @@
 //! The stage's response cache, between method request and integration request.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use http::{HeaderValue, Method, StatusCode};
@@ -12,11 +11,11 @@ use super::monitoring::trial;
 use super::state::{Accepted, Context, Outcome, Routed};
 use super::transform::sources::Sources;
 use crate::authorizer::decide;
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use crate::stage::{CachePolicy, CachedResponse, Lookup, MAX_CACHED_BODY, Side};
 use turnpike_http::{Body, FieldValue, Known, MAX_UNCOUNTED, Reply, memory};
 use turnpike_mapping::parameters::Source;
-use turnpike_model::rest::{GatewayResponseType, UnauthorizedCacheControl};
+use turnpike_model::rest::UnauthorizedCacheControl;
 
 /// Warning for callers who may not invalidate the cache, and whose `Cache-Control` was ignored.
 const IGNORED: HeaderValue = HeaderValue::from_static(
@@ -230,12 +229,8 @@ fn may_invalidate(routed: &Routed, context: &Context) -> bool {
 
 /// Refuses to invalidate a cache entry: that takes a permission.
 fn unauthorized() -> Refusal {
-    Refusal::from(Details {
-        response: Some(GatewayResponseType::AccessDenied),
-        status: StatusCode::FORBIDDEN,
-        error_type: "AccessDeniedException",
-        message: Cow::Borrowed("User is not authorized to access this resource"),
-        reason: Cow::Borrowed("the caller is not allowed to invalidate the cached response"),
-        validation: None,
-    })
+    super::access::denied(
+        "User is not authorized to access this resource",
+        "the caller is not allowed to invalidate the cached response",
+    )
 }

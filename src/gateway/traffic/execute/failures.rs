@@ -6,11 +6,10 @@ use http::StatusCode;
 
 use crate::execute::state::Context;
 use crate::integration::lambda;
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use crate::stage::Rights;
 use turnpike_http::BodyError;
 use turnpike_http::client::{describe_tls_failure, http1};
-use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::failures::Cause;
 
 /// The refusal for a response whose body can't be read.
@@ -55,14 +54,10 @@ pub(crate) fn refuse(error: http1::Error) -> Refusal {
             "Execution failed due to a network error communicating with endpoint: {source}"
         ))
         .caused_by(network_cause(&source)),
-        http1::Error::Malformed(what) => Refusal::from(Details {
-            response: Some(GatewayResponseType::IntegrationFailure),
-            status: StatusCode::BAD_GATEWAY,
-            ..Refusal::configuration(format_args!(
-                "the endpoint's response is not valid HTTP/1.1: {what}"
-            ))
-            .into_details()
-        })
+        http1::Error::Malformed(what) => Refusal::configuration(format_args!(
+            "the endpoint's response is not valid HTTP/1.1: {what}"
+        ))
+        .into_bad_gateway()
         .caused_by(Cause::MalformedResponse),
         http1::Error::Timeout(_) => Refusal::timeout(),
         http1::Error::RequestBody(error) => Refusal::body(error),
@@ -71,12 +66,12 @@ pub(crate) fn refuse(error: http1::Error) -> Refusal {
         http1::Error::Overloaded(..) => {
             Refusal::busy(error.to_string()).caused_by(Cause::Overloaded)
         }
-        http1::Error::CallerLeft => Refusal::from(Details {
-            response: None,
-            status: StatusCode::from_u16(Refusal::CALLER_LEFT).unwrap_or(StatusCode::BAD_REQUEST),
-            reason: error.to_string().into(),
-            ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Client Closed Request").into_details()
-        }),
+        http1::Error::CallerLeft => Refusal::bad_request(
+            StatusCode::from_u16(Refusal::CALLER_LEFT).unwrap_or(StatusCode::BAD_REQUEST),
+            "Client Closed Request",
+        )
+        .of_type(None)
+        .because(error.to_string()),
     }
 }
 
@@ -88,10 +83,10 @@ pub(crate) fn denied(reason: impl std::fmt::Display) -> Refusal {
 /// The refusal for an invocation that could not be sent.
 pub(crate) fn refused(error: lambda::Error) -> Refusal {
     match error {
-        lambda::Error::TooLong(_) => Refusal::from(Details {
-            reason: error.to_string().into(),
-            ..Refusal::bad_request(StatusCode::PAYLOAD_TOO_LARGE, "Request Too Long").into_details()
-        }),
+        lambda::Error::TooLong(_) => {
+            Refusal::bad_request(StatusCode::PAYLOAD_TOO_LARGE, "Request Too Long")
+                .because(error.to_string())
+        }
         lambda::Error::Aws(error) => denied(error),
         lambda::Error::Denied(_) => denied(error),
         lambda::Error::Call(error) => refuse(error),

@@ -1,6 +1,5 @@
 //! Validates a request against the method request: first its parameters, then its body.
 
-use std::borrow::Cow;
 use std::rc::Rc;
 
 use http::StatusCode;
@@ -11,7 +10,7 @@ use super::monitoring::log_lines;
 use super::state::{Accepted, Admitted, Context, Outcome};
 use super::transform::sources::Sources;
 use super::validation::validate;
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use turnpike_http::{Body, Known};
 use turnpike_model::rest::GatewayResponseType;
 
@@ -67,12 +66,8 @@ pub(super) fn check_parameters(context: &Context) -> Result<(), Refusal> {
         return Ok(());
     }
     let message = format!("Missing required request parameters: [{}]", missing.join(", "));
-    Err(Refusal::from(Details {
-        response: Some(GatewayResponseType::BadRequestParameters),
-        message: Cow::Owned(message.clone()),
-        reason: Cow::Owned(message),
-        ..Refusal::bad_request(StatusCode::BAD_REQUEST, "").into_details()
-    }))
+    Err(Refusal::bad_request(StatusCode::BAD_REQUEST, message)
+        .of_type(GatewayResponseType::BadRequestParameters))
 }
 
 /// Refuses a body that does not fit the model for its content type. Callers don't learn what is
@@ -87,10 +82,5 @@ fn accept_body(problems: &[String], context: &Context) -> Result<(), Refusal> {
     let reason = format!(
         "Request body does not match model schema for content type {media_type}: {problems}"
     );
-    Err(Refusal::from(Details {
-        response: Some(GatewayResponseType::BadRequestBody),
-        reason: Cow::Owned(reason),
-        validation: Some(problems),
-        ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Invalid request body").into_details()
-    }))
+    Err(Refusal::invalid_body("Invalid request body", reason, problems))
 }

@@ -64,9 +64,16 @@ impl Refusal {
     /// The status of a request whose caller has left, as in nginx's logs.
     pub const CALLER_LEFT: u16 = 499;
 
-    /// What it says, to make another one of.
-    pub fn into_details(self) -> Details {
-        self.0.0
+    /// Replaces the type of gateway response.
+    pub(crate) fn of_type(mut self, response: impl Into<Option<GatewayResponseType>>) -> Self {
+        self.0.0.response = response.into();
+        self
+    }
+
+    /// Replaces the reason for the operator.
+    pub(crate) fn because(mut self, reason: impl Into<Cow<'static, str>>) -> Self {
+        self.0.0.reason = reason.into();
+        self
     }
 
     /// Replaces the status and the message for the caller.
@@ -156,6 +163,12 @@ impl Refusal {
         })
     }
 
+    /// Turns a configuration error into a failure of the integration: 502.
+    pub(crate) fn into_bad_gateway(mut self) -> Self {
+        self.0.0.status = StatusCode::BAD_GATEWAY;
+        self.of_type(GatewayResponseType::IntegrationFailure)
+    }
+
     /// An unknown API or stage: 403 `Forbidden`.
     pub fn forbidden(reason: impl Into<Cow<'static, str>>) -> Self {
         Self::from(Details {
@@ -170,8 +183,7 @@ impl Refusal {
 
     /// A request that a web ACL has blocked: 403 `Forbidden`, unless the rule has its own response.
     pub(crate) fn filtered(reason: String, custom: Option<Arc<CustomResponse>>) -> Self {
-        let mut refusal = Self::forbidden(reason);
-        refusal.0.0.response = Some(GatewayResponseType::WafFiltered);
+        let mut refusal = Self::forbidden(reason).of_type(GatewayResponseType::WafFiltered);
         refusal.0.0.status = custom.as_ref().map_or(StatusCode::FORBIDDEN, |it| it.status);
         refusal.0.1.custom = custom;
         refusal
@@ -184,21 +196,45 @@ impl Refusal {
 
     /// An unknown stage or route of an HTTP API: 404.
     pub fn not_found(reason: &'static str) -> Self {
-        Self::from(Details {
-            response: Some(GatewayResponseType::ResourceNotFound),
-            reason: Cow::Borrowed(reason),
-            ..Self::bad_request(StatusCode::NOT_FOUND, "Not Found").into_details()
-        })
+        Self::bad_request(StatusCode::NOT_FOUND, "Not Found")
+            .of_type(GatewayResponseType::ResourceNotFound)
+            .because(reason)
     }
 
     /// An invalid request, with a message that says why.
-    pub fn bad_request(status: StatusCode, message: &'static str) -> Self {
+    pub fn bad_request(status: StatusCode, message: impl Into<Cow<'static, str>>) -> Self {
+        let message = message.into();
         Self::from(Details {
             response: Some(GatewayResponseType::Default4xx),
             status,
             error_type: "BadRequestException",
-            message: Cow::Borrowed(message),
-            reason: Cow::Borrowed(message),
+            message: message.clone(),
+            reason: message,
+            validation: None,
+        })
+    }
+
+    /// A body that does not match its model: 400. `problems` are the validator's errors.
+    pub(crate) fn invalid_body(message: &'static str, reason: String, problems: String) -> Self {
+        let mut refusal = Self::bad_request(StatusCode::BAD_REQUEST, message).because(reason);
+        refusal.0.0.validation = Some(problems);
+        refusal.of_type(GatewayResponseType::BadRequestBody)
+    }
+
+    /// A body whose media type or encoding is not accepted: 415.
+    pub(crate) fn unsupported_media() -> Self {
+        Self::bad_request(StatusCode::UNSUPPORTED_MEDIA_TYPE, "Unsupported Media Type")
+            .of_type(GatewayResponseType::UnsupportedMediaType)
+    }
+
+    /// A throttled request: 429.
+    pub(crate) fn throttled(reason: impl Into<Cow<'static, str>>) -> Self {
+        Self::from(Details {
+            response: Some(GatewayResponseType::Throttled),
+            status: StatusCode::TOO_MANY_REQUESTS,
+            error_type: "TooManyRequestsException",
+            message: Cow::Borrowed("Too Many Requests"),
+            reason: reason.into(),
             validation: None,
         })
     }

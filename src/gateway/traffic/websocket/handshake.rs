@@ -1,6 +1,5 @@
 //! The opening handshake (RFC 6455, 4.2): checks the client's request and makes the response.
 
-use std::borrow::Cow;
 use std::time::{Duration, UNIX_EPOCH};
 
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
@@ -8,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use http::{Method, StatusCode};
 
-use crate::message::{Details, Head, Refusal};
+use crate::message::{Head, Refusal};
 use turnpike_http::{Headers, Known};
 
 /// GUID that is appended to a client's key before it is hashed (RFC 6455, 1.3).
@@ -26,12 +25,7 @@ pub fn is_upgrade(head: &Head) -> bool {
 /// Checks a handshake. Returns the value of `Sec-WebSocket-Accept`, or why the connection is
 /// refused.
 pub(super) fn check(head: &Head) -> Result<String, Refusal> {
-    let bad = |reason| {
-        Refusal::from(Details {
-            reason: Cow::Borrowed(reason),
-            ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request").into_details()
-        })
-    };
+    let bad = |reason| Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request").because(reason);
     if head.method != Method::GET {
         return Err(bad("a WebSocket handshake must use the GET method"));
     }
@@ -39,10 +33,8 @@ pub(super) fn check(head: &Head) -> Result<String, Refusal> {
         return Err(bad("the Connection header does not contain upgrade"));
     }
     if single_value(head, Known::WebSocketVersion) != Some(VERSION) {
-        return Err(Refusal::from(Details {
-            reason: Cow::Borrowed("Sec-WebSocket-Version must be 13"),
-            ..Refusal::bad_request(StatusCode::UPGRADE_REQUIRED, "Upgrade Required").into_details()
-        }));
+        return Err(Refusal::bad_request(StatusCode::UPGRADE_REQUIRED, "Upgrade Required")
+            .because("Sec-WebSocket-Version must be 13"));
     }
     let key = single_value(head, Known::WebSocketKey).unwrap_or_default();
     match BASE64.decode(key) {

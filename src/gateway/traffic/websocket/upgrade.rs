@@ -1,11 +1,9 @@
 //! Turns an HTTP request into a WebSocket connection: checks the handshake and the limits, runs
 //! `$connect`, and starts the connection's actor.
 
-use std::borrow::Cow;
 use std::rc::Rc;
 use std::time::Duration;
 
-use http::StatusCode;
 use rustix::net::sockopt::{
     set_socket_keepalive, set_tcp_keepcnt, set_tcp_keepidle, set_tcp_keepintvl,
 };
@@ -18,11 +16,10 @@ use super::limits::Limits;
 use super::registry::Registry;
 use crate::execute::Execute;
 use crate::execute::socket::Connected;
-use crate::message::{Details, Refusal, Request};
+use crate::message::{Refusal, Request};
 use turnpike_http::Reply;
 use turnpike_http::client_stream::ClientStream;
 use turnpike_model::connection::ConnectionId;
-use turnpike_model::rest::GatewayResponseType;
 
 /// Time without a packet from the client after which the kernel sends keepalive probes.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
@@ -65,7 +62,8 @@ impl Upgrader {
             Err(refusal) => (None, Err(refusal)),
         };
         let rate = async {
-            let exceeded = || too_many("the limit of new connections per second was exceeded");
+            let exceeded =
+                || Refusal::throttled("the limit of new connections per second was exceeded");
             self.limiter.is_within_rate().await.then_some(()).ok_or_else(exceeded)
         };
         let connected = self.context.execute.connect_within(request, id, handshake, rate).await?;
@@ -79,14 +77,16 @@ impl Upgrader {
     /// connection's holdings.
     fn check(&self, request: &Request) -> Result<(String, Holdings), Refusal> {
         if self.registry.is_draining() {
-            return Err(unavailable("the node is draining or stopping"));
+            return Err(Refusal::busy("the node is draining or stopping"));
         }
         let permit = self.limiter.acquire(&self.context.limits).map_err(|limit| match limit {
-            LimitExceeded::Connections => unavailable("the node has reached its connection limit"),
-            LimitExceeded::Pending => too_many("too many connections are being opened"),
+            LimitExceeded::Connections => {
+                Refusal::busy("the node has reached its connection limit")
+            }
+            LimitExceeded::Pending => Refusal::throttled("too many connections are being opened"),
         })?;
         let holdings = Holdings::new(permit, request.holder(), request.client.is_some())
-            .ok_or_else(|| unavailable("the memory limit for callers has been reached"))?;
+            .ok_or_else(|| Refusal::busy("the memory limit for callers has been reached"))?;
         Ok((handshake::check(request)?, holdings))
     }
 }
@@ -123,23 +123,4 @@ fn set_options(socket: &TcpStream) -> std::io::Result<()> {
     set_tcp_keepintvl(socket, KEEPALIVE_INTERVAL)?;
     set_tcp_keepcnt(socket, KEEPALIVE_PROBES)?;
     Ok(())
-}
-
-fn too_many(reason: &'static str) -> Refusal {
-    Refusal::from(Details {
-        response: Some(GatewayResponseType::Throttled),
-        error_type: "TooManyRequestsException",
-        reason: Cow::Borrowed(reason),
-        ..Refusal::bad_request(StatusCode::TOO_MANY_REQUESTS, "Too Many Requests").into_details()
-    })
-}
-
-fn unavailable(reason: &'static str) -> Refusal {
-    Refusal::from(Details {
-        response: Some(GatewayResponseType::Default5xx),
-        error_type: "ServiceUnavailableException",
-        reason: Cow::Borrowed(reason),
-        ..Refusal::bad_request(StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable")
-            .into_details()
-    })
 }

@@ -6,11 +6,9 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use http::StatusCode;
-
 use crate::authorizer::Permission;
 use crate::execute::state::{Admitted, Keyed, Outcome};
-use crate::message::{Details, Head, Refusal};
+use crate::message::{Head, Refusal};
 use crate::stage::{CompiledMethod, CompiledStage};
 use crate::usage::{KeyAccess, KeyCache};
 use turnpike_http::Known;
@@ -137,12 +135,5 @@ fn unreadable(error: turnpike_catalog::Error) -> Refusal {
 
 /// The refusal of a request without a valid API key.
 pub(crate) fn forbidden(reason: impl Into<Cow<'static, str>>) -> Refusal {
-    Refusal::from(Details {
-        response: Some(GatewayResponseType::InvalidApiKey),
-        status: StatusCode::FORBIDDEN,
-        error_type: "ForbiddenException",
-        message: Cow::Borrowed("Forbidden"),
-        reason: reason.into(),
-        validation: None,
-    })
+    Refusal::forbidden(reason).of_type(GatewayResponseType::InvalidApiKey)
 }

@@ -204,13 +204,17 @@ fn refused(denied: &Denied) -> Refusal {
     })
 }
 
-fn denied(message: &'static str, reason: String) -> Refusal {
+/// The refusal of a caller who lacks a permission.
+pub(super) fn denied(
+    message: impl Into<Cow<'static, str>>,
+    reason: impl Into<Cow<'static, str>>,
+) -> Refusal {
     Refusal::from(Details {
         response: Some(GatewayResponseType::AccessDenied),
         status: StatusCode::FORBIDDEN,
         error_type: "AccessDeniedException",
-        message: Cow::Borrowed(message),
-        reason: Cow::Owned(reason),
+        message: message.into(),
+        reason: reason.into(),
         validation: None,
     })
 }

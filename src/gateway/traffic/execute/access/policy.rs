@@ -2,7 +2,7 @@
 
 use crate::execute::state::Context;
 use crate::message::Refusal;
-use turnpike_identity::policy::{AccessRequest, Decision, Policy, ResourcePolicy, StatementId};
+use turnpike_identity::policy::{AccessRequest, Decision, Policy, StatementId};
 use turnpike_model::arn;
 
 /// Maximum length of the ARN of a method with authorization, in bytes: AWS's limit.
@@ -40,23 +40,21 @@ pub(super) fn check_length(context: &Context, path: &str) -> Result<(), Refusal>
     Ok(())
 }
 
-/// Evaluates a policy for a request.
-pub(crate) fn decide(policy: &Policy, context: &Context, arn: &str) -> Decision {
+/// Passes a request to `evaluate` in the form that policies decide on.
+#[inline]
+pub(super) fn ask<T>(
+    context: &Context,
+    arn: &str,
+    evaluate: impl FnOnce(&AccessRequest<'_>) -> T,
+) -> T {
     let also_in = Some(context.cluster_region());
     let context = |key: &str| context.condition(key).into_iter().collect();
-    policy.decide(&AccessRequest { action: INVOKE, resource: arn, also_in, context: &context })
+    evaluate(&AccessRequest { action: INVOKE, resource: arn, also_in, context: &context })
 }
 
-/// Evaluates an API's resource policy for a request of a caller without credentials.
-pub(super) fn decide_anonymous(policy: &ResourcePolicy, context: &Context, arn: &str) -> Decision {
-    let also_in = Some(context.cluster_region());
-    let context = |key: &str| context.condition(key).into_iter().collect();
-    policy.decide_anonymous(&AccessRequest {
-        action: INVOKE,
-        resource: arn,
-        also_in,
-        context: &context,
-    })
+/// Evaluates a policy for a request.
+pub(crate) fn decide(policy: &Policy, context: &Context, arn: &str) -> Decision {
+    ask(context, arn, |request| policy.decide(request))
 }
 
 /// The end of an explanation that names the statement which `find` says has decided. It evaluates
@@ -66,9 +64,7 @@ pub(super) fn deciding<'p>(
     arn: &str,
     find: impl FnOnce(&AccessRequest<'_>) -> Option<&'p StatementId>,
 ) -> String {
-    let also_in = Some(context.cluster_region());
-    let context = |key: &str| context.condition(key).into_iter().collect();
-    naming(find(&AccessRequest { action: INVOKE, resource: arn, also_in, context: &context }))
+    naming(ask(context, arn, find))
 }
 
 /// The end of an explanation that names a statement; empty without one.

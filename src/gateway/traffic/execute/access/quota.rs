@@ -7,7 +7,6 @@ use std::sync::Arc;
 use http::StatusCode;
 
 use super::api_key::forbidden;
-use super::throttle::too_many;
 use crate::execute::state::{Admitted, Keyed, Outcome};
 use crate::message::{Details, Refusal};
 use crate::usage::{Denied, KeyAccess, KeyCache};
@@ -75,9 +74,9 @@ fn conclude(
         Err(Denied::Gone) => {
             Err(forbidden("the API key has just left its usage plan, or the plan was deleted"))
         }
-        Err(Denied::Unknown) => Err(too_many(Cow::Borrowed(
-            "timed out while checking the remaining quota with the cluster",
-        ))),
+        Err(Denied::Unknown) => {
+            Err(Refusal::throttled("timed out while checking the remaining quota with the cluster"))
+        }
     }
 }
 

@@ -1,11 +1,9 @@
 //! Evaluates the API's resource policy, by itself or together with the policy of an authorizer
 //! (docs/internals/aws/authorization.md#resource-policies).
 
-use std::borrow::Cow;
-
 use super::{denied, policy};
 use crate::execute::state::{Context, Outcome, Routed};
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use crate::stage::Side;
 use turnpike_identity::policy::{AccessRequest, Asker, Decision, ResourcePolicy};
 use turnpike_model::arn;
@@ -79,7 +77,7 @@ pub(super) fn evaluate(routed: &Routed, outcome: &mut Outcome) -> Result<Verdict
     if is_private {
         check_domain_name(Asker::Anonymous, outcome)?;
     }
-    match policy::decide_anonymous(policy, outcome.context(), arn) {
+    match policy::ask(outcome.context(), arn, |it| policy.decide_anonymous(it)) {
         Decision::Allowed => Ok(Verdict::Allowed),
         Decision::ExplicitDeny => {
             let statement = policy::deciding(outcome.context(), arn, |it| policy.deciding(it));
@@ -184,5 +182,5 @@ fn refusal_of(who: &str, arn: &str, how: &str, reason: String) -> Refusal {
     let message = format!(
         "User: {who} is not authorized to perform: execute-api:Invoke on resource: {arn}{how}"
     );
-    Refusal::from(Details { message: Cow::Owned(message), ..denied("", reason).into_details() })
+    denied(message, reason)
 }

@@ -202,7 +202,7 @@ fn unauthorized(caller: &KnownCaller, resource: &str, ruling: &Ruling) -> Refusa
         arn::masked(resource)
     );
     let reason = refusal_reason(caller, resource, ruling);
-    Refusal::from(Details { message: Cow::Owned(message), ..denied("", reason).into_details() })
+    denied(message, reason)
 }
 
 fn refusal_reason(caller: &KnownCaller, resource: &str, ruling: &Ruling) -> String {

@@ -1,14 +1,9 @@
 //! Throttling, first by the API key's usage plan, then by the stage's limits for the method.
 
-use std::borrow::Cow;
-
-use http::StatusCode;
-
 use crate::execute::state::{Context, Keyed, Outcome};
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use crate::stage::CompiledMethod;
 use crate::usage::{Exceeded, KeyAccess};
-use turnpike_model::rest::GatewayResponseType;
 
 /// Takes a token from the plan's bucket, then one from the stage's. Source:
 /// docs/internals/aws/requests.md#throttling.
@@ -42,7 +37,7 @@ pub(crate) async fn pass_key(
 ) -> Result<(), Refusal> {
     let passed = key.pass(&method.resource_path, method.verb).await;
     passed.map_err(|Exceeded { rate, burst }| {
-        too_many(exceeded(method, outcome.context(), rate, burst).into())
+        Refusal::throttled(exceeded(method, outcome.context(), rate, burst))
     })
 }
 
@@ -64,7 +59,7 @@ pub(crate) async fn pass_stage(
         true => format!("Account throttle limit exceeded. Limit: {rate:.2} Burst: {burst}"),
         false => exceeded(method, outcome.context(), rate, burst),
     };
-    Err(too_many(reason.into()))
+    Err(Refusal::throttled(reason))
 }
 
 fn exceeded(method: &CompiledMethod, context: &Context, rate: f64, burst: i64) -> String {
@@ -75,16 +70,4 @@ fn exceeded(method: &CompiledMethod, context: &Context, rate: f64, burst: i64) -
         method.resource,
         context.head().method,
     )
-}
-
-/// The refusal of a throttled request.
-pub(crate) fn too_many(reason: Cow<'static, str>) -> Refusal {
-    Refusal::from(Details {
-        response: Some(GatewayResponseType::Throttled),
-        status: StatusCode::TOO_MANY_REQUESTS,
-        error_type: "TooManyRequestsException",
-        message: Cow::Borrowed("Too Many Requests"),
-        reason,
-        validation: None,
-    })
 }

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use super::api_key::{self, forbidden};
-use super::throttle::too_many;
 use crate::authorizer::Claims;
 use crate::execute::state::{Admitted, Context, Keyed, Outcome};
 use crate::message::Refusal;
@@ -43,7 +42,7 @@ pub(crate) async fn identify(
     }
     let holder = Holder { value: &value, api: &stage.api, stage: &stage.name };
     let key = key_cache.access_of_holder(holder).await.map_err(|error| match error {
-        NotEnrolled::Busy | NotEnrolled::Catalog(_) => too_many(error.to_string().into()),
+        NotEnrolled::Busy | NotEnrolled::Catalog(_) => Refusal::throttled(error.to_string()),
         _ => forbidden(error.to_string()),
     })?;
     outcome.context_mut().key = Some(Arc::clone(&key));

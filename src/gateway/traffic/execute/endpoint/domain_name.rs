@@ -7,7 +7,7 @@ use http::StatusCode;
 use super::address::{Address, of_host, of_other};
 use super::target;
 use crate::execute::state::{Context, Form};
-use crate::message::{Details, Refusal, Request, TlsClient};
+use crate::message::{Refusal, Request, TlsClient};
 use crate::stage::{BasePaths, CompiledStage, Destination, DomainNames, Side};
 use turnpike_observe::per_thread::Local;
 
@@ -115,11 +115,7 @@ fn misdirected(client: Option<&TlsClient>) -> Refusal {
          mutual TLS or strict access mode",
     );
     match client.is_some_and(TlsClient::shares_connections) {
-        true => Refusal::from(Details {
-            status: StatusCode::MISDIRECTED_REQUEST,
-            message: Cow::Borrowed("Misdirected Request"),
-            ..refusal.into_details()
-        }),
+        true => refusal.reworded(StatusCode::MISDIRECTED_REQUEST, "Misdirected Request"),
         false => refusal,
     }
 }

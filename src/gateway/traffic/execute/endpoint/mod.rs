@@ -5,7 +5,6 @@ pub mod address;
 pub(crate) mod domain_name;
 mod target;
 
-use std::borrow::Cow;
 use std::rc::Rc;
 
 use http::StatusCode;
@@ -14,7 +13,7 @@ use super::ambiguity;
 use super::backends::Limits;
 use super::monitoring::trial;
 use super::state::{ApiKind, Context, Form, Located, Outcome};
-use crate::message::{Details, Refusal, Request};
+use crate::message::{Refusal, Request};
 use crate::stage::{CompiledStage, Directory, Side};
 use address::Address;
 use turnpike_http::Known;
@@ -209,15 +208,8 @@ fn check_form(limits: &Limits, request: &Request) -> Result<(), Refusal> {
 pub(super) fn of_methods(located: &Located) -> Result<(), Refusal> {
     match located.stage.base.routes {
         None => Ok(()),
-        Some(_) => Err(Refusal::from(Details {
-            response: None,
-            status: StatusCode::UPGRADE_REQUIRED,
-            error_type: "BadRequestException",
-            message: Cow::Borrowed("Upgrade Required"),
-            reason: Cow::Borrowed(
-                "the API is a WebSocket API, but the request is not a WebSocket handshake",
-            ),
-            validation: None,
-        })),
+        Some(_) => Err(Refusal::bad_request(StatusCode::UPGRADE_REQUIRED, "Upgrade Required")
+            .of_type(None)
+            .because("the API is a WebSocket API, but the request is not a WebSocket handshake")),
     }
 }

@@ -5,10 +5,9 @@ use http::StatusCode;
 
 use crate::execute::state::Outcome;
 use crate::integration::lambda::FUNCTION_ERROR;
-use crate::message::{Details, Refusal, members};
+use crate::message::{Refusal, members};
 use turnpike_http::Headers;
 use turnpike_http::client::http1;
-use turnpike_model::rest::GatewayResponseType;
 use turnpike_model::rest::behavior::Difference;
 use turnpike_observe::execution_log::Line;
 use turnpike_observe::failures::Cause;
@@ -38,17 +37,11 @@ pub(crate) fn answered(
         ),
         false => format!("Lambda Customer Function Error:{message}"),
     };
-    Err(Refusal::from(Details {
-        response: Some(GatewayResponseType::IntegrationFailure),
-        status: StatusCode::BAD_GATEWAY,
-        reason: format!(
-            "Lambda execution failed with status {} due to customer function error: {message}. Lambda request id: {id}",
-            answer.status.as_u16(),
-        )
-        .into(),
-        ..Refusal::configuration("").into_details()
-    })
-    .logged_as(logged))
+    let reason = format!(
+        "Lambda execution failed with status {} due to customer function error: {message}. Lambda request id: {id}",
+        answer.status.as_u16(),
+    );
+    Err(Refusal::configuration("").into_bad_gateway().because(reason).logged_as(logged))
 }
 
 /// Logs that Lambda rejected an invocation, and returns the refusal.
@@ -80,14 +73,11 @@ fn failed(status: StatusCode, payload: &[u8]) -> Refusal {
         StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => {
             Refusal::configuration("Invalid permissions on Lambda function")
         }
-        StatusCode::PAYLOAD_TOO_LARGE => Refusal::from(Details {
-            reason: format!(
-                "Execution failed due to configuration error: {}",
-                lambda_message(status, payload)
-            )
-            .into(),
-            ..Refusal::bad_request(StatusCode::PAYLOAD_TOO_LARGE, "Request Too Long").into_details()
-        }),
+        StatusCode::PAYLOAD_TOO_LARGE => {
+            let message = lambda_message(status, payload);
+            Refusal::bad_request(status, "Request Too Long")
+                .because(format!("Execution failed due to configuration error: {message}"))
+        }
         _ => rejected(status, lambda_message(status, payload)),
     }
 }
@@ -100,11 +90,7 @@ fn rejected(status: StatusCode, message: String) -> Refusal {
     if status != StatusCode::BAD_REQUEST || !is_about_tenant {
         return Refusal::configuration(message);
     }
-    Refusal::from(Details {
-        message: message.clone().into(),
-        reason: message.into(),
-        ..Refusal::bad_request(status, "").into_details()
-    })
+    Refusal::bad_request(status, message)
 }
 
 /// The request ID that Lambda assigned.

@@ -4,17 +4,16 @@ use std::borrow::Cow;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use http::StatusCode;
 
 use crate::execute::rendering::render;
 use crate::execute::state::{Context, Overrides};
 use crate::execute::transform::content::{self, Content};
 use crate::execute::transform::selecting;
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use crate::stage::{Chosen, TemplateChoice};
 use turnpike_http::Known;
 use turnpike_mapping::document::Document;
-use turnpike_model::rest::{ContentHandling, GatewayResponseType};
+use turnpike_model::rest::ContentHandling;
 
 /// Converts the body as content handling says.
 pub(super) fn convert(
@@ -45,10 +44,6 @@ pub(super) async fn transform<'t>(
             rendered.map(Some).map_err(|failure| failure.refusal("request"))
         }
         Chosen::Passes => Ok(None),
-        Chosen::Refused => Err(Refusal::from(Details {
-            response: Some(GatewayResponseType::UnsupportedMediaType),
-            ..Refusal::bad_request(StatusCode::UNSUPPORTED_MEDIA_TYPE, "Unsupported Media Type")
-                .into_details()
-        })),
+        Chosen::Refused => Err(Refusal::unsupported_media()),
     }
 }

@@ -13,7 +13,7 @@ use crate::execute::offload;
 use crate::execute::state::{Context, Outcome, Routed};
 use crate::execute::transform::content;
 use crate::integration::lambda::{Invocation, MAX_PAYLOAD, Wish};
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use crate::stage::{CompiledLambda, CompiledMethod, HttpTarget, TargetKind};
 use turnpike_http::Body;
 use turnpike_model::arn;
@@ -87,13 +87,10 @@ fn check(compiled: &CompiledLambda) -> Result<(), Refusal> {
         return Err(Refusal::configuration(format_args!("{} header already present", header.0)));
     }
     if !compiled.is_post {
-        return Err(Refusal::from(Details {
-            response: Some(GatewayResponseType::IntegrationFailure),
-            ..Refusal::configuration(
-                "the integration's HTTP method must be POST to invoke a function",
-            )
-            .into_details()
-        }));
+        return Err(Refusal::configuration(
+            "the integration's HTTP method must be POST to invoke a function",
+        )
+        .of_type(GatewayResponseType::IntegrationFailure));
     }
     Ok(())
 }

@@ -12,10 +12,9 @@ use serde_json::{Map, Value};
 
 use crate::execute::offload;
 use crate::execute::state::{Author, Context, Mapped};
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use turnpike_http::{Body, FieldValue, Headers, Known, Name};
 use turnpike_model::json::scalar;
-use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::failures::Cause;
 
 /// Separates the head of a streamed response from its body.
@@ -39,10 +38,9 @@ pub(crate) struct Malformed;
 
 impl From<Malformed> for Refusal {
     fn from(malformed: Malformed) -> Self {
-        let response = Some(GatewayResponseType::IntegrationFailure);
-        let reason = malformed.to_string().into();
-        let status = StatusCode::BAD_GATEWAY;
-        Self::from(Details { response, status, reason, ..Self::configuration("").into_details() })
+        Self::configuration("")
+            .because(malformed.to_string())
+            .into_bad_gateway()
             .caused_by(Cause::MalformedResponse)
     }
 }

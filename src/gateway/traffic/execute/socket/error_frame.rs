@@ -42,22 +42,18 @@ fn message(refusal: &Refusal) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::execute::throttle::too_many;
-    use crate::message::Details;
 
     #[test]
     fn senders_are_told_as_much_as_at_aws() {
-        let invalid = Refusal::from(Details {
-            response: Some(GatewayResponseType::BadRequestBody),
-            ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Invalid request body").into_details()
-        });
+        let invalid = Refusal::bad_request(StatusCode::BAD_REQUEST, "Invalid request body")
+            .of_type(GatewayResponseType::BadRequestBody);
         for (refusal, expected) in [
             (Refusal::forbidden("no route"), "Forbidden"),
             (Refusal::configuration("a secret reason"), "Internal server error"),
             (Refusal::network("a secret reason"), "Internal server error"),
             (Refusal::timeout(), "Endpoint request timed out"),
             (invalid, "Bad request body"),
-            (too_many("a reason".into()), "Too Many Requests"),
+            (Refusal::throttled("a reason"), "Too Many Requests"),
             (
                 Refusal::bad_request(StatusCode::PAYLOAD_TOO_LARGE, "Request Too Long"),
                 "Request Too Long",

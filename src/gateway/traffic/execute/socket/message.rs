@@ -21,12 +21,11 @@ use crate::execute::state::{Author, Connection, EventKind, Outcome, SocketEvent}
 use crate::execute::transform::selecting::of_event;
 use crate::execute::{offload, validation};
 use crate::ids;
-use crate::message::{Details, Refusal, Request};
+use crate::message::{Refusal, Request};
 use crate::stage::{CompiledRoute, Routes};
 use turnpike_http::memory;
 use turnpike_mapping::brief;
 use turnpike_mapping::document::{Document, Unread};
-use turnpike_model::rest::GatewayResponseType;
 
 /// A whole message, from or to a client.
 #[derive(Clone, Debug, PartialEq)]
@@ -209,12 +208,8 @@ async fn validate(route: &CompiledRoute, outcome: &mut Outcome) -> Result<(), Re
         return Ok(());
     }
     let problems = format!("[{}]", problems.join(", "));
-    Err(Refusal::from(Details {
-        response: Some(GatewayResponseType::BadRequestBody),
-        reason: Cow::Owned(format!("Request body does not match model schema: {problems}")),
-        validation: Some(problems),
-        ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad request body").into_details()
-    }))
+    let reason = format!("Request body does not match model schema: {problems}");
+    Err(Refusal::invalid_body("Bad request body", reason, problems))
 }
 
 /// The message to send back: text, or binary if the integration declared it so and the node sends

@@ -11,16 +11,15 @@ use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::{GzEncoder, MultiGzDecoder, ZlibDecoder, ZlibEncoder};
 use futures_util::{Stream, StreamExt, stream};
-use http::{HeaderValue, StatusCode};
+use http::HeaderValue;
 
 use crate::authorizer::{hash, is_signed};
 use crate::execute::failures::broken;
 use crate::execute::memory::{BodyMemory, exhausted, grow, reserve};
 use crate::execute::state::{Context, Located};
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use turnpike_http::memory::{self, Charge};
 use turnpike_http::{Body, BodyError, ByteStream, Known, Reply};
-use turnpike_model::rest::GatewayResponseType;
 
 /// Length of the pieces in which a body is compressed, in bytes. Other requests run between two
 /// pieces.
@@ -82,7 +81,7 @@ pub(crate) async fn inflate(
     if body.is_empty() {
         return Ok(());
     }
-    let coding = coding.ok_or_else(unsupported)?;
+    let coding = coding.ok_or_else(Refusal::unsupported_media)?;
     if is_signed(&located.request) {
         located.request.packed_hash = Some(Box::pin(hash(&body)).await);
     }
@@ -91,14 +90,6 @@ pub(crate) async fn inflate(
     located.request.is_inflated = true;
     located.request.body = if body.is_empty() { Body::Empty } else { Body::Whole(body) };
     Ok(())
-}
-
-fn unsupported() -> Refusal {
-    Refusal::from(Details {
-        response: Some(GatewayResponseType::UnsupportedMediaType),
-        ..Refusal::bad_request(StatusCode::UNSUPPORTED_MEDIA_TYPE, "Unsupported Media Type")
-            .into_details()
-    })
 }
 
 /// A buffer with a maximum length.
@@ -198,7 +189,7 @@ impl Decoder {
 
     fn refusal(&mut self) -> Refusal {
         let Taken { limit, is_over, .. } = self.taken();
-        if *is_over { Refusal::too_large(*limit) } else { unsupported() }
+        if *is_over { Refusal::too_large(*limit) } else { Refusal::unsupported_media() }
     }
 }
 

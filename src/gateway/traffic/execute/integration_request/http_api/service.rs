@@ -9,7 +9,7 @@ use crate::execute::state::{Context, Routed, ServiceCall};
 use crate::execute::transform::body_search;
 use crate::execute::transform::http_mapping::{self, Message};
 use crate::integration::subtype_input;
-use crate::message::{Details, Refusal};
+use crate::message::Refusal;
 use turnpike_aws::client::{Place, is_name_byte};
 use turnpike_http::Body;
 use turnpike_mapping::http_parameters::Piece;
@@ -57,11 +57,9 @@ pub(in crate::execute) async fn called(
         }
     }
     let (service, input) = subtype_input(subtype, &values).map_err(|name| {
-        Refusal::from(Details {
-            reason: format!("the parameter {name} of {subtype} has no valid value in this request")
-                .into(),
-            ..Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request").into_details()
-        })
+        Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request").because(format!(
+            "the parameter {name} of {subtype} has no valid value in this request"
+        ))
     })?;
     let place = Place { region, service: service.to_owned() };
     let mut call = backends.aws.call(&place, &input, timeout).map_err(Refusal::configuration)?;
