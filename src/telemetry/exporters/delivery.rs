@@ -1,16 +1,17 @@
 //! Takes batches out of a queue and sends them, with retries after temporary failures.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::sync::{Semaphore, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use crate::backlog::{Backlog, Lane};
 use turnpike_aws::client::Retries;
 use turnpike_observe::log_event::push_plain;
+use turnpike_observe::log_limiter::LogLimiter;
 use turnpike_observe::queue::{Item, Queue};
 use turnpike_observe::tasks;
 
@@ -24,8 +25,6 @@ const BATCH: usize = 512 << 10;
 const MAX_BACKLOG: usize = 32 << 20;
 /// Maximum number of requests to one destination at a time.
 const MAX_PARALLEL: usize = 8;
-/// Minimum time between two warnings of one kind about a destination.
-const WARN_EVERY: Duration = Duration::from_secs(60);
 /// Maximum length of a destination's message in the node's log, in bytes.
 const MAX_MESSAGE: usize = 512;
 
@@ -103,10 +102,10 @@ struct Delivery<T, E> {
     exporter: E,
     backlog: RefCell<Backlog<T>>,
     requests: Semaphore,
-    /// The earliest time of the next warning about dropped items.
-    next_drop_warning: Cell<Instant>,
-    /// The earliest time of the next warning about a destination's message.
-    next_message_warning: Cell<Instant>,
+    /// Limits the warnings about dropped items.
+    drop_warnings: LogLimiter,
+    /// Limits the warnings about a destination's message.
+    message_warnings: LogLimiter,
     /// The node's shutdown waits until all receivers are dropped.
     stopping: watch::Receiver<bool>,
 }
@@ -123,8 +122,8 @@ pub(crate) async fn run<T: Item + 'static, E: Exporter<T> + 'static>(
         exporter,
         backlog: RefCell::new(Backlog::new(MAX_BACKLOG)),
         requests: Semaphore::new(MAX_PARALLEL),
-        next_drop_warning: Cell::new(Instant::now()),
-        next_message_warning: Cell::new(Instant::now()),
+        drop_warnings: LogLimiter::default(),
+        message_warnings: LogLimiter::default(),
         stopping: stopping.clone(),
     });
     loop {
@@ -209,7 +208,7 @@ impl<T: Item, E: Exporter<T>> Delivery<T, E> {
         let settled = sent - items.len();
         self.queue.count(settled, receipt.rejected);
         let has_warning = items.is_empty() && !receipt.message.is_empty();
-        if (receipt.rejected > 0 || has_warning) && is_due(&self.next_message_warning) {
+        if (receipt.rejected > 0 || has_warning) && self.message_warnings.admit().is_some() {
             let (rejected, why) = (receipt.rejected, printable(&receipt.message));
             let (destination, signal) = (&self.queue, T::SIGNAL);
             tracing::warn!(?destination, rejected, why, "an export of {signal} partly succeeded");
@@ -219,20 +218,11 @@ impl<T: Item, E: Exporter<T>> Delivery<T, E> {
 
     fn discard(&self, count: usize, why: &str) {
         self.queue.count(count, count);
-        if is_due(&self.next_drop_warning) {
+        if self.drop_warnings.admit().is_some() {
             let why = printable(why);
             tracing::warn!(destination = ?self.queue, why, "dropping {}", T::SIGNAL);
         }
     }
-}
-
-/// Returns `true` at most once in [`WARN_EVERY`].
-fn is_due(next: &Cell<Instant>) -> bool {
-    let is_due = Instant::now() >= next.get();
-    if is_due {
-        next.set(Instant::now() + WARN_EVERY);
-    }
-    is_due
 }
 
 fn printable(message: &str) -> String {

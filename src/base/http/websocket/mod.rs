@@ -21,5 +21,5 @@ pub use close::Close;
 pub use error::FrameError;
 pub use message::Message;
 pub use reader::{Event, Limits, Reader};
-pub use status::{ABNORMAL, GOING_AWAY, NO_STATUS, NORMAL};
+pub use status::{ABNORMAL, GOING_AWAY, NO_STATUS};
 pub use writer::{MAX_FRAME_PAYLOAD, binary, close, echo, pong, text};

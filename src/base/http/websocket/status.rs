@@ -1,7 +1,5 @@
 //! Status codes of close frames (RFC 6455, 7.4).
 
-/// Normal closure: the connection has fulfilled its purpose.
-pub const NORMAL: u16 = 1000;
 /// Going away: a server stops, or a browser leaves the page.
 pub const GOING_AWAY: u16 = 1001;
 /// Protocol error.

@@ -69,7 +69,7 @@ impl Balancers {
 
     /// This node's view of all targets of all groups.
     pub fn statuses(&self) -> Vec<TargetStatus> {
-        let now = i64::try_from(self.0.clock.since_epoch().as_millis()).unwrap_or(i64::MAX);
+        let now = self.0.clock.millis();
         self.groups().iter().flat_map(|group| group.statuses(now)).collect()
     }
 
