@@ -5,7 +5,6 @@ use std::cell::Cell;
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -15,10 +14,10 @@ use rustix::net::RecvFlags;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use socket2::{SockRef, TcpKeepalive};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use tokio_util::either::Either::{self, Left, Right};
 
 use super::upload::Upload;
 use super::{Call, Error, Tunnel, wire};
@@ -47,18 +46,22 @@ pub(super) struct Connection {
     upload: Option<Box<Upload>>,
 }
 
-/// The bytes' way.
-pub(super) enum Stream {
-    Plain(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
-    /// Bytes in memory, for tests.
-    #[cfg(test)]
-    Memory(super::fuzz::Pieces),
-}
+/// A plain socket, or a socket with TLS.
+#[cfg(not(test))]
+type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+/// In tests, a stream may also consist of bytes in memory.
+#[cfg(test)]
+type Stream = Either<TcpStream, Either<Box<TlsStream<TcpStream>>, super::fuzz::Pieces>>;
 
 impl Connection {
+    /// A connection that reads from memory.
+    #[cfg(test)]
+    pub(super) fn in_memory(pieces: super::fuzz::Pieces) -> Box<Self> {
+        Self::new(Right(Right(pieces)))
+    }
+
     /// A connection on which nothing was said yet. It is boxed, because it is handed on often.
-    pub(super) fn new(stream: Stream) -> Box<Self> {
+    fn new(stream: Stream) -> Box<Self> {
         let stream = Batched::new(stream);
         Box::new(Self {
             stream,
@@ -103,12 +106,15 @@ impl Connection {
             let name =
                 ServerName::try_from(name.clone()).map_err(|_| Error::UnknownHost(name.clone()))?;
             let connected = TlsConnector::from(Arc::clone(tls)).connect(name, stream).await;
-            Stream::Tls(Box::new(connected.map_err(|error| match error.kind() {
+            let secured = Box::new(connected.map_err(|error| match error.kind() {
                 io::ErrorKind::InvalidData => Error::Certificate(error),
                 _ => Error::Network(error),
-            })?))
+            })?);
+            #[cfg(test)]
+            let secured = Left(secured);
+            Right(secured)
         } else {
-            Stream::Plain(stream)
+            Left(stream)
         };
         Ok(Self::new(stream))
     }
@@ -116,14 +122,14 @@ impl Connection {
     /// Whether the endpoint has neither closed an idle connection nor sent anything on it.
     #[inline]
     pub(super) fn is_quiet(&self) -> bool {
-        self.buffer.is_empty() && self.stream.inspect(Stream::is_quiet)
+        self.buffer.is_empty() && self.stream.inspect(is_quiet)
     }
 
     /// The same by asking the kernel, which may know more than the event loop has seen.
     pub(super) fn is_quiet_now(&self) -> bool {
         let peek = |socket: &TcpStream| rustix::net::recv(socket, &mut [0], RecvFlags::PEEK).err();
         let is_empty =
-            |it: &Stream| it.socket().is_none_or(|it| peek(it) == Some(rustix::io::Errno::AGAIN));
+            |it: &Stream| socket(it).is_none_or(|it| peek(it) == Some(rustix::io::Errno::AGAIN));
         self.is_quiet() && self.stream.inspect(is_empty)
     }
 
@@ -217,7 +223,7 @@ impl Connection {
             }
         };
         // Without the options, the call still ends at its timeout.
-        let _ = self.stream.inspect(|stream| stream.socket().map(SockRef::from).map(set));
+        let _ = self.stream.inspect(|stream| socket(stream).map(SockRef::from).map(set));
     }
 
     /// Reads this number of bytes, which must be small.
@@ -283,99 +289,31 @@ impl Connection {
     }
 }
 
-impl Stream {
-    #[inline]
-    fn socket(&self) -> Option<&TcpStream> {
-        match self {
-            Self::Plain(stream) => Some(stream),
-            Self::Tls(stream) => Some(stream.get_ref().0),
+#[inline]
+fn socket(stream: &Stream) -> Option<&TcpStream> {
+    match stream {
+        Left(socket) => Some(socket),
+        Right(secured) => {
             #[cfg(test)]
-            Self::Memory(_) => None,
+            let Left(secured) = secured else { return None };
+            Some(secured.get_ref().0)
         }
     }
+}
 
-    #[inline]
-    fn is_quiet(&self) -> bool {
-        #[cfg(test)]
-        if let Self::Memory(pieces) = self {
-            return pieces.is_quiet();
-        }
-        let read = self.socket().map(|socket| socket.try_read(&mut [0]));
-        matches!(read, Some(Err(error)) if error.kind() == io::ErrorKind::WouldBlock)
+#[inline]
+fn is_quiet(stream: &Stream) -> bool {
+    #[cfg(test)]
+    if let Right(Right(pieces)) = stream {
+        return pieces.is_quiet();
     }
+    let read = socket(stream).map(|socket| socket.try_read(&mut [0]));
+    matches!(read, Some(Err(error)) if error.kind() == io::ErrorKind::WouldBlock)
 }
 
 impl Transport for Stream {
     #[inline]
     fn plain(&self) -> Option<&TcpStream> {
-        if let Self::Plain(socket) = self { Some(socket) } else { None }
-    }
-}
-
-impl AsyncRead for Stream {
-    #[inline]
-    fn poll_read(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_read(context, buffer),
-            Self::Tls(stream) => Pin::new(stream).poll_read(context, buffer),
-            #[cfg(test)]
-            Self::Memory(pieces) => Pin::new(pieces).poll_read(context, buffer),
-        }
-    }
-}
-
-impl AsyncWrite for Stream {
-    #[inline]
-    fn poll_write(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_write(context, bytes),
-            Self::Tls(stream) => Pin::new(stream).poll_write(context, bytes),
-            #[cfg(test)]
-            Self::Memory(pieces) => Pin::new(pieces).poll_write(context, bytes),
-        }
-    }
-
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_write_vectored(context, slices),
-            Self::Tls(stream) => Pin::new(stream).poll_write_vectored(context, slices),
-            #[cfg(test)]
-            Self::Memory(pieces) => Pin::new(pieces).poll_write_vectored(context, slices),
-        }
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        matches!(self, Self::Plain(_))
-    }
-
-    #[inline]
-    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_flush(context),
-            Self::Tls(stream) => Pin::new(stream).poll_flush(context),
-            #[cfg(test)]
-            Self::Memory(pieces) => Pin::new(pieces).poll_flush(context),
-        }
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_shutdown(context),
-            Self::Tls(stream) => Pin::new(stream).poll_shutdown(context),
-            #[cfg(test)]
-            Self::Memory(pieces) => Pin::new(pieces).poll_shutdown(context),
-        }
+        if let Left(socket) = self { Some(socket) } else { None }
     }
 }

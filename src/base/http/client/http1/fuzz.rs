@@ -11,7 +11,7 @@ use futures_util::StreamExt;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::body::Framing;
-use super::connection::{MAX_HEAD, Stream};
+use super::connection::MAX_HEAD;
 use super::lane::Lease;
 use super::response::{READ_AT_ONCE, Terms, receive};
 use super::*;
@@ -283,8 +283,7 @@ async fn outcome(method: &Method, pieces: Pieces) -> Outcome {
     let (call, started) = (&call(method.clone()), Instant::now());
     let lane = Lanes::new(Pools::new(Default::default()), false).of(call, None);
     let slot = lane.choose(started, &[]).expect("a target");
-    let (connection, lease) =
-        (Connection::new(Stream::Memory(pieces)), Lease::new(Rc::clone(&slot), false));
+    let (connection, lease) = (Connection::in_memory(pieces), Lease::new(Rc::clone(&slot), false));
     let terms = Terms { call, exchange: &Exchange::default(), started };
     let Ok(answer) = receive(connection, lease, terms).await else { return REFUSED };
     let (mut body, mut is_whole) = (Vec::new(), true);

@@ -112,13 +112,12 @@ impl IdleConnections {
 
 #[cfg(test)]
 mod tests {
-    use super::super::connection::Stream;
     use super::super::fuzz::Pieces;
     use super::*;
 
     fn with_one(since: Instant, announced: Option<u64>) -> IdleConnections {
         let idle = IdleConnections::new(Duration::from_secs(50));
-        let connection = Connection::new(Stream::Memory(Pieces::default()));
+        let connection = Connection::in_memory(Pieces::default());
         idle.put(connection, since, announced.map(Duration::from_secs));
         idle
     }
