@@ -17,12 +17,12 @@ use serde_json::{Value, json};
 use turnpike_cluster::backup::{Backup, BackupError, RestoreError, Scratch};
 use turnpike_cluster::{BlobError, BlobId, Cluster};
 
-use super::errors::chain;
 use super::shared::Shared;
 use super::{origins, throttling};
 use turnpike_catalog::{Catalog, SecretMismatch, keys};
 use turnpike_control::listener;
 use turnpike_control::wire::{Answer, Call, Error};
+use turnpike_model::text::error_chain;
 
 /// Maximum size of a backup that is restored, in bytes. Documents have a lower limit of their own;
 /// the rest are packages of functions, which need only the disk.
@@ -42,15 +42,15 @@ pub(super) async fn send(shared: &Shared, call: &Call) -> Result<HttpResponse, E
     let made = u64::try_from(shared.clock.seconds()).unwrap_or_default();
     let usage = shared.control.catalog.usage_without_leases(shared.clock.seconds()).await;
     let backup = shared.cluster.backup_with(made, format, usage).await.map_err(|error| match error {
-        BackupError::Read(_) => Error::unavailable(chain(&error)),
+        BackupError::Read(_) => Error::unavailable(error_chain(&error)),
         BackupError::Restoring => Error::conflict(error.to_string()),
         BackupError::Blob(BlobError::Unknown(id)) => Error::unavailable(format!(
             "{}. The package belongs to these functions: {}. Upload their code again, or delete \
              them.",
-            chain(&error),
+            error_chain(&error),
             users(&shared.control.catalog, id)
         )),
-        BackupError::Blob(_) => Error::unavailable(chain(&error)),
+        BackupError::Blob(_) => Error::unavailable(error_chain(&error)),
     })?;
     tracing::info!(
         index = backup.header().index,
@@ -207,7 +207,7 @@ pub(super) fn number(cluster: u128) -> String {
 }
 
 fn refused(error: RestoreError) -> Error {
-    let told = chain(&error);
+    let told = error_chain(&error);
     match error {
         RestoreError::Backup(_) | RestoreError::TooLarge(_) => Error::bad_request(told),
         RestoreError::NotEmpty { .. } | RestoreError::Overtaken | RestoreError::Replaced => {

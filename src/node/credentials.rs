@@ -74,7 +74,7 @@ pub(super) async fn root(config: &Config, catalog: &Catalog) -> Result<Root, Err
 }
 
 fn read(catalog: &Catalog) -> Result<Option<Credentials>, Error> {
-    let Some(sealed) = catalog.read(|documents| documents.get(&keys::root_credentials()))? else {
+    let Some(sealed) = catalog.get(&keys::root_credentials())? else {
         return Ok(None);
     };
     let text = catalog.unseal(&sealed.value).ok_or(Error::Sealed)?;

@@ -18,7 +18,6 @@ mod data_plane;
 mod departure;
 mod drains;
 mod encryption;
-mod errors;
 mod events;
 mod failures;
 pub mod feeds;

@@ -67,7 +67,7 @@ pub(super) fn of_backup(file: &mut Scratch) -> Result<Evidence, backup::Error> {
 /// Replaces the origins with a backup's, before its stages are restored and compiled.
 pub(super) async fn adopt(catalog: &Catalog, origins: Option<Origins>) -> Result<(), Error> {
     let key = keys::origins();
-    let stored = catalog.read(|documents| documents.get(&key))?.map(|found| found.value);
+    let stored = catalog.get(&key)?.map(|found| found.value);
     // An interrupted restore has already adopted them, and blocks all other changes.
     if stored != origins && catalog.cluster().restoring().is_none() {
         let edit = match &origins {

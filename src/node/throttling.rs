@@ -44,16 +44,13 @@ pub(super) async fn change(
 ) -> Result<Answer, Error> {
     let (catalog, key, change) = (&control.catalog, keys::throttling(), parse(body)?);
     catalog.fresh().await?;
-    let found = catalog.read(|documents| documents.get(&key))?;
+    let found = catalog.get(&key)?;
     let before = found.as_ref().map(|found| found.value).unwrap_or_default();
     let settings = Throttling {
         scope: change.scope.or(before.scope),
         account: change.account.or(before.account).filter(|_| !change.remove_account),
     };
-    let edit = match &found {
-        Some(found) => Edit::new().update(&key, found, &settings),
-        None => Edit::new().create(&key, &settings),
-    };
+    let edit = Edit::new().upsert(&key, found.as_ref(), &settings);
     let index = catalog.commit(edit).await.map_err(|error| match error {
         turnpike_catalog::Error::Conflict { .. } => {
             Error::conflict("Another call changed the throttle settings concurrently. Try again.")
@@ -105,7 +102,7 @@ pub(super) async fn adopt(catalog: &Catalog, settings: Option<Throttling>) -> Re
 }
 
 fn read(catalog: &Catalog) -> Result<Option<Throttling>, Error> {
-    Ok(catalog.read(|documents| documents.get(&keys::throttling()))?.map(|found| found.value))
+    Ok(catalog.get(&keys::throttling())?.map(|found| found.value))
 }
 
 fn respond(Throttling { scope, account }: Throttling) -> Answer {

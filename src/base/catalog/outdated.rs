@@ -191,7 +191,7 @@ mod tests {
                 let catalog = Catalog::new(cluster.clone());
                 catalog.use_operator_keys(keys_of(text));
                 let last = ApiKeyId::new(format!("k{}", KEYS - 1));
-                let key = catalog.read(|documents| documents.get(&keys::api_key(&last)));
+                let key = catalog.get(&keys::api_key(&last));
                 let key = key.expect("readable").expect("an API key");
                 let value = catalog.unseal_value(&key.value.value);
                 (catalog.protection().expect("readable"), value)

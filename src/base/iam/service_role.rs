@@ -38,7 +38,7 @@ impl Iam {
     /// The account's role with exactly this ARN.
     pub fn role(&self, arn: &str) -> Result<Option<Role>, turnpike_catalog::Error> {
         let name = arn.rsplit('/').next().unwrap_or_default();
-        let found = self.0.catalog.read(|documents| documents.get(&keys::role(name)))?;
+        let found = self.0.catalog.get(&keys::role(name))?;
         let is_meant = |role: &Role| self.arn("role", &role.path, &role.name) == arn;
         Ok(found.map(|found| found.value).filter(is_meant))
     }

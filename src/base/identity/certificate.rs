@@ -10,6 +10,7 @@ use x509_parser::objects::{oid_registry, oid2abbrev};
 use x509_parser::prelude::{AttributeTypeAndValue, FromDer, X509Certificate, X509Name};
 
 use crate::pem::{self, Problem};
+use turnpike_model::text::escaped;
 
 /// What a certificate says of itself.
 #[derive(Clone, Debug, PartialEq)]
@@ -55,7 +56,8 @@ fn distinguished(name: &X509Name<'_>) -> String {
         let kind = attribute.attr_type();
         let kind =
             oid2abbrev(kind, oid_registry()).map_or_else(|_| kind.to_id_string(), str::to_owned);
-        format!("{kind}={}", escaped(&text_of(attribute)))
+        // Without escapes, a part of a value could be read as the next attribute.
+        format!("{kind}={}", escaped(&text_of(attribute), ",+\"\\<>;="))
     };
     let parts =
         name.iter_rdn().map(|part| part.iter().map(attribute).collect::<Vec<_>>().join("+"));
@@ -76,18 +78,6 @@ fn text_of(attribute: &AttributeTypeAndValue<'_>) -> String {
         _ => attribute.as_str().ok().map(str::to_owned),
     };
     text.unwrap_or_else(|| format!("#{}", hex::encode(bytes)))
-}
-
-/// A value in which nothing can be taken for the beginning of the next part.
-fn escaped(value: &str) -> String {
-    let mut text = String::with_capacity(value.len());
-    for character in value.chars() {
-        if matches!(character, ',' | '+' | '"' | '\\' | '<' | '>' | ';' | '=') {
-            text.push('\\');
-        }
-        text.push(character);
-    }
-    text
 }
 
 /// Why a certificate can't be used with a key.

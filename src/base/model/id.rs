@@ -158,7 +158,11 @@ random! {
 
 /// Random characters of `[a-z0-9]`, the alphabet of AWS's generated ids.
 pub fn lowercase_alphanumeric(length: usize) -> String {
-    const ALPHABET: &[u8; 36] = b"abcdefghijklmnopqrstuvwxyz0123456789";
+    random_string(b"abcdefghijklmnopqrstuvwxyz0123456789", length)
+}
+
+/// Characters of an ASCII alphabet, chosen by a cryptographically secure generator.
+pub fn random_string(alphabet: &[u8], length: usize) -> String {
     let mut random = rand::rng();
-    (0..length).map(|_| char::from(ALPHABET[random.random_range(0..ALPHABET.len())])).collect()
+    (0..length).map(|_| char::from(alphabet[random.random_range(0..alphabet.len())])).collect()
 }

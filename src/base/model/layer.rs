@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::arn;
 use super::function::Policy;
 pub use super::package::Content;
+use crate::text::is_alphanumeric_or;
 
 /// The wildcard for the region or the version of a supplied layer.
 pub const ANY: &str = "*";
@@ -59,8 +60,7 @@ pub struct LayerArn<'a> {
 
 /// Returns `true` if the string is a valid name for a layer.
 pub fn is_name(text: &str) -> bool {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-    (1..=MAX_NAME).contains(&text.len()) && text.bytes().all(is_allowed)
+    (1..=MAX_NAME).contains(&text.len()) && is_alphanumeric_or(text, "-_")
 }
 
 impl<'a> LayerArn<'a> {

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::rest::Strings;
+use crate::text::is_alphanumeric_or;
 
 /// Maximum length of the name of a group or a stream, in bytes.
 pub const MAX_NAME: usize = 512;
@@ -27,8 +28,7 @@ pub struct LogGroup {
 impl LogGroup {
     /// Whether a group can have this name.
     pub fn is_name(name: &str) -> bool {
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_/#".contains(&byte);
-        (1..=MAX_NAME).contains(&name.len()) && name.bytes().all(is_allowed)
+        (1..=MAX_NAME).contains(&name.len()) && is_alphanumeric_or(name, ".-_/#")
     }
 
     /// The name in a group's ARN, which may end with `:*`.

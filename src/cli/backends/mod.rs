@@ -17,6 +17,7 @@ use super::output::Output;
 use api::Api;
 use consent::Consent;
 use target::Target;
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Maximum length of the name of a target group or a load balancer.
 const MAX_NAME: usize = 32;
@@ -102,7 +103,7 @@ impl Arguments {
 
 fn pool_name(text: &str) -> Result<String, String> {
     let is_valid = (1..=MAX_NAME).contains(&text.len())
-        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+        && is_alphanumeric_or(text, "-")
         && text.trim_matches('-') == text;
     is_valid.then(|| text.to_owned()).ok_or_else(|| {
         format!(

@@ -7,6 +7,8 @@ use std::str::FromStr;
 use reqwest::Url;
 use serde_json::{Value, json};
 
+use turnpike_model::text::is_alphanumeric_or;
+
 /// The address of a backend.
 #[derive(Clone)]
 pub(super) struct Target {
@@ -42,8 +44,7 @@ impl FromStr for Target {
             Some(_) => return Err(expected),
         };
         let authority = rest.strip_suffix('/').unwrap_or(rest);
-        if !authority.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte))
-        {
+        if !is_alphanumeric_or(authority, "-._:[]") {
             return Err(expected);
         }
         // An unknown scheme has no default port, and its hosts are not rewritten as numbers.

@@ -5,6 +5,7 @@ use clap::Args;
 use crate::headings::AUTHORIZATION;
 use turnpike_control::AwsCallers;
 use turnpike_model::arn;
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Maximum length of an audience, in bytes: that of a host name.
 const MAX_AUDIENCE: usize = 253;
@@ -42,7 +43,7 @@ fn account(text: &str) -> Result<String, &'static str> {
 
 /// No cluster of EKS has a dot in its name, so tokens for one never count here, nor ours there.
 fn audience(text: &str) -> Result<String, &'static str> {
-    let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte));
+    let is_plain = is_alphanumeric_or(text, "-.");
     match is_plain && text.contains('.') && text.len() <= MAX_AUDIENCE {
         true => Ok(text.to_owned()),
         false => Err("expected a fully qualified host name, such as turnpike.example.com"),

@@ -1,10 +1,10 @@
 //! Texts: out of JSON, into addresses, and for people.
 
-use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 pub(crate) use turnpike_mapping::query::encoded;
-pub(crate) use turnpike_model::json::take;
+pub(crate) use turnpike_model::json::{pointer_segment, take};
+pub(crate) use turnpike_model::text::capitalized;
 
 /// Maximum length of JSON that is indented, in bytes. Indentation can multiply the length.
 const MAX_INDENTED: usize = 100_000;
@@ -66,12 +66,7 @@ pub(crate) fn extend(object: &mut Value, more: &Value) {
 
 /// The text of a part of a URL's path.
 pub(crate) fn decoded(part: &str) -> String {
-    percent_decode_str(part).decode_utf8_lossy().into_owned()
-}
-
-/// A text as a part of a JSON pointer.
-pub(crate) fn escaped(text: &str) -> String {
-    text.replace('~', "~0").replace('/', "~1")
+    turnpike_mapping::path::decoded(part).into_owned()
 }
 
 /// The parameters of a query or a form, as an object of strings.
@@ -108,12 +103,6 @@ pub(crate) fn clipped(text: &str, length: usize) -> String {
         }
     }
     shown
-}
-
-/// A text with a capital at its start.
-pub(crate) fn capitalized(text: &str) -> String {
-    let mut chars = text.chars();
-    chars.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(chars).collect()
 }
 
 /// Indents a string if it is JSON. Only whitespace changes: numbers, escapes and repeated members

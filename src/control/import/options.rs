@@ -8,6 +8,7 @@ use crate::apis::ApiType;
 use crate::usage_plan::Quota;
 use turnpike_model::http::DEFAULT;
 use turnpike_model::json::members;
+use turnpike_model::text::is_alphanumeric_or;
 
 /// The options of an import.
 #[derive(Args)]
@@ -96,8 +97,7 @@ fn backend(text: &str) -> Result<String, &'static str> {
 }
 
 fn stage(text: &str) -> Result<String, &'static str> {
-    let is_valid = |c: char| c.is_ascii_alphanumeric() || "_-".contains(c);
-    match text == DEFAULT || ((1..=128).contains(&text.len()) && text.chars().all(is_valid)) {
+    match text == DEFAULT || ((1..=128).contains(&text.len()) && is_alphanumeric_or(text, "_-")) {
         true => Ok(text.to_owned()),
         false => Err("expected up to 128 letters, digits, hyphens and underscores, or $default"),
     }

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use anyhow::Result;
-use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
 use crate::documents::ROUTE;
@@ -13,6 +12,7 @@ use crate::report::Level;
 use crate::run::Run;
 use crate::side::{GATEWAY, Rejected, Side};
 use Fate::{Handled, Listed, Local, Mentioned, PartOf};
+use turnpike_mapping::path;
 use turnpike_model::json::{items, members, text};
 
 const CREATE: &str = "Create those that you need in the cluster, or restore a backup instead.";
@@ -141,9 +141,7 @@ pub(crate) async fn report(run: &Run<'_>) -> Result<()> {
             Some(Listed(noun)) => {
                 let present: BTreeSet<_> = items(&target[kind]).iter().map(text).collect();
                 let missing = items(names).iter().map(text).filter(|name| !present.contains(name));
-                let missing: Vec<_> = missing
-                    .map(|it| percent_decode_str(it).decode_utf8_lossy().into_owned())
-                    .collect();
+                let missing: Vec<_> = missing.map(|it| path::decoded(it).into_owned()).collect();
                 if !missing.is_empty() {
                     item.report_all(
                         Level::Warning,

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
-use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
 use crate::arns;
@@ -12,6 +11,7 @@ use crate::item::Item;
 use crate::report::Level;
 use crate::run::Run;
 use crate::side::{Rejected, found};
+use turnpike_mapping::path;
 use turnpike_model::balancer::{DNS_SUFFIX, ResourceKind, ResourceName};
 use turnpike_model::json::{items, text};
 
@@ -123,7 +123,7 @@ async fn report_missing(run: &Run<'_>, name: &str) -> Result<()> {
 /// The key of the main document of the resource that a document belongs to.
 fn owner(key: &str) -> Option<String> {
     match key.strip_prefix("balancertags/") {
-        Some(arn) => main_key(&percent_decode_str(arn).decode_utf8_lossy()),
+        Some(arn) => main_key(&path::decoded(arn)),
         None => Some(key.to_owned()),
     }
 }

@@ -15,7 +15,7 @@ use crate::run::Run;
 use crate::side::{GATEWAY, Rejected, found};
 use crate::tags::remove_system_tags;
 use turnpike_mapping::query::encoded;
-use turnpike_model::json::text;
+use turnpike_model::json::{children, text};
 
 // botocore: apigateway VpcLink
 const VPC_LINK: Members =
@@ -111,11 +111,7 @@ async fn copy_type(run: &Run<'_>, of: &Type, definitions: &[&Value]) -> Result<(
 
 /// Whether a member at any depth has this ID as its value. A stage variable counts too.
 fn mentions(value: &Value, id: &str) -> bool {
-    match value {
-        Value::Array(items) => items.iter().any(|item| mentions(item, id)),
-        Value::Object(members) => members.values().any(|member| mentions(member, id)),
-        other => other == id,
-    }
+    value == id || children(value).any(|child| mentions(child, id))
 }
 
 fn normalized(of: &Type, value: Value) -> Value {

@@ -10,6 +10,7 @@ use turnpike_catalog::keys;
 use turnpike_http::certificates::Certificate;
 use turnpike_identity::pem;
 use turnpike_model::iam::Policies;
+use turnpike_model::json::items;
 
 /// The AWS managed policies that granted less before 0.3.0.
 const WIDENED: [&str; 16] = [
@@ -124,10 +125,7 @@ fn is_new_claim(key: &str) -> bool {
 
 fn condition_keys(policy: &str) -> Vec<String> {
     let document: Value = serde_json::from_str(policy).unwrap_or_default();
-    let statements = match &document["Statement"] {
-        Value::Array(all) => all.as_slice(),
-        one => std::slice::from_ref(one),
-    };
+    let statements = items(&document["Statement"]);
     let conditions = statements.iter().filter_map(|it| it["Condition"].as_object());
     let operands = conditions.flat_map(|it| it.values()).filter_map(Value::as_object);
     operands.flat_map(|it| it.keys().cloned()).collect()

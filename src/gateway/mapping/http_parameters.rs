@@ -4,6 +4,7 @@
 
 use super::jsonpath::Path;
 use turnpike_model::rest::Strings;
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Headers that can't be mapped, in lower case; those that end in a hyphen are prefixes.
 const RESERVED: [&str; 22] = [
@@ -119,9 +120,9 @@ impl Change {
     }
 }
 
-fn is_name(name: &str) -> bool {
-    !name.is_empty()
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.$".contains(&byte))
+/// Whether a mapping expression can name this header, parameter or variable.
+pub fn is_name(name: &str) -> bool {
+    !name.is_empty() && is_alphanumeric_or(name, "-_.$")
 }
 
 /// Whether AWS reserves this header, so that no mapping or routing rule may name it.

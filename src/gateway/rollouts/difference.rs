@@ -6,6 +6,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use turnpike_catalog::{Catalog, keys};
 use turnpike_model::id::{ApiId, DeploymentId};
+use turnpike_model::text::capitalized;
 use turnpike_model::{http, rest};
 
 /// Maximum number of differences that are listed.
@@ -124,11 +125,7 @@ fn spelled(name: &str) -> String {
     }
     let mut words = name.split('_');
     let first = words.next().unwrap_or_default().to_owned();
-    words.fold(first, |name, word| {
-        let mut chars = word.chars();
-        let initial = chars.next().map(|char| char.to_ascii_uppercase());
-        name + &initial.into_iter().chain(chars).collect::<String>()
-    })
+    words.fold(first, |name, word| name + &capitalized(word))
 }
 
 /// What has changed from one deployment to another, in the order of their parts' names.

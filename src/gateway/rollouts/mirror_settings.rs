@@ -1,6 +1,7 @@
 //! Parses the settings of a plan's mirror step.
 
 use turnpike_model::rest::{Mirror, Verb};
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Maximum number of entries in a list of methods, headers or fields.
 const MAX_ENTRIES: usize = 32;
@@ -71,6 +72,5 @@ fn field(text: &str) -> Result<String, &'static str> {
 }
 
 fn is_word(text: &str) -> bool {
-    let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte);
-    (1..=MAX_LENGTH).contains(&text.len()) && text.bytes().all(is_legal)
+    (1..=MAX_LENGTH).contains(&text.len()) && is_alphanumeric_or(text, "-_.@")
 }

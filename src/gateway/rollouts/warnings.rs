@@ -63,7 +63,7 @@ impl Route {
 
 /// Whether an API is a WebSocket API.
 pub(crate) fn is_websocket(catalog: &Catalog, api: &ApiId) -> Result<bool, Error> {
-    let found = catalog.read(|documents| documents.get(&keys::api(api)))?;
+    let found = catalog.get(&keys::api(api))?;
     Ok(found.is_some_and(|api| api.value.protocol == http::Protocol::WebSocket))
 }
 

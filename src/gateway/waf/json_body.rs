@@ -7,6 +7,9 @@ use std::sync::LazyLock;
 use regex::{Captures, Regex};
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
+use turnpike_model::json::pointer_segment;
+use turnpike_model::text::is_within;
+
 /// Whether names, values or both are inspected.
 #[derive(Clone, Copy)]
 pub(crate) struct MatchScope {
@@ -55,10 +58,7 @@ impl Parsed {
         test: &dyn Fn(&[u8]) -> bool,
     ) -> bool {
         let (mut at, mut lengths) = (String::new(), Vec::new());
-        let is_below = |at: &str, path: &String| {
-            let rest = at.strip_prefix(path.trim_end_matches('/'));
-            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-        };
+        let is_below = |at: &str, path: &String| is_within(at, path.trim_end_matches('/'));
         self.tokens.iter().any(|token| {
             let (is_in_scope, text) = match token {
                 Token::Key(key) => (scope.keys, key),
@@ -159,7 +159,7 @@ impl<'de> Visitor<'de> for &mut Reader {
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<(), A::Error> {
         while let Some(key) = members.next_key::<String>()? {
-            let step = key.replace('~', "~0").replace('/', "~1");
+            let step = pointer_segment(&key);
             self.0.push(Token::Key(key));
             self.below(step, |it| members.next_value_seed(it))?;
         }

@@ -172,7 +172,7 @@ impl Assigner {
             }
             running.lease.is_held() && !running.task.is_finished()
         });
-        let claims = self.catalog.read(|it| it.piece(&keys::claims::<Claim>(), None, usize::MAX));
+        let claims = self.catalog.pick_all(&keys::claims::<Claim>());
         // Reverses the escaping of a key's component.
         let claimed = claims.iter().map(|it| it.name().replace("%2F", "/").replace("%25", "%"));
         let names: BTreeSet<String> = claimed.chain(jobs.keys().cloned()).collect();
@@ -207,7 +207,7 @@ impl Assigner {
     /// Takes the next step for a job or a claim that is not running here.
     async fn assign(&mut self, name: &str, job: Option<&(Job, Rc<dyn Work>)>) -> Result<(), Error> {
         let (key, own) = (keys::claims::<Claim>().key(name), self.own_claim());
-        let found = self.catalog.read(|documents| documents.get(&key))?;
+        let found = self.catalog.get(&key)?;
         let is_own = found.as_ref().is_some_and(|found| found.value == own);
         if !is_own && !self.is_due(name, found.as_ref().map(|found| &found.value)) {
             return Ok(());
@@ -219,10 +219,7 @@ impl Assigner {
         let claim = match (found, can_run) {
             (Some(found), true) if is_own => found,
             (found, true) => {
-                let edit = match &found {
-                    Some(found) => Edit::new().update(&key, found, &own),
-                    None => Edit::new().create(&key, &own),
-                };
+                let edit = Edit::new().upsert(&key, found.as_ref(), &own);
                 let revision = self.catalog.commit(edit).await?;
                 let previous = found.map(|found| found.value.node);
                 tracing::info!(job = name, previous, "this node now runs an event source");
@@ -297,7 +294,7 @@ impl Assigner {
 
 /// The node that has claimed a job, as far as this node knows.
 pub fn owner(catalog: &Catalog, job: &str) -> Result<Option<u64>, Error> {
-    let found = catalog.read(|documents| documents.get(&keys::claims::<Claim>().key(job)))?;
+    let found = catalog.get(&keys::claims::<Claim>().key(job))?;
     Ok(found.map(|found| found.value.node))
 }
 

@@ -36,7 +36,7 @@ impl Registrar {
     pub(super) async fn account(&self, http: &Http) -> Result<Account, Failure> {
         let registering = self.registering.lock().await;
         let key = keys::acme_account(&self.authority.directory);
-        let known = self.catalog.read(|documents| documents.get(&key))?;
+        let known = self.catalog.get(&key)?;
         // Those of another cluster's backup can't be decrypted.
         let known = known.and_then(|sealed| self.catalog.unseal(&sealed.value));
         let known = known.and_then(|json| serde_json::from_slice::<Registered>(&json).ok());

@@ -2,7 +2,7 @@
 
 use instant_acme::Problem;
 
-use crate::errors::chain;
+use turnpike_model::text::error_chain;
 
 /// What the types of an authority's problems begin with (RFC 8555, 6.7).
 const PROBLEMS: &str = "urn:ietf:params:acme:error:";
@@ -24,7 +24,7 @@ pub(super) struct Failure {
 
 impl Failure {
     pub(super) fn of(error: impl std::error::Error + 'static) -> Self {
-        Self::told(chain(&error))
+        Self::told(error_chain(&error))
     }
 
     pub(super) fn told(problem: impl Into<String>) -> Self {

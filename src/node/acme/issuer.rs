@@ -93,8 +93,7 @@ impl Issuer {
     /// challenge at a time. The second list has those whose renewal information is due for a check.
     fn due(&self) -> Result<(Requests, Requests), Error> {
         let now = self.clock.seconds();
-        let all =
-            self.catalog.read(|all| all.piece(&keys::certificate_requests(), None, usize::MAX));
+        let all = self.catalog.pick_all(&keys::certificate_requests());
         let (mut due, mut to_check) = (Vec::new(), Vec::new());
         for request in all {
             let (revision, value) = (request.revision(), request.read()?);
@@ -183,7 +182,7 @@ impl Issuer {
         };
         let sealed = self.catalog.seal(key.as_bytes());
         for attempt in 1.. {
-            let found = self.catalog.read(|documents| documents.get(&place))?;
+            let found = self.catalog.get(&place)?;
             let Some(found) = found else { break };
             let certificate = ImportedCertificate {
                 body: body.clone(),

@@ -9,8 +9,8 @@ use tokio::sync::Mutex;
 use turnpike_cluster::{Cluster, Message, NodeId, SendError};
 
 use super::source::{KeySource, SourceError};
-use crate::errors::chain;
 use turnpike_catalog::{Catalog, OperatorKeys};
+use turnpike_model::text::error_chain;
 
 /// Timeout for a node's answer.
 const ANSWER: Duration = Duration::from_secs(2);
@@ -81,7 +81,7 @@ impl Holder {
         if asked.reads
             && let Err(error) = self.read().await
         {
-            return Some(chain(&error));
+            return Some(error_chain(&error));
         }
         match self.catalog.operator_keys() {
             Some(keys) if has(&keys) => None,

@@ -13,12 +13,12 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use turnpike_cluster::{Cluster, WrongSecret};
 
-use super::errors::chain;
 use members::{Holder, told};
 use renewal::Left;
 use source::SourceError;
 use turnpike_catalog::{Catalog, Protection};
 use turnpike_control::wire::{Answer, Error as Refusal};
+use turnpike_model::text::error_chain;
 
 pub use source::{KeyCommand, KeySource};
 
@@ -98,7 +98,10 @@ impl Encryption {
         if cluster.member_ids() == [cluster.id()] {
             // As with a disk that is nearly full. It is tried again while the node serves.
             if let Err(error) = renewal::begin(&holder, &mut String::new()).await {
-                tracing::error!(error = chain(&error), "failed to start using the encryption key");
+                tracing::error!(
+                    error = error_chain(&error),
+                    "failed to start using the encryption key"
+                );
             }
         }
         Ok(Self { holder, counted: Arc::default() })
@@ -167,7 +170,7 @@ impl Encryption {
         let holder = &self.holder;
         // Before the former key is given up, this node must know of all data keys that need it.
         holder.catalog.fresh().await?;
-        let read = holder.read().await.map_err(|error| Refusal::conflict(chain(&error)))?;
+        let read = holder.read().await.map_err(|error| Refusal::conflict(error_chain(&error)))?;
         let Some(keys) = read else {
             return Err(Refusal::conflict(
                 "This node has no encryption key. Set encryption-key-file on all nodes, then \

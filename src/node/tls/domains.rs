@@ -142,8 +142,8 @@ impl Domains {
 
     /// The earliest deadlines of all certificates.
     pub(super) fn first_expiry(&self) -> Option<Deadlines> {
-        let all = self.catalog.read(|all| all.piece(&keys::domain_names(), None, usize::MAX));
-        let portals = self.catalog.read(|all| all.piece(&keys::portal_domains(), None, usize::MAX));
+        let all = self.catalog.pick_all(&keys::domain_names());
+        let portals = self.catalog.pick_all(&keys::portal_domains());
         let portals = portals.iter().filter_map(|it| it.read().ok().map(Wanted::from));
         let all = all.iter().filter_map(|it| it.read().ok().map(Wanted::from)).chain(portals);
         let expiry = |domain: Wanted| {
@@ -199,7 +199,7 @@ impl Domains {
             is_exact: !label.starts_with("*."),
         });
         let trusted = match domain.is_mutual {
-            true => self.catalog.read(|all| all.get(&keys::domain_trust_store(label)))?,
+            true => self.catalog.get(&keys::domain_trust_store(label))?,
             false => None,
         };
         let trusted = trusted.map(|store| {
@@ -243,7 +243,7 @@ impl Domains {
 
     fn sealed(&self, label: &str, certificate: &Certificate) -> Result<Option<Locked>, Error> {
         if let Some(pem) = &certificate.uploaded {
-            let key = self.catalog.read(|all| all.get(&keys::domain_name_key(label)))?;
+            let key = self.catalog.get(&keys::domain_name_key(label))?;
             return Ok(key.map(|key| Locked { pem: pem.clone(), key: key.value }));
         }
         let id = certificate.arn.as_deref().and_then(arn::certificate_id);

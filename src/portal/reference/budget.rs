@@ -66,8 +66,3 @@ pub(crate) fn deepest<T: Default>(bytes: usize, produce: impl Fn(&Budget, usize)
     }
     result
 }
-
-/// The start of `text`, at most `bytes` long.
-pub(crate) fn clip(text: &str, bytes: usize) -> &str {
-    &text[..text.floor_char_boundary(bytes)]
-}

@@ -5,8 +5,8 @@ use std::ptr;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-use crate::budget::clip;
 use turnpike_model::json::{items, members, text};
+use turnpike_model::text::clip;
 use turnpike_model::work;
 
 /// Maximum number of `$ref` and `allOf` steps that make up one schema.

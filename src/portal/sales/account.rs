@@ -80,10 +80,7 @@ impl Account {
     /// Adds the write of the record to an edit.
     pub(crate) fn save(&self, edit: Edit) -> Edit {
         let key = keys::portal_customer(&self.portal, &self.record.id);
-        match &self.found {
-            Some(found) => edit.update(&key, found, &self.record),
-            None => edit.create(&key, &self.record),
-        }
+        edit.upsert(&key, self.found.as_ref(), &self.record)
     }
 
     /// Ends the open invitation, if there is one.
@@ -108,9 +105,9 @@ impl Account {
 
 impl Sales {
     pub(crate) fn find_account(&self, portal: &str, id: &str) -> Result<Option<Account>> {
-        let found = self.get::<CustomerRecord>(&keys::portal_customer(portal, id))?;
+        let found = self.catalog.get::<CustomerRecord>(&keys::portal_customer(portal, id))?;
         let Some(record) = found.as_ref().map(|found| found.value.clone()) else { return Ok(None) };
-        let key = self.get(&keys::api_key(&record.account_key))?;
+        let key = self.catalog.get(&keys::api_key(&record.account_key))?;
         Ok(Some(Account { portal: portal.to_owned(), record, found, key }))
     }
 
@@ -152,7 +149,7 @@ impl Sales {
                 "A portal can have at most {MAX_CUSTOMERS} customers."
             )));
         }
-        if self.get::<Shop>(&keys::shop(portal))?.is_none() {
+        if self.catalog.get::<Shop>(&keys::shop(portal))?.is_none() {
             edit = edit.create(&keys::shop(portal), &Shop::default());
         }
         let record = CustomerRecord {
@@ -252,7 +249,7 @@ impl Sales {
 
     pub(crate) fn plan(&self, id: &UsagePlanId) -> Result<Stored<UsagePlan>> {
         let missing = || Error::NotFound(format!("Usage plan {id} does not exist."));
-        self.get(&keys::usage_plan(id))?.ok_or_else(missing)
+        self.catalog.get(&keys::usage_plan(id))?.ok_or_else(missing)
     }
 }
 

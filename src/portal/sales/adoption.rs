@@ -18,7 +18,7 @@ impl Sales {
         if account.record.account_key == *id {
             return Ok(Edit::new());
         }
-        let found = self.get(&keys::api_key(id))?;
+        let found = self.catalog.get(&keys::api_key(id))?;
         let found =
             found.ok_or_else(|| Error::NotFound(format!("API key {id} does not exist.")))?;
         if let Some(reason) = self.obstacle(account, &found.value)? {
@@ -33,7 +33,7 @@ impl Sales {
             edit = edit.and(self.catalog.delete_api_key(&previous)?);
         }
         for own in account.record.keys.iter().map(keys::api_key_link) {
-            if let Some(link) = self.get(&own)? {
+            if let Some(link) = self.catalog.get(&own)? {
                 let moved = KeyLink { account: id.clone(), expires: link.value.expires };
                 edit = edit.update(&own, &link, &moved);
             }

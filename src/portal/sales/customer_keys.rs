@@ -169,7 +169,8 @@ impl Sales {
             });
         }
         for id in &account.record.keys {
-            let found = self.get(&keys::api_key(id))?.zip(self.value(&keys::api_key_link(id))?);
+            let found =
+                self.catalog.get(&keys::api_key(id))?.zip(self.value(&keys::api_key_link(id))?);
             let found = found.filter(|(_, link)| !link.has_expired(self.clock.seconds()));
             all.extend(found.map(|(key, link)| Linked { key, link }));
         }

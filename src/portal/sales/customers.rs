@@ -109,7 +109,7 @@ impl Sales {
             edit = edit.put(&keys::former_customer(portal, &former.name()), &former);
         }
         for id in record.keys.iter().chain((!returns_key).then_some(&record.account_key)) {
-            if let Some(key) = self.get(&keys::api_key(id))? {
+            if let Some(key) = self.catalog.get(&keys::api_key(id))? {
                 edit = edit.and(self.catalog.delete_api_key(&key)?);
             }
         }

@@ -159,8 +159,7 @@ impl Sales {
         plan: &'a UsagePlanId,
     ) -> LocalBoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let shops =
-                self.catalog.read(|all| all.piece(&keys::shops::<Shop>(), None, usize::MAX));
+            let shops = self.catalog.pick_all(&keys::shops::<Shop>());
             for shop in &shops {
                 self.reject_all(shop.name(), plan).await?;
             }

@@ -161,14 +161,11 @@ impl Sales {
         }
         *carried = (first, total);
         let key = keys::usage(&plan.id, &account.record.account_key, today);
-        let found = self.get(&key)?;
+        let found = self.catalog.get(&key)?;
         let mut usage = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
         let granted = &mut usage.days.entry(today.day()).or_default().granted;
         *granted = granted.saturating_add_unsigned(before).saturating_sub_unsigned(total);
-        Ok(match &found {
-            Some(found) => Edit::new().update(&key, found, &usage),
-            None => Edit::new().create(&key, &usage),
-        })
+        Ok(Edit::new().upsert(&key, found.as_ref(), &usage))
     }
 }
 

@@ -9,7 +9,7 @@ use crate::audit::{Action, AuditTrail};
 use crate::error::{Error, Result};
 use crate::records::Shop;
 use crate::types::Page;
-use turnpike_catalog::{Catalog, Document, Edit, Key, Prefix, Stored, keys};
+use turnpike_catalog::{Catalog, Document, Edit, Key, Prefix, keys};
 use turnpike_observe::clock::Clock;
 
 /// Maximum number of attempts at a change that conflicts with other changes.
@@ -70,12 +70,8 @@ impl Sales {
         Self { settle_timeout, ..self }
     }
 
-    pub(crate) fn get<T: Document>(&self, key: &Key<T>) -> Result<Option<Stored<T>>> {
-        Ok(self.catalog.read(|documents| documents.get(key))?)
-    }
-
     pub(crate) fn value<T: Document>(&self, key: &Key<T>) -> Result<Option<T>> {
-        Ok(self.get(key)?.map(|found| found.value))
+        Ok(self.catalog.get(key)?.map(|found| found.value))
     }
 
     /// Reads at most `limit` documents, starting after the one named `after`.
@@ -109,7 +105,7 @@ impl Sales {
         if !self.catalog.cluster().leads() {
             return Vec::new();
         }
-        let shops = self.catalog.read(|all| all.piece(&keys::shops::<Shop>(), None, usize::MAX));
+        let shops = self.catalog.pick_all(&keys::shops::<Shop>());
         shops.iter().map(|shop| shop.name().to_owned()).collect()
     }
 

@@ -68,7 +68,7 @@ impl Sales {
 
     /// Whether the users of a portal's provider or user pool can sign up without an invitation.
     pub fn is_open(&self, portal: &str, settings: &Settings) -> Result<bool> {
-        let found = self.catalog.read(|documents| documents.get(&keys::portal(portal)))?;
+        let found = self.catalog.get(&keys::portal(portal))?;
         let has_pool = found.is_some_and(|it| it.value.user_pool.is_some());
         Ok(settings.open_sign_up || (settings.admits_user_pool && has_pool))
     }
@@ -179,13 +179,10 @@ impl Sales {
     ) -> Result<T> {
         self.change(|| {
             let (key, edit) = (keys::shop::<Shop>(portal), self.in_portal(portal)?);
-            let found = self.get(&key)?;
+            let found = self.catalog.get(&key)?;
             let mut shop = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
             let change = decide(&mut shop)?;
-            let edit = match &found {
-                Some(found) => edit.update(&key, found, &shop),
-                None => edit.create(&key, &shop),
-            };
+            let edit = edit.upsert(&key, found.as_ref(), &shop);
             Ok(Change::new(edit.and(change.edit), change.result))
         })
         .await

@@ -47,7 +47,7 @@ struct Reached {
 impl Thresholds {
     /// Starts with a scan of all plans, for the changes that this node has not followed.
     pub(crate) fn new(sales: &Sales) -> Self {
-        let plans = sales.catalog.read(|all| all.piece(&keys::usage_plans(), None, usize::MAX));
+        let plans = sales.catalog.pick_all(&keys::usage_plans());
         let scans = plans.iter().map(|plan| (UsagePlanId::new(plan.name()), None)).collect();
         Self { changed: BTreeMap::new(), scans }
     }

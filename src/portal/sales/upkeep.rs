@@ -77,7 +77,7 @@ impl Sales {
             }
             let deletion = || -> Result<Edit> {
                 let id = entry.read()?;
-                let key = self.get(&keys::api_key(&id))?;
+                let key = self.catalog.get(&keys::api_key(&id))?;
                 let edit = key.map(|key| self.catalog.delete_api_key(&key)).transpose()?;
                 Ok(edit.unwrap_or_default().discard(&keys::key_expiry(expires, &id)))
             };

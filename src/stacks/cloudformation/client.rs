@@ -4,7 +4,6 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -14,7 +13,7 @@ use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Call, Error, ErrorKind};
 use turnpike_control::{Control, text_file};
 use turnpike_iam::Caller;
-use turnpike_mapping::query;
+use turnpike_mapping::{path, query};
 
 pub(crate) use turnpike_aws::protocol::Request;
 
@@ -234,18 +233,10 @@ fn locate(url: &str) -> Option<(&str, String)> {
         Some(end) => (&host[..end], path),
         None => path.split_once('/')?,
     };
-    Some((bucket, percent_decode_str(key).decode_utf8_lossy().into_owned()))
+    Some((bucket, path::decoded(key).into_owned()))
 }
 
 /// Whether an error is the cluster's and not the call's: the same call may succeed later.
 pub(crate) fn is_passing(error: &Error) -> bool {
     error.kind() == ErrorKind::Transient
-}
-
-/// `None` for the error that there is no such thing.
-pub(crate) fn if_found<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
-    match result {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        other => other.map(Some),
-    }
 }

@@ -7,6 +7,7 @@ use crate::stack::{Instance, Output, Stack, secret_attribute};
 use crate::template::parameters::Parameter;
 use crate::template::{Lookup, MASK, Scope, Secrets, UNKNOWN, format_error, members, scalar, text};
 use turnpike_control::wire::{Error, tag_list};
+use turnpike_model::java::in_map_order;
 use turnpike_model::rest::Strings;
 
 /// Maximum length of an export's name.
@@ -81,7 +82,7 @@ impl Definition {
             let shown = |value: &String| if it.is_secret { MASK.to_owned() } else { value.clone() };
             json!({"ParameterKey": it.name, "ParameterValue": shown(&it.value), "ResolvedValue": it.resolved.as_ref().map(shown)})
         };
-        let parameters = in_aws_order(self.parameters.iter().collect(), |it| &it.name);
+        let parameters = in_map_order(self.parameters.iter().collect(), |it| &it.name);
         json!({
             "Description": self.template["Description"].as_str(),
             "Parameters": (!parameters.is_empty()).then(|| parameters.into_iter().map(parameter).collect::<Value>()),
@@ -90,17 +91,6 @@ impl Definition {
             "Tags": tag_list(&self.tags),
         })
     }
-}
-
-/// Sorts items as AWS lists them, which is the order of their names in a Java `HashMap`.
-pub(crate) fn in_aws_order<T>(mut items: Vec<T>, name: impl Fn(&T) -> &str) -> Vec<T> {
-    let buckets = (items.len() * 4).div_ceil(3).next_power_of_two().max(16);
-    items.sort_by_cached_key(|item| {
-        let add = |hash: u32, unit: u16| hash.wrapping_mul(31).wrapping_add(unit.into());
-        let hash = name(item).encode_utf16().fold(0, add);
-        (hash ^ (hash >> 16)) as usize % buckets
-    });
-    items
 }
 
 /// The outputs whose conditions hold.

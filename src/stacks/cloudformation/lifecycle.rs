@@ -11,6 +11,7 @@ use crate::{Stacks, exports};
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
+use turnpike_model::text::is_alphanumeric_or;
 
 /// The release level from which on nodes carry out stacks.
 const LEVEL: u32 = 2;
@@ -26,8 +27,8 @@ const BY_USER: Option<&str> = Some("User Initiated");
 
 /// Refuses what can't be the name of a stack or a change set; `member` is which.
 pub(crate) fn check_name(member: &str, name: &str) -> Result<(), Error> {
-    let is_valid = name.starts_with(|c: char| c.is_ascii_alphabetic())
-        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+    let is_valid =
+        name.starts_with(|c: char| c.is_ascii_alphabetic()) && is_alphanumeric_or(name, "-");
     let must = match name.len() {
         ..=MAX_NAME if is_valid => return Ok(()),
         ..=MAX_NAME => "satisfy regular expression pattern: [a-zA-Z][-a-zA-Z0-9]*".to_owned(),
@@ -293,10 +294,7 @@ impl<'a> Draft<'a> {
             (true, false) => self.leftovers().discard(&work),
             _ => Edit::new(),
         };
-        let own = match &self.found {
-            Some(found) => Edit::new().update(&key, found, &self.stack),
-            None => Edit::new().create(&key, &self.stack),
-        };
+        let own = Edit::new().upsert(&key, self.found.as_ref(), &self.stack);
         [own, edit].into_iter().chain(self.edits).collect()
     }
 }

@@ -11,6 +11,7 @@ use crate::store::new_id;
 use crate::template::{Secrets, check_size, text};
 use turnpike_catalog::{Document, keys};
 use turnpike_control::wire::Error;
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Maximum length of a macro's name.
 const MAX_NAME: usize = 255;
@@ -32,8 +33,7 @@ impl Document for Macro {}
 impl Macro {
     /// Rejects a name that a macro cannot have. The names of built-in transforms have colons.
     pub(crate) fn check_name(name: &str) -> Result<(), Error> {
-        let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-        match (1..=MAX_NAME).contains(&name.len()) && name.bytes().all(is_legal) {
+        match (1..=MAX_NAME).contains(&name.len()) && is_alphanumeric_or(name, "-_") {
             true => Ok(()),
             false => Err(Error::validation(format!(
                 "The name of a macro must have 1 to {MAX_NAME} letters, digits, hyphens and \

@@ -3,12 +3,12 @@
 //! Most are resolved when a definition is prepared. Those that depend on the stack's own resources
 //! are resolved when the resource that has them is applied.
 
-use crate::client::{Client, if_found};
+use crate::client::Client;
 use crate::plan::{Action, Change};
 use crate::stack::Stack;
 use crate::template::{Lookup, format_error};
 use crate::{Stacks, secret_value};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 /// Maximum number of imports and dynamic references of a template.
 pub(crate) const MAX_LOOKUPS: usize = 500;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use serde_json::Value;
 
-use turnpike_identity::sigv4::BodyHash;
+use turnpike_identity::sigv4::hex_sha256;
 
 const PREFIX: &str = "turnpike:sha256:";
 
@@ -29,9 +29,7 @@ pub(crate) fn restore(earlier: &mut Value, current: &Value) {
 }
 
 fn hash(text: &str) -> String {
-    let mut hash = BodyHash::default();
-    hash.update(text.as_bytes());
-    format!("{PREFIX}{}", hash.finish())
+    format!("{PREFIX}{}", hex_sha256(text.as_bytes()))
 }
 
 fn by_hash(value: &Value) -> HashMap<String, String> {

@@ -16,7 +16,7 @@ use crate::template::{
     MASK, Secrets, Target, UNKNOWN, function, has_unknown, members, scalar, text,
 };
 use turnpike_control::wire::Error;
-use turnpike_model::json::pointer_segment;
+use turnpike_model::json::{pointer_segment, with_strings};
 
 /// Maximum size of the property values of one change set, in bytes. Once the description without
 /// values has this size, each further property gets only its strongest cause.
@@ -388,13 +388,4 @@ fn below(path: &str, name: &str) -> String {
 /// A `BeforeValue` or an `AfterValue`.
 fn shown(value: &Value) -> Option<String> {
     (!value.is_null()).then(|| scalar(value).unwrap_or_else(|| with_strings(value).to_string()))
-}
-
-/// AWS shows numbers and booleans as strings.
-fn with_strings(value: &Value) -> Value {
-    match value {
-        Value::Array(items) => items.iter().map(with_strings).collect(),
-        Value::Object(all) => all.iter().map(|(name, it)| (name, with_strings(it))).collect(),
-        other => scalar(other).into(),
-    }
 }

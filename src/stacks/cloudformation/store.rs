@@ -15,7 +15,7 @@ use crate::definition::Definition;
 use crate::stack::{Event, Link, Output, Resource, Stack, last_part};
 use turnpike_catalog::{Catalog, Document, Edit, Key, Prefix, Sealed, Stored, keys};
 use turnpike_control::wire::Error;
-use turnpike_observe::clock::{Clock, rfc3339};
+use turnpike_observe::clock::{Clock, rfc3339_millis};
 
 /// A wait looks again after this time even if nothing has changed: deadlines pass, leaders change.
 const TICK: Duration = Duration::from_secs(1);
@@ -67,18 +67,17 @@ impl Stack {
 
 impl Store {
     pub(crate) fn get<T: Document>(&self, key: &Key<T>) -> Result<Option<Stored<T>>, Error> {
-        Ok(self.catalog.read(|documents| documents.get(key))?)
+        Ok(self.catalog.get(key)?)
     }
 
     /// All documents under a prefix, decoded outside the catalog's lock.
     pub(crate) fn list<T: Document>(&self, prefix: &Prefix<T>) -> Result<Vec<T>, Error> {
-        let found = self.catalog.read(|documents| documents.piece(prefix, None, usize::MAX));
-        found.iter().map(|document| Ok(document.read()?)).collect()
+        Ok(self.catalog.values(prefix)?)
     }
 
     /// The names of all documents under a prefix.
     pub(crate) fn names<T: Document>(&self, prefix: &Prefix<T>) -> Vec<String> {
-        let found = self.catalog.read(|documents| documents.piece(prefix, None, usize::MAX));
+        let found = self.catalog.pick_all(prefix);
         found.iter().map(|document| document.name().to_owned()).collect()
     }
 
@@ -165,7 +164,7 @@ impl Store {
             "LogicalResourceId": resource.name,
             "PhysicalResourceId": resource.id,
             "ResourceType": resource.kind,
-            "Timestamp": timestamp(self.event_time()),
+            "Timestamp": rfc3339_millis(self.event_time()),
             "ResourceStatus": resource.status,
             "ResourceStatusReason": resource.reason,
             "ClientRequestToken": stack.operation.token,
@@ -202,9 +201,4 @@ impl Store {
 /// A random UUID.
 pub(crate) fn new_id() -> String {
     uuid::Uuid::new_v4().to_string()
-}
-
-/// Milliseconds since 1970 as the protocol writes them.
-pub(crate) fn timestamp(millis: i64) -> String {
-    format!("{}.{:03}Z", rfc3339(millis / 1000).trim_end_matches('Z'), millis % 1000)
 }

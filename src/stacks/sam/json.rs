@@ -101,11 +101,7 @@ impl Json for Value {
     }
 
     fn size(&self) -> usize {
-        4 + match self {
-            Value::Array(items) => items.iter().map(Json::size).sum(),
-            Value::Object(map) => map.iter().map(|(key, value)| key.len() + value.size()).sum(),
-            other => other.text().len(),
-        }
+        json::weight(self, 4)
     }
 }
 

@@ -74,8 +74,7 @@ impl Delivery {
         for edit in tokio::task::spawn_blocking(move || audit.outdated(now)).await? {
             catalog.commit(edit).await?;
         }
-        let chains = catalog
-            .read(|documents| documents.piece(&keys::audit_chains::<Chain>(), None, usize::MAX));
+        let chains = catalog.pick_all(&keys::audit_chains::<Chain>());
         if chains.is_empty() {
             return Ok(());
         }

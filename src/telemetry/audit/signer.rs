@@ -50,7 +50,7 @@ pub(crate) struct Signer(KeyPair);
 impl Signer {
     /// Reads the key, or makes it if there is none yet.
     pub(crate) async fn of(catalog: &Catalog, now: i64) -> Result<Self, Failure> {
-        if let Some(found) = catalog.read(|documents| documents.get(&keys::audit_signer()))? {
+        if let Some(found) = catalog.get(&keys::audit_signer())? {
             let private =
                 catalog.unseal(&found.value).ok_or("failed to decrypt the digest signing key")?;
             return Ok(Self(KeyPair::from_pkcs8(&private)?));

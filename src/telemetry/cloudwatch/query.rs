@@ -12,6 +12,7 @@ use crate::metric::{DAY, Metric, Unit, Window};
 use crate::metrics::{Gathered, Metrics};
 use crate::store::Points;
 use crate::summary::Statistic;
+use turnpike_model::text::is_alphanumeric_or;
 use turnpike_model::work;
 
 /// Maximum number of queries of a request, and of the metrics that one search finds.
@@ -96,7 +97,7 @@ impl Queries {
         for Query { id, metric_stat, expression, period, .. } in &queries {
             let is_name = id.len() <= 255
                 && id.starts_with(|first: char| first.is_ascii_lowercase())
-                && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+                && is_alphanumeric_or(id, "_");
             ensure(
                 is_name,
                 format_args!(

@@ -14,6 +14,16 @@ pub fn rfc3339(seconds: i64) -> String {
     text.unwrap_or_else(|| "1970-01-01T00:00:00Z".to_owned())
 }
 
+/// Milliseconds since 1970 as `2026-01-31T23:59:59.000Z`.
+pub fn rfc3339_millis(millis: i64) -> String {
+    format!("{}.{:03}Z", rfc3339(millis / 1000).trim_end_matches('Z'), millis.rem_euclid(1000))
+}
+
+/// Parses an RFC 3339 time into seconds since 1970.
+pub fn parse_rfc3339(text: &str) -> Option<i64> {
+    OffsetDateTime::parse(text, &Rfc3339).ok().map(OffsetDateTime::unix_timestamp)
+}
+
 /// A clock for the time of day.
 #[derive(Clone)]
 pub struct Clock(Arc<dyn Fn() -> SystemTime + Send + Sync>);

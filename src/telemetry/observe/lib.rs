@@ -12,7 +12,6 @@ pub mod json_only;
 pub mod latencies;
 pub mod log_event;
 pub mod log_limiter;
-pub mod map_order;
 pub mod method_metrics;
 pub mod metrics;
 pub mod mirror_figures;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use metrics::{Counter, Histogram, Label, counter, histogram};
 
-use super::metrics::{CACHE_HITS, CACHE_MISSES, INTEGRATION_LATENCY, LATENCY, REQUESTS, UNROUTED};
+use super::metrics::{CACHE_HITS, CACHE_MISSES, INTEGRATION_LATENCY, LATENCY, REQUESTS};
 
 /// Status classes, as label values.
 const CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
@@ -92,11 +92,6 @@ impl MethodLabels<'_> {
 pub fn cache_counters(method: &MethodLabels<'_>) -> (Counter, Counter) {
     let labels = method.labels();
     (counter!(CACHE_HITS.name, labels.to_vec()), counter!(CACHE_MISSES.name, labels.to_vec()))
-}
-
-/// Counts a request that matched no method, without its API and stage.
-pub fn record_unrouted(status: u16) {
-    counter!(UNROUTED.name, "status" => CLASSES[class(status)]).increment(1);
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ use super::{As, Aws, Error, services};
 use crate::protocol::xml;
 use turnpike_http::Body;
 use turnpike_http::client::http1::Call;
+use turnpike_model::arn::is_account;
 
 /// The default account of a cluster. AWS has no such account.
 const DEFAULT_ACCOUNT: &str = "000000000000";
@@ -212,7 +213,6 @@ impl Aws {
         if matches!(status.as_u16(), 502..=504) {
             return Err(format!("the response has the status {status}"));
         }
-        let is_account = |id: &String| id.len() == 12 && id.bytes().all(|it| it.is_ascii_digit());
-        Ok(xml::text(&text, "Account").filter(is_account))
+        Ok(xml::text(&text, "Account").filter(|id| is_account(id)))
     }
 }

@@ -8,6 +8,7 @@ use reqwest::{Client, ClientBuilder, RequestBuilder, Response, StatusCode};
 
 use super::{Retries, retry_after};
 use turnpike_http::client::{Proxy, builder};
+use turnpike_model::text::error_chain;
 
 /// Timeout for connecting to a source.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -45,7 +46,8 @@ fn cached(cell: &OnceLock<Client>, proxy: Proxy) -> Result<Client, String> {
 
 /// Builds a client with this module's timeouts.
 pub(super) fn with_timeouts(builder: ClientBuilder) -> Result<Client, String> {
-    builder.connect_timeout(CONNECT_TIMEOUT).timeout(TIMEOUT).build().map_err(|error| said(&error))
+    let client = builder.connect_timeout(CONNECT_TIMEOUT).timeout(TIMEOUT).build();
+    client.map_err(|error| error_chain(&error))
 }
 
 /// Sends a request, again if it fails or is refused for the moment, and reads the whole response.
@@ -88,7 +90,7 @@ pub(super) async fn read_bytes(
     sent: reqwest::Result<Response>,
     limit: usize,
 ) -> Result<(StatusCode, Vec<u8>), String> {
-    let failed = |error: reqwest::Error| said(&error.without_url());
+    let failed = |error: reqwest::Error| error_chain(&error.without_url());
     let mut response = sent.map_err(failed)?;
     let mut body = Vec::new();
     while let Some(piece) = response.chunk().await.map_err(failed)? {
@@ -98,15 +100,4 @@ pub(super) async fn read_bytes(
         body.extend_from_slice(&piece);
     }
     Ok((response.status(), body))
-}
-
-/// An error with its causes.
-fn said(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text = format!("{text}: {error}");
-        cause = error.source();
-    }
-    text
 }

@@ -7,14 +7,13 @@ use std::net::IpAddr;
 
 use reqwest::StatusCode;
 use serde::Deserialize;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use super::environment::Environment;
 use super::profiles::Profiles;
 use super::session::Session;
 use crate::client::fetching::{Fetcher, answer, answer_once};
 use turnpike_http::client::Origin;
+use turnpike_observe::clock::parse_rfc3339;
 
 /// The host of container credentials if the environment gives only a path.
 const CONTAINER: &str = "http://169.254.170.2";
@@ -41,9 +40,8 @@ pub(super) fn read(text: &str) -> Result<Session, String> {
     let written: Written = serde_json::from_str(text)
         .map_err(|_| "the response does not contain valid credentials".to_owned())?;
     let ends = written.expiration.as_deref().filter(|text| !text.is_empty());
-    let ends = ends.map(|text| OffsetDateTime::parse(text, &Rfc3339)).transpose();
-    let ends = ends.map_err(|_| "the expiration time of the credentials is invalid".to_owned())?;
-    let expires = ends.map(OffsetDateTime::unix_timestamp);
+    let invalid = "the expiration time of the credentials is invalid";
+    let expires = ends.map(|text| parse_rfc3339(text).ok_or(invalid)).transpose()?;
     Ok(Session::new(written.access_key_id, written.secret_access_key, written.token, expires))
 }
 

@@ -3,8 +3,6 @@
 use std::sync::Arc;
 
 use reqwest::{RequestBuilder, StatusCode};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use super::endpoints::{Configured, Endpoint, Endpoints};
 use super::session::Session;
@@ -12,7 +10,7 @@ use super::sign::Scope;
 use crate::client::fetching::{Fetcher, answer};
 use crate::protocol::{ServiceError, query, xml};
 use turnpike_identity::sigv4;
-use turnpike_observe::clock::Clock;
+use turnpike_observe::clock::{Clock, parse_rfc3339};
 
 /// Asks STS for sessions.
 #[derive(Clone)]
@@ -128,15 +126,10 @@ fn session(answer: &str) -> Result<Session, String> {
     let need = |name: &str| {
         xml::text(answer, name).ok_or_else(|| format!("the STS response has no {name}"))
     };
-    let ends = OffsetDateTime::parse(&need("Expiration")?, &Rfc3339);
-    let ends = ends.map_err(|_| "the STS response has no valid expiration time".to_owned())?;
+    let ends = parse_rfc3339(&need("Expiration")?);
+    let ends = ends.ok_or("the STS response has no valid expiration time")?;
     let token = Some(need("SessionToken")?);
-    Ok(Session::new(
-        need("AccessKeyId")?,
-        need("SecretAccessKey")?,
-        token,
-        Some(ends.unix_timestamp()),
-    ))
+    Ok(Session::new(need("AccessKeyId")?, need("SecretAccessKey")?, token, Some(ends)))
 }
 
 /// Describes an error response of a service.

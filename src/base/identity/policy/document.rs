@@ -9,6 +9,8 @@ use serde_json::{Map, Value};
 use super::syntax::{self, listed, mismatch};
 use super::{Policy, ResourcePolicy, condition};
 use crate::json;
+use turnpike_model::arn::is_account;
+use turnpike_model::text::is_alphanumeric_or;
 
 const SYNTAX: &str = "Syntax errors in policy.";
 const LEGACY: &str = "The policy failed legacy parsing";
@@ -161,8 +163,8 @@ fn check_action(action: &str) -> Checked {
         );
     };
     ensure(!name.contains(':'), "Actions/Condition can contain only one colon.")?;
-    let is_valid = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '.');
-    ensure(vendor == "*" || vendor.chars().all(is_valid), &format!("Vendor {vendor} is not valid"))
+    let is_valid = vendor == "*" || is_alphanumeric_or(vendor, "-.");
+    ensure(is_valid, &format!("Vendor {vendor} is not valid"))
 }
 
 fn check_resource(resource: &str) -> Checked {
@@ -269,8 +271,7 @@ fn is_identity(name: &str) -> bool {
         return true;
     }
     if !name.contains(':') {
-        let is_account = name.len() == 12 && name.bytes().all(|byte| byte.is_ascii_digit());
-        return is_account || name.starts_with("AIDA") || name.starts_with("AROA");
+        return is_account(name) || name.starts_with("AIDA") || name.starts_with("AROA");
     }
     let parts: Vec<&str> = name.splitn(6, ':').collect();
     let ["arn", _, service, "", account, identity] = parts.as_slice() else { return false };

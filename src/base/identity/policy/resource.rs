@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::principals::{Asker, Naming, Principals};
 use super::statement::{Asked, Resources, Statement, StatementId};
 use super::{AccessRequest, Decision, Error, Policy};
+use turnpike_model::json::{items, items_mut};
 
 /// Beginning of the short form of a resource: `execute-api:/STAGE/METHOD/PATH` of the same API.
 const SHORT_FORM: &str = "execute-api:/";
@@ -46,11 +47,7 @@ impl ResourcePolicy {
             false => (Resources::Named, Naming::Itself),
         };
         let policy = Policy::read(document, resources)?;
-        let statements = match &document["Statement"] {
-            Value::Array(statements) => statements.as_slice(),
-            statement => std::slice::from_ref(statement),
-        };
-        let statements = statements.iter().filter_map(Value::as_object);
+        let statements = items(&document["Statement"]).iter().filter_map(Value::as_object);
         if is_trust && statements.clone().any(|one| one.contains_key("NotPrincipal")) {
             return Err(Error::new("a trust policy must not contain NotPrincipal"));
         }
@@ -141,19 +138,9 @@ impl ResourcePolicy {
 
 /// Replaces the short forms of resources by patterns for whole ARNs.
 fn write_whole_arns(document: &mut Value, api: &str) {
-    let statements = match document.get_mut("Statement") {
-        Some(Value::Array(statements)) => statements.as_mut_slice(),
-        Some(statement) => std::slice::from_mut(statement),
-        None => return,
-    };
-    for statement in statements {
+    for statement in document.get_mut("Statement").into_iter().flat_map(items_mut) {
         for element in ["Resource", "NotResource"] {
-            let resources = match statement.get_mut(element) {
-                Some(Value::Array(resources)) => resources.as_mut_slice(),
-                Some(resource) => std::slice::from_mut(resource),
-                None => continue,
-            };
-            for resource in resources {
+            for resource in statement.get_mut(element).into_iter().flat_map(items_mut) {
                 if let Some(place) = resource.as_str().and_then(|it| it.strip_prefix(SHORT_FORM)) {
                     *resource = Value::String(format!("arn:*:execute-api:*:*:{api}/{place}"));
                 }

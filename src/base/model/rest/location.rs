@@ -5,6 +5,7 @@
 //! "Documentation part types".
 
 use super::{DocumentationPart, Location, LocationType, Verb};
+use crate::text::is_within;
 
 /// The wildcard for every method and every status code.
 const ANY: &str = "*";
@@ -140,7 +141,9 @@ impl Location {
             && any_or_same(&self.method, &thing.method)
             && any_or_same(&self.status_code, &thing.status_code)
             && match (&self.path, &thing.path) {
-                (Some(own), Some(other)) if self.kind.inherits() => is_above(own, other),
+                (Some(own), Some(other)) if self.kind.inherits() => {
+                    is_within(other, own.trim_end_matches('/'))
+                }
                 (own, other) => own == other,
             }
     }
@@ -156,12 +159,6 @@ impl Location {
 /// Number of segments of a path.
 fn depth(path: &str) -> usize {
     path.split('/').filter(|segment| !segment.is_empty()).count()
-}
-
-/// Whether a path equals `below` or is one of its ancestors, by whole segments.
-fn is_above(path: &str, below: &str) -> bool {
-    let path = path.trim_end_matches('/');
-    below.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// The parts that apply to an element, the most specific first. Where they contradict each other,

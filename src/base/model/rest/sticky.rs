@@ -1,5 +1,7 @@
 //! What keeps a caller on one side of a stage with a canary.
 
+use crate::text::is_token;
+
 /// Name of a stage's tag that says by what callers are kept on one side of a canary. Without it
 /// each request is drawn by itself, as AWS does it.
 pub const STICKY_TAG: &str = "canary-sticky";
@@ -29,16 +31,11 @@ impl Sticky {
             "principal" => Some(Self::Principal),
             _ => {
                 let name = text.strip_prefix("header:")?;
-                let is_name = !name.is_empty() && name.bytes().all(is_token);
+                let is_name = is_token(name);
                 is_name.then(|| Self::Header(name.to_ascii_lowercase()))
             }
         }
     }
-}
-
-/// Whether a byte may be in a header's name (RFC 9110, section 5.6.2).
-fn is_token(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte)
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use turnpike_import::apis::{ApiType, find_typed};
 use turnpike_mapping::query;
 use turnpike_model::json::{scalar, text};
 use turnpike_model::rest::Verb;
+use turnpike_model::text::is_within;
 use turnpike_reference::{Operation, Reference};
 
 /// Exports what a stage of the cluster serves.
@@ -73,10 +74,9 @@ fn add(
 fn example(parts: &Value, kind: &str, path: &str, name: &str) -> Option<String> {
     let applies = |part: &&Value| {
         let location = &part["location"];
-        let below = path.strip_prefix(text(&location["path"]).trim_end_matches('/'));
         location["type"] == kind
             && location["name"] == name
-            && below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+            && is_within(path, text(&location["path"]).trim_end_matches('/'))
     };
     let value = |part: &Value| scalar(&part["properties"]["example"]);
     let found = parts.as_array()?.iter().filter(applies);

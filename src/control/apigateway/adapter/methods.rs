@@ -10,10 +10,10 @@ use super::{
     Log, Options, base_path, dialect, keep_original, method, object, operations_of, path_of,
     resolved,
 };
-use crate::definition::expressions::is_name;
 use crate::openapi::extensions::{
     INTEGRATION, PREFIX, REQUEST_VALIDATOR, REQUEST_VALIDATORS, TAG_VALUE,
 };
+use turnpike_mapping::http_parameters::is_name;
 use turnpike_model::http::{FEATURES_TAG, RestFeature};
 use turnpike_model::json::{items, members, text};
 use turnpike_model::rest::PathPart;

@@ -6,7 +6,8 @@ use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use super::{Log, dialect};
-use turnpike_model::json::{items, text};
+use turnpike_model::json::{items, segment_name, text};
+use turnpike_model::text::capitalized;
 
 /// Renames schemas such as `Page_Order_` or `shop.Order`, and updates the references to them.
 pub(super) fn rename(root: &mut Value, log: &mut Log) {
@@ -36,7 +37,7 @@ pub(super) fn rename(root: &mut Value, log: &mut Log) {
 /// Joins the words of a name in camel case.
 fn alphanumeric(name: &str) -> String {
     let words = name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let joined: String = words.map(|word| word[..1].to_ascii_uppercase() + &word[1..]).collect();
+    let joined: String = words.map(capitalized).collect();
     if joined.is_empty() { "Model".to_owned() } else { joined }
 }
 
@@ -61,7 +62,7 @@ fn updated(reference: &str, prefix: &str, renamed: &HashMap<String, String>) -> 
     let rest = reference.strip_prefix(prefix)?;
     let new_name = |written: &str| {
         let decoded = percent_decode_str(written).decode_utf8_lossy();
-        renamed.get(&decoded.replace("~1", "/").replace("~0", "~"))
+        renamed.get(&segment_name(&decoded))
     };
     // Some generators do not escape a slash in a name.
     let (name, inner) = rest.split_at(rest.find('/').unwrap_or(rest.len()));

@@ -9,8 +9,8 @@ use serde_json::{Map, Value, json};
 use super::security::guards;
 use super::{Log, Options, keep_original, method, operations_of, resolved};
 use crate::apigateway::resources::check_part;
-use crate::definition::expressions::is_name;
 use crate::openapi::extensions::{ANY_METHOD, INTEGRATION};
+use turnpike_mapping::http_parameters::is_name;
 use turnpike_model::json::{items, members, take, text};
 use turnpike_model::rest::PathPart;
 

@@ -16,7 +16,7 @@ impl Target<'_> {
     /// Answers with the defaults until the account is first updated: only then is a document
     /// written.
     pub(super) fn get_account(&self) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| documents.get(&keys::account()))?;
+        let found = self.control.catalog.get(&keys::account())?;
         self.describe_account(&found.map(|found| found.value).unwrap_or_default())
     }
 
@@ -25,15 +25,11 @@ impl Target<'_> {
     pub(super) async fn update_account(&self) -> Result<Answer, Error> {
         let operations = operations(self.body, "updateAccountInput")?;
         let key = keys::account();
-        let found: Option<Stored<Account>> =
-            self.control.catalog.read(|documents| documents.get(&key))?;
+        let found: Option<Stored<Account>> = self.control.catalog.get(&key)?;
         let before = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
         let changed = patched(&before, &operations, patch)?;
         if changed != before {
-            let edit = match &found {
-                Some(found) => Edit::new().update(&key, found, &changed),
-                None => Edit::new().create(&key, &changed),
-            };
+            let edit = Edit::new().upsert(&key, found.as_ref(), &changed);
             self.commit(edit).await?;
         }
         self.describe_account(&changed)
@@ -41,7 +37,7 @@ impl Target<'_> {
 
     /// An account without a limit reports AWS's default, because clients expect numbers.
     fn describe_account(&self, account: &Account) -> Result<Answer, Error> {
-        let found = self.control.catalog.read(|documents| documents.get(&keys::throttling()))?;
+        let found = self.control.catalog.get(&keys::throttling())?;
         let limit = found.and_then(|found| found.value.account).unwrap_or(AccountThrottle::AWS);
         Ok(Answer::json(200, members(account, limit)))
     }
@@ -87,8 +83,7 @@ fn is_role(text: &str) -> bool {
     let [_, _, "iam", "", account, resource] = parts.as_slice() else { return false };
     arn::well_formed(text)
         && text.len() <= 2048
-        && account.len() == 12
-        && account.bytes().all(|byte| byte.is_ascii_digit())
+        && arn::is_account(account)
         && resource.strip_prefix("role/").is_some_and(|name| !name.is_empty())
 }
 

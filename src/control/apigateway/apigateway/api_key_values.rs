@@ -19,7 +19,7 @@ impl Target<'_> {
     /// Returns `true` if the key exists, and claims identify it instead of a secret value.
     pub(super) fn is_token_holder(&self, key: &ApiKeyId) -> Result<bool, Error> {
         let catalog = &self.control.catalog;
-        let found = catalog.read(|documents| documents.get(&keys::api_key(key)))?;
+        let found = catalog.get(&keys::api_key(key))?;
         let stored = found.and_then(|found| catalog.unseal_value(&found.value.value));
         Ok(stored.is_some_and(|stored| HolderValue::is_stored(&stored)))
     }

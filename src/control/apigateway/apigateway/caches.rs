@@ -50,10 +50,7 @@ impl Target<'_> {
         })?;
         let mut flushes = found.as_ref().map(|found| found.value).unwrap_or_default();
         count(&mut flushes);
-        let edit = match &found {
-            Some(found) => edit.update(&key, found, &flushes),
-            None => edit.create(&key, &flushes),
-        };
+        let edit = edit.upsert(&key, found.as_ref(), &flushes);
         self.publish(edit).await?;
         Ok(Answer::empty(202))
     }

@@ -110,7 +110,7 @@ pub(crate) fn rely_on_certificate(control: &Control, id: Option<&str>) -> Result
         return rely_on_acm(control, id, own);
     }
     let key = keys::client_certificate(&ClientCertificateId::new(id));
-    match control.catalog.read(|documents| documents.get(&key))? {
+    match control.catalog.get(&key)? {
         Some(found) => Ok(Edit::new().update(&key, &found, &found.value)),
         None => Err(Error::bad_request(MISSING)),
     }
@@ -119,7 +119,7 @@ pub(crate) fn rely_on_certificate(control: &Control, id: Option<&str>) -> Result
 fn rely_on_acm(control: &Control, given: &str, id: &str) -> Result<Edit, Error> {
     let (key, settings) = (keys::certificate(id), &control.settings);
     control.catalog.check_guarded(key.as_str(), Guarded::ClientCertificate(given.to_owned()))?;
-    let found = control.catalog.read(|documents| documents.get(&key))?;
+    let found = control.catalog.get(&key)?;
     let found =
         found.filter(|_| arn::certificate(&settings.region, &settings.account, id) == given);
     let found = found.ok_or_else(|| Error::bad_request(MISSING))?;

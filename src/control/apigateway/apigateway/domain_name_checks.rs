@@ -4,6 +4,7 @@
 use super::domain_certificates;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::{DomainName, EndpointType, IpAddressType};
+use turnpike_model::text::is_alphanumeric_or;
 
 const MAX_NAME: usize = 253;
 const MAX_LABEL: usize = 63;
@@ -111,7 +112,7 @@ fn check_transport(domain: &DomainName) -> Result<(), Error> {
 pub(crate) fn is_name(text: &str) -> bool {
     let is_label = |label: &str| {
         (1..=MAX_LABEL).contains(&label.len())
-            && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'))
+            && is_alphanumeric_or(label, "-_")
             && !label.starts_with('-')
             && !label.ends_with('-')
     };

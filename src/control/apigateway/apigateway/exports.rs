@@ -94,7 +94,7 @@ impl Target<'_> {
 
     /// What a stage of a REST API or of an HTTP API offers its callers.
     pub(super) fn offered(&self, api: &ApiId, stage: &StageName) -> Result<Snapshot, Error> {
-        let found = self.control.catalog.read(|documents| documents.get(&keys::api(api)))?;
+        let found = self.control.catalog.get(&keys::api(api))?;
         if found.is_some_and(|found| found.value.protocol == Protocol::Http) {
             return Ok(deployed_v2(self.control, api, stage)?.rest_view());
         }

@@ -8,6 +8,7 @@ use turnpike_control::wire::Error;
 use turnpike_model::http::Protocol;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{BasePathMapping, EndpointType, RoutingRule, name_in_label};
+use turnpike_model::text::is_alphanumeric_or;
 
 /// AWS's message for a mapping to an API that there isn't.
 pub(super) const UNKNOWN_API: &str = "Invalid REST API identifier specified";
@@ -202,8 +203,7 @@ fn refuse_taken(
 
 /// Whether a text may be one segment of a mapping's path, or all of them with slashes between.
 pub(crate) fn is_path(text: &str) -> bool {
-    let legal = |byte: u8| byte.is_ascii_alphanumeric() || b"$-_.+!*'()/".contains(&byte);
-    text.len() <= MAX_PATH && text.bytes().all(legal)
+    text.len() <= MAX_PATH && is_alphanumeric_or(text, "$-_.+!*'()/")
 }
 
 /// What a base path that is none is refused with.

@@ -10,6 +10,7 @@ use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Op, Operation, Page, any_of, operations};
 use turnpike_model::id::{ApiId, ResourceId};
 use turnpike_model::rest::{Method, PathPart, Resource};
+use turnpike_model::text::is_alphanumeric_or;
 
 const BAD_PART: &str = "Resource's path part only allow a-zA-Z0-9._-: and curly braces at the beginning and the end and an optional plus sign before the closing brace.";
 const PATHS: &[&str] = &["/parentId", "/pathPart"];
@@ -171,11 +172,9 @@ pub(crate) fn check_part(part: &str) -> Result<(), Error> {
     let inner = match PathPart::parse(part) {
         PathPart::Literal(text) | PathPart::Variable(text) | PathPart::Greedy(text) => text,
     };
-    let legal =
-        |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-' | b':' | b'$');
     if inner.is_empty()
         || part.len() > 512
-        || !inner.bytes().all(legal)
+        || !is_alphanumeric_or(inner, "._-:$")
         || inner == "."
         || inner == ".."
     {

@@ -3,19 +3,16 @@
 use crate::counts::check_count;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::Strings;
+use turnpike_model::text::is_alphanumeric_or;
 
 const MAX_VARIABLES: usize = 100;
 
 /// Refuses names, values and numbers of variables that AWS doesn't take.
 pub fn check(variables: &Strings) -> Result<(), Error> {
-    let name_is_legal = |name: &str| {
-        (1..=64).contains(&name.len())
-            && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
-    };
-    let value_is_legal = |value: &str| {
-        let legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~:/?#&=,".contains(&byte);
-        (1..=512).contains(&value.len()) && value.bytes().all(legal)
-    };
+    let name_is_legal =
+        |name: &str| (1..=64).contains(&name.len()) && is_alphanumeric_or(name, "_");
+    let value_is_legal =
+        |value: &str| (1..=512).contains(&value.len()) && is_alphanumeric_or(value, "-._~:/?#&=,");
     check_count("A stage", variables.len(), MAX_VARIABLES, "variables")?;
     for (name, value) in variables {
         if !name_is_legal(name) {

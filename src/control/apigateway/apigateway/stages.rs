@@ -12,6 +12,7 @@ use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Op, Operation, as_boolean, operations};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{AccessLog, Stage};
+use turnpike_model::text::is_alphanumeric_or;
 
 const MISSING: &str = "Invalid stage identifier specified";
 /// The error message for a stage whose deployment is missing.
@@ -195,8 +196,7 @@ pub(super) fn new(
 
 /// Checks the name of a stage of either version.
 pub(crate) fn check_name(name: &str) -> Result<(), Error> {
-    let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
-    if name.is_empty() || name.len() > 128 || !name.bytes().all(legal) {
+    if name.is_empty() || name.len() > 128 || !is_alphanumeric_or(name, "_-") {
         return Err(Error::bad_request("Stage name only allows a-zA-Z0-9_-"));
     }
     Ok(())

@@ -73,7 +73,7 @@ async fn read(control: &Control, trust: &MutualTls) -> Result<TrustStore, String
         let pem = Box::pin(control.aws.object(bucket, key, version)).await?;
         return Ok(TrustStore { pem, version: version.unwrap_or_default().to_owned() });
     }
-    let found = control.catalog.read(|documents| documents.get(&keys::trust_store(key)));
+    let found = control.catalog.get(&keys::trust_store(key));
     let found = found.map_err(|error| error.to_string())?;
     let found = found.ok_or("no such truststore exists in this cluster; upload it first")?.value;
     match version {
@@ -120,12 +120,12 @@ pub async fn trust_store(control: &Control, call: &Call, name: &str) -> Result<A
             Ok(Answer::json(200, shown(name, &store).unless_empty("warnings", warnings)))
         }
         "GET" => {
-            let found = control.catalog.read(|documents| documents.get(&key))?;
+            let found = control.catalog.get(&key)?;
             let found = found.ok_or_else(|| missing(name))?.value;
             Ok(Answer::json(200, shown(name, &found).set("pem", found.pem.as_str())))
         }
         "DELETE" => {
-            let found = control.catalog.read(|documents| documents.get(&key))?;
+            let found = control.catalog.get(&key)?;
             let found = found.ok_or_else(|| missing(name))?;
             control.catalog.commit(Edit::new().delete(&key, &found)).await?;
             Ok(Answer::empty(204))

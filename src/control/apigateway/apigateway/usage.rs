@@ -163,10 +163,7 @@ impl Recorded {
             .rely_on(&keys::usage_plan(id), &self.plan)
             .require(&keys::usage_plan_key(id, key));
         let document = keys::usage(id, key, today);
-        match &self.month {
-            Some(found) => edit.update(&document, found, &changed),
-            None => edit.create(&document, &changed),
-        }
+        edit.upsert(&document, self.month.as_ref(), &changed)
     }
 }
 
@@ -180,10 +177,7 @@ pub async fn usage_report(control: &Control, call: &Call, plan: &str) -> Result<
     let (told, position) = target.told(&UsagePlanId::new(plan), days).await?;
     let mut all = Vec::with_capacity(told.len());
     for (id, pairs) in told {
-        let key = control
-            .catalog
-            .read(|documents| documents.get(&keys::api_key(&id)))?
-            .map(|found| found.value);
+        let key = control.catalog.get(&keys::api_key(&id))?.map(|found| found.value);
         let mut row = json!({"id": id.as_str(), "days": pairs});
         // Of a key that is gone no more is known.
         if let Some(key) = key {

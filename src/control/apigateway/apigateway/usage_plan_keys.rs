@@ -46,10 +46,7 @@ impl Target<'_> {
     pub(super) async fn get_usage_plan_keys(&self, plan: &str) -> Result<Answer, Error> {
         let named = self.call.parameter("name").unwrap_or_default();
         let pick = |joined: UsagePlanKey| {
-            let key = self
-                .control
-                .catalog
-                .read(|documents| documents.get(&keys::api_key(&joined.key)))?;
+            let key = self.control.catalog.get(&keys::api_key(&joined.key))?;
             let key = key.map(|found| found.value);
             Ok(key.filter(|key| key.name.as_deref().unwrap_or_default().starts_with(&named)))
         };

@@ -13,6 +13,7 @@ pub(super) use crate::counts::check_length;
 use turnpike_control::wire::{Error, Input};
 use turnpike_model::http::Protocol;
 use turnpike_model::rest::{Flags, Strings};
+use turnpike_model::text::capitalized;
 
 /// A body, member by member put into the fields of a thing.
 pub(super) struct Changes<'a>(pub(super) &'a Input);
@@ -149,23 +150,17 @@ pub(super) fn has_entries<T>(map: Option<&BTreeMap<String, T>>) -> bool {
 
 /// A member that APIs of a protocol don't have.
 pub(super) fn not_for(name: &str, protocol: Protocol) -> Error {
-    Error::bad_request(format!("{} cannot be set for {protocol} protocol Apis.", pascal(name)))
+    Error::bad_request(format!("{} cannot be set for {protocol} protocol Apis.", capitalized(name)))
 }
 
 /// A member that must be there and isn't.
 pub(super) fn missing(name: &str) -> Error {
-    Error::bad_request(format!("{} must be specified", pascal(name)))
+    Error::bad_request(format!("{} must be specified", capitalized(name)))
 }
 
 /// A member that has none of the values that it may have.
 pub(super) fn not_one_of(name: &str, names: &[&str]) -> Error {
     Error::bad_request(format!("Invalid {name} specified. Must be one of [{}]", names.join(", ")))
-}
-
-/// A member's name as AWS's messages have it.
-fn pascal(name: &str) -> String {
-    let mut letters = name.chars();
-    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
 }
 
 #[cfg(test)]

@@ -2,8 +2,8 @@
 //!
 //! Source: docs/internals/aws/websocket.md#selection-expressions.
 
-use crate::definition::expressions::is_name;
 use turnpike_control::wire::Error;
+use turnpike_mapping::http_parameters::is_name;
 
 /// Where a parameter of an integration's request may come from, beside the body: all of it is
 /// `$connect`'s.

@@ -8,6 +8,7 @@ use turnpike_model::rest::{
     ConnectionType, Integration, IntegrationResponse, IntegrationType, Method, MethodResponse,
     PathPart, Strings, Templates,
 };
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Maximum timeout of a REST API's integration with the default settings, in milliseconds.
 const MAX_TIMEOUT: u32 = 29_000;
@@ -106,7 +107,7 @@ fn mapping(key: &str, value: &str) -> Option<(String, String)> {
     // With a value, a stage variable is a piece too.
     let variables = Strings::from([(rest.to_owned(), rest.to_owned())]);
     let is_alone = parse_value(value, Direction::Request, &variables).ok()?.len() == 1;
-    let is_name = rest.chars().all(|it| it.is_ascii_alphanumeric() || "-_.[]".contains(it));
+    let is_name = is_alphanumeric_or(rest, "-_.[]");
     match root {
         _ if !is_alone || !is_name || ["request.path", "context.routeKey"].contains(&name) => None,
         "request" => Some((target, format!("method.{name}"))),

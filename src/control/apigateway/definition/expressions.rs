@@ -1,6 +1,7 @@
 //! Checks of mapping expressions, so that what is stored can be compiled.
 
 use turnpike_control::wire::Error;
+use turnpike_mapping::http_parameters::is_name;
 use turnpike_model::rest::Flags;
 
 /// Where an expression may take something of a request from.
@@ -66,14 +67,6 @@ fn check_source(text: &str, start: &str, places: &[&str]) -> Result<(), Error> {
         return Ok(());
     }
     Err(invalid(text))
-}
-
-/// Whether a text can name a parameter, a header or a variable.
-pub(crate) fn is_name(name: &str) -> bool {
-    !name.is_empty()
-        && name
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'$' | b'-'))
 }
 
 /// AWS's refusal of an expression that can't be read.

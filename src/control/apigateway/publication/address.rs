@@ -4,6 +4,7 @@ use turnpike_catalog::{Documents, Error, keys};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::portal_site::StageAddress;
 use turnpike_model::rest::{RoutingMode, RoutingRule};
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Maximum length of a chosen address, in bytes. It is stored in a tag.
 const MAX_ADDRESS: usize = 256;
@@ -68,14 +69,13 @@ impl Addresses {
     /// The address that the seller has chosen. The error is a sentence for the seller.
     pub(crate) fn choose(&self, choice: &str) -> Result<StageAddress, String> {
         let choice = choice.trim_end_matches('/');
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~:/[]%".contains(&byte);
         let is_url =
             ["https://", "http://", "wss://", "ws://"].iter().any(|it| choice.starts_with(it));
         let is_chosen = |it: &&Mapping| choice == it.name || choice == it.label();
         match choice {
             "auto" => Ok(self.best()),
             "default" => Ok(StageAddress::Default),
-            _ if is_url && choice.len() <= MAX_ADDRESS && choice.bytes().all(is_plain) => {
+            _ if is_url && choice.len() <= MAX_ADDRESS && is_alphanumeric_or(choice, "-._~:/[]%") => {
                 Ok(StageAddress::Url(choice.to_owned()))
             }
             _ => self.mappings.iter().find(is_chosen).map(Mapping::address).ok_or_else(|| {

@@ -19,7 +19,7 @@ pub(super) fn claim(
     let member = |name: &str| wanted.get(name).cloned().unwrap_or_default();
     let (name, certificate_arn) = (member("domainName").to_lowercase(), member("certificateArn"));
     let (control, key) = (&context.control, keys::portal_domain(&name));
-    let owner = control.catalog.read(|documents| documents.get(&key))?;
+    let owner = control.catalog.get(&key)?;
     if owner.is_none_or(|found| found.value.portal != portal) {
         // The portal takes the name's requests from any API that a wildcard or a path serves there.
         let region = &control.settings.region;

@@ -85,7 +85,7 @@ pub(crate) fn state(
     portal: &str,
     slot: Slot,
 ) -> Result<Option<SiteState>, Error> {
-    let found = catalog.read(|documents| documents.get(&keys::portal_site(portal, slot)))?;
+    let found = catalog.get(&keys::portal_site(portal, slot))?;
     Ok(found.map(|found| found.value))
 }
 

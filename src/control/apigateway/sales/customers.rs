@@ -53,7 +53,7 @@ impl SellerCall<'_> {
     /// The origin of the published site. Before the first publication, the origin that it will have.
     pub(super) fn site_url(&self) -> Result<String, Error> {
         let catalog = &self.control.catalog;
-        let portal = catalog.read(|documents| documents.get(&keys::portal(self.portal)))?;
+        let portal = catalog.get(&keys::portal(self.portal))?;
         let missing = || Error::not_found(format!("Portal {} does not exist.", self.portal));
         let release =
             publication::state(catalog, self.portal, Slot::Live)?.and_then(|it| it.release);

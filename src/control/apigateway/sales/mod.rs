@@ -170,14 +170,14 @@ impl<'a> SellerCall<'a> {
 
     /// Handing out a plan needs the permission that CreateUsagePlanKey needs.
     fn authorize_plan(&self, id: &UsagePlanId) -> Result<(), Error> {
-        let plan = self.control.catalog.read(|documents| documents.get(&keys::usage_plan(id)))?;
+        let plan = self.control.catalog.get(&keys::usage_plan(id))?;
         let tags = plan.map(|plan| plan.value.tags).unwrap_or_default();
         self.authorize("apigateway:POST", &format!("/usageplans/{id}/keys"), &tags)
     }
 
     /// The holder of an invitation can read, rename and revoke a key that comes with it.
     fn authorize_key(&self, id: &ApiKeyId) -> Result<(), Error> {
-        let key = self.control.catalog.read(|documents| documents.get(&keys::api_key(id)))?;
+        let key = self.control.catalog.get(&keys::api_key(id))?;
         let tags = key.map(|key| key.value.tags).unwrap_or_default();
         let mut actions = ["apigateway:GET", "apigateway:PATCH", "apigateway:DELETE"].into_iter();
         actions.try_for_each(|action| self.authorize(action, &format!("/apikeys/{id}"), &tags))

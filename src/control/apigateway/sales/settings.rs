@@ -150,13 +150,11 @@ impl SellerCall<'_> {
     /// Returns a warning unless one of the portal's endpoint pages is about a stage of the plan.
     fn check_plan(&self) -> Result<Option<String>, Error> {
         let catalog = &self.control.catalog;
-        let plan = catalog.read(|all| all.get(&keys::usage_plan(&self.plan)))?;
+        let plan = catalog.get(&keys::usage_plan(&self.plan))?;
         let Some(plan) = plan.map(|found| found.value) else { return Ok(None) };
-        let portal = catalog.read(|all| all.get(&keys::portal(self.portal)))?;
+        let portal = catalog.get(&keys::portal(self.portal))?;
         for product in portal.iter().flat_map(|portal| &portal.value.products) {
-            for page in
-                catalog.read(|all| all.piece(&keys::endpoint_pages(product), None, usize::MAX))
-            {
+            for page in catalog.pick_all(&keys::endpoint_pages(product)) {
                 let page = page.read()?;
                 if plan.api_stages.iter().any(|it| it.api == page.api && it.stage == page.stage) {
                     return Ok(None);

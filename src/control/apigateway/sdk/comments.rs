@@ -1,5 +1,7 @@
 //! Turns an author's text into comments. No text can end a comment, or become a directive or a test.
 
+use turnpike_model::text::escaped;
+
 /// Maximum number of characters that a comment takes from a text.
 const MAX_LENGTH: usize = 20_000;
 
@@ -101,18 +103,6 @@ pub(super) fn rustdoc_lines(text: &str) -> Vec<String> {
 /// Returns a text as one line of Markdown without markup.
 pub(super) fn markdown(text: &str) -> String {
     escaped(&lines(text).join(" "), "`*_[]#|\\!~").replace('&', "&amp;").replace('<', "&lt;")
-}
-
-/// Puts a backslash before each of the `special` characters.
-fn escaped(text: &str, special: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for character in text.chars() {
-        if special.contains(character) {
-            out.push('\\');
-        }
-        out.push(character);
-    }
-    out
 }
 
 #[cfg(test)]

@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
+use turnpike_model::text::{capitalized, uncapitalized};
+
 /// Maximum number of characters that an identifier takes from a name.
 const MAX_LENGTH: usize = 120;
 
@@ -40,7 +42,7 @@ pub(super) fn camel(words: &[String]) -> String {
     let Some((first, rest)) = words.split_first() else { return String::new() };
     // A first word in capitals alone, as in `ID`, is lowered whole.
     let shouted = first.bytes().all(|byte| !byte.is_ascii_lowercase());
-    let first = if shouted { first.to_ascii_lowercase() } else { lowered(first) };
+    let first = if shouted { first.to_ascii_lowercase() } else { uncapitalized(first) };
     first + &pascal(rest)
 }
 
@@ -52,20 +54,6 @@ pub(super) fn snake(words: &[String]) -> String {
 /// `my-pets`, as packages are called.
 pub(super) fn kebab(words: &[String]) -> String {
     words.join("-").to_ascii_lowercase()
-}
-
-fn capitalized(word: &str) -> String {
-    let mut letters = word.chars();
-    letters
-        .next()
-        .map_or_else(String::new, |first| first.to_ascii_uppercase().to_string() + letters.as_str())
-}
-
-fn lowered(word: &str) -> String {
-    let mut letters = word.chars();
-    letters
-        .next()
-        .map_or_else(String::new, |first| first.to_ascii_lowercase().to_string() + letters.as_str())
 }
 
 /// The identifiers of one scope: each is given once.

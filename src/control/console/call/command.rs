@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::Call;
 use crate::text::{Json, capitalized, fill, take};
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Members that the AWS CLI reads from files, with their arguments.
 const FILES: [(&str, &str); 5] = [
@@ -94,8 +95,7 @@ fn kebab(name: &str) -> String {
 }
 
 fn quoted(text: &str) -> String {
-    let is_plain = |char: char| char.is_ascii_alphanumeric() || "-_./:,@+%".contains(char);
-    match !text.is_empty() && text.chars().all(is_plain) {
+    match !text.is_empty() && is_alphanumeric_or(text, "-_./:,@+%") {
         true => text.to_owned(),
         false => format!("'{}'", text.replace('\'', r"'\''")),
     }

@@ -6,7 +6,7 @@ use super::Form;
 use super::field::{Field, Kind, is_empty};
 use crate::call::Call;
 use crate::failure::Result;
-use crate::text::{Json, escaped};
+use crate::text::{Json, pointer_segment};
 use crate::visit::Visit;
 
 /// A field, with its member before and after.
@@ -85,7 +85,7 @@ fn patch(changes: &[Change<'_>]) -> Vec<Value> {
 }
 
 fn of_map(field: &Field, path: &str, before: &Value, after: &Value) -> Vec<Value> {
-    let at = |name: &str| format!("{path}/{}", escaped(name));
+    let at = |name: &str| format!("{path}/{}", pointer_segment(name));
     let gone = before.entries("").into_iter().filter(|(name, _)| after[name].is_null());
     let mut all: Vec<_> = gone.map(|(name, _)| json!({"op": "remove", "path": at(name)})).collect();
     for (name, value) in after.entries("").into_iter().filter(|(name, it)| before[name] != **it) {
@@ -100,7 +100,9 @@ fn of_list(path: &str, before: &Value, after: &Value) -> Vec<Value> {
     for (op, one, other) in [("add", after, before), ("remove", before, after)] {
         for item in one.list("").iter().filter(|item| !other.list("").contains(item)) {
             all.push(match path.ends_with('/') {
-                true => json!({"op": op, "path": format!("{path}{}", escaped(item.str("")))}),
+                true => {
+                    json!({"op": op, "path": format!("{path}{}", pointer_segment(item.str("")))})
+                }
                 false => json!({"op": op, "path": path, "value": item}),
             });
         }

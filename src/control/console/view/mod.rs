@@ -6,12 +6,11 @@ mod table;
 
 use maud::{Markup, html};
 use serde_json::Value;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use crate::failure::Failure;
 use crate::text::{Json, clipped};
 use crate::visit::Visit;
+use turnpike_observe::clock::parse_rfc3339;
 
 pub(crate) use table::{Column, Listing, ROWS, list, more, table};
 pub(crate) use turnpike_observe::clock::rfc3339 as stamp;
@@ -80,8 +79,7 @@ pub(crate) fn seconds(time: &Value) -> Option<i64> {
     if let Some(number) = time.as_f64() {
         return Some(if number > 1e11 { number / 1e3 } else { number } as i64);
     }
-    let text = time.as_str()?.replace("+0000", "Z");
-    Some(OffsetDateTime::parse(&text, &Rfc3339).ok()?.unix_timestamp())
+    parse_rfc3339(&time.as_str()?.replace("+0000", "Z"))
 }
 
 /// A time, for people.

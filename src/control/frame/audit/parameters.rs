@@ -8,6 +8,7 @@ use crate::wire::Call;
 use turnpike_cloudwatch::alarms::Action;
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_mapping::query::Query;
+use turnpike_model::text::uncapitalized;
 
 /// What CloudTrail writes in the place of a secret.
 pub(super) const HIDDEN: &str = "HIDDEN_DUE_TO_SECURITY_REASONS";
@@ -56,7 +57,7 @@ impl Parameters {
         match members(call, audited).map(|members| hiding.members(members)) {
             _ if call.body.is_empty() => {}
             Some(members) if audited.row.is_some_and(|(it, _)| it.protocol.nests_input()) => {
-                drop(all.insert(in_camel_case(&audited.name) + "Input", members.into()))
+                drop(all.insert(uncapitalized(&audited.name) + "Input", members.into()))
             }
             Some(members) => all.extend(members),
             None => {
@@ -106,16 +107,6 @@ fn members(call: &Call, audited: &Audited) -> Option<Map<String, Value>> {
     }
 }
 
-pub(super) fn in_camel_case(name: &str) -> String {
-    let mut characters = name.chars();
-    characters
-        .next()
-        .map(|first| first.to_ascii_lowercase())
-        .into_iter()
-        .chain(characters)
-        .collect()
-}
-
 /// Removes the secrets from a request or a response, and limits its size.
 pub(super) struct Hiding {
     /// Whether a `value` is that of an API key or of a parameter.
@@ -148,7 +139,7 @@ impl Hiding {
             total += length;
             let has_room = total <= self.max_shown && shown.len() < MAX_PARAMETERS;
             match has_room && depth(&value) <= MAX_DEPTH {
-                true => shown.insert(in_camel_case(&name), value),
+                true => shown.insert(uncapitalized(&name), value),
                 false => shown.insert("omitted".to_owned(), true.into()),
             };
         }

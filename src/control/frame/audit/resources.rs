@@ -1,9 +1,8 @@
 //! What a commit has changed, by the keys of its documents.
 
-use percent_encoding::percent_decode_str;
-
 use turnpike_audit::Resource;
 use turnpike_catalog::Edit;
+use turnpike_mapping::path;
 
 /// Maximum number of resources of an event.
 const MAX_RESOURCES: usize = 10;
@@ -56,7 +55,7 @@ pub(super) fn of(edit: &Edit) -> Vec<Resource> {
     for (kind, name) in all {
         let resource = Resource {
             resource_type: format!("AWS::{kind}"),
-            resource_name: percent_decode_str(name).decode_utf8_lossy().into_owned(),
+            resource_name: path::decoded(name).into_owned(),
         };
         if found.len() == MAX_RESOURCES {
             break;

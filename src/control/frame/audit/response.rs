@@ -3,9 +3,10 @@
 use serde_json::Value;
 
 use super::operation::Audited;
-use super::parameters::{HIDDEN, Hiding, in_camel_case, shortened};
+use super::parameters::{HIDDEN, Hiding, shortened};
 use crate::Output;
 use turnpike_model::json::without_nulls;
+use turnpike_model::text::uncapitalized;
 
 /// Maximum length of all members as JSON, in bytes; the longest are omitted.
 const MAX_SHOWN: usize = 4096;
@@ -52,7 +53,7 @@ fn reduced(value: Value, name: &str) -> Value {
                 name.starts_with(char::is_uppercase) && !matches!(name, "Tags" | "Variables");
             let member = |(name, value): (String, Value)| {
                 let value = reduced(value, &name);
-                (if renames { in_camel_case(&name) } else { name }, value)
+                (if renames { uncapitalized(&name) } else { name }, value)
             };
             members.into_iter().map(member).collect()
         }

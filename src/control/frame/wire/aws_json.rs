@@ -12,7 +12,7 @@ pub fn operation<'c>(call: &'c Call, prefix: &str) -> Option<&'c str> {
 
 /// An error of the caller's, by the service's name for it.
 pub fn told(code: &'static str, message: impl Into<String>) -> Error {
-    Error::Told { status: 400, code, message: message.into() }
+    Error::told(400, code, message)
 }
 
 /// The answer to a call that succeeds.

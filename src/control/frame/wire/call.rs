@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 
 use bytes::Bytes;
-use percent_encoding::percent_decode_str;
 
 use turnpike_identity::sigv4;
+use turnpike_mapping::path;
 use turnpike_mapping::query::Query;
 
 /// Maximum length of a name that is shown of a caller.
@@ -34,9 +34,7 @@ impl Call {
     /// The path's segments, decoded after it was split.
     pub fn segments(&self) -> Vec<String> {
         let segments = self.path.split('/').filter(|segment| !segment.is_empty());
-        segments
-            .map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned())
-            .collect()
+        segments.map(|segment| path::decoded(segment).into_owned()).collect()
     }
 
     /// The last value of a query parameter.

@@ -38,6 +38,14 @@ pub enum ErrorKind {
     Other,
 }
 
+/// Turns the error for a missing resource into `None`.
+pub fn if_found<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
 impl Error {
     /// An error with this status and code.
     pub fn told(status: u16, code: &'static str, message: impl Into<String>) -> Self {

@@ -19,7 +19,7 @@ pub const MAX_BODY: usize = 6 * 1024 * 1024;
 pub use answer::{Answer, BodyStream, Members};
 pub use call::Call;
 pub use constraint::Violations;
-pub use error::{Error, ErrorKind};
+pub use error::{Error, ErrorKind, if_found};
 pub use gzip::decompressed;
 pub use json::Input;
 pub use page::Page;

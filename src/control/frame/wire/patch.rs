@@ -1,6 +1,7 @@
 //! Patches: a list of operations on paths of a document, made in order on a copy, all or none.
 
 use super::{Error, Input, Violations};
+use turnpike_model::json::segment_name;
 
 /// Maximum number of operations of a patch.
 const MAX_OPERATIONS: usize = 500;
@@ -123,7 +124,7 @@ pub fn patched<T: Clone>(
 /// Splits a JSON pointer.
 fn split(path: &str) -> Vec<String> {
     let path = path.strip_prefix('/').unwrap_or(path);
-    path.split('/').map(|part| part.replace("~1", "/").replace("~0", "~")).collect()
+    path.split('/').map(segment_name).collect()
 }
 
 /// Truth values in patches: only `true` is true.

@@ -5,7 +5,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::compare::is_same;
-use turnpike_model::json::{items, members, text};
+use turnpike_model::json::{children, items, members, text};
 
 /// The constraints that an export keeps. Other keywords that it lacks do not count as a change.
 const EXPORTED: [&str; 21] = [
@@ -57,10 +57,7 @@ pub(super) fn repair(schema: &mut Value) {
 
 /// Whether a model has a list of types, which can make AWS fail to export its API.
 pub(super) fn has_type_list(schema: &Value) -> bool {
-    match schema {
-        Value::Array(items) => items.iter().any(has_type_list),
-        _ => schema["type"].is_array() || members(schema).any(|(_, member)| has_type_list(member)),
-    }
+    schema["type"].is_array() || children(schema).any(has_type_list)
 }
 
 /// Whether `exported` can be the export of the schema `draft`. With `is_complete`, the source is

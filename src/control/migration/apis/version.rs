@@ -1,11 +1,10 @@
 //! The differences between the two versions of API Gateway's management API.
 
 use serde_json::Value;
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use turnpike_mapping::query::encoded;
 use turnpike_model::json::text;
+use turnpike_observe::clock::parse_rfc3339;
 
 /// The type of an API.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -81,7 +80,6 @@ pub(crate) fn imported(collection: &str, id: &str, resource: &Value) -> String {
 /// Converts `createdDate` to whole seconds since 1970. Version 2 has a string.
 pub(crate) fn normalize_creation_time(resource: &mut Value) {
     let Some(created) = resource.get_mut("createdDate") else { return };
-    let parsed =
-        OffsetDateTime::parse(text(created), &Rfc3339).ok().map(OffsetDateTime::unix_timestamp);
+    let parsed = parse_rfc3339(text(created));
     *created = parsed.or(created.as_f64().map(|seconds| seconds as i64)).into();
 }

@@ -1,7 +1,6 @@
 //! Calls to IAM, policy documents, and the account's own managed policies.
 
 use anyhow::Result;
-use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
 use crate::item::Item;
@@ -9,6 +8,7 @@ use crate::members::{Members, without};
 use crate::paging::{joined, pages};
 use crate::run::Run;
 use crate::side::{Side, found};
+use turnpike_mapping::path;
 use turnpike_model::json::{items, members, take, text};
 
 const KIND: &str = "IAM policy";
@@ -59,7 +59,7 @@ pub(super) fn renamed(run: &Run<'_>, arn: &str) -> String {
 
 /// A policy document of a response, where it is URL-encoded, as compact JSON.
 pub(super) fn document(encoded: &Value) -> Value {
-    let decoded = percent_decode_str(text(encoded)).decode_utf8_lossy();
+    let decoded = path::decoded(text(encoded));
     let parsed =
         [text(encoded), &decoded].into_iter().find_map(|it| serde_json::from_str::<Value>(it).ok());
     parsed.map_or_else(|| decoded.to_string(), |it| it.to_string()).into()

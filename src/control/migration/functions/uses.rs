@@ -9,7 +9,7 @@ use crate::arns;
 use crate::item::Item;
 use crate::report::Level;
 use crate::run::Run;
-use turnpike_model::json::{members, text};
+use turnpike_model::json::{children, text};
 
 /// The members of integrations and authorizers, in drafts and exports of both versions.
 const URIS: [&str; 4] = ["uri", "authorizerUri", "integrationUri", "integrationSubtype"];
@@ -65,7 +65,7 @@ impl Uses {
                 .or_default()
                 .insert(uri.to_owned());
         }
-        let nested = members(value).map(|(_, it)| it).chain(value.as_array().into_iter().flatten());
+        let nested = children(value);
         nested.for_each(|it| self.collect(it));
     }
 

@@ -8,6 +8,7 @@ use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::certificate::{CertificateRequest, ImportedCertificate, KeyAlgorithm, Renewal};
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Maximum number of certificates that the cluster gets from an authority.
 const MAX_REQUESTS: usize = 2500;
@@ -164,7 +165,7 @@ fn check_name(name: &str) -> Result<(), Error> {
     }
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())
-            && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+            && is_alphanumeric_or(label, "-")
             && !label.starts_with('-')
             && !label.ends_with('-')
     };

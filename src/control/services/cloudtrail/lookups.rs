@@ -74,11 +74,8 @@ impl Target<'_> {
     }
 
     pub(super) fn list_public_keys(&self) -> Result<Value, Error> {
-        let all = self
-            .control
-            .catalog
-            .read(|documents| documents.list(&keys::audit_keys::<PublicKey>()))?;
-        Ok(json!({"PublicKeyList": all.iter().map(|key| &key.value).collect::<Vec<_>>()}))
+        let all = self.control.catalog.values(&keys::audit_keys::<PublicKey>())?;
+        Ok(json!({"PublicKeyList": all}))
     }
 }
 

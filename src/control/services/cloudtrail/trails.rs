@@ -12,6 +12,7 @@ use turnpike_control::wire::typed::tag_list;
 use turnpike_control::wire::{Error, Members};
 use turnpike_model::arn;
 use turnpike_model::rest::Strings;
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Maximum number of trails: AWS's quota.
 const MAX_TRAILS: u64 = 5;
@@ -259,7 +260,7 @@ impl Target<'_> {
 fn check(Destination { trail, bucket, prefix }: &Destination) -> Result<(), Error> {
     let is_name = |text: &str| {
         text.starts_with(|first: char| first.is_ascii_alphanumeric())
-            && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+            && is_alphanumeric_or(text, "._-")
     };
     let (code, what) = match prefix {
         _ if !is_name(trail) || !(3..=128).contains(&trail.len()) => {

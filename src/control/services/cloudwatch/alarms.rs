@@ -114,5 +114,5 @@ impl Target<'_> {
 }
 
 fn missing(code: &'static str) -> Error {
-    Error::Told { status: 404, code, message: "The alarm does not exist.".to_owned() }
+    Error::told(404, code, "The alarm does not exist.")
 }

@@ -2,8 +2,6 @@
 //! see JSON's values in all three, with times as seconds since 1970.
 
 use serde_json::{Value, json};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use turnpike_aws::protocol::query::unflatten;
 use turnpike_aws::protocol::{JSON_1_0, ServiceError, cbor};
@@ -11,7 +9,7 @@ use turnpike_control::wire::query::Protocol as Xml;
 use turnpike_control::wire::{Answer, Call, Error, Members, aws_json, decompressed};
 use turnpike_mapping::query;
 use turnpike_model::json::without_nulls;
-use turnpike_observe::clock::rfc3339;
+use turnpike_observe::clock::{parse_rfc3339, rfc3339};
 
 const TARGET: &str = "GraniteServiceVersion20100801.";
 const PATH: &str = "/service/GraniteServiceVersion20100801/operation/";
@@ -124,8 +122,9 @@ fn typed(value: Value, parent: &str, name: &str) -> Value {
             .map(|(own, value)| (own.clone(), typed(value, name, &own)))
             .collect(),
         Value::Array(items) => items.into_iter().map(|item| typed(item, parent, name)).collect(),
-        Value::String(text) if is_time(name) => OffsetDateTime::parse(&text, &Rfc3339)
-            .map_or_else(|_| text.into(), |time| time.unix_timestamp().into()),
+        Value::String(text) if is_time(name) => {
+            parse_rfc3339(&text).map_or_else(|| text.into(), Value::from)
+        }
         Value::String(text)
             if LITERALS.contains(&name) || LITERALS.contains(&&*format!("{parent}.{name}")) =>
         {

@@ -3,8 +3,8 @@
 use super::Target;
 use super::input::invalid;
 use turnpike_catalog::{Edit, Stored, keys};
+use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
-use turnpike_control::wire::{Error, ErrorKind};
 use turnpike_model::balancer::{Listener, LoadBalancer, ResourceKind, ResourceName, TargetGroup};
 
 /// The noun for a kind of resource, and the code of the error for a missing one.
@@ -21,14 +21,6 @@ fn words(kind: ResourceKind) -> (&'static str, &'static str) {
 pub(super) fn not_found(kind: ResourceKind, name: &str) -> Error {
     let (noun, code) = words(kind);
     told(code, format!("The {noun} '{name:.256}' was not found."))
-}
-
-/// Turns the error for a missing resource into `None`.
-pub(super) fn if_found<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
-    match result {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        result => result.map(Some),
-    }
 }
 
 /// The name of the document that holds the resource, if the ARN is of this kind.

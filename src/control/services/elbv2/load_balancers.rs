@@ -3,13 +3,13 @@
 use serde_json::{Value, json};
 
 use super::attributes::{DELETION_PROTECTION, Table};
-use super::documents::{arns_of, if_found, new_id, not_found, save_balancer};
+use super::documents::{arns_of, new_id, not_found, save_balancer};
 use super::input::{Parameters, invalid, missing, unsupported};
 use super::{Output, Target, limits, tags};
 use turnpike_catalog::{Edit, keys};
-use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::query::Form;
+use turnpike_control::wire::{Error, if_found};
 use turnpike_model::balancer::{
     BalancerType, LoadBalancer, Placement, ResourceKind, Subnet, dns_name,
 };

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::attributes::Table;
-use super::documents::{if_found, new_id, not_found};
+use super::documents::{new_id, not_found};
 use super::input::{Parameters, missing, unsupported};
 use super::{Output, Target, health_checks, limits, tags};
 use turnpike_catalog::{Edit, keys};
-use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
+use turnpike_control::wire::{Error, if_found};
 use turnpike_model::balancer::{Algorithm, ResourceKind, TargetGroup, TargetType};
 use turnpike_model::rest::Strings;
 

@@ -11,6 +11,7 @@ use turnpike_control::wire::Members;
 use turnpike_control::wire::query::{Form, Output};
 use turnpike_iam::new_id;
 use turnpike_model::iam::Role;
+use turnpike_model::text::capitalized;
 
 /// Where all of them are.
 pub(super) const PATH: &str = "/aws-service-role/";
@@ -29,13 +30,7 @@ pub(super) fn role(form: &Form) -> Role {
     let suffix = form.get("CustomSuffix").filter(|suffix| !suffix.is_empty());
     let name = match known {
         Some(name) => name.to_owned(),
-        None => {
-            let mut name = service.split('.').next().unwrap_or_default().to_owned();
-            if let Some(first) = name.get_mut(..1) {
-                first.make_ascii_uppercase();
-            }
-            name
-        }
+        None => capitalized(service.split('.').next().unwrap_or_default()),
     };
     let trust = json!({"Version": "2012-10-17", "Statement": [
         {"Effect": "Allow", "Principal": {"Service": [service]}, "Action": ["sts:AssumeRole"]},

@@ -13,7 +13,7 @@ use super::{Target, limits};
 use turnpike_catalog::Documents;
 use turnpike_control::wire::Error;
 use turnpike_model::iam::{Role, User};
-use turnpike_model::json::items;
+use turnpike_model::json::{items, items_mut};
 use turnpike_model::rest::Strings;
 
 /// The accounts, users and roles that a statement's principal names.
@@ -120,16 +120,8 @@ pub(super) fn trust(role: &Role, trusted: &Strings) -> String {
     let Some(mut document) = document.ok().filter(|_| !changed.is_empty()) else {
         return role.trust.clone();
     };
-    let statements = match &mut document["Statement"] {
-        Value::Array(statements) => statements.as_mut_slice(),
-        statement => std::slice::from_mut(statement),
-    };
-    for statement in statements {
-        let named = match &mut statement["Principal"]["AWS"] {
-            Value::Array(list) => list.as_mut_slice(),
-            one => std::slice::from_mut(one),
-        };
-        for arn in named {
+    for statement in items_mut(&mut document["Statement"]) {
+        for arn in items_mut(&mut statement["Principal"]["AWS"]) {
             if let Some(now) = arn.as_str().and_then(|arn| changed.get(arn)) {
                 *arn = now.as_str().into();
             }

@@ -2,6 +2,8 @@
 
 use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, HirKind};
 
+use turnpike_model::text::is_alphanumeric_or;
+
 /// The flags that are set at some place of an expression: `(?idmsuxU)`.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Flags {
@@ -97,8 +99,7 @@ pub(super) fn property(name: &str, flags: Flags) -> Option<ClassUnicode> {
         "all" => return Some(set(&[('\0', char::MAX)])),
         other => other.strip_prefix("Is").unwrap_or(other),
     };
-    let is_name = |sign: char| sign.is_ascii_alphanumeric() || matches!(sign, '_' | '-' | '=');
-    if known.is_empty() || !known.chars().all(is_name) {
+    if known.is_empty() || !is_alphanumeric_or(known, "_-=") {
         return None;
     }
     parsed(&format!("\\p{{{known}}}"))

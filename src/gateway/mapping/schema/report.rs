@@ -4,6 +4,7 @@
 use std::fmt::{self, Write as _};
 
 use super::{MAX_FINDING, MAX_FINDINGS, MAX_REPETITIONS};
+use turnpike_model::java::in_map_order;
 
 /// The findings of a validation.
 #[derive(Debug)]
@@ -119,18 +120,6 @@ impl<N: AsRef<str>> fmt::Display for Names<'_, N> {
 ///
 /// Only this order explains the recorded responses: four findings in one, two in another, and a
 /// remark beside an error. It is neither the order of the body nor that of the schema.
-pub(super) fn java_hash_set_order(mut texts: Vec<String>) -> Vec<String> {
-    // The set grows when it is three quarters full; elements in one bucket keep their order of
-    // insertion.
-    let mut places = 16;
-    while texts.len() > places / 4 * 3 {
-        places *= 2;
-    }
-    texts.sort_by_cached_key(|text| {
-        let hash = text
-            .encode_utf16()
-            .fold(0_u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
-        (hash ^ (hash >> 16)) as usize & (places - 1)
-    });
-    texts
+pub(super) fn java_hash_set_order(texts: Vec<String>) -> Vec<String> {
+    in_map_order(texts, String::as_str)
 }

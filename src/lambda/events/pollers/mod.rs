@@ -54,7 +54,7 @@ impl Work for Pollers {
 
     fn jobs(&self) -> Result<Vec<Job>, Error> {
         let catalog = &self.0.catalog;
-        let all = catalog.read(|it| it.piece(&keys::event_sources::<Mapping>(), None, usize::MAX));
+        let all = catalog.pick_all(&keys::event_sources::<Mapping>());
         let mut jobs = Vec::new();
         for encoded in all {
             let mapping = encoded.read()?;

@@ -80,7 +80,7 @@ impl Poller {
         lease: Lease,
     ) -> Result<Option<Self>, Error> {
         let catalog = &services.catalog;
-        let found = catalog.read(|it| it.get(&keys::event_sources::<Mapping>().key(uuid)))?;
+        let found = catalog.get(&keys::event_sources::<Mapping>().key(uuid))?;
         let Some(mapping) = found.map(|found| found.value) else { return Ok(None) };
         let execution = catalog.read(|documents| mapping.function.find(documents))?;
         let Some((execution, source)) = execution.zip(mapping.resource()) else { return Ok(None) };

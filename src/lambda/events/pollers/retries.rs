@@ -19,7 +19,7 @@ use super::reload::reload;
 use crate::mapping::Cause;
 use crate::streams::{MIN_RETENTION, Stream};
 use crate::{Backoff, destination};
-use turnpike_observe::clock::rfc3339;
+use turnpike_observe::clock::{rfc3339, rfc3339_millis};
 
 /// Interval at which a blocked shard checks whether other reads need its memory.
 const MEMORY_CHECK: Duration = Duration::from_secs(1);
@@ -209,7 +209,7 @@ impl Delivery<'_> {
     ) -> Value {
         let (mapping, now) = (&self.poller.mapping, self.poller.services.clock.millis());
         let arrival = |record: &Record| match self.stream.is_kinesis() {
-            true => with_millis((record.time * 1000.0).round() as i64),
+            true => rfc3339_millis((record.time * 1000.0).round() as i64),
             false => rfc3339(record.time as i64),
         };
         let response = batch.last.as_ref().map(|it| {
@@ -226,7 +226,7 @@ impl Delivery<'_> {
             },
             "responseContext": response,
             "version": "1.0",
-            "timestamp": with_millis(now),
+            "timestamp": rfc3339_millis(now),
             member: {
                 "shardId": self.shard,
                 "startSequenceNumber": first.id,
@@ -238,9 +238,4 @@ impl Delivery<'_> {
             },
         })
     }
-}
-
-/// Milliseconds since 1970 as `2026-01-31T23:59:59.999Z`.
-fn with_millis(millis: i64) -> String {
-    format!("{}.{:03}Z", rfc3339(millis / 1000).trim_end_matches('Z'), millis.rem_euclid(1000))
 }

@@ -58,7 +58,7 @@ impl Work for Triggers {
     }
 
     fn jobs(&self) -> Result<Vec<Job>, Error> {
-        let all = self.0.catalog.read(|it| it.piece(&keys::triggers(), None, usize::MAX));
+        let all = self.0.catalog.pick_all(&keys::triggers());
         let jobs = all.iter().map(|found| {
             let (runtime, mut hasher) = (self.runtime(found.name()), DefaultHasher::new());
             (found.revision(), &runtime).hash(&mut hasher);

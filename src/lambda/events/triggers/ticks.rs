@@ -75,7 +75,7 @@ async fn fire(
     lease: &Lease,
 ) -> Result<i64, String> {
     let (catalog, now) = (&invoker.services.catalog, invoker.services.clock.seconds());
-    let last = catalog.read(|documents| documents.get(key)).map_err(|it| it.to_string())?;
+    let last = catalog.get(key).map_err(|it| it.to_string())?;
     let oldest = now - invoker.target.max_age.unwrap_or(MAX_AGE).clamp(GRACE, MAX_AGE);
     let oldest = oldest.max(invoker.target.since - 1);
     let after = last.as_ref().map_or(oldest, |last| resume_after(last.value.0, now).max(oldest));
@@ -83,10 +83,7 @@ async fn fire(
     if tick > now {
         return Ok(tick);
     }
-    let record = || match &last {
-        Some(last) => lease.fence().update(key, last, &Tick(tick)),
-        None => lease.fence().create(key, &Tick(tick)),
-    };
+    let record = || lease.fence().upsert(key, last.as_ref(), &Tick(tick));
     let (event, reason) = match event_of(invoker, tick) {
         Ok(event) => match invoker.invoke(event.clone(), record).await {
             Ok(()) => return Ok(tick),

@@ -47,7 +47,7 @@ impl Trigger {
     /// Reads and decrypts the trigger with this ID.
     pub fn read(catalog: &Catalog, id: &str) -> Result<Option<Self>, Error> {
         let key = keys::triggers().key(id);
-        let Some(sealed) = catalog.read(|documents| documents.get(&key))? else { return Ok(None) };
+        let Some(sealed) = catalog.get(&key)? else { return Ok(None) };
         let text = catalog.unseal(&sealed.value).unwrap_or_default();
         serde_json::from_slice(&text).map(Some).map_err(|error| Error::Corrupt {
             key: key.as_str().to_owned(),

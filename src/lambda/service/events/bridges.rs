@@ -36,7 +36,7 @@ impl Target<'_> {
 
     /// The IDs of the existing triggers that start with a prefix.
     pub(super) fn trigger_ids(&self, prefix: &str) -> Vec<String> {
-        let all = self.control.catalog.read(|it| it.piece(&keys::triggers(), None, usize::MAX));
+        let all = self.control.catalog.pick_all(&keys::triggers());
         all.iter().map(|it| it.name().to_owned()).filter(|id| id.starts_with(prefix)).collect()
     }
 

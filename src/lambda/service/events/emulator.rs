@@ -98,7 +98,7 @@ fn rejection(operation: &str, ServiceError { status, code, message }: ServiceErr
     let message = format!("{message:.MAX_MESSAGE$}");
     if status >= 500 {
         let message = format!("The emulator failed at {operation}; see its log. {message}");
-        return Error::Told { status: 500, code: "InternalException", message };
+        return Error::told(500, "InternalException", message);
     }
     told(CODES.into_iter().find(|known| *known == code).unwrap_or("ValidationException"), message)
 }

@@ -103,7 +103,7 @@ impl Target<'_> {
         let rule = self.current_rule().await?;
         for id in ids {
             let key = keys::triggers().key(&id);
-            let stored = self.control.catalog.read(|it| it.get(&key))?;
+            let stored = self.control.catalog.get(&key)?;
             let Some((stored, trigger)) = stored.zip(self.trigger(&id)?) else { continue };
             let schedule = self.schedule(&rule, trigger.schedule.as_ref())?;
             if schedule != trigger.schedule {

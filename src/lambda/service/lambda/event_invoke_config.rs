@@ -15,6 +15,7 @@ use turnpike_functions::{Reference, policy};
 use turnpike_model::arn;
 use turnpike_model::function::{FunctionName, LATEST, Statement, Version};
 use turnpike_model::invoke_config::EventInvokeConfig;
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Duration of the session in which a role's policies are evaluated, in seconds.
 const SESSION_SECONDS: i64 = 900;
@@ -157,7 +158,7 @@ impl Target<'_> {
 
     /// Requires that the function's role, or else the caller, may send to a destination.
     fn check_destination(&self, role: &str, destination: &str) -> Result<(), Error> {
-        let is_region = |it: &str| it.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-');
+        let is_region = |it: &str| is_alphanumeric_or(it, "-");
         let parts: Vec<_> = destination.splitn(6, ':').collect();
         let outside = |action: &str| {
             let mut need = Need::new(action, destination);

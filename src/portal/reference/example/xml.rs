@@ -3,9 +3,9 @@
 use maud::Render;
 use serde_json::Value;
 
-use crate::budget::clip;
 use crate::schema::{Direction, Schema};
 use turnpike_model::json::{members, written};
+use turnpike_model::text::clip;
 use turnpike_model::work::Meter;
 
 /// Maximum length of a name, which an array repeats for each item.

@@ -12,10 +12,10 @@ use std::collections::HashMap;
 use maud::{Markup, PreEscaped, Render, html};
 use pulldown_cmark::{Alignment, CodeBlockKind, Event, LinkType, Options, Parser, Tag, TagEnd};
 
-use crate::budget::clip;
 use crate::highlight::{Syntax, code_block};
 use source::without_comments;
 pub use source::without_front_matter;
+use turnpike_model::text::{clip, is_alphanumeric_or};
 
 /// Input beyond this number of bytes is omitted. A portal page of 32,000 characters always fits.
 const MAX_INPUT: usize = 128 << 10;
@@ -137,8 +137,7 @@ pub(crate) fn is_safe_link(url: &str) -> bool {
 fn is_embedded_image(url: &str) -> bool {
     let parts = url.strip_prefix("data:image/").and_then(|rest| rest.split_once(";base64,"));
     parts.is_some_and(|(format, data)| {
-        ["png", "jpeg", "gif", "webp"].contains(&format)
-            && data.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte))
+        ["png", "jpeg", "gif", "webp"].contains(&format) && is_alphanumeric_or(data, "+/=")
     })
 }
 

@@ -20,6 +20,7 @@ pub use error::Error;
 use style::{Style, encode};
 use turnpike_model::json::written;
 use turnpike_model::rest::Verb;
+use turnpike_model::text::is_token;
 use turnpike_model::work::Meter;
 
 /// Characters that the literal parts of a path cannot contain.
@@ -80,8 +81,7 @@ impl Request {
     }
 
     fn set_header(&mut self, name: &str, value: &str) -> Result<(), Error> {
-        let token = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
-        if name.is_empty() || !name.bytes().all(token) {
+        if !is_token(name) {
             return Err(Error::HeaderName(name.to_owned()));
         }
         if !is_header_value(value) {

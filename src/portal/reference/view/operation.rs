@@ -7,13 +7,14 @@ use super::examples::MAX_RESPONSES;
 use super::facts::{type_name, value};
 use super::parts::{Options, ROW_BYTES, Section, address, badge, external_docs, label};
 use super::tree::Field;
-use crate::budget::{OPERATION_BYTES, PARAMETER_EXAMPLE_BYTES, clip};
+use crate::budget::{OPERATION_BYTES, PARAMETER_EXAMPLE_BYTES};
 use crate::document::{Location, Operation, Parameter, Reference, Shape};
 use crate::example;
 use crate::markdown::{markdown, plain_text};
 use crate::samples::Call;
 use crate::schema::{Direction, Schema, resolve};
 use turnpike_model::json::{members, text};
+use turnpike_model::text::clip;
 use turnpike_model::work::Meter;
 
 /// Maximum number of headers that are shown for one response.

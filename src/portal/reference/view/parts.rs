@@ -5,10 +5,11 @@ use std::cell::Cell;
 use maud::{Markup, PreEscaped, html};
 use serde_json::Value;
 
-use crate::budget::{Budget, clip};
+use crate::budget::Budget;
 use crate::document::pieces;
 use crate::markdown::{is_safe_link, markdown, plain_text};
 use turnpike_model::rest::Verb;
+use turnpike_model::text::clip;
 
 /// Maximum length of a name or a value in a label, in bytes.
 const MAX_LABEL: usize = 200;

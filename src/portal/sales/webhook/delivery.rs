@@ -91,7 +91,7 @@ impl Courier {
     }
 
     async fn step(&mut self) -> Result<()> {
-        let shop = self.sales.get::<Shop>(&keys::shop(&self.portal))?;
+        let shop = self.sales.catalog.get::<Shop>(&keys::shop(&self.portal))?;
         let webhook = shop.and_then(|shop| Some((shop.revision, shop.value.settings.webhook?)));
         let Some((revision, webhook)) = webhook else {
             return self.commit(super::clear(Edit::new(), &self.portal)).await;
@@ -160,7 +160,7 @@ impl Courier {
     /// Stops deliveries until the seller sets the webhook again, unless it has changed meanwhile.
     async fn disable(&self) -> Result<()> {
         let key = keys::shop::<Shop>(&self.portal);
-        let found = self.sales.get(&key)?.filter(|found| found.revision == self.revision);
+        let found = self.sales.catalog.get(&key)?.filter(|found| found.revision == self.revision);
         let Some(found) = found else { return Ok(()) };
         let mut shop = found.value.clone();
         if let Some(webhook) = &mut shop.settings.webhook {

@@ -7,6 +7,7 @@ use crate::response::Response;
 use crate::visit::Visit;
 use crate::{layout, paths};
 use turnpike_model::portal_site::PublishedProduct;
+use turnpike_model::text::counted;
 use turnpike_reference::{markdown, plain_text};
 
 pub(crate) fn page(visit: &Visit<'_>) -> Response {
@@ -33,7 +34,7 @@ pub(crate) fn page(visit: &Visit<'_>) -> Response {
 fn card(product: &PublishedProduct) -> Markup {
     let counts = [(product.endpoints().count(), "endpoint"), (product.pages.len(), "guide")];
     let counts = counts.into_iter().filter(|(count, _)| *count > 0);
-    let counts: Vec<_> = counts.map(|(count, noun)| super::search::counted(count, noun)).collect();
+    let counts: Vec<_> = counts.map(|(count, noun)| counted(count, noun)).collect();
     html! {
         li .card.product-card {
             h3 { a href=(paths::product(product)) { (product.name) } }

@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use crate::layout;
 use crate::response::Response;
 use crate::visit::Visit;
+use turnpike_model::text::counted;
 use turnpike_reference::badge;
 
 /// Maximum length of a query, in characters.
@@ -53,9 +54,4 @@ pub(super) fn form(query: &str) -> Markup {
             button { "Search" }
         }
     }
-}
-
-/// A number with its noun, such as "2 results".
-pub(super) fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

@@ -217,7 +217,7 @@ impl Target<'_> {
     /// All uploads into the bucket.
     pub(super) fn uploads(&self) -> Result<Vec<Upload>, Error> {
         let all = keys::bucket_uploads::<Upload>(&self.bucket()?.value.name);
-        Ok(self.control.catalog.read(|it| it.list(&all))?.into_iter().map(|it| it.value).collect())
+        Ok(self.control.catalog.values(&all)?)
     }
 
     fn upload(&self) -> Result<Upload, Error> {

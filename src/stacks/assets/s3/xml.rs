@@ -18,5 +18,5 @@ pub(super) fn parse<'b>(body: &'b [u8], root: &str) -> Result<Element<'b>, Error
 pub(super) fn malformed() -> Error {
     let message =
         "The XML you provided was not well-formed or did not validate against our published schema";
-    Error::Told { status: 400, code: "MalformedXML", message: message.to_owned() }
+    Error::told(400, "MalformedXML", message)
 }

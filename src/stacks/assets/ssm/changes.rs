@@ -10,6 +10,7 @@ use turnpike_control::tags::TagRules;
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_mapping::pattern::Pattern;
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Maximum number of parameters. This and the following limits are AWS's.
 const MAX_PARAMETERS: usize = 10_000;
@@ -73,10 +74,7 @@ impl Target<'_> {
     fn check_name(&self, name: &str) -> Result<(), Error> {
         let levels: Vec<&str> =
             name.strip_prefix('/').map_or_else(|| vec![name], |path| path.split('/').collect());
-        let is_level = |level: &&str| {
-            !level.is_empty()
-                && level.chars().all(|it| it.is_ascii_alphanumeric() || "._-".contains(it))
-        };
+        let is_level = |level: &&str| !level.is_empty() && is_alphanumeric_or(level, "._-");
         let is_reserved =
             ["aws", "ssm"].iter().any(|it| levels[0].to_ascii_lowercase().starts_with(it));
         if is_reserved || !levels.iter().all(is_level) || self.arn(name).len() > MAX_ARN {

@@ -1,7 +1,6 @@
 //! Deletes resources, each before those that it needs: all of a stack's, or what an update has left.
 
 use super::phase::{Phase, walk};
-use crate::client::if_found;
 use crate::definition::Definition;
 use crate::handler::Step;
 use crate::lifecycle::Draft;
@@ -10,7 +9,7 @@ use crate::store::new_id;
 use crate::template::references::{Graph, reversed};
 use crate::{plan, resource_type, warnings};
 use turnpike_catalog::Edit;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 const LEFT_BEHIND: &str = "Update successful. One or more resources could not be deleted.";
 

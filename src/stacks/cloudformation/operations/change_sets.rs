@@ -10,12 +10,13 @@ use crate::plan::{Change, MissingImport};
 use crate::prepare::{Preparation, Prepared};
 use crate::review::Review;
 use crate::stack::{OnFailure, Operation, Stack, Status};
-use crate::store::{new_id, timestamp};
+use crate::store::new_id;
 use crate::template::items;
 use crate::{exports, policy, warnings};
 use turnpike_catalog::Edit;
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
+use turnpike_observe::clock::rfc3339_millis;
 
 /// Maximum number of change sets of a stack. Those that cannot be executed make room for new ones.
 const MAX_CHANGE_SETS: usize = 100;
@@ -47,7 +48,7 @@ fn summary(stack: &Stack, set: &ChangeSet) -> Value {
         "StackId": stack.arn,
         "StackName": stack.name,
         "Description": set.description,
-        "CreationTime": timestamp(set.created),
+        "CreationTime": rfc3339_millis(set.created),
         "Status": if set.has_failed { "FAILED" } else { "CREATE_COMPLETE" },
         "StatusReason": set.reason.as_deref().or(set.has_failed.then_some(EMPTY)),
         "ExecutionStatus": execution_status(stack, set),
@@ -85,11 +86,7 @@ impl<'a> Target<'a> {
 
     pub(super) fn change_set(&self) -> Result<ChangeSet, Error> {
         let message = format!("ChangeSet [{}] does not exist", self.form.text("ChangeSetName"));
-        self.find_change_set()?.ok_or(Error::Told {
-            status: 404,
-            code: "ChangeSetNotFound",
-            message,
-        })
+        self.find_change_set()?.ok_or(Error::told(404, "ChangeSetNotFound", message))
     }
 
     pub(super) fn definition_of(&self, set: &ChangeSet) -> Result<Definition, Error> {

@@ -6,10 +6,10 @@ use super::{Reply, Target, merged};
 use crate::exports::Export;
 use crate::lifecycle::MAX_STACKS;
 use crate::stack::{Link, OnFailure, Output, Resource, Stack};
-use crate::store::timestamp;
 use crate::template::text;
 use turnpike_catalog::{Document, Prefix, keys};
 use turnpike_control::wire::{Error, Page};
+use turnpike_observe::clock::rfc3339_millis;
 
 /// Maximum number of items of a page.
 const PAGE: usize = 100;
@@ -30,12 +30,12 @@ fn summary(stack: &Stack) -> Value {
         "StackName": stack.name,
         "StackStatus": stack.status,
         "StackStatusReason": stack.reason,
-        "CreationTime": timestamp(stack.created),
-        "LastUpdatedTime": stack.updated.map(timestamp),
-        "DeletionTime": stack.deletion_began.or(stack.deleted).map(timestamp),
+        "CreationTime": rfc3339_millis(stack.created),
+        "LastUpdatedTime": stack.updated.map(rfc3339_millis),
+        "DeletionTime": stack.deletion_began.or(stack.deleted).map(rfc3339_millis),
         "ParentId": stack.parents.last(),
         "RootId": stack.parents.first(),
-        "DriftInformation": {"StackDriftStatus": drift_status(stack), "LastCheckTimestamp": stack.drift.map(|(time, _)| timestamp(time))},
+        "DriftInformation": {"StackDriftStatus": drift_status(stack), "LastCheckTimestamp": stack.drift.map(|(time, _)| rfc3339_millis(time))},
     })
 }
 
@@ -52,7 +52,7 @@ fn shown_resource(resource: &Resource, drifts: &Value, time: &str) -> Value {
         "ResourceType": resource.kind,
         "ResourceStatus": resource.status,
         "ResourceStatusReason": resource.reason,
-        time: timestamp(resource.updated),
+        time: rfc3339_millis(resource.updated),
         "DriftInformation": {
             "StackResourceDriftStatus": drift["StackResourceDriftStatus"].as_str().unwrap_or("NOT_CHECKED"),
             "LastCheckTimestamp": drift["Timestamp"],

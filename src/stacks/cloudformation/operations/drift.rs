@@ -5,17 +5,16 @@ use serde_json::{Value, json};
 
 use super::descriptions::drift_status;
 use super::{Reply, Target};
-use crate::client::if_found;
 use crate::definition::Definition;
 use crate::handler::{Context, Step};
 use crate::resource_type;
 use crate::stack::{Claim, Resource};
-use crate::store::timestamp;
 use crate::template::{MASK, Secrets, members, scalar, text};
 use turnpike_catalog::Stored;
 use turnpike_control::system_tags;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 use turnpike_model::work;
+use turnpike_observe::clock::rfc3339_millis;
 
 impl Target<'_> {
     /// The latest `StackResourceDrift` of each resource, by logical ID.
@@ -87,7 +86,7 @@ impl Target<'_> {
             "StackDriftStatus": drift_status(stack),
             "DetectionStatus": "DETECTION_COMPLETE",
             "DriftedStackResourceCount": drifted,
-            "Timestamp": timestamp(time),
+            "Timestamp": rfc3339_millis(time),
         }))
     }
 
@@ -142,7 +141,7 @@ async fn drift(
         "ActualProperties": actual.as_ref().map(|actual| shown(actual, &secrets)),
         "PropertyDifferences": found,
         "StackResourceDriftStatus": if actual.is_none() { "DELETED" } else if found.is_empty() { "IN_SYNC" } else { "MODIFIED" },
-        "Timestamp": timestamp(context.stacks.store.clock.millis()),
+        "Timestamp": rfc3339_millis(context.stacks.store.clock.millis()),
     })))
 }
 

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{Reply, Target};
-use crate::definition::in_aws_order;
 use crate::stack::Status;
 use crate::template::{items, members, parameters, parse, references, scalar, structure, text};
 use turnpike_control::wire::Error;
+use turnpike_model::java::in_map_order;
 
 /// What can be told of a template without parameters, and so without its transforms.
 fn summary(template: &Value) -> Reply {
@@ -44,8 +44,8 @@ fn summary(template: &Value) -> Reply {
         let all = members(&template["Resources"]).filter(|(_, resource)| resource["Type"] == kind);
         json!({"ResourceType": kind, "LogicalResourceIds": all.map(|(name, _)| name).collect::<Vec<_>>()})
     };
-    let summaries = in_aws_order(kinds.iter().copied().collect(), |kind| kind);
-    let declared = in_aws_order(members(&template["Parameters"]).collect(), |(name, _)| name);
+    let summaries = in_map_order(kinds.iter().copied().collect(), |kind| kind);
+    let declared = in_map_order(members(&template["Parameters"]).collect(), |(name, _)| name);
     Ok(json!({
         "Version": "2010-09-09",
         "Description": template.get("Description").map(text),

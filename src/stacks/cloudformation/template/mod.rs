@@ -15,6 +15,7 @@ pub(crate) mod structure;
 use serde_json::Value;
 
 use turnpike_control::wire::Error;
+use turnpike_model::json::children;
 use turnpike_model::work;
 
 pub(crate) use conditions::reads_account;
@@ -54,11 +55,7 @@ pub(crate) fn listed(names: impl IntoIterator<Item = impl ToString>) -> String {
 
 /// Whether any part of a value is [`UNKNOWN`].
 pub(crate) fn has_unknown(value: &Value) -> bool {
-    match value {
-        Value::Array(items) => items.iter().any(has_unknown),
-        Value::Object(members) => members.values().any(has_unknown),
-        other => other == UNKNOWN,
-    }
+    value == UNKNOWN || children(value).any(has_unknown)
 }
 
 /// The name and the argument of an intrinsic function.
@@ -69,14 +66,7 @@ pub(crate) fn function(value: &Value) -> Option<(&str, &Value)> {
 
 /// Roughly the bytes of a value.
 fn weight(value: &Value) -> usize {
-    VALUE_WEIGHT
-        + match value {
-            Value::Array(items) => items.iter().map(weight).sum(),
-            Value::Object(members) => {
-                members.iter().map(|(name, value)| name.len() + weight(value)).sum()
-            }
-            other => text(other).len(),
-        }
+    turnpike_model::json::weight(value, VALUE_WEIGHT)
 }
 
 /// What a few lines may still grow to; `None` once they have grown beyond it.

@@ -10,6 +10,7 @@ use super::{
 };
 use turnpike_control::text_file;
 use turnpike_control::wire::Error;
+use turnpike_model::json::children;
 use turnpike_model::work;
 
 /// Steps of the work budget for parsing one byte.
@@ -65,9 +66,7 @@ pub(crate) fn check_size(template: &Value) -> Result<(), Error> {
 }
 
 fn depth(value: &Value) -> usize {
-    let inner =
-        value.as_array().into_iter().flatten().chain(members(value).map(|(_, value)| value));
-    1 + inner.map(depth).max().unwrap_or(0)
+    1 + children(value).map(depth).max().unwrap_or(0)
 }
 
 fn check_depth(depth: usize) -> Result<(), Error> {

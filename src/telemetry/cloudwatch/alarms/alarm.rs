@@ -106,13 +106,12 @@ impl Alarm {
 
     /// The alarm with this name.
     pub fn find(catalog: &Catalog, name: &str) -> Result<Option<Stored<Self>>, Error> {
-        Ok(catalog.read(|documents| documents.get(&Self::key(name)))?)
+        Ok(catalog.get(&Self::key(name))?)
     }
 
     /// All alarms.
     pub fn all(catalog: &Catalog) -> Result<Vec<Self>, Error> {
-        let all = catalog.read(|documents| documents.piece(&keys::alarms(), None, usize::MAX));
-        Ok(all.iter().map(|alarm| alarm.read()).collect::<Result<_, _>>()?)
+        Ok(catalog.values(&keys::alarms())?)
     }
 
     /// An alarm that was never evaluated.

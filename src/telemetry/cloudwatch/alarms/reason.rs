@@ -5,6 +5,7 @@
 use serde_json::{Value, json};
 
 use super::state::State;
+use turnpike_model::text::counted;
 use turnpike_observe::clock::rfc3339;
 
 /// Maximum number of points that a reason names.
@@ -97,10 +98,6 @@ impl Evaluation<'_> {
         let members = first.into_iter().chain(watched).chain(last);
         members.filter(|(_, value)| !value.is_null()).collect::<Value>().to_string()
     }
-}
-
-fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 fn points(count: usize) -> String {

@@ -17,7 +17,7 @@ use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
 use super::clock::Clock;
-use super::map_order;
+use turnpike_model::java;
 
 pub use access::AccessLine;
 pub use connection::ConnectionLine;
@@ -75,7 +75,7 @@ impl<'a> Pairs<'a> {
 
     /// The same in the order in which AWS prints maps.
     pub fn sorted(mut self) -> Self {
-        map_order::sort(&mut self.0);
+        java::sort(&mut self.0);
         self
     }
 }

@@ -4,6 +4,8 @@ use std::cell::RefCell;
 use std::fmt::{self, Display, Write};
 use std::rc::Rc;
 
+use turnpike_model::text::clip;
+
 /// Maximum length of a line, in bytes without its time; a longer one is truncated.
 pub(super) const MAX_LINE: usize = 1024;
 /// Ending of a truncated line.
@@ -52,7 +54,7 @@ impl Secrets {
 
     fn insert(&self, value: &str, shown: String) {
         // A line never shows more of a value than this.
-        let value = &value[..boundary(value, MAX_LINE + 3)];
+        let value = clip(value, MAX_LINE + 3);
         let mut all = self.0.borrow_mut();
         let is_new = all.iter().all(|(known, _)| known != value);
         if is_new && value.len() >= MIN_LENGTH && all.len() < MAX_VALUES {
@@ -112,7 +114,7 @@ struct Bounded(String);
 impl Write for Bounded {
     fn write_str(&mut self, piece: &str) -> fmt::Result {
         let room = 3 * MAX_LINE - self.0.len();
-        self.0.push_str(&piece[..boundary(piece, room)]);
+        self.0.push_str(clip(piece, room));
         if piece.len() <= room { Ok(()) } else { Err(fmt::Error) }
     }
 }
@@ -120,16 +122,10 @@ impl Write for Bounded {
 /// Cuts a line that is too long, and marks it if that or an earlier cut has removed text.
 fn truncated(mut line: String, is_cut: bool) -> String {
     if is_cut || line.len() > MAX_LINE {
-        line.truncate(boundary(&line, MAX_LINE - TRUNCATED.len()));
+        line.truncate(line.floor_char_boundary(MAX_LINE - TRUNCATED.len()));
         line.push_str(TRUNCATED);
     }
     line
-}
-
-/// The last character boundary up to `limit` bytes.
-fn boundary(text: &str, limit: usize) -> usize {
-    let limit = limit.min(text.len());
-    (0..=limit).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
 }
 
 #[cfg(test)]

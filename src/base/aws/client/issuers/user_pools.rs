@@ -4,6 +4,7 @@
 use crate::client::fetching::answer_once;
 use crate::client::{Aws, is_name_byte};
 use turnpike_identity::jwks::KeySet;
+use turnpike_model::text::is_alphanumeric_or;
 
 /// The path of a user pool's keys, below its issuer URL.
 pub(super) const KEYS_PATH: &str = "/.well-known/jwks.json";
@@ -33,8 +34,7 @@ pub fn user_pool_issuer(arn: &str) -> Option<String> {
     };
     let pool = resource.strip_prefix("userpool/")?;
     // They become a part of the address that the keys come from.
-    let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-    if !region.bytes().all(legal) || !pool.bytes().all(legal) {
+    if !is_alphanumeric_or(region, "-_") || !is_alphanumeric_or(pool, "-_") {
         return None;
     }
     let domain = if *partition == "aws-cn" { "amazonaws.com.cn" } else { "amazonaws.com" };

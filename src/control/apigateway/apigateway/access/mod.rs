@@ -365,8 +365,7 @@ impl View {
     fn domain_of_rule(&self, name: &str) -> Value {
         let id = self.context.call.parameter("domainNameId").filter(|id| !id.is_empty());
         let key = keys::domain_name(&label(&name.to_ascii_lowercase(), id.as_deref()));
-        let found =
-            self.context.control.catalog.read(|documents| documents.get(&key)).ok().flatten();
+        let found = self.context.control.catalog.get(&key).ok().flatten();
         serde_json::json!({"tags": found.map(|domain| domain.value.tags)})
     }
 

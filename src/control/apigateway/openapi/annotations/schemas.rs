@@ -10,8 +10,9 @@ use serde_json::{Map, Value, json};
 use super::fields::is_name_character;
 use super::keywords;
 use crate::openapi::dialect::{Dialect, MAX_HOPS, local_pointer};
-use turnpike_model::json::{items, members, text};
+use turnpike_model::json::{items, members, pointer_segment, text};
 use turnpike_model::rest::schema::Reference;
+use turnpike_model::text::capitalized;
 
 /// The start of every reference in the result.
 pub(crate) const COMPONENTS: &str = "#/components/schemas/";
@@ -232,7 +233,7 @@ impl<'a> Converter<'a> {
     }
 
     fn pointer_to(&self, name: &str) -> String {
-        format!("{}/{}", self.home, name.replace('~', "~0").replace('/', "~1"))
+        format!("{}/{}", self.home, pointer_segment(name))
     }
 }
 
@@ -260,7 +261,7 @@ fn readable_name(pointer: &str) -> String {
     let words = words.filter(|word| {
         !word.is_empty() && !is_invented(word) && STRUCTURE.split(' ').all(|it| it != *word)
     });
-    let mut name: String = words.map(|word| word[..1].to_ascii_uppercase() + &word[1..]).collect();
+    let mut name: String = words.map(capitalized).collect();
     name.truncate(MAX_NAME);
     if name.is_empty() { "Schema".to_owned() } else { name }
 }

@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use crate::openapi::annotations::fields::{INFO_TEXTS, texts_of};
 use turnpike_control::wire::Members;
 use turnpike_model::rest::{DocumentationPart, DocumentationVersion, Location, LocationType};
+use turnpike_model::text::is_within;
 use turnpike_observe::clock::rfc3339;
 
 /// The texts of an API that stand beside `info`.
@@ -126,8 +127,7 @@ impl Documentation {
 /// How closely a part's location fits a place; `None` if it doesn't.
 fn rank(part: &Location, place: Place<'_>) -> Option<(usize, bool, bool)> {
     let path = part.path.as_deref().unwrap_or("/").trim_end_matches('/');
-    let below =
-        place.path.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+    let below = is_within(place.path, path);
     let fits = |wanted: &Option<String>, is: &str| {
         let wanted = wanted.as_deref().unwrap_or(ANY);
         (wanted == ANY || wanted.eq_ignore_ascii_case(is)).then_some(wanted != ANY)

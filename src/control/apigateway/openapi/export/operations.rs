@@ -11,8 +11,8 @@ use super::{Dialect, Writer};
 use crate::openapi::dialect::operation_key;
 use crate::openapi::extensions::{INTEGRATION, REQUEST_VALIDATOR};
 use turnpike_control::wire::Members;
+use turnpike_model::java;
 use turnpike_model::rest::{LocationType, Method, MethodResponse, SnapshotResource};
-use turnpike_observe::map_order;
 
 /// The media types of a method's request models and request templates.
 fn consumed(method: &Method) -> Vec<String> {
@@ -91,7 +91,7 @@ impl Writer<'_> {
     /// Parameters in headers, paths and queries (docs/internals/aws/openapi.md#exports).
     fn parameters(&self, place: Place<'_>, method: &Method) -> Vec<Value> {
         let mut declared: Vec<_> = method.request_parameters.iter().collect();
-        map_order::sort_sized(&mut declared);
+        java::sort_sized(&mut declared);
         let declared = declared.into_iter().filter_map(|(expression, required)| {
             let (within, name) = expression.strip_prefix("method.request.")?.split_once('.')?;
             let (within, kind) = match within {

@@ -6,9 +6,9 @@ use serde_json::Value;
 use super::super::extensions::{AUTH, AUTHORIZER, AUTHTYPE};
 use super::{Node, Reader};
 use crate::definition::authorizers::{self, MAX_AUTHORIZERS, auth_type};
-use crate::definition::expressions::is_name;
 use crate::jwt_configuration;
 use turnpike_control::wire::{Error, Input};
+use turnpike_mapping::http_parameters::is_name;
 use turnpike_model::id::AuthorizerId;
 use turnpike_model::rest::{AuthorizationType, Authorizer, AuthorizerType, Method};
 

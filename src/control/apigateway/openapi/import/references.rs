@@ -2,10 +2,10 @@
 //! referred to.
 
 use percent_encoding::percent_decode_str;
-use serde_json::Value;
 
 use super::{Dialect, Node, Reader};
 use crate::openapi::dialect::{MAX_HOPS, local_pointer};
+use turnpike_model::json::{segment_name, weight};
 use turnpike_model::rest::schema;
 use turnpike_model::work;
 
@@ -36,7 +36,7 @@ impl<'a> Reader<'a> {
                 );
                 return None;
             };
-            work::spend(weight(value)).ok()?;
+            work::spend(weight(value, VALUE_STEPS)).ok()?;
             current = Node::at(value, place_of(&pointer));
         }
         self.report.refuse(start, "the reference is circular");
@@ -46,7 +46,9 @@ impl<'a> Reader<'a> {
     /// The local references without a target that a node contains, or reaches through others.
     pub(super) fn missing_targets(&mut self, node: &Node<'_>) -> Vec<String> {
         let (mut missing, mut rest) = (Vec::new(), vec![node.value]);
-        while let Some(value) = rest.pop().filter(|value| work::spend(weight(value)).is_ok()) {
+        while let Some(value) =
+            rest.pop().filter(|value| work::spend(weight(value, VALUE_STEPS)).is_ok())
+        {
             for reference in schema::references(value) {
                 let Some(pointer) = reference.strip_prefix('#') else { continue };
                 match self.root.value.pointer(&percent_decode_str(pointer).decode_utf8_lossy()) {
@@ -101,7 +103,7 @@ impl<'a> Reader<'a> {
         match (reference.strip_prefix(&start), schema::Reference::parse(reference)) {
             (Some(name), _) if !name.contains('/') => {
                 let name = percent_decode_str(name).decode_utf8_lossy();
-                Some(name.replace("~1", "/").replace("~0", "~"))
+                Some(segment_name(&name))
             }
             (_, schema::Reference::Model { name, place: "", .. }) => Some(name.to_owned()),
             _ => None,
@@ -126,20 +128,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The steps for repeating a value.
-fn weight(value: &Value) -> usize {
-    VALUE_STEPS
-        + match value {
-            Value::Array(items) => items.iter().map(weight).sum(),
-            Value::Object(members) => {
-                members.iter().map(|(name, it)| name.len() + weight(it)).sum()
-            }
-            other => other.as_str().map_or(0, str::len),
-        }
-}
-
 /// A place as it is told, for a JSON pointer.
 pub(super) fn place_of(pointer: &str) -> String {
     let parts = pointer.split('/').skip(1);
-    parts.map(|part| part.replace("~1", "/").replace("~0", "~")).collect::<Vec<_>>().join(".")
+    parts.map(segment_name).collect::<Vec<_>>().join(".")
 }

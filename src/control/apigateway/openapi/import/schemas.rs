@@ -1,11 +1,11 @@
 //! Schemas become models: JSON Schema draft 4, with references between models as AWS spells them.
 
-use aws_lc_rs::digest::{SHA256, digest};
 use serde_json::{Map, Value};
 
 use super::references::place_of;
 use super::{Dialect, Node, Reader};
 use crate::definition::model_schemas::{self, MAX_MODELS, check_name};
+use turnpike_identity::sigv4::hex_sha256;
 use turnpike_mapping::schema::{self, Schema};
 use turnpike_model::id::lowercase_alphanumeric;
 use turnpike_model::rest::Model;
@@ -192,7 +192,7 @@ impl<'a> Reader<'a> {
 fn made_name(schema: &Value) -> String {
     let text = schema.to_string();
     work::charge(text.len());
-    let hash = hex::encode(digest(&SHA256, text.as_bytes()));
+    let hash = hex_sha256(text.as_bytes());
     format!("MODEL{}", &hash[..12])
 }
 

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::{Declaration, Field, Shape, Type, Types};
 use crate::sdk::names;
-use turnpike_model::json::members;
+use turnpike_model::json::{members, segment_name};
 
 /// Maximum depth of `allOf` and references from which an object collects its members.
 const MAX_COMPOSITION: usize = 200;
@@ -256,7 +256,7 @@ impl<'a> Reader<'a> {
         match fragment.trim_start_matches('/') {
             "" => Some(model),
             path => {
-                let name = path.strip_prefix("definitions/")?.replace("~1", "/").replace("~0", "~");
+                let name = segment_name(path.strip_prefix("definitions/")?);
                 self.definitions.get(&(model, name)).copied()
             }
         }

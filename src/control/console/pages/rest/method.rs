@@ -102,7 +102,7 @@ fn debugger(page: &mut Page<'_>, integration: &Value) {
             Some(status.to_owned()),
         ),
     };
-    let path = format!("/{map}Templates/{}", text::escaped(kind));
+    let path = format!("/{map}Templates/{}", text::pointer_segment(kind));
     let op = if template.is_null() { "add" } else { "replace" };
     let form = templates::debugger(&of_method(line)).plan(move |call| {
         let patch = match call.input.str("template") {

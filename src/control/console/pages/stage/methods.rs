@@ -55,7 +55,7 @@ async fn keys(api: &Api<'_>, stage: &Value) -> Result<BTreeMap<String, String>> 
         if api.is_rest() { "GetResources GET ~/resources" } else { "GetRoutes GET ~/routes" };
     let mut keys = Vec::new();
     for item in api.visit.all(&api.operation(line)).await? {
-        let path = text::escaped(item.str("path"));
+        let path = text::pointer_segment(item.str("path"));
         keys.extend(
             item.entries("resourceMethods").iter().map(|(verb, _)| format!("{path}/{verb}")),
         );

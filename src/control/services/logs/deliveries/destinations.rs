@@ -9,6 +9,7 @@ use turnpike_model::arn;
 use turnpike_model::log_delivery::{Delivery, Destination, DestinationPolicy, Source};
 use turnpike_model::logs::LogGroup;
 use turnpike_model::rest::Strings;
+use turnpike_model::text::is_alphanumeric_or;
 
 /// The start of the names of the only streams to which nodes send with their own credentials.
 const STREAM_PREFIX: &str = "amazon-apigateway-";
@@ -66,7 +67,7 @@ impl Target<'_> {
         let is_stream = resource.strip_prefix(streams.as_str()).is_some_and(|name| {
             name.starts_with(STREAM_PREFIX)
                 && name.len() <= MAX_STREAM_NAME
-                && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+                && is_alphanumeric_or(name, "._-")
         });
         if is_group || is_stream {
             return Ok(());

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::super::value::Value;
 use super::patterns::{matches, replace, replace_plain, split};
 use super::{Allowance, list, too_long};
+use turnpike_model::java::hash_code;
 
 /// Calls a method of a string.
 pub(super) fn call(
@@ -23,7 +24,7 @@ pub(super) fn call(
         ("toLowerCase", []) => Ok(text.to_lowercase().into()),
         ("toUpperCase", []) => Ok(text.to_uppercase().into()),
         ("trim" | "strip", []) => Ok(text.trim().into()),
-        ("hashCode", []) => Ok(Value::Int(i64::from(hash(text)))),
+        ("hashCode", []) => Ok(Value::Int(i64::from(hash_code(text)))),
         ("concat", [other]) => Ok(format!("{text}{}", other.to_text()).into()),
         ("contains", [part]) => flag(text.contains(&*part.to_text())),
         ("startsWith", [start]) => flag(text.starts_with(&*start.to_text())),
@@ -64,12 +65,6 @@ pub(super) fn call(
 
 fn length(text: &str) -> i64 {
     text.chars().count() as i64
-}
-
-/// Java's `hashCode` of a string.
-fn hash(text: &str) -> i32 {
-    text.encode_utf16()
-        .fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)))
 }
 
 fn position(text: &str, found: Option<usize>) -> Value {

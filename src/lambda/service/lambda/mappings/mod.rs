@@ -204,7 +204,7 @@ impl Target<'_> {
             let message = format!("Cannot access the event source {}. {failure}", mapping.source);
             // Clients retry this error by themselves.
             match failure.is_throttling() {
-                true => Error::Told { status: 429, code: "TooManyRequestsException", message },
+                true => Error::told(429, "TooManyRequestsException", message),
                 false => errors::invalid(message),
             }
         })

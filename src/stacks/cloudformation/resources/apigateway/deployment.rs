@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 
 use super::entity::{Entity, Key, Kind, Update, is_undone, only, path_of, take};
 use super::stage::{SETTINGS, Stage};
-use crate::client::{Request, if_found, segment};
+use crate::client::{Request, segment};
 use crate::handler::Step;
 use crate::template::{items, members};
 use turnpike_control::system_tags;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 const STAGE: &str = "/restapis/{RestApiId}/stages/{StageName}";
 

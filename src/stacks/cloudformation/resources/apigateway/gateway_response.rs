@@ -3,9 +3,8 @@
 use serde_json::Value;
 
 use super::entity::{Entity, Kind, Update, is_undone};
-use crate::client::if_found;
 use crate::handler::Step;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 pub(super) struct GatewayResponse;
 

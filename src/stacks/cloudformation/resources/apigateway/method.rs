@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::entity::{Entity, Kind, Patch, Update, call_once, take};
-use crate::client::{Request, if_found, segment};
+use crate::client::{Request, segment};
 use crate::handler::Step;
 use crate::template::{MASK, items, listed, members, text};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 pub(super) struct Method;
 

@@ -3,10 +3,10 @@
 
 use serde_json::json;
 
-use crate::client::{Request, if_found};
+use crate::client::Request;
 use crate::handler::Step;
 use crate::resources::apigateway::entity::{Entity, Key, Kind, path_of, take};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 pub(super) struct Deployment;
 

@@ -7,9 +7,10 @@ use crate::Stacks;
 use crate::client::{Request, segment};
 use crate::handler::{Context, Declared, Handler, Step};
 use crate::signals::Mailbox;
-use crate::template::{UNKNOWN, members, parameters, scalar, text};
+use crate::template::{UNKNOWN, members, parameters, text};
 use turnpike_control::wire::Error;
 use turnpike_model::arn;
+use turnpike_model::json::with_strings;
 
 /// The longest wait for a response, in seconds.
 const MAX_TIMEOUT: i64 = 3600;
@@ -36,7 +37,7 @@ impl Handler for CustomResource {
     }
 
     async fn update(step: &Step<'_>, old: &Value) -> Result<(), Error> {
-        ask(step, json!({"RequestType": "Update", "PhysicalResourceId": step.id(), "OldResourceProperties": as_texts(old)})).await
+        ask(step, json!({"RequestType": "Update", "PhysicalResourceId": step.id(), "OldResourceProperties": with_strings(old)})).await
     }
 
     async fn delete(step: &Step<'_>) -> Result<(), Error> {
@@ -62,7 +63,7 @@ async fn ask(step: &Step<'_>, event: Value) -> Result<(), Error> {
     // A provider may return what it was given.
     let is_secret = parameters::is_secret(&response) || step.secrets().any();
     for (name, value) in members(&response["Data"]) {
-        step.set(name, as_texts(value));
+        step.set(name, with_strings(value));
         if is_secret {
             step.hide(name);
         }
@@ -86,7 +87,7 @@ async fn invoke(step: &Step<'_>, mailbox: &Mailbox<'_>, mut event: Value) -> Res
         json!(uuid::Uuid::try_parse(&step.token("request")[..32]).unwrap_or_default().to_string());
     event["LogicalResourceId"] = json!(step.name);
     event["ResourceType"] = json!(step.kind);
-    event["ResourceProperties"] = as_texts(&step.properties);
+    event["ResourceProperties"] = with_strings(&step.properties);
     let path = format!("/2015-03-31/functions/{}/invocations", segment(step.text("ServiceToken")));
     let answer = client.send(Request::new("POST", path).json(&event)).await?;
     // `Invoke` returns its rejections as responses. The function has not run, and will not respond.
@@ -120,13 +121,4 @@ async fn invoke(step: &Step<'_>, mailbox: &Mailbox<'_>, mut event: Value) -> Res
             response => Ok(response),
         })
         .await
-}
-
-/// Functions get numbers and flags as texts.
-fn as_texts(value: &Value) -> Value {
-    match value {
-        Value::Array(items) => items.iter().map(as_texts).collect(),
-        Value::Object(all) => all.iter().map(|(name, member)| (name, as_texts(member))).collect(),
-        other => scalar(other).into(),
-    }
 }

@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use super::calls::{Part, listed_tags, update};
 use super::properties::{item_with, merged, name, pick, refuse, require_new, shown};
 use crate::Stacks;
-use crate::client::{Request, if_found, json_call};
+use crate::client::{Request, json_call};
 use crate::handler::{Declared, Handler, ResourceType, Step, row};
 use crate::template::{items, text};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 use turnpike_model::arn;
 
 pub(crate) const COMPOSITE_ALARM: ResourceType = ResourceType {

@@ -9,12 +9,13 @@ use super::calls::{Operation, Service};
 use super::cloud_control::{self, Any};
 use super::properties::{exists_already, ignored, name, pick, refusal, refuse};
 use crate::Stacks;
-use crate::client::{Request, if_found, segment};
+use crate::client::{Request, segment};
 use crate::handler::{Declared, Handler, Step};
 use crate::template::{UNKNOWN, has_unknown, items, scalar, text};
 use turnpike_catalog::{Document, Edit, keys};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 use turnpike_model::arn;
+use turnpike_model::text::is_alphanumeric_or;
 
 pub(super) const EVENTS: Service =
     Service { name: "events", actions: "events", setting: "AWS_ENDPOINT_URL_EVENTBRIDGE" };
@@ -35,8 +36,7 @@ impl Document for Owner {}
 
 /// Takes an ARN, if no other resource has it, and sets the physical ID.
 async fn claim(step: &Step<'_>, arn: &str, name: &str) -> Result<(), Error> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    if !(1..=MAX_NAME).contains(&name.len()) || !name.bytes().all(is_allowed) {
+    if !(1..=MAX_NAME).contains(&name.len()) || !is_alphanumeric_or(name, "._-") {
         let why = format!("Name must have 1 to {MAX_NAME} letters, digits, dots, - or _");
         return Err(refusal(&step.declared(), &why));
     }

@@ -1,6 +1,5 @@
 //! Calls that several types make.
 
-use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
 use super::names::written;
@@ -10,6 +9,7 @@ use crate::resources::tags;
 use crate::template::{items, text};
 use turnpike_control::text_file;
 use turnpike_control::wire::{Error, MAX_BODY};
+use turnpike_mapping::path;
 
 /// Attributes with the ARN to tag, where it doesn't follow from the path.
 const OWN_ARNS: [&str; 3] = ["DomainNameArn", "DomainNameAccessAssociationArn", "PortalProductArn"];
@@ -77,7 +77,7 @@ pub(crate) async fn retag(
     let own = OWN_ARNS.iter().find_map(|name| step.attribute(name).as_str().map(str::to_owned));
     let arn = own.unwrap_or_else(|| {
         let control = &step.context.stacks.control;
-        let path = percent_decode_str(&path[version.len()..]).decode_utf8_lossy();
+        let path = path::decoded(&path[version.len()..]);
         format!("arn:{}:apigateway:{}::{path}", control.iam.partition(), control.settings.region)
     });
     let request = |verb| Request::new(verb, format!("{version}/tags/{}", segment(&arn)));

@@ -4,13 +4,14 @@ use serde_json::{Value, json};
 
 use super::calls::{filled, path_of, retag};
 use super::merge::Merge;
-use super::names::{member_name, property_name, respelled, written};
+use super::names::{respelled, written};
 use super::patch::Patch;
 use crate::client::Request;
 use crate::handler::{Shape, Step};
 use crate::resources::tags;
 use crate::template::{members, text};
 use turnpike_control::wire::Error;
+use turnpike_model::text::{capitalized, uncapitalized};
 
 /// Maximum length of a generated name.
 const MAX_NAME: usize = 64;
@@ -90,7 +91,7 @@ impl Kind {
 
     fn member(&self, property: &str) -> String {
         let renamed = self.renamed.iter().find(|(name, _)| *name == property);
-        member_name(renamed.map_or(property, |(_, member)| member))
+        uncapitalized(renamed.map_or(property, |(_, member)| member))
     }
 
     /// Properties as the members of calls.
@@ -103,7 +104,7 @@ impl Kind {
                 None => continue,
                 Some(_) if name == "Tags" => json!(tags::of(properties)),
                 Some(Shape::Json) => written(value).into(),
-                Some(shape) => respelled(shape, value, member_name),
+                Some(shape) => respelled(shape, value, uncapitalized),
             };
         }
         (self.sent)(&mut all);
@@ -129,7 +130,7 @@ impl Kind {
                 Shape::Json => {
                     parsed(shown).filter(|_| !expected.is_string()).unwrap_or_else(|| shown.clone())
                 }
-                shape => respelled(shape, shown, property_name),
+                shape => respelled(shape, shown, capitalized),
             })
         };
         members(properties)

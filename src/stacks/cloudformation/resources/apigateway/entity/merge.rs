@@ -2,11 +2,11 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::client::{Request, if_found, segment};
+use crate::client::{Request, segment};
 use crate::handler::Step;
 use crate::plan::changed;
 use crate::template::members;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 /// The members of a type that are updated in another way.
 #[derive(Clone, Copy)]

@@ -13,10 +13,9 @@ use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 
 use crate::Stacks;
-use crate::client::if_found;
 use crate::handler::{Declared, Handler, Step};
 use turnpike_control::auto_deploy;
-use turnpike_control::wire::{Error, ErrorKind};
+use turnpike_control::wire::{Error, ErrorKind, if_found};
 use turnpike_model::id::ApiId;
 
 pub(crate) use calls::{call_once, document, find, is_undone, path_of};

@@ -4,24 +4,9 @@ use serde_json::Value;
 
 use crate::handler::Shape;
 use crate::template::members;
+use turnpike_model::text::capitalized;
 
 pub(crate) use turnpike_model::json::{take, written};
-
-fn with_first(name: &str, change: fn(&mut str)) -> String {
-    let mut name = name.to_owned();
-    name.get_mut(..1).into_iter().for_each(change);
-    name
-}
-
-/// The name of a property's member.
-pub(super) fn member_name(property: &str) -> String {
-    with_first(property, str::make_ascii_lowercase)
-}
-
-/// The name of a member's property.
-pub(super) fn property_name(member: &str) -> String {
-    with_first(member, str::make_ascii_uppercase)
-}
 
 /// A value with other names in all its objects, and without what its shape doesn't have.
 pub(super) fn respelled(shape: &Shape, value: &Value, spell: fn(&str) -> String) -> Value {
@@ -35,7 +20,7 @@ pub(super) fn respelled(shape: &Shape, value: &Value, spell: fn(&str) -> String)
         (Shape::Object(_), Value::Object(all)) => all
             .iter()
             .filter_map(|(name, one)| {
-                Some((spell(name), respelled(shape.of(&property_name(name))?, one, spell)))
+                Some((spell(name), respelled(shape.of(&capitalized(name))?, one, spell)))
             })
             .collect(),
         _ => value.clone(),

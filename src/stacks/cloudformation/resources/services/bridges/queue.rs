@@ -6,12 +6,11 @@
 use serde_json::{Value, json};
 
 use super::sources;
-use crate::client::if_found;
 use crate::handler::Step;
 use crate::resources::services::calls::{Operation, Service, json_call};
 use crate::resources::services::sqs::SQS;
 use crate::template::text;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 use turnpike_events::triggers::{QUEUE_PREFIX, Target, Trigger};
 use turnpike_identity::sigv4::hex_sha256;
 

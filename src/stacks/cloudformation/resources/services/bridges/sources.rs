@@ -13,7 +13,7 @@ use turnpike_control::wire::Error;
 use turnpike_events::triggers::{Schedule, Target, is_bridge};
 use turnpike_functions::ArnScope;
 use turnpike_model::arn;
-use turnpike_model::json::take;
+use turnpike_model::json::{children, take};
 use turnpike_model::logs::LogGroup;
 
 pub(super) const RULE: &str = "AWS::Events::Rule";
@@ -114,12 +114,7 @@ pub(super) fn targets(step: &Step<'_>) -> Result<Vec<Target>, Error> {
 
 /// Whether any property has the ARN of a bridge's queue. A template's nesting limits the recursion.
 fn names_bridge(value: &Value) -> bool {
-    match value {
-        Value::String(it) => is_bridge(it),
-        Value::Array(all) => all.iter().any(names_bridge),
-        Value::Object(all) => all.values().any(names_bridge),
-        Value::Null | Value::Bool(_) | Value::Number(_) => false,
-    }
+    value.as_str().is_some_and(is_bridge) || children(value).any(names_bridge)
 }
 
 /// Returns `true` if the outside service produces events for the resource's targets.

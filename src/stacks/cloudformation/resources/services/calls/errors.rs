@@ -46,7 +46,7 @@ pub(crate) fn is_throttled(error: &Error) -> bool {
 /// The error of a call that got no complete response.
 pub(super) fn no_response(service: &str, why: &dyn std::error::Error) -> Error {
     let message = format!("The {service} endpoint did not respond: {why}");
-    Error::Told { status: UNCLEAR, code: NO_RESPONSE, message }
+    Error::told(UNCLEAR, NO_RESPONSE, message)
 }
 
 /// Converts a service's error response.

@@ -5,10 +5,10 @@ use serde_json::Value;
 use super::errors::{NOT_IMPLEMENTED, has_code, is_unclear, with_remedy};
 use super::outside::Service;
 use super::wait::{Patience, Wait};
-use crate::client::{Request, if_found};
+use crate::client::Request;
 use crate::handler::{Step, Work};
 use crate::resources::services::properties::require_new;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 use turnpike_identity::sigv4::hex_sha256;
 
 /// How often something new may not be found: for about a minute.

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::operation::Operation;
-use crate::client::{if_found, is_passing};
+use crate::client::is_passing;
 use crate::handler::{Step, Work};
 use crate::resources::services::properties::tag;
 use crate::resources::tags;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 use turnpike_model::rest::Strings;
 
 /// The parts that a step's resource has with these properties.

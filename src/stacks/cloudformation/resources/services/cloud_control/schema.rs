@@ -15,6 +15,7 @@ use turnpike_aws::client::{Endpoint, Retries};
 use turnpike_control::wire::Error;
 use turnpike_mapping::query;
 use turnpike_model::json::pointer_segment;
+use turnpike_model::text::is_within;
 
 const REGISTRY: Service = Service {
     name: "cloudformation",
@@ -128,7 +129,7 @@ impl Schema {
     /// and those that differ from the `declared` ones only by their types become equal.
     pub(super) fn comparable(&self, found: &Value, declared: &Value) -> Value {
         let (typed, hidden) = (self.typed(declared), self.pointers("writeOnlyProperties"));
-        let is_readable = |name: &str| !hidden.iter().any(|it| within(it, &pointer(name)));
+        let is_readable = |name: &str| !hidden.iter().any(|it| is_within(it, &pointer(name)));
         members(found)
             .filter(|(name, _)| is_readable(name))
             .map(|(name, it)| (name, if *it == typed[name] { &declared[name] } else { it }.clone()))
@@ -144,7 +145,8 @@ impl Schema {
     /// Control applies it to what it can read. A create-only value must not be in a patch.
     pub(super) fn write_only(&self, properties: &Value) -> Vec<String> {
         let fixed = self.pointers("createOnlyProperties");
-        let is_free = |path: &&str| !fixed.iter().any(|it| within(it, path) || within(path, it));
+        let is_free =
+            |path: &&str| !fixed.iter().any(|it| is_within(it, path) || is_within(path, it));
         let mut paths = Vec::new();
         for pointer in self.pointers("writeOnlyProperties") {
             // Whole values are safer: what is read may lack the parent, or order a list differently.
@@ -166,11 +168,6 @@ fn of_member<'a>(schema: &'a Value, name: &str) -> Vec<&'a Value> {
     }
 }
 
-/// Returns `true` if `pointer` is `outer`, or names something inside it.
-fn within(pointer: &str, outer: &str) -> bool {
-    pointer.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-}
-
 /// The JSON pointer of a property.
 pub(super) fn pointer(name: &str) -> String {
     format!("/{}", pointer_segment(name))
@@ -180,12 +177,12 @@ pub(super) fn pointer(name: &str) -> String {
 /// changes, the patch also adds the values at `write_only`.
 pub(super) fn patch(old: &Value, new: &Value, now: &Value, write_only: &[String]) -> Vec<Value> {
     let is_due = |name: &&str| {
-        let is_unreadable = write_only.iter().any(|it| within(it, &pointer(name)));
+        let is_unreadable = write_only.iter().any(|it| is_within(it, &pointer(name)));
         is_unreadable || new.get(name) != now.get(name)
     };
     let mut paths: Vec<_> = changed(old, new).into_iter().filter(is_due).map(pointer).collect();
     for path in write_only {
-        if !paths.is_empty() && !paths.iter().any(|outer| within(path, outer)) {
+        if !paths.is_empty() && !paths.iter().any(|outer| is_within(path, outer)) {
             paths.push(path.clone());
         }
     }

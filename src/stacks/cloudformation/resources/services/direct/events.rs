@@ -3,13 +3,12 @@
 use serde_json::{Value, json};
 
 use super::kind::{Api, Kind, NAME, Subject, Tagging, document, resource_of};
-use crate::client::if_found;
 use crate::resources::services::bridges;
 use crate::resources::services::calls::{Operation, json_1_1_call};
 use crate::resources::services::properties::{merged, or_defaults, pick, require_new};
 use crate::resources::services::schedules::EVENTS;
 use crate::template::{items, text};
-use turnpike_control::wire::{Error, tag_list};
+use turnpike_control::wire::{Error, if_found, tag_list};
 
 const API: Api = Api {
     service: EVENTS,

@@ -4,13 +4,13 @@ use std::ops::Deref;
 
 use serde_json::{Value, json};
 
-use crate::client::{Request, if_found};
+use crate::client::Request;
 use crate::handler::{Step, Work};
 use crate::resources::services::calls::{Operation, Service, Wait};
 use crate::resources::services::properties::{exists_already, merged, pick, require_new};
 use crate::stack::Status;
 use crate::template::{items, text};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 use turnpike_model::rest::Strings;
 
 /// Maximum number of pages of a list that are read.

@@ -3,14 +3,14 @@
 use serde_json::{Value, json};
 
 use super::kind::{Api, Fallback, IDENTITY, Kind, Subject, document, resource_of};
-use crate::client::{if_found, is_passing};
+use crate::client::is_passing;
 use crate::resources::services::bridges;
 use crate::resources::services::calls::{Operation, json_call};
 use crate::resources::services::properties::{changed_attributes, pick, require_new};
 use crate::resources::services::{sns, sqs};
 use crate::template::{items, members, text};
 use turnpike_aws::protocol::query;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 const SQS: Api = Api {
     service: sqs::SQS,

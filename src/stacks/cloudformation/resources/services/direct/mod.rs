@@ -27,12 +27,12 @@ use super::cloud_control::{self, Any};
 use super::properties::{name, parsed, pick, refusal};
 use super::schedules::{self, LocalRule};
 use crate::Stacks;
-use crate::client::{if_found, is_passing};
+use crate::client::is_passing;
 use crate::handler::{self, Declared, Handler, ResourceType, Shape, Step};
 use crate::plan::changed;
 use crate::template::{items, members};
 use kind::{Fallback, Kind, NAME, Subject, pairs};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 pub(crate) use secrets::secret_value;
 

@@ -6,12 +6,12 @@
 use serde_json::{Value, json};
 
 use super::kind::{Api, Fallback, Kind, Subject};
-use crate::client::{Request, if_found, segment};
+use crate::client::{Request, segment};
 use crate::resources::services::calls::{Operation, Service};
 use crate::resources::services::properties::{exists_already, merged, pick};
 use crate::template::{items, text};
 use turnpike_aws::protocol::xml::{self, Lists};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 const API: Api = Api {
     service: Service { name: "route53", actions: "route53", setting: "AWS_ENDPOINT_URL_ROUTE_53" },

@@ -9,6 +9,7 @@ use crate::resources::services::properties::{merged, or_defaults, pick, written}
 use crate::template::{items, members, parse, text};
 use turnpike_control::text_file;
 use turnpike_control::wire::{Error, tag_list};
+use turnpike_model::text::uncapitalized;
 
 const API: Api = Api {
     service: Service { name: "states", actions: "states", setting: "AWS_ENDPOINT_URL_SFN" },
@@ -100,14 +101,10 @@ pub(super) const KINDS: &[Kind] = &[
 
 /// Converts the names of properties to the names that Step Functions uses.
 fn camel_case(value: &Value) -> Value {
-    let lowered = |name: &str| {
-        let mut rest = name.chars();
-        rest.next().map(|first| first.to_ascii_lowercase()).into_iter().chain(rest).collect()
-    };
     match value {
         Value::Array(all) => all.iter().map(camel_case).collect(),
         Value::Object(all) => {
-            Value::Object(all.iter().map(|(name, it)| (lowered(name), camel_case(it))).collect())
+            all.iter().map(|(name, it)| (uncapitalized(name), camel_case(it))).collect()
         }
         other => other.clone(),
     }

@@ -9,10 +9,9 @@ use serde_json::{Value, json};
 use super::calls::{Operation, Part, Service, Wait, json_call, retag, update};
 use super::properties::{ignored, merged, name, pick, refuse, shown, written};
 use crate::Stacks;
-use crate::client::if_found;
 use crate::handler::{Declared, Handler, Step};
 use crate::template::{items, text};
-use turnpike_control::wire::{Error, tag_list};
+use turnpike_control::wire::{Error, if_found, tag_list};
 
 pub(super) use global::GlobalTable;
 

@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 
 use super::super::calls::{Part, listed_tags};
 use super::super::properties::{merged, require_new};
-use crate::client::{Request, if_found, signed_for};
+use crate::client::{Request, signed_for};
 use crate::handler::Step;
 use crate::template::{items, scalar, text};
 use turnpike_aws::protocol::query;
 use turnpike_catalog::keys;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 use turnpike_model::balancer::ResourceName;
 
 pub(super) fn call(action: &str, input: &Value) -> Request {

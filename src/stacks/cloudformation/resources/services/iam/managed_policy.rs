@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 
 use super::holder::{Holder, path};
 use super::{call, document, get};
-use crate::client::{Request, if_found};
+use crate::client::Request;
 use crate::handler::{Handler, Step};
 use crate::resources::services::calls::{Part, dismantle, update};
 use crate::resources::services::properties::{merged, name, pick, set_attributes, written};
 use crate::template::{items, text};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 /// Number of versions that IAM keeps beside the default one.
 const MAX_SPARE: usize = 4;

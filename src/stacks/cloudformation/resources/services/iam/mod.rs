@@ -12,7 +12,6 @@ pub(super) mod service_linked_role;
 pub(super) mod user;
 pub(super) mod user_to_group_addition;
 
-use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
 use super::calls::Part;
@@ -22,6 +21,7 @@ use crate::handler::Step;
 use crate::template::text;
 use turnpike_aws::protocol::query;
 use turnpike_control::wire::Error;
+use turnpike_mapping::path;
 
 fn call(action: &str, input: &Value) -> Request {
     query::form(input).query("Action", &action.into()).header("accept", "application/json")
@@ -34,7 +34,7 @@ async fn get(step: &Step<'_>, request: Request) -> Result<Value, Error> {
 
 /// A policy of an answer, in the form that the `declared` one has.
 fn document(encoded: &Value, declared: &Value) -> Value {
-    parsed(&percent_decode_str(text(encoded)).decode_utf8_lossy(), declared)
+    parsed(&path::decoded(text(encoded)), declared)
 }
 
 fn membership(user: &str, group: &str) -> Part {

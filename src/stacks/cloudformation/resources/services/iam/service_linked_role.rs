@@ -1,6 +1,5 @@
 //! `AWS::IAM::ServiceLinkedRole`.
 
-use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
 use super::holder::Holder;
@@ -9,6 +8,7 @@ use crate::handler::{Handler, Step};
 use crate::resources::services::properties::shown;
 use crate::template::text;
 use turnpike_control::wire::Error;
+use turnpike_mapping::path;
 
 pub(crate) struct ServiceLinkedRole;
 
@@ -19,7 +19,7 @@ impl Handler for ServiceLinkedRole {
 
     async fn create(step: &Step<'_>) -> Result<(), Error> {
         let key = step.create(call("CreateServiceLinkedRole", &step.properties), "roles").await?;
-        step.made(percent_decode_str(&key).decode_utf8_lossy());
+        step.made(path::decoded(&key));
         // The key has the name in lower case.
         step.made(text(&describe(step).await?["RoleName"]));
         step.set("RoleName", step.id());

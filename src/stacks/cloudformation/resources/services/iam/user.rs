@@ -4,12 +4,11 @@ use serde_json::{Value, json};
 
 use super::holder::Holder;
 use super::{get, membership};
-use crate::client::if_found;
 use crate::handler::{Handler, Step};
 use crate::resources::services::calls::{Part, dismantle, update};
 use crate::resources::services::properties::{item_with, merged, name};
 use crate::template::{items, text};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 pub(crate) struct User;
 

@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 
 use super::{call, tag_calls};
 use crate::Stacks;
-use crate::client::if_found;
 use crate::handler::{Declared, Handler, Step};
 use crate::resources::services::calls::{Part, update};
 use crate::resources::services::properties::{exists_already, pick, refuse, written};
@@ -14,7 +13,7 @@ use crate::resources::services::skipped::{Skippable, skip};
 use crate::resources::tags;
 use crate::template::{has_unknown, text};
 use turnpike_catalog::{Document, Prefix, keys};
-use turnpike_control::wire::{Error, tag_list};
+use turnpike_control::wire::{Error, if_found, tag_list};
 use turnpike_model::log_delivery::FIELDS;
 
 /// The settings of a delivery to a bucket.

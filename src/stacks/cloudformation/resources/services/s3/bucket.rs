@@ -5,13 +5,12 @@ use serde_json::{Value, json};
 use super::settings::parts;
 use super::{Address, notifications, require_place, xml};
 use crate::Stacks;
-use crate::client::if_found;
 use crate::handler::{Declared, Handler, Step};
 use crate::resources::services::bridges;
 use crate::resources::services::calls::{Operation, converge};
 use crate::resources::services::properties::{ignored, refuse};
 use crate::template::scalar;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 
 const UNSUPPORTED: &str = "AbacStatus=Disabled AccelerateConfiguration/AccelerationStatus=Suspended \
     BucketNamePrefix BucketNamespace=global \

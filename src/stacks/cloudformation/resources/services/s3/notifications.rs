@@ -4,14 +4,13 @@
 use serde_json::{Value, json};
 
 use super::{Address, S3, xml};
-use crate::client::if_found;
 use crate::handler::{Handler, Step};
 use crate::resource_type;
 use crate::resources::services::bridges;
 use crate::resources::services::calls::{Operation, Part, Wait};
 use crate::stack::{Instance, Resource};
 use crate::template::{items, text};
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Error, if_found};
 use turnpike_functions::{Caller, Invocation, InvocationKind};
 
 const PROPERTY: &str = "NotificationConfiguration";

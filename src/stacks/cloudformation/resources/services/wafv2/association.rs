@@ -7,9 +7,8 @@ use super::super::calls::Wait;
 use super::super::placement::Local;
 use super::super::properties::pick;
 use super::calls::{change, is_in_cluster, read};
-use crate::client::if_found;
 use crate::handler::{Handler, Step};
-use turnpike_control::wire::{Error, ErrorKind};
+use turnpike_control::wire::{Error, ErrorKind, if_found};
 use turnpike_model::arn;
 
 /// The note of the web ACL that the stage had before. No property has such a name.

@@ -1,32 +1,40 @@
-//! The order of the members of a map that AWS prints: that of a `HashMap` of Java.
+//! Java's string hash and the order of a `HashMap`, which both show in AWS's output.
 
 /// Number of places of a map that was made without a size.
 const DEFAULT_PLACES: usize = 16;
 /// Number of places of a map that was made for two or three members.
 const FEWEST_PLACES: usize = 4;
 
-/// Sorts names and values as such a map has them. It was filled in the order of the members.
-pub(crate) fn sort<V, N: AsRef<str>>(members: &mut [(N, V)]) {
-    sort_from(DEFAULT_PLACES, members);
+/// Sorts items as a `HashMap` or `HashSet` lists their names, if it was filled in the given order.
+pub fn in_map_order<T>(mut items: Vec<T>, name: impl Fn(&T) -> &str) -> Vec<T> {
+    sort_from(DEFAULT_PLACES, &mut items, name);
+    items
 }
 
-/// The same for a map that was made for as many members as it has.
+/// Sorts names and values in place, in the order of [`in_map_order`].
+pub fn sort<V, N: AsRef<str>>(members: &mut [(N, V)]) {
+    sort_from(DEFAULT_PLACES, members, |(name, _)| name.as_ref());
+}
+
+/// Like [`sort`], for a map that was made for as many members as it has.
 pub fn sort_sized<V, N: AsRef<str>>(members: &mut [(N, V)]) {
-    sort_from(FEWEST_PLACES, members);
+    sort_from(FEWEST_PLACES, members, |(name, _)| name.as_ref());
 }
 
-fn sort_from<V, N: AsRef<str>>(mut places: usize, members: &mut [(N, V)]) {
-    while members.len() > places / 4 * 3 {
+fn sort_from<T>(mut places: usize, items: &mut [T], name: impl Fn(&T) -> &str) {
+    // A map grows when it is three quarters full. Items in one place keep their order of insertion.
+    while items.len() > places / 4 * 3 {
         places *= 2;
     }
-    members.sort_by_key(|(name, _)| place(name.as_ref(), places));
+    items.sort_by_cached_key(|item| {
+        let hash = hash_code(name(item)).cast_unsigned();
+        (hash ^ (hash >> 16)) as usize & (places - 1)
+    });
 }
 
-/// The place of a name among this many, which are a power of two.
-fn place(name: &str, places: usize) -> usize {
-    let step = |hash: u32, unit: u16| hash.wrapping_mul(31).wrapping_add(unit.into());
-    let hash = name.encode_utf16().fold(0, step);
-    (hash ^ (hash >> 16)) as usize & (places - 1)
+/// Java's `hashCode` of a string.
+pub fn hash_code(text: &str) -> i32 {
+    text.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()))
 }
 
 #[cfg(test)]
