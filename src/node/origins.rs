@@ -47,7 +47,10 @@ pub(super) async fn start(catalog: &Catalog) {
                 // Another node's conclusion is as good.
                 Ok(_) | Err(Error::Conflict { .. }) => return,
                 Err(error) => {
-                    job_failed!("behavior-versions", %error, "failed to store the behavior versions of older APIs; retrying");
+                    job_failed!(
+                        "behavior-versions", %error,
+                        "failed to store the behavior versions of older APIs; retrying"
+                    );
                 }
             }
             sleep(RETRY).await;

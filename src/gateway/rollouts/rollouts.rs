@@ -213,7 +213,10 @@ impl Rollouts {
             // Somebody was faster, so there is something new to look at.
             Err(turnpike_catalog::Error::Conflict { .. }) => Some(PAUSE),
             Err(error) => {
-                job_failed!("rollouts", %api, %stage, %error, "failed to advance a rollout");
+                job_failed!(
+                    "rollouts" for &format!("{api}/{stage}"), %api, %stage, %error,
+                    "failed to advance a rollout"
+                );
                 Some(RETRY)
             }
         }
@@ -303,7 +306,10 @@ impl Rollouts {
         if let Err(error) = webhook::tell(&self.inner.destinations, address, api, stage, over).await
         {
             if turn::is_recent(over, self.now()) {
-                job_failed!("rollouts", %api, %stage, %error, "failed to call a rollout's webhook");
+                job_failed!(
+                    "rollouts" for &format!("{api}/{stage}"), %api, %stage, %error,
+                    "failed to call a rollout's webhook"
+                );
                 return Ok(Some(RETRY));
             }
             tracing::error!(

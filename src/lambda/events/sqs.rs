@@ -191,7 +191,7 @@ pub async fn consume(
             backoff.reset();
             continue;
         };
-        job_failed!("event-sources", queue = arn, reason, "failed to consume a queue");
+        job_failed!("event-sources" for arn, queue = arn, reason, "failed to consume a queue");
         lease.sleep(backoff.pause()).await;
     }
 }

@@ -44,16 +44,28 @@ impl Sales {
         let mut thresholds = Thresholds::new(self);
         while !self.led_portals().is_empty() {
             if let Err(error) = thresholds.check(self).await {
-                job_failed!("portals", %error, "failed to check quota thresholds; retrying");
+                job_failed!(
+                    "portals", %error,
+                    "failed to check quota thresholds of portals; retrying"
+                );
             }
             if let Err(error) = self.delete_expired_keys().await {
-                job_failed!("portals", %error, "failed to delete expired keys; retrying");
+                job_failed!(
+                    "portals", %error,
+                    "failed to delete expired keys of portals; retrying"
+                );
             }
             if let Err(error) = self.close_shops().await {
-                job_failed!("portals", %error, "failed to remove deleted customers; retrying");
+                job_failed!(
+                    "portals", %error,
+                    "failed to remove deleted customers of portals; retrying"
+                );
             }
             if let Err(error) = self.forget_customers().await {
-                job_failed!("portals", %error, "failed to remove old billing records; retrying");
+                job_failed!(
+                    "portals", %error,
+                    "failed to remove old billing records of portals; retrying"
+                );
             }
             let deadline = Instant::now() + INTERVAL;
             while let Ok(changed) = timeout_at(deadline, changes.next()).await {

@@ -16,9 +16,14 @@ pub struct LogLimiter {
 }
 
 impl LogLimiter {
+    /// Whether the last line is too recent for another one.
+    pub(crate) fn is_suppressing(&self) -> bool {
+        self.logged.get().is_some_and(|at| at.elapsed() < LOG_INTERVAL)
+    }
+
     /// If a line may be logged now, returns the number of lines that were suppressed before it.
     pub fn admit(&self) -> Option<u64> {
-        if self.logged.get().is_some_and(|at| at.elapsed() < LOG_INTERVAL) {
+        if self.is_suppressing() {
             self.suppressed.set(self.suppressed.get() + 1);
             return None;
         }

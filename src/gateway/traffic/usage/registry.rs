@@ -378,7 +378,10 @@ async fn refresh(shared: Weak<Shared>) {
                     compared = Some(Instant::now());
                 }
                 Err(error) => {
-                    job_failed!("quota-day", %error, "the cluster could not agree on the current quota day")
+                    job_failed!(
+                        "quota-day", %error,
+                        "the cluster could not agree on the current quota day"
+                    )
                 }
             }
         }

@@ -42,7 +42,7 @@ pub(super) async fn run(invoker: Invoker<'_>, id: &str, schedule: &Schedule, lea
     let times = match schedule.times() {
         Ok(times) => times,
         Err(reason) => {
-            return job_failed!("schedules", source, reason, "failed to parse a schedule");
+            return tracing::error!(source, reason, "failed to parse a schedule");
         }
     };
     let key = keys::trigger_ticks(id).key(&format!("target-{}", invoker.target.id));
@@ -57,7 +57,10 @@ pub(super) async fn run(invoker: Invoker<'_>, id: &str, schedule: &Schedule, lea
             match Box::pin(fire(invoker, &key, &times, lease)).await {
                 Ok(next) => idle = now..next,
                 Err(reason) => {
-                    job_failed!("schedules", source, reason, "a scheduled invocation is delayed");
+                    job_failed!(
+                        "schedules" for id, source, reason,
+                        "a scheduled invocation is delayed"
+                    );
                 }
             }
         }

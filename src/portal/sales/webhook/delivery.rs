@@ -83,7 +83,10 @@ impl Courier {
     async fn run(mut self) {
         while self.sales.catalog.cluster().leads() && self.sales.has_events(&self.portal) {
             if let Err(error) = self.step().await {
-                job_failed!("portals", portal = self.portal, %error, "failed to update a webhook's outbox");
+                job_failed!(
+                    "portals" for &self.portal, portal = self.portal, %error,
+                    "failed to update a webhook's outbox"
+                );
                 self.next_attempt = Instant::now() + self.backoff.pause();
                 sleep(FIRST_DELAY).await;
             }

@@ -76,7 +76,7 @@ impl Stacks {
         };
         if let Err(error) = &result {
             job_failed!(
-                "stacks",
+                "stacks" for &id,
                 stack = id,
                 %error,
                 "a stack operation was interrupted; the leader will resume it"

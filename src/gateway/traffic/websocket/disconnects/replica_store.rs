@@ -148,7 +148,10 @@ impl ReplicaStore {
                 tracing::info!(node, by, "another node has taken over this node's connections")
             }
             Err(error) => {
-                job_failed!("disconnects", node, %error, "can't take over a dead node's connections yet");
+                job_failed!(
+                    "disconnects", node, %error,
+                    "can't take over a dead node's connections yet"
+                );
                 return Err(records);
             }
         }

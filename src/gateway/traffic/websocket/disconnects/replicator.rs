@@ -208,7 +208,10 @@ impl Inner {
                 Ok(by) if by != own => return false,
                 Ok(_) => self.begin_next_epoch(epoch),
                 Err(error) => {
-                    job_failed!("disconnects", %error, "this node can't take over its own connections yet");
+                    job_failed!(
+                        "disconnects", %error,
+                        "this node can't take over its own connections yet"
+                    );
                     return false;
                 }
             }
