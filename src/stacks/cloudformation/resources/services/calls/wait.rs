@@ -8,8 +8,9 @@ use turnpike_aws::client::Retries;
 use turnpike_control::wire::Error;
 use turnpike_observe::backoff::Backoff;
 
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const MAX_PAUSE: Duration = Duration::from_secs(5);
+/// The pauses have no jitter, because some callers limit a wait by their number.
+const PAUSES: Backoff =
+    Backoff::new(Duration::from_millis(50), Duration::from_secs(5)).with_growth(1.5);
 /// The longest that a step waits, in hours.
 const MAX_HOURS: i64 = 12;
 /// How long a throttled call is repeated, in milliseconds.
@@ -18,11 +19,11 @@ const MAX_THROTTLING: i64 = 120_000;
 const MAX_LOCK: i64 = 300_000;
 
 /// Pauses that grow.
-pub(crate) struct Wait(Backoff);
+pub(crate) struct Wait(u32);
 
 impl Wait {
     pub(crate) fn new() -> Self {
-        Self(Backoff::new(FIRST_PAUSE, MAX_PAUSE).with_growth(1.5))
+        Self(0)
     }
 
     /// Fails once the step has taken too long, or another node has taken over. A cancellation does not
@@ -34,7 +35,8 @@ impl Wait {
                 "The resource did not stabilize within {MAX_HOURS} hours."
             )));
         }
-        tokio::time::sleep(self.0.pause()).await;
+        tokio::time::sleep(PAUSES.nth(self.0)).await;
+        self.0 += 1;
         Ok(())
     }
 }
