@@ -39,11 +39,6 @@ impl ClientStream {
         }
     }
 
-    /// Whether the client speaks TLS with this node.
-    pub fn is_secure(&self) -> bool {
-        matches!(self, Self::Tls(_))
-    }
-
     /// Whether the client has chosen HTTP/2 in the handshake.
     pub fn speaks_http2(&self) -> bool {
         match self {

@@ -9,12 +9,6 @@ use super::id::{ApiId, ApiKeyId, ClientCertificateId, StageName, UsagePlanId, Vp
 /// Maximum length of a region's name, in bytes.
 const MAX_REGION: usize = 32;
 
-/// The ARN by which tags and policies name a REST API:
-/// `arn:aws:apigateway:{region}::/restapis/{id}`.
-pub fn rest_api(region: &str, api: &ApiId) -> String {
-    format!("arn:aws:apigateway:{region}::/restapis/{api}")
-}
-
 /// The ARN of a domain name, by its label. That of a private one includes the account and, behind a
 /// `+`, the domain name's ID.
 pub fn domain_name(region: &str, account: &str, label: &str) -> String {

@@ -224,11 +224,7 @@ impl Functions {
 
     /// Invokes a function, and returns as soon as it begins to stream its response, or has ended.
     /// The invocation goes on even if the caller drops this future or the response.
-    pub fn respond(&self, invocation: Invocation) -> BoxFuture<'_, Result<Response, InvokeError>> {
-        self.respond_for(None, invocation)
-    }
-
-    /// Like [`Self::respond`], with the tenant ID that a function in tenant isolation mode requires.
+    /// `tenant` is the tenant ID that a function in tenant isolation mode requires.
     pub fn respond_for(
         &self,
         tenant: Option<String>,

@@ -9,26 +9,12 @@ use serde_json::Value;
 
 use super::sts::refusal;
 use super::{As, Aws, Error, Operation, Place, Style};
-use crate::protocol::{JSON_1_0, ServiceError, TARGET};
+use crate::protocol::{JSON_1_0, TARGET};
 use turnpike_http::client::http1;
 use turnpike_http::{Body, Headers, Known};
 
 /// Maximum length of a response that the node reads itself, in bytes.
 const MAX_RESPONSE: u64 = 1024 * 1024;
-/// Maximum length of a response to [`Aws::request`], in bytes: a batch of a stream's records.
-const MAX_LARGE_RESPONSE: u64 = 16 * 1024 * 1024;
-
-/// A call that has failed.
-#[derive(Clone, Debug, PartialEq, thiserror::Error)]
-#[error("{code}: {message}")]
-pub struct Failure {
-    /// The HTTP status, or 0 if there was no response.
-    pub status: u16,
-    /// The service's error code, or `NetworkFailure` if there was no response.
-    pub code: String,
-    /// The reason.
-    pub message: String,
-}
 
 /// An operation with its input, in the protocol of its service.
 #[derive(Debug, PartialEq)]
@@ -44,42 +30,6 @@ pub enum Input {
 }
 
 impl Aws {
-    /// Calls an operation once as an identity, and returns the response's body.
-    pub fn request<'a>(
-        &'a self,
-        client: &'a http1::Client,
-        place: &'a Place,
-        input: &'a Input,
-        identity: As<'a>,
-        timeout: Duration,
-    ) -> LocalBoxFuture<'a, Result<Bytes, Failure>> {
-        let exchange = async move {
-            let mut call = self.call(place, input, timeout)?;
-            self.sign(&mut call, &place.service, &place.region, identity).await?;
-            let http1::Answer { status, headers, body } = client.send(call).await?;
-            Ok::<_, Box<dyn std::error::Error>>((
-                status,
-                headers,
-                body.whole(MAX_LARGE_RESPONSE).await?,
-            ))
-        };
-        Box::pin(async move {
-            let response = tokio::time::timeout(timeout, exchange).await;
-            let response = response.unwrap_or_else(|_| Err("the request timed out".into()));
-            let (status, headers, body) = response.map_err(|error| Failure {
-                status: 0,
-                code: "NetworkFailure".to_owned(),
-                message: error.to_string(),
-            })?;
-            if status.is_success() {
-                return Ok(body);
-            }
-            let ServiceError { status, code, message } =
-                ServiceError::parse(status.as_u16(), headers.last_text("x-amzn-errortype"), &body);
-            Err(Failure { status, code, message })
-        })
-    }
-
     /// Calls an operation by the node's own rights. Returns the response's text, or what has failed.
     pub fn ask<'a>(
         &'a self,

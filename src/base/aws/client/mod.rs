@@ -49,7 +49,7 @@ use turnpike_identity::caller_proof::CallerProof;
 use turnpike_observe::clock::Clock;
 
 pub use callers::{AwsCaller, Unproved};
-pub use calls::{Failure, Input};
+pub use calls::Input;
 pub use cluster_services::{CLUSTER_SERVICES, ClusterService};
 pub use emulators::Emulated;
 pub use endpoints::Endpoint;

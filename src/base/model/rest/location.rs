@@ -1,11 +1,9 @@
-//! Locations of documentation parts, and the inheritance by which parts apply to an element, the
-//! most specific first.
+//! Locations of documentation parts.
 //!
 //! Source: docs/internals/aws/openapi.md#documentation-parts; the API Gateway developer guide,
 //! "Documentation part types".
 
-use super::{DocumentationPart, Location, LocationType, Verb};
-use crate::text::is_within;
+use super::{Location, LocationType, Verb};
 
 /// The wildcard for every method and every status code.
 const ANY: &str = "*";
@@ -39,11 +37,6 @@ impl LocationType {
     /// Whether locations of this type need a name.
     fn needs_name(self) -> bool {
         matches!(self, Self::PathParameter | Self::RequestHeader | Self::ResponseHeader)
-    }
-
-    /// Whether texts about a path also apply to the paths below it.
-    fn inherits(self) -> bool {
-        !matches!(self, Self::Api | Self::Authorizer | Self::Model | Self::Resource)
     }
 }
 
@@ -130,53 +123,11 @@ impl Location {
             .collect::<Vec<_>>()
             .join(" ")
     }
-
-    /// Whether a text about this location applies to `thing`.
-    fn covers(&self, thing: &Self) -> bool {
-        let any_or_same = |own: &Option<String>, other: &Option<String>| {
-            own.as_deref() == Some(ANY) || own == other
-        };
-        self.kind == thing.kind
-            && self.name == thing.name
-            && any_or_same(&self.method, &thing.method)
-            && any_or_same(&self.status_code, &thing.status_code)
-            && match (&self.path, &thing.path) {
-                (Some(own), Some(other)) if self.kind.inherits() => {
-                    is_within(other, own.trim_end_matches('/'))
-                }
-                (own, other) => own == other,
-            }
-    }
-
-    /// The specificity of the location: the path counts most, then the status code, then the
-    /// method.
-    fn precision(&self) -> (usize, bool, bool) {
-        let says = |text: &Option<String>| text.as_deref().is_some_and(|text| text != ANY);
-        (self.path.as_deref().map_or(0, depth), says(&self.status_code), says(&self.method))
-    }
-}
-
-/// Number of segments of a path.
-fn depth(path: &str) -> usize {
-    path.split('/').filter(|segment| !segment.is_empty()).count()
-}
-
-/// The parts that apply to an element, the most specific first. Where they contradict each other,
-/// the first one counts.
-pub fn applying<'a>(
-    parts: &'a [DocumentationPart],
-    thing: &Location,
-) -> Vec<&'a DocumentationPart> {
-    let whole = parts.iter().map(|part| (part, part.location.completed()));
-    let mut found: Vec<_> = whole.filter(|(_, location)| location.covers(thing)).collect();
-    found.sort_by_key(|(_, location)| std::cmp::Reverse(location.precision()));
-    found.into_iter().map(|(part, _)| part).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::DocumentationPartId;
 
     /// Parses a location from `kind path method statusCode name`, with `-` for absent members.
     fn read(text: &str) -> Location {
@@ -215,49 +166,6 @@ mod tests {
                 expected.map(read),
                 "{text}"
             );
-        }
-    }
-
-    #[test]
-    fn the_most_specific_part_is_first() {
-        let part = |text: &str| DocumentationPart {
-            id: DocumentationPartId::new(text),
-            location: read(text),
-            properties: "{}".to_owned(),
-        };
-        let parts = [
-            "RESOURCE /pets",
-            "METHOD / *",
-            "METHOD /pets *",
-            "METHOD /pets GET",
-            "METHOD /pe GET",
-            "RESPONSE / * 404",
-            "RESPONSE /pets * *",
-            "RESPONSE /pets GET 404",
-            "QUERY_PARAMETER /pets GET - page",
-            "MODEL - - - Pet",
-        ]
-        .map(part);
-        for (thing, expected) in [
-            ("METHOD /pets GET", &["METHOD /pets GET", "METHOD /pets *", "METHOD / *"][..]),
-            ("METHOD /pets/{id} POST", &["METHOD /pets *", "METHOD / *"]),
-            ("METHOD /petshop GET", &["METHOD / *"]),
-            ("RESOURCE /pets", &["RESOURCE /pets"]),
-            ("RESOURCE /pets/{id}", &[]),
-            (
-                "RESPONSE /pets GET 404",
-                &["RESPONSE /pets GET 404", "RESPONSE /pets * *", "RESPONSE / * 404"],
-            ),
-            ("RESPONSE /pets GET 200", &["RESPONSE /pets * *"]),
-            ("QUERY_PARAMETER /pets/{id} GET - page", &["QUERY_PARAMETER /pets GET - page"]),
-            ("QUERY_PARAMETER /pets/{id} GET - size", &[]),
-            ("MODEL - - - Pet", &["MODEL - - - Pet"]),
-        ] {
-            let found: Vec<_> = applying(&parts, &read(thing))
-                .iter()
-                .map(|part| part.id.as_str().to_owned())
-                .collect();
-            assert_eq!(found, expected, "{thing}");
         }
     }
 }

@@ -46,7 +46,6 @@ pub use integration::{
     ConnectionType, ContentHandling, Integration, IntegrationResponse, IntegrationType,
     Passthrough, Templates, TransferMode,
 };
-pub use location::applying;
 pub use method::{AuthorizationType, Method, MethodResponse, Verb};
 pub use model::Model;
 pub use request_validator::RequestValidator;

@@ -22,7 +22,7 @@ use turnpike_model::balancer::{PoolSettings, ResourceName, TargetGroup, TargetSt
 use turnpike_observe::clock::Clock;
 
 pub(crate) use route::LocalRoute;
-pub use route::{Route, Via};
+pub use route::Via;
 
 /// This node's load balancers and target groups. Cheap to clone.
 #[derive(Clone)]

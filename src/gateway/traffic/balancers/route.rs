@@ -27,19 +27,12 @@ pub enum Via {
 }
 
 /// Where a call goes.
-pub enum Route {
+pub(crate) enum LocalRoute {
     /// To its origin: it names no load balancer of the cluster.
     Direct,
     /// To the targets of a group.
-    Pool(Arc<Pool>),
-    /// Nowhere: the listener has responded.
-    Answer(Box<http1::Answer>),
-}
-
-/// A [`Route`] for a call on this thread.
-pub(crate) enum LocalRoute {
-    Direct,
     Pool(Local<Pool>),
+    /// Nowhere: the listener has responded.
     Answer(Box<http1::Answer>),
 }
 
@@ -112,20 +105,6 @@ impl Balancer {
 impl Balancers {
     /// Routes a call of the caller at `source`, and adapts it to the protocol of its group. An
     /// error says what is wrong with the configuration.
-    pub fn route(
-        &self,
-        via: &Via,
-        call: &mut http1::Call,
-        source: Option<IpAddr>,
-    ) -> Result<Route, String> {
-        Ok(match self.route_locally(via, call, source)? {
-            LocalRoute::Direct => Route::Direct,
-            LocalRoute::Pool(pool) => Route::Pool(Arc::clone(Local::shared(&pool))),
-            LocalRoute::Answer(answer) => Route::Answer(answer),
-        })
-    }
-
-    /// Like [`route`](Self::route), for a call on this thread.
     pub(crate) fn route_locally(
         &self,
         via: &Via,

@@ -26,6 +26,7 @@ use turnpike_http::Body;
 use turnpike_http::client::http1;
 use turnpike_model::arn;
 use turnpike_model::rest::AuthorizerType;
+use turnpike_model::text::error_chain;
 use turnpike_observe::execution_log::{AccessLine, Line};
 
 /// Timeout for an authorizer's function: a second more than the longest of integrations.
@@ -173,7 +174,7 @@ async fn invoke(
     let took = started.elapsed();
     outcome.note(|details| details.invocation_latency = Some(took));
     let late = |_| Denied::Configuration("the authorizer's function timed out".to_owned());
-    let answer = answered.map_err(late)?.map_err(|failure| configuration(failure.chain()))?;
+    let answer = answered.map_err(late)?.map_err(|failure| configuration(error_chain(&failure)))?;
     outcome.note(|details| {
         details.invocation_status = Some(answer.status);
         details.invocation_id = Some(answers::request_id(&answer.headers).to_owned());
@@ -278,19 +279,6 @@ enum Failure {
     Call(#[from] lambda::Error),
     #[error("{0}")]
     Body(String),
-}
-
-impl Failure {
-    /// The error with all of its causes.
-    fn chain(&self) -> String {
-        let mut text = self.to_string();
-        let mut cause = std::error::Error::source(self);
-        while let Some(error) = cause {
-            text = format!("{text}: {error}");
-            cause = error.source();
-        }
-        text
-    }
 }
 
 fn configuration(reason: impl std::fmt::Display) -> Denied {
