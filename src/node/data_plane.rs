@@ -191,7 +191,7 @@ pub(super) fn reach(
     DataPlane { tls, balancers, telemetry, directory, .. }: &DataPlane,
     iam: &Iam,
     sockets: &Sockets,
-) -> Result<(Reach, Option<Functions>), Error> {
+) -> Result<Reach, Error> {
     let aws = telemetry.aws.clone();
     aws.bridge_account(&config.account);
     if config.functions.is_some() || config.aws_endpoint.is_some() {
@@ -216,7 +216,7 @@ pub(super) fn reach(
             .map_err(Error::from)
     };
     let functions = telemetry.functions(config).map(start).transpose()?;
-    let own = functions.clone().map(|it| (it, Roles::new(iam.clone(), catalog.clone())));
+    let own = functions.map(|it| (it, Roles::new(iam.clone(), catalog.clone())));
     let lambda = Lambda::new(aws.clone(), own);
     let issuers =
         Issuers::new(clock.clone(), config.user_pools.clone(), config.destinations.clone())
@@ -225,5 +225,5 @@ pub(super) fn reach(
     let (tls, balancers) = (Arc::clone(tls.plain()), balancers.clone());
     let cluster =
         Arc::new(ClusterServices::new(iam.clone(), catalog.clone(), sockets.admin_address()?));
-    Ok((Reach { tls, balancers, aws, cluster, lambda, issuers, memory }, functions))
+    Ok(Reach { tls, balancers, aws, cluster, lambda, issuers, memory })
 }

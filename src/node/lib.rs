@@ -64,7 +64,6 @@ use turnpike_cluster::Cluster;
 
 use turnpike_catalog::{Catalog, keys};
 use turnpike_control::{Control, Settings};
-use turnpike_functions::Functions;
 use turnpike_iam::Iam;
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::{self, Recorder};
@@ -99,13 +98,11 @@ pub struct Node {
     servers: listeners::Servers,
     stages: Vec<Arbiter>,
     plans: PlanRegistry,
-    functions: Option<Functions>,
     events: events::Events,
     connections: Registry,
     disconnects: DisconnectCoordinator,
-    service: Service,
+    shared: Shared,
     signals: Signals,
-    departure: Departure,
     encryption: Encryption,
     telemetry: Telemetry,
     /// The times that load balancers, WebSocket connections and requests get when the node stops.
@@ -184,13 +181,13 @@ impl Node {
 
     async fn assemble(config: Config, options: Options) -> Result<Self, Error> {
         let (recorder, ports) = (Recorder::install()?, listeners::bind(&config, &options)?);
-        let (clock, admin, owner) = (Clock::system(), ports.admin_address()?, owner(&config));
+        let (clock, admin) = (Clock::system(), ports.admin_address()?);
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
-        let (reach, functions) = reach(&config, &catalog, &clock, &plane, &iam, &ports)?;
-        let control =
-            control(catalog, &clock, iam, &reach, &plane, settings(&config, &root, &ports)?);
+        let (settings, owner) = (settings(&config, &root, &ports)?, owner(&config));
+        let reach = reach(&config, &catalog, &clock, &plane, &iam, &ports)?;
+        let control = control(catalog, &clock, iam, &reach, &plane, settings);
         let (control, stacks) = services::add(control, &config, &reach, &plane, &options, admin);
         let shared = Shared {
             rehearsals: Default::default(),
@@ -229,14 +226,12 @@ impl Node {
             servers,
             stages: plane.stages,
             plans: plane.plans,
-            functions,
             events,
             connections: plane.connections,
             disconnects: plane.disconnects,
             telemetry: plane.telemetry,
-            service: shared.service,
             signals: Signals::listen(),
-            departure: shared.departure,
+            shared,
             encryption,
             drains: [options.shutdown_delay, config.websocket_drain, config.drain],
             root,
@@ -256,13 +251,13 @@ impl Node {
         systemd::ready(self.cluster.id());
         let ended = tokio::select! {
             urgency = self.signals.received() => Ok(urgency),
-            () = self.departure.requested() => Ok(Urgency::WithNotice),
+            () = self.shared.departure.requested() => Ok(Urgency::WithNotice),
             () = self.cluster.removed() => Err(Error::Removed(self.cluster.id())),
             error = self.encryption.locked() => Err(error.into()),
         };
         let [delay, websocket_drain, drain] = self.drains;
         let delay = if matches!(ended, Ok(Urgency::WithNotice)) { delay } else { Duration::ZERO };
-        let (mut ended, noticed) = (ended.map(drop), self.service.end() + delay);
+        let (mut ended, noticed) = (ended.map(drop), self.shared.service.end() + delay);
         let events = self.events.stop(drain);
         let _reports =
             systemd::Reports::of_stop(self.connections.clone(), delay + websocket_drain + drain);
@@ -276,7 +271,7 @@ impl Node {
         self.servers.close_feeds().await;
         self.connections.drain(websocket_drain).await;
         self.servers.stop_traffic().await;
-        let leaves = ended.is_ok() && self.departure.is_wanted(&self.cluster);
+        let leaves = ended.is_ok() && self.shared.departure.is_wanted(&self.cluster);
         if !leaves {
             self.servers.stop_others().await;
         }
@@ -285,7 +280,7 @@ impl Node {
         self.disconnects.stop().await;
         self.plans.close().await;
         events.await;
-        if let Some(functions) = &self.functions {
+        if let Some(functions) = self.shared.reach.lambda.functions() {
             functions.stop().await;
         }
         self.telemetry.stop().await;
@@ -293,7 +288,7 @@ impl Node {
             thread.stop();
         }
         if leaves {
-            ended = self.departure.complete(&self.cluster).await;
+            ended = self.shared.departure.complete(&self.cluster).await;
             // Who has asked for it is still to be answered.
             self.servers.stop_others().await;
         }
