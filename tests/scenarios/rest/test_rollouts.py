@@ -2,12 +2,13 @@
 
 import http.server
 import json
+import pathlib
 import threading
 
 import pytest
 
 import sockets
-from conftest import Turns, eventually, fetch, nodes, refused, replace, serve
+from conftest import Turns, eventually, fetch, free_port, nodes, refused, replace, serve
 from consoles import Visitor
 from consoles import words as text_of
 from integrations import mock
@@ -350,6 +351,18 @@ def test_a_webhook_is_told_how_a_rollout_ends(stage):
         assert sum(float(each.get(counted % action, 0)) for each in figures) == 1, action
     assert (told[1]["state"], told[1]["stage"]) == ("promoted", "prod")
     assert told[1]["deployment"] == stage.next
+
+
+def test_a_failing_background_job_is_counted_and_logged_once(stage):
+    series = 'turnpike_background_failures_total{task="rollouts"}'
+    failures = lambda: sum(float(node.figures().get(series, 0)) for node in stage.nodes)
+    before = failures()
+    stage.start("--hold", "1h", "--webhook", f"http://127.0.0.1:{free_port()}/")
+    stage.canary("promote")
+    eventually(lambda: failures() >= before + 2, what="two failed attempts")
+    logs = [pathlib.Path(f"{node.data}.log").read_text().splitlines() for node in stage.nodes]
+    is_warning = lambda line: stage.api in line and "failed to call a rollout's webhook" in line
+    assert max(sum(map(is_warning, log)) for log in logs) == 1
 
 
 def test_deployments_are_compared(stage):
