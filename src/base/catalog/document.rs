@@ -45,17 +45,14 @@ const MAX_DECOMPRESSED: u64 = 256 * 1024 * 1024;
 /// A type that the catalog can store. The encoding is JSON, because fields come and go between
 /// releases.
 pub trait Document: Serialize + DeserializeOwned {
-    /// Whether the JSON is stored with deflate compression.
-    const IS_COMPRESSED: bool = false;
-
     /// The bytes to store.
     fn encode(&self) -> std::io::Result<Vec<u8>> {
-        if Self::IS_COMPRESSED { compress(self) } else { Ok(serde_json::to_vec(self)?) }
+        Ok(serde_json::to_vec(self)?)
     }
 
     /// Reads stored bytes.
     fn decode(bytes: &[u8]) -> std::io::Result<Self> {
-        if Self::IS_COMPRESSED { decompress(bytes) } else { Ok(serde_json::from_slice(bytes)?) }
+        Ok(serde_json::from_slice(bytes)?)
     }
 
     /// Its values that need a permission of their own to be changed.
@@ -254,30 +251,44 @@ impl Document for ApiKey {
     }
 }
 
+/// The methods of a document that is stored with deflate compression. As defaults of the trait,
+/// they would be compiled again in every crate that reads such a document.
+macro_rules! compressed {
+    () => {
+        fn encode(&self) -> std::io::Result<Vec<u8>> {
+            compress(self)
+        }
+
+        fn decode(bytes: &[u8]) -> std::io::Result<Self> {
+            decompress(bytes)
+        }
+    };
+}
+
 /// Compressed, because a snapshot is repetitive, written once, and read only when a stage is
 /// compiled.
 impl Document for Snapshot {
-    const IS_COMPRESSED: bool = true;
+    compressed!();
 }
 
 /// Compressed, for the same reasons.
 impl Document for http::Snapshot {
-    const IS_COMPRESSED: bool = true;
+    compressed!();
 }
 
 /// Compressed, for the same reasons.
 impl Document for DocumentationVersion {
-    const IS_COMPRESSED: bool = true;
+    compressed!();
 }
 
 /// Compressed, for the same reasons.
 impl Document for portal_site::Publication {
-    const IS_COMPRESSED: bool = true;
+    compressed!();
 }
 
 /// Compressed, because every deployment has a copy.
 impl Document for Annotations {
-    const IS_COMPRESSED: bool = true;
+    compressed!();
 }
 
 fn compress(value: &impl Serialize) -> std::io::Result<Vec<u8>> {
