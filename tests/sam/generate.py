@@ -2,8 +2,8 @@
 
 `python tests/sam/generate.py` writes anew:
 
-- src/stacks/sam/tables/*.txt: policy templates, connector profiles, the paths of managed policies and
-  what Globals may have. src/stacks/sam/tables.rs says what they mean.
+- src/stacks/sam/tables/*.txt: policy templates, connector profiles, the paths of managed policies
+  and what Globals may have. src/stacks/sam/tables.rs says what they mean.
 - tests/sam/*.expected: for each template of tests/sam/*.yaml three lines: its name, the template
   as JSON, and the translator's output or error message.
 """

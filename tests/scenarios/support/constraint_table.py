@@ -1,6 +1,6 @@
 """Generates the table of input constraints from botocore's models, for all served operations.
 
-`python tests/scenarios/support/constraint_table.py` writes src/control/frame/constraints/table.json.
+As a script, this file writes src/control/frame/constraints/table.json.
 `table.rs` in that folder describes the format, and `exceptions.toml` lists where the table differs
 from the models. The script also writes src/base/model/waf_shapes.json for `waf_shapes.rs`.
 """

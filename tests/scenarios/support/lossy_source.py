@@ -1,4 +1,7 @@
-"""Makes a node's responses lose what AWS's lose. docs/internals/aws/exports.md#losses-of-exports has the sources."""
+"""Makes a node's responses lose what AWS's lose.
+
+docs/internals/aws/exports.md#losses-of-exports has the sources.
+"""
 
 import json
 import re
