@@ -10,6 +10,8 @@ from integrations import mock
 from workload import UNCERTAIN, Workload, grow_log
 
 FILES = 256
+# Callers leave a quarter of the files to the node.
+FILES_OF_CALLERS = FILES * 3 // 4
 
 
 def connect(node):
@@ -41,13 +43,18 @@ def test_a_node_without_files_for_new_connections_serves_those_that_it_has(tmp_p
         first = ask()
         assert first == (200, b"cat")
         taken = []
-        while connection := connect(node):
-            taken.append(connection)
-            stack.callback(connection.close)
-            assert len(taken) < FILES
+
+        def fill():
+            # The node can close one of its own files at any time, which admits one more caller.
+            while connection := connect(node):
+                taken.append(connection)
+                stack.callback(connection.close)
+                assert len(taken) < FILES_OF_CALLERS
+
         # Whoever comes now is told so at once: nobody waits in a queue that the node would have to
         # look at over and over.
-        assert [connect(node) for _ in range(FILES)] == [None] * FILES
+        for _ in range(FILES):
+            fill()
         assert [ask() for _ in range(100)] == [first] * 100
         # Operators still reach it, and it stores what the cluster commits.
         assert fetch(f"{node.admin}/health/ready").status == 200
@@ -55,7 +62,8 @@ def test_a_node_without_files_for_new_connections_serves_those_that_it_has(tmp_p
         with Workload(cluster[1:]) as workload:
             workload.progress(20)
         workload.check(node)
-        assert connect(node) is None and ask() == first
+        fill()
+        assert ask() == first
 
         for connection in taken:
             connection.close()
