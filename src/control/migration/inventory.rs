@@ -116,8 +116,9 @@ pub(crate) async fn check_access(run: &Run<'_>) -> Result<bool> {
         reason = error.downcast::<Rejected>()?.message;
     }
     let item = Item::about("account", &run.from.id, &run.from.region);
+    let versions = if run.upgrades_from_0_3() { "" } else { ", behavior versions" };
     let message = format!(
-        "Pools, portals, behavior versions and reference details cannot move, and the source's other \
+        "Pools, portals{versions} and reference details cannot move, and the source's other \
          resources cannot be listed: {reason}"
     );
     let advice = "Upgrade both clusters. Allow turnpike:ExportDocuments in both, and \

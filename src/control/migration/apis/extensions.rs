@@ -10,24 +10,21 @@ use crate::item::Item;
 use crate::records::Record;
 use crate::report::Level;
 use crate::run::Run;
-use crate::side::GATEWAY;
+use crate::side::{GATEWAY, Rejected};
 use turnpike_model::json::{items, text};
+use turnpike_model::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
 
 /// Gives the cluster's API the source's behavior version, which its deployments then get.
 pub(super) async fn copy_behavior(run: &Run<'_>, item: &Item, place: &Place) -> Result<()> {
-    let path = format!("/_turnpike/behavior/{}", place.id);
-    let source = run.source.get(GATEWAY, &path).await?;
-    let version = &source["version"];
-    // A version that was set in the cluster stays until the source's version changes.
-    let name = format!("behavior of API/{}", place.id);
-    let is_copied = run.records.get(&name).is_some_and(|record| *version == record.source);
-    if !is_copied || run.options.overwrite {
-        if run.target.get(GATEWAY, &path).await?["version"] != *version {
-            run.target.call(GATEWAY, "PUT", &path, &json!({"version": version})).await?;
+    if !run.has_documents {
+        if run.upgrades_from_0_3() {
+            keep_behavior_of_0_3(run, item, place).await?;
         }
-        let record = Record { source: text(version).to_owned(), ..Record::default() };
-        run.records.set(run.target, &name, Some(record)).await?;
+        return Ok(());
     }
+    let source = run.source.get(GATEWAY, &behavior_path(place)).await?;
+    let version = &source["version"];
+    set_behavior(run, place, text(version)).await?;
     let others = items(&source["stages"]).iter().filter(|stage| stage["version"] != *version);
     let others: Vec<_> = others.map(|stage| text(&stage["stage"]).to_owned()).collect();
     if !others.is_empty() {
@@ -41,6 +38,45 @@ pub(super) async fn copy_behavior(run: &Run<'_>, item: &Item, place: &Place) -> 
         );
     }
     Ok(())
+}
+
+/// Release 0.3.0 reports no versions: all of its APIs behave as version `0.3` does.
+async fn keep_behavior_of_0_3(run: &Run<'_>, item: &Item, place: &Place) -> Result<()> {
+    // The version is only inferred, so it must not change an API that the cluster already serves.
+    if !run.target.list(&place.below("stages")).await?.is_empty() {
+        return Ok(());
+    }
+    let api = run.target.get(GATEWAY, &place.path()).await?;
+    if BehaviorVersion::parse(text(&api["tags"][BEHAVIOR_TAG])).is_some() {
+        return Ok(());
+    }
+    // Only a warning, because a migration between clusters of 0.3.0 needed no such permission.
+    if let Err(error) = set_behavior(run, place, "0.3").await {
+        let error = error.downcast::<Rejected>()?;
+        let advice =
+            format!("Run `turnpike upgrade api {} --to 0.3`, and deploy the API.", place.id);
+        item.report(Level::Warning, format!("The behavior version did not move: {error}"), &advice);
+    }
+    Ok(())
+}
+
+/// A version that was set in the cluster stays until the source's version changes.
+async fn set_behavior(run: &Run<'_>, place: &Place, version: &str) -> Result<()> {
+    let name = format!("behavior of API/{}", place.id);
+    let is_copied = run.records.get(&name).is_some_and(|record| version == record.source);
+    if is_copied && !run.options.overwrite {
+        return Ok(());
+    }
+    let path = behavior_path(place);
+    if run.target.get(GATEWAY, &path).await?["version"] != version {
+        run.target.call(GATEWAY, "PUT", &path, &json!({"version": version})).await?;
+    }
+    let record = Record { source: version.to_owned(), ..Record::default() };
+    run.records.set(run.target, &name, Some(record)).await
+}
+
+fn behavior_path(place: &Place) -> String {
+    format!("/_turnpike/behavior/{}", place.id)
 }
 
 /// Copies the reference details of the draft, and of the deployments that stages serve.

@@ -161,7 +161,7 @@ pub(crate) async fn copy(run: &Run<'_>, api: Api) -> Result<bool> {
     } else {
         run.count(about.kind, |counts| &mut counts.unchanged);
     }
-    if run.has_documents && !run.options.dry_run {
+    if !run.options.dry_run {
         about
             .check("The behavior version", extensions::copy_behavior(run, &about, &place).await)?;
     }
