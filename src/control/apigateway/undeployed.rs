@@ -16,7 +16,7 @@ use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_iam::Caller;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::Strings;
+use turnpike_model::rest::{ROLLOUT_TAG, Strings};
 use turnpike_model::{arn, http, rest};
 use turnpike_rollouts::difference::{self, MAX_DIFFERENCES, Parts};
 
@@ -53,6 +53,8 @@ struct Served {
     deployment: Option<DeploymentId>,
     canary: Option<DeploymentId>,
     auto_deploy: bool,
+    /// Whether the stage's tag starts a rollout for its next deployment.
+    starts_rollout: bool,
 }
 
 impl Undeployed {
@@ -106,6 +108,7 @@ impl Undeployed {
             "deploymentId": deployment,
             "canaryDeploymentId": stage.and_then(|stage| stage.canary.as_ref()),
             "autoDeploy": stage.is_some_and(|stage| stage.auto_deploy),
+            "startsRollout": stage.is_some_and(|stage| stage.starts_rollout),
             "isTruncated": found.len() >= MAX_DIFFERENCES,
             "differences": found,
         });
@@ -204,12 +207,16 @@ fn current(documents: &Documents<'_>, api: &ApiId) -> Result<Current, Error> {
 
 fn stages(documents: &Documents<'_>, api: &ApiId) -> Result<Vec<Served>, Error> {
     let rest = documents.list(&keys::stages(api))?.into_iter().map(|stage| Served {
+        starts_rollout: stage.value.tags.contains_key(ROLLOUT_TAG)
+            && stage.value.served().shown().canary.is_none(),
         name: stage.value.name,
         deployment: Some(stage.value.deployment),
         canary: stage.value.canary.map(|canary| canary.deployment),
         auto_deploy: false,
     });
     let v2 = documents.list(&keys::api_stages(api))?.into_iter().map(|stage| Served {
+        starts_rollout: stage.value.tags.contains_key(ROLLOUT_TAG)
+            && stage.value.deployment.is_some(),
         name: stage.value.name,
         deployment: stage.value.deployment,
         canary: stage.value.canary.map(|canary| canary.deployment),

@@ -138,6 +138,22 @@ def test_a_route_is_marked_unless_its_stage_deploys_automatically(
     assert f"After: http://{backend}/new" in preview(root, f"/apis/{api}/stages/prod?do=deploy")
 
 
+def test_the_preview_says_that_a_tag_starts_a_rollout(
+    node: Node, root: Visitor, backend: str
+) -> None:
+    api, _ = deployed(node, backend)
+    form, note = f"/restapis/{api}/stages?do=deploy", "starts a rollout for every deployment"
+    assert note not in preview(root, form, stageName="prod")
+    arn = f"arn:aws:apigateway:us-east-1::/restapis/{api}/stages/prod"
+    node.client().tag_resource(resourceArn=arn, tags={"canary-rollout": "steps=50 hold=1h"})
+    assert note in preview(root, form, stageName="prod")
+    assert note not in preview(root, f"/restapis/{api}/stages/prod/canary?do=start")
+    # The tag has no effect on a stage with canary settings.
+    canary = {"percentTraffic": 10}
+    node.client().create_deployment(restApiId=api, stageName="prod", canarySettings=canary)
+    assert note not in preview(root, form, stageName="prod")
+
+
 def test_changes_are_hidden_from_a_user_who_may_not_read_them(node: Node, backend: str) -> None:
     api, method = deployed(node, backend)
     uri = replace("/uri", f"http://{backend}/confidential")

@@ -40,7 +40,7 @@ impl Api<'_> {
                 strategy,
             ])
             .fields(self.plan_fields().map(|it| it.when("strategy", "rollout")).collect())
-            .trial(PREVIEW, preview)
+            .trial(PREVIEW, preview_deployment)
             .cautious(ROLLOUT)
             .plan(move |mut call| {
                 let name = call.input.text("stageName");
@@ -164,6 +164,19 @@ fn rules() -> [Field; 4] {
         Line.of("webhook", "Webhook URL").hint("The result of the rollout is posted to this URL."),
     ]
     .map(|field| field.folded("Decisions and notification"))
+}
+
+/// The preview of the form that has a strategy, which a stage's tag can overrule.
+fn preview_deployment(call: &Call, found: &Value) -> Markup {
+    html! {
+        @if found["startsRollout"] == true {
+            p.note.warn {
+                "The tag " code { "canary-rollout" } " starts a rollout for every deployment of this \
+                 stage, even if you choose “All traffic at once”."
+            }
+        }
+        (preview(call, found))
+    }
 }
 
 /// The changes that the form would deploy.
