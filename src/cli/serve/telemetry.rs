@@ -53,7 +53,8 @@ pub(crate) struct TelemetryFlags {
     otlp_headers_file: Option<PathBuf>,
     /// Disk space for the node's CloudWatch metrics.
     ///
-    /// The oldest data is deleted first. With 0, the node collects no CloudWatch metrics.
+    /// When it is full, the oldest data is merged into longer periods, and then deleted. With 0, the
+    /// node collects no CloudWatch metrics.
     #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_CLOUDWATCH_MIB", value_name = "MIB",
         default_value_t = TelemetryConfig::default().metrics_size >> 20,
         value_parser = value_parser!(u64).range(..=1 << 24))]
