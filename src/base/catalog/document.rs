@@ -17,7 +17,7 @@ use turnpike_model::balancer::{LoadBalancer, TargetGroup};
 use turnpike_model::certificate::{
     AcmeChallenge, CertificateRequest, ImportedCertificate, TrustStore,
 };
-use turnpike_model::connection::Takeovers;
+use turnpike_model::connection::{Placement, Takeovers};
 use turnpike_model::function::{Alias, Function, FunctionName, Policy, Version};
 use turnpike_model::http;
 use turnpike_model::iam;
@@ -114,6 +114,7 @@ impl Document for layer::Layer {}
 impl Document for layer::LayerVersion {}
 impl Document for layer::Content {}
 impl Document for Takeovers {}
+impl Document for Placement {}
 impl Document for RouteId {}
 impl Document for iam::User {}
 impl Document for iam::Group {}

@@ -80,7 +80,16 @@ impl CallerCache {
         if known.revision == self.iam.revision() {
             return Ok(Rc::clone(known));
         }
-        self.look_up(known.access_key_id(), known.token.as_deref(), None)
+        self.restore(known.access_key_id(), known.token())
+    }
+
+    /// Like [`Self::again`], for a caller whose signature another node has verified.
+    pub fn restore(
+        &self,
+        access_key_id: &str,
+        token: Option<&str>,
+    ) -> Result<Rc<KnownCaller>, Refusal> {
+        self.look_up(access_key_id, token, None)
     }
 
     /// Finds who has valid credentials at this time; at any time if there is none.
@@ -140,6 +149,11 @@ impl CallerCache {
 }
 
 impl KnownCaller {
+    /// Its session token, if its credentials are temporary.
+    pub fn token(&self) -> Option<&str> {
+        self.token.as_deref()
+    }
+
     fn is_current(&self, revision: u64, at: Option<i64>) -> bool {
         self.revision == revision && !is_over(self.caller.expires(), at)
     }

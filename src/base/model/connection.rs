@@ -1,11 +1,21 @@
-//! IDs of WebSocket connections, which contain the node that has the connection, and takeovers of a
-//! dead node's connections.
+//! IDs of WebSocket connections, and the documents that say which nodes are responsible for them.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE as BASE64;
 use serde::{Deserialize, Serialize};
+
+/// The tag that makes a stage's connections resumable: `on` or `off`.
+pub const RESUME_TAG: &str = "websocket-resume";
+/// The subprotocol with which a client asks for a resumable connection.
+pub const RESUME_PROTOCOL: &str = "json.reliable.webpubsub.azure.v1";
+
+/// Whether a stage's tags enable resumable connections.
+pub fn is_resumable(tags: &BTreeMap<String, String>) -> bool {
+    tags.get(RESUME_TAG).is_some_and(|value| value == "on")
+}
 
 /// Length of an ID, in bytes: four for the node and seven random ones.
 const BYTES: usize = 11;
@@ -32,14 +42,16 @@ impl ConnectionId {
         }
     }
 
-    fn of(node: u32, nonce: [u8; BYTES - NODE]) -> Self {
+    /// The ID with these random bytes.
+    pub fn of(node: u32, nonce: [u8; BYTES - NODE]) -> Self {
         let mut bytes = [0; BYTES];
         bytes[NODE..].copy_from_slice(&nonce);
         bytes[..NODE].copy_from_slice(&(node ^ mixer(&nonce)).to_be_bytes());
         Self(bytes)
     }
 
-    /// The node that has or had the connection; an arbitrary number if the ID was made up.
+    /// The node that has or had the connection, or the [shard](Placement) of a resumable one. It is
+    /// an arbitrary number if the ID was made up.
     pub fn node(&self) -> u32 {
         let (node, nonce) = self.0.split_at(NODE);
         let node = node.iter().fold(0, |sum, byte| sum << 8 | u32::from(*byte));
@@ -100,6 +112,55 @@ pub struct Takeover {
     pub epoch: u64,
     /// The node that has taken them over.
     pub by: u64,
+}
+
+/// The nodes that store a shard: the resumable connections that one node, its home, has opened.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Placement {
+    /// The number in the connections' IDs.
+    pub shard: u32,
+    /// Increases with each change.
+    pub version: u64,
+    /// Increases with each change of the owner.
+    pub term: u64,
+    /// The owner's replica, and then the backup's. A shard without replicas is vacant.
+    pub replicas: Vec<ReplicaId>,
+}
+
+/// Identifies a copy of a shard in a node's memory.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ReplicaId {
+    /// The node.
+    pub node: u64,
+    /// A random number. A node that restarts no longer has the copy with this number.
+    pub id: u64,
+}
+
+impl Placement {
+    /// Distinguishes a shard's number from its home's. Real node IDs do not differ in this way.
+    const SHARD_BITS: u32 = 0xa5c3_0000;
+
+    /// The shard of the connections that a node opens.
+    pub fn shard_of(node: u32) -> u32 {
+        node ^ Self::SHARD_BITS
+    }
+
+    /// The node that opens a shard's connections.
+    pub fn home(shard: u32) -> u64 {
+        (shard ^ Self::SHARD_BITS).into()
+    }
+
+    /// The placement of a shard that has never been used.
+    pub fn vacant(shard: u32) -> Self {
+        Self { shard, ..Self::default() }
+    }
+
+    /// The successor with other replicas.
+    pub fn next(&self, replicas: Vec<ReplicaId>) -> Self {
+        let term = self.term + u64::from(replicas.first() != self.replicas.first());
+        Self { shard: self.shard, version: self.version + 1, term, replicas }
+    }
 }
 
 /// Whether an ID with this first byte starts with `-`, which command lines would take for a flag.

@@ -4,6 +4,7 @@ use metrics::{Counter, Gauge, Label, counter, gauge};
 
 use super::metrics::{
     WEBSOCKET_BROADCASTS, WEBSOCKET_CONNECTIONS, WEBSOCKET_DELIVERIES, WEBSOCKET_HOPS,
+    WEBSOCKET_RESUMABLE_ENDED, WEBSOCKET_RESUMES, WEBSOCKET_WAITING,
 };
 
 /// The metrics of one stage's connections on this node.
@@ -60,4 +61,34 @@ impl ConnectionMetrics {
     pub fn broadcast(&self) {
         self.broadcasts.increment(1);
     }
+}
+
+/// Publishes the number of a stage's connections that wait for their clients.
+pub fn set_waiting(api: &str, stage: &str, count: u64) {
+    gauge!(WEBSOCKET_WAITING.name, "api" => api.to_owned(), "stage" => stage.to_owned())
+        .set(count as f64);
+}
+
+/// Counts a request to resume.
+pub fn resume(outcome: &'static str) {
+    counter!(WEBSOCKET_RESUMES.name, "outcome" => outcome).increment(1);
+}
+
+/// Publishes the counters of requests to resume, so that a rate includes the first requests.
+pub fn register_resumes() {
+    for outcome in ["resumed", "gone", "rejected", "unavailable"] {
+        counter!(WEBSOCKET_RESUMES.name, "outcome" => outcome).increment(0);
+    }
+}
+
+/// Counts the end of a resumable connection with this close code.
+pub fn ended(api: &str, stage: &str, code: u16) {
+    let reason = match code {
+        1006 => "expired",
+        1008 => "dropped",
+        _ => "closed",
+    };
+    let labels = [("api", api), ("stage", stage), ("reason", reason)];
+    let labels = labels.map(|(name, value)| Label::new(name, value.to_owned()));
+    counter!(WEBSOCKET_RESUMABLE_ENDED.name, labels.to_vec()).increment(1);
 }

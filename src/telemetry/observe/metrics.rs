@@ -94,11 +94,23 @@ metrics! {
     WEBSOCKET_DELIVERIES: Counter "turnpike_websocket_deliveries_total",
         &["api", "stage", "outcome"],
         "Messages sent to this node's connections through @connections or broadcasts. The outcome \
-         is `delivered` or `full`. `full` means that the connection's send queue had no room.";
+         is `delivered` or `full`. `full` means that the connection's send queue had no room. \
+         Messages to resumable connections count on the node that received the call.";
     WEBSOCKET_HOPS: Counter "turnpike_websocket_hops_total", STAGE_LABELS,
         "Messages for this node's connections that another node received and forwarded.";
     WEBSOCKET_BROADCASTS: Counter "turnpike_websocket_broadcasts_total", STAGE_LABELS,
         "Broadcasts that this node sent to its own connections.";
+    WEBSOCKET_WAITING: Gauge "turnpike_websocket_waiting_connections", STAGE_LABELS,
+        "Resumable connections that this node owns, and whose clients are away.";
+    WEBSOCKET_RESUMES: Counter "turnpike_websocket_resumes_total", &["outcome"],
+        "Requests to resume a connection on this node. The outcome is `resumed`, `gone` (the \
+         connection has ended or the token is wrong), `rejected` (4xx) or `unavailable` (5xx).";
+    WEBSOCKET_RESUMABLE_ENDED: Counter "turnpike_websocket_resumable_ended_total",
+        &["api", "stage", "reason"],
+        "Resumable connections that have ended. The reason is `expired` (the client did not \
+         return), `dropped` (a full queue, the memory limit or an invalid message) or `closed`.";
+    WEBSOCKET_RESUME_MEMORY: Gauge "turnpike_websocket_resume_memory_bytes", &[],
+        "Memory of the resumable connections and queued messages that this node stores.";
     UNROUTED: Counter "turnpike_unrouted_requests_total", &["api", "stage", "status"],
         "Requests that ended before they matched a method, by API, stage and status class. A \
          request that matched no stage has no API and no stage.";

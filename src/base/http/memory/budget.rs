@@ -118,6 +118,11 @@ impl Budget {
         charge.grow_to(body.len()).await.then(|| charge.attach(body))
     }
 
+    /// Its total size, in bytes.
+    pub fn capacity(&self) -> usize {
+        self.0.state.lock().all.shares.capacity
+    }
+
     /// The bytes that large bodies take, and their limit.
     pub fn bodies(&self) -> (usize, usize) {
         let shares = &self.0.state.lock().bodies.shares;
