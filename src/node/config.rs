@@ -134,6 +134,8 @@ pub struct Options {
     pub shutdown_delay: Duration,
     /// The memory budget of the catalog, in bytes. By default, it follows the node's memory.
     pub catalog_memory: Option<u64>,
+    /// The limits of resumable WebSocket connections.
+    pub websocket_resume: websocket::ResumeSettings,
 }
 
 impl Default for Options {
@@ -147,6 +149,7 @@ impl Default for Options {
             may_bootstrap: false,
             shutdown_delay: Duration::ZERO,
             catalog_memory: None,
+            websocket_resume: websocket::ResumeSettings::default(),
         }
     }
 }

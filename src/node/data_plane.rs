@@ -23,14 +23,14 @@ use turnpike_traffic::stage::{Directory, Throttles, WebAcls};
 use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings, exchange_rule_counts};
 use turnpike_traffic::websocket::{
     ConnectionLimiter, ConnectionRouter, DisconnectCoordinator, FailureDetector, Management,
-    OrphanedConnections, Registry,
+    OrphanedConnections, Registry, Resumable,
 };
 use turnpike_waf::Activity;
 
 use super::figures::Figures;
 use super::listeners::Sockets;
 use super::telemetry::Telemetry;
-use super::{Backends, Config, Error, backends, request_traces, service_proxy, stages};
+use super::{Backends, Config, Error, Options, backends, request_traces, service_proxy, stages};
 use turnpike_observe::tasks;
 
 /// Maximum number of threads that compile stages.
@@ -50,6 +50,7 @@ pub(super) struct DataPlane {
     pub(super) rollouts: Rollouts,
     pub(super) connections: Registry,
     detector: FailureDetector,
+    pub(super) resumable: Resumable,
     pub(super) disconnects: DisconnectCoordinator,
     pub(super) orphans: OrphanedConnections,
     pub(super) telemetry: Telemetry,
@@ -59,28 +60,26 @@ impl DataPlane {
     /// Returns when all stages are served that there are.
     pub(super) async fn start(
         config: &Config,
-        cluster: &Cluster,
+        options: &Options,
+        sockets: &Sockets,
         catalog: &Catalog,
         clock: &Clock,
         iam: &Iam,
         recorder: &Recorder,
     ) -> Result<Self, Error> {
+        let cluster = catalog.cluster();
         let ((directory, portals), stages) = (directories(config, catalog), compilers(config));
         let tls = Upstream::of_this_machine()?;
         let telemetry = Telemetry::start(config, cluster, catalog, clock, &tls, recorder);
-        let plans = PlanRegistry::start(UsageSettings {
-            catalog: catalog.clone(),
-            cluster: cluster.clone(),
-            clock: clock.clone(),
-            threads: stages.iter().map(Arbiter::handle).collect(),
-        });
+        let plans = plans(catalog, clock, &stages);
         let connections = Registry::default();
         let detector = FailureDetector::start(catalog.clone(), cluster.clone());
         let (disconnects, orphans) =
             DisconnectCoordinator::start(catalog.clone(), detector.clone(), connections.clone());
-        let (count, destinations) = (stages::count(&directory), config.destinations.clone());
-        let rollouts =
-            Rollouts::new(catalog.clone(), cluster.clone(), clock.clone(), count, destinations);
+        let limits = (&config.connections, options.websocket_resume, &sockets.memory.callers);
+        let resumable =
+            Resumable::start((catalog, clock), (&detector, &connections, &directory), limits);
+        let rollouts = rollouts(config, catalog, clock, &directory);
         let balancers = balancers(config, catalog, clock, &tls);
         backends::serve(cluster, &balancers);
         let listeners: Vec<Box<dyn ChangeListener>> = vec![
@@ -88,6 +87,7 @@ impl DataPlane {
             Box::new(balancers.clone()),
             Box::new(plans.clone()),
             Box::new(disconnects.clone()),
+            Box::new(resumable.clone()),
             Box::new(rollouts.clone()),
             Box::new(iam.clone()),
             Box::new(telemetry.sampler.clone()),
@@ -111,6 +111,7 @@ impl DataPlane {
             rollouts,
             connections,
             detector,
+            resumable,
             disconnects,
             orphans,
             telemetry,
@@ -151,7 +152,11 @@ impl DataPlane {
     pub(super) fn management(&self, config: &Config, owner: &Arc<Owner>) -> Management {
         Management::new(
             self.directory.clone(),
-            ConnectionRouter::start(self.detector.clone(), self.connections.clone()),
+            ConnectionRouter::start(
+                self.detector.clone(),
+                self.connections.clone(),
+                self.resumable.clone(),
+            ),
             !config.admin_auth,
             Arc::clone(owner),
             &config.connections,
@@ -166,9 +171,24 @@ fn directories(config: &Config, catalog: &Catalog) -> (Directory, turnpike_porta
     (Directory::with_apis_below(domain), turnpike_portal::Directory::new(catalog.clone()))
 }
 
+/// The usage plans, whose actors run on these threads.
+fn plans(catalog: &Catalog, clock: &Clock, threads: &[Arbiter]) -> PlanRegistry {
+    PlanRegistry::start(UsageSettings {
+        catalog: catalog.clone(),
+        cluster: catalog.cluster().clone(),
+        clock: clock.clone(),
+        threads: threads.iter().map(Arbiter::handle).collect(),
+    })
+}
+
 /// The threads that compile stages.
 fn compilers(config: &Config) -> Vec<Arbiter> {
     (0..config.workers.clamp(1, MAX_COMPILING)).map(|_| Arbiter::new()).collect()
+}
+
+fn rollouts(config: &Config, catalog: &Catalog, clock: &Clock, directory: &Directory) -> Rollouts {
+    let (count, destinations) = (stages::count(directory), config.destinations.clone());
+    Rollouts::new(catalog.clone(), catalog.cluster().clone(), clock.clone(), count, destinations)
 }
 
 /// The pools of backends. Their health checks have a thread of their own, so that other work can't

@@ -61,8 +61,9 @@ impl Role {
         // Ids of connections have room for numbers of nodes up to this; nobody gives larger ones.
         let node = u32::try_from(shared.cluster.id()).unwrap_or(u32::MAX);
         let (registry, limiter) = (shared.registry.clone(), shared.connection_limiter.clone());
+        let router = shared.management.router();
         let upgrader =
-            Upgrader::new(Rc::clone(&execute), registry, limiter, shared.connections, node);
+            Upgrader::new(Rc::clone(&execute), registry, limiter, router, shared.connections, node);
         let management = shared.management.clone();
         let destination = Box::new(move |host: &str, path: &str| {
             if shared.portals.find(host).is_some() {

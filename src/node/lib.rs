@@ -68,7 +68,6 @@ use turnpike_iam::Iam;
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::{self, Recorder};
 use turnpike_traffic::execute::{Owner, Reach};
-use turnpike_traffic::usage::PlanRegistry;
 use turnpike_traffic::websocket::{DisconnectCoordinator, OrphanedConnections, Registry};
 
 use data_plane::{DataPlane, reach};
@@ -90,16 +89,14 @@ pub use listeners::Addresses;
 
 pub use turnpike_http::client::pool::Settings as Backends;
 pub use turnpike_traffic::execute::Limits;
-pub use turnpike_traffic::websocket::Limits as Connections;
+pub use turnpike_traffic::websocket::{Limits as Connections, ResumeSettings};
 
 /// A node that serves.
 pub struct Node {
     cluster: Cluster,
     servers: listeners::Servers,
     stages: Vec<Arbiter>,
-    plans: PlanRegistry,
     events: events::Events,
-    connections: Registry,
     disconnects: DisconnectCoordinator,
     shared: Shared,
     signals: Signals,
@@ -184,7 +181,8 @@ impl Node {
         let (clock, admin) = (Clock::system(), ports.admin_address()?);
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
-        let plane = DataPlane::start(&config, &cluster, &catalog, &clock, &iam, &recorder).await?;
+        let plane =
+            DataPlane::start(&config, &options, &ports, &catalog, &clock, &iam, &recorder).await?;
         let (settings, owner) = (settings(&config, &root, &ports)?, owner(&config));
         let reach = reach(&config, &catalog, &clock, &plane, &iam, &ports)?;
         let control = control(catalog, &clock, iam, &reach, &plane, settings);
@@ -209,8 +207,9 @@ impl Node {
             reach,
             rollouts: plane.rollouts,
             undeployed: Default::default(),
-            plans: plane.plans.clone(),
-            registry: plane.connections.clone(),
+            plans: plane.plans,
+            registry: plane.connections,
+            resumable: plane.resumable,
             departure: Departure::default(),
             feeds: Feeds::default(),
             restoring: Arc::default(),
@@ -225,9 +224,7 @@ impl Node {
             cluster,
             servers,
             stages: plane.stages,
-            plans: plane.plans,
             events,
-            connections: plane.connections,
             disconnects: plane.disconnects,
             telemetry: plane.telemetry,
             signals: Signals::listen(),
@@ -259,8 +256,10 @@ impl Node {
         let delay = if matches!(ended, Ok(Urgency::WithNotice)) { delay } else { Duration::ZERO };
         let (mut ended, noticed) = (ended.map(drop), self.shared.service.end() + delay);
         let events = self.events.stop(drain);
-        let _reports =
-            systemd::Reports::of_stop(self.connections.clone(), delay + websocket_drain + drain);
+        let _reports = systemd::Reports::of_stop(
+            self.shared.registry.clone(),
+            delay + websocket_drain + drain,
+        );
         // First of all, so that writes elsewhere go on while this node finishes its requests.
         self.cluster.hand_over().await;
         if noticed > Instant::now() {
@@ -269,16 +268,18 @@ impl Node {
         }
         tracing::info!("stopping: waiting for requests in flight to finish");
         self.servers.close_feeds().await;
-        self.connections.drain(websocket_drain).await;
+        self.shared.registry.drain(websocket_drain).await;
+        // While the listeners are open, because `$disconnect` may call `@connections`.
+        self.shared.resumable.stop().await;
         self.servers.stop_traffic().await;
         let leaves = ended.is_ok() && self.shared.departure.is_wanted(&self.cluster);
         if !leaves {
             self.servers.stop_others().await;
         }
         // Those whose `$connect` has agreed since.
-        self.connections.drain(Duration::ZERO).await;
+        self.shared.registry.drain(Duration::ZERO).await;
         self.disconnects.stop().await;
-        self.plans.close().await;
+        self.shared.plans.close().await;
         events.await;
         if let Some(functions) = self.shared.reach.lambda.functions() {
             functions.stop().await;
@@ -313,7 +314,9 @@ async fn join(
     let cluster = Cluster::start_with(config.cluster(), config.tuning(options)).await?;
     let reporter = Reporter::start(&cluster, config.data.clone());
     // Callers with a quota are served while there is too little space for changes of APIs.
-    cluster.exempt_from_reserve(keys::WRITTEN_BY_QUOTAS);
+    // So are resumable connections.
+    cluster
+        .exempt_from_reserve(keys::WRITTEN_BY_QUOTAS.into_iter().chain([keys::CONNECTION_SHARDS]));
     let catalog = Catalog::new(cluster.clone());
     catalog.set_budget(memory::for_catalog(options));
     // Only a removal stops a node that is starting.
@@ -361,6 +364,7 @@ fn open(
 /// Starts the work that no request asks for.
 fn start_tasks(shared: &Shared, config: &Config, orphans: OrphanedConnections) {
     tasks::spawn_local(orphans.run(shared.execute()));
+    tasks::spawn_local(shared.resumable.clone().run(shared.execute()));
     tasks::spawn_local(shared.figures.clone().upkeep());
     tasks::spawn_local(Arc::clone(&shared.stacks).run(shared.cluster.clone()));
     functions::tell(&shared.cluster, shared.reach.lambda.functions());

@@ -21,7 +21,7 @@ use turnpike_rollouts::Rollouts;
 use turnpike_traffic::execute::{Callers, Execute, Limits, Monitor, Owner, Reach};
 use turnpike_traffic::stage::Directory;
 use turnpike_traffic::usage::{KeyCache, PlanRegistry};
-use turnpike_traffic::websocket::{self, ConnectionLimiter, Management, Registry};
+use turnpike_traffic::websocket::{self, ConnectionLimiter, Management, Registry, Resumable};
 
 /// What the listeners' handlers work with.
 #[derive(Clone)]
@@ -49,6 +49,7 @@ pub(super) struct Shared {
     pub(super) management: Management,
     /// WebSocket connections of this node, and their limits.
     pub(super) registry: Registry,
+    pub(super) resumable: Resumable,
     pub(super) connection_limiter: ConnectionLimiter,
     pub(super) service: Service,
     pub(super) feeds: Feeds,

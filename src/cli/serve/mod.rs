@@ -222,6 +222,7 @@ impl Arguments {
         options.aws_rejections = self.aws_rejections;
         options.callers_memory = self.callers_mib.map(|mib| mib << 20);
         options.catalog_memory = self.catalog_mib.map(|mib| mib << 20);
+        options.websocket_resume = self.websocket.resume();
         options.bootstrap_wait = Duration::from_millis(self.bootstrap_wait_ms);
         options.shutdown_delay = Duration::from_secs(self.shutdown_delay_seconds);
         options.may_bootstrap = self.bootstrap && !self.learner;

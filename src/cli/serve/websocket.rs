@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 use crate::headings::WEBSOCKET;
-use turnpike_node::Connections;
+use turnpike_node::{Connections, ResumeSettings};
 
 /// The limits of WebSocket connections. Where AWS has a limit, it is the default.
 #[derive(Args)]
@@ -50,6 +50,21 @@ pub(crate) struct WebSocket {
         default_value_t = kib(Connections::QUEUE),
         value_parser = clap::value_parser!(u32).range(1..=1 << 20))]
     websocket_queue_kib: u32,
+    /// Time for which a resumable connection waits for its client.
+    ///
+    /// After this time, $disconnect runs. It applies to stages with the tag websocket-resume=on.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_RESUME_SECONDS",
+        value_name = "SECONDS", default_value_t = ResumeSettings::WINDOW_SECONDS,
+        value_parser = clap::value_parser!(u32).range(1..=3600))]
+    websocket_resume_seconds: u32,
+    /// Maximum size of a resumable connection's unacknowledged messages.
+    ///
+    /// When the queue is full, PostToConnection gets 429. A broadcast or a route response ends the
+    /// connection with code 1008.
+    #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_RESUME_QUEUE_KIB",
+        value_name = "KIB", default_value_t = ResumeSettings::QUEUE_KIB,
+        value_parser = clap::value_parser!(u32).range(1..=1 << 20))]
+    websocket_resume_queue_kib: u32,
     /// Maximum number of connections on the node.
     ///
     /// Additional connection requests get 503.
@@ -106,6 +121,12 @@ impl WebSocket {
             (self.websocket_binary == Binary::Base64)
                 .then(|| "--websocket-binary base64".to_owned())
         })
+    }
+
+    /// The limits of resumable connections.
+    pub(crate) fn resume(&self) -> ResumeSettings {
+        let window = Duration::from_secs(self.websocket_resume_seconds.into());
+        ResumeSettings { window, queue: bytes(self.websocket_resume_queue_kib) }
     }
 
     /// The same as limits.

@@ -82,6 +82,7 @@ pub use monitoring::monitor::Monitor;
 pub use monitoring::sampler::Sampler;
 pub use monitoring::tracer::Tracer;
 pub use state::{Connection, ConnectionRecord, Owner, PrivateNetwork};
+pub(crate) use state::{Grants, ResumeRecord};
 
 /// What a worker remembers of callers, so that it need not look them up for each request.
 pub struct Callers {

@@ -11,16 +11,15 @@ use tokio::sync::Semaphore;
 
 use super::handle::{CloseConnection, DeliveryError};
 use super::messages::{
-    BroadcastCounts, Command, CommandError, ConnectionInfo, ListQuery, Post, StageKey,
+    BroadcastCounts, Command, CommandError, ConnectionInfo, DELETED, ListQuery, Post, StageKey,
 };
 use super::registry::Registry;
 use super::sdk_retries::{Attempt, SdkRetries};
 use super::stage_connections::{Audience, StageConnections};
 use turnpike_http::websocket;
 use turnpike_model::connection::ConnectionId;
+use turnpike_model::id::{ApiId, StageName};
 
-/// Close reason of `DeleteConnection`, as AWS gives it.
-const DELETED: &str = "Connection Closed Normally";
 /// Number of connections that a broadcast delivers to before it yields to other tasks.
 const BROADCAST_BATCH: usize = 256;
 /// Maximum number of concurrent broadcasts; further ones are refused.
@@ -47,6 +46,13 @@ impl LocalConnections {
 
     fn stage(&self, stage: &StageKey) -> Option<Arc<StageConnections>> {
         self.registry.stage(&stage.api, &stage.stage)
+    }
+
+    /// Counts messages that this node has accepted for resumable connections.
+    pub(super) fn count_deliveries(&self, stage: &StageKey, delivered: u64, full: u64) {
+        let connections =
+            self.registry.open_stage(&ApiId::new(&*stage.api), &StageName::new(&*stage.stage));
+        connections.metrics().delivered(delivered, full);
     }
 
     /// Sends a text message to a connection, unless another attempt at the same call has done so.
@@ -106,8 +112,10 @@ impl LocalConnections {
             Command::Close => {
                 // Removed first, so that nobody finds the connection after this call has returned.
                 let handle = connections.remove(id).ok_or(CommandError::Gone)?;
-                let reason = DELETED.into();
-                handle.close(CloseConnection { code: 1000, reason, skip_disconnect: false }).await;
+                let (code, reason) = DELETED;
+                handle
+                    .close(CloseConnection { code, reason: reason.into(), skip_disconnect: false })
+                    .await;
                 Ok(None)
             }
             Command::JoinGroup(group) if connections.join_group(id, &group) => Ok(None),

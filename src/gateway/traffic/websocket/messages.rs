@@ -11,12 +11,24 @@ use super::handle::Description;
 use super::sdk_retries::Attempt;
 use super::stage_connections::Audience;
 use turnpike_model::connection::ConnectionId;
+use turnpike_model::id::{ApiId, StageName};
+
+/// Status of a connection whose end nobody has seen.
+pub(super) const ABNORMAL: (u16, &str) = (1006, "Connection Closed Abnormally");
+/// Status after `DeleteConnection`, as AWS gives it.
+pub(super) const DELETED: (u16, &str) = (1000, "Connection Closed Normally");
 
 /// Names a stage of an API.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct StageKey {
     pub(super) api: Box<str>,
     pub(super) stage: Box<str>,
+}
+
+impl StageKey {
+    pub(super) fn new(api: &ApiId, stage: &StageName) -> Self {
+        Self { api: api.as_str().into(), stage: stage.as_str().into() }
+    }
 }
 
 /// `PostToConnection`: a text message for one connection.
@@ -60,6 +72,19 @@ pub(super) struct ConnectionInfo {
     pub(super) description: Description,
     pub(super) groups: Vec<Box<str>>,
 }
+
+/// The further state of a resumable connection.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Resumption {
+    /// The node that has its socket; `None` while it waits for its client.
+    pub(super) node: Option<u64>,
+    pub(super) resumes: u64,
+    /// The number of messages that the client has not acknowledged.
+    pub(super) queued: usize,
+}
+
+/// A connection of either kind.
+pub(super) type Listed = (ConnectionInfo, Option<Resumption>);
 
 /// Which connections to list.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -5,6 +5,7 @@
 //! [`ConnectionHandle`](handle::ConnectionHandle). The [`ConnectionRouter`] reaches
 //! connections on all nodes, and [`Management`] serves the `@connections` API on top of it. The
 //! [`DisconnectCoordinator`] runs `$disconnect` for every connection, even if its node dies.
+//! [`Resumable`] connections outlive their sockets and their nodes.
 
 mod batcher;
 mod connection;
@@ -20,6 +21,7 @@ mod management;
 mod messages;
 mod registry;
 mod replication_log;
+mod resume;
 mod retry;
 mod router;
 mod sdk_retries;
@@ -33,5 +35,6 @@ pub use handshake::is_upgrade;
 pub use limits::Limits;
 pub use management::{Management, Target};
 pub use registry::{NewConnection, Registration, Registry};
+pub use resume::{Resumable, ResumeSettings};
 pub use router::ConnectionRouter;
 pub use upgrade::{Opening, Upgrader};

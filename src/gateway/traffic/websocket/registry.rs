@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use actix::Recipient;
 use arc_swap::ArcSwap;
 use foldhash::HashMap;
 use parking_lot::Mutex;
@@ -43,6 +44,24 @@ struct Inner {
     live: AtomicUsize,
     /// Changes that are to be replicated to another node.
     replication_log: ReplicationLog,
+    /// The sockets of resumable connections, which only a drain looks for.
+    sockets: Mutex<HashMap<u64, Recipient<CloseConnection>>>,
+    last_socket: AtomicU64,
+}
+
+/// The entry of a resumable connection's socket, held by its actor.
+pub(super) struct SocketRegistration {
+    registry: Registry,
+    connections: Arc<StageConnections>,
+    key: u64,
+}
+
+impl Drop for SocketRegistration {
+    fn drop(&mut self) {
+        self.connections.metrics().closed();
+        self.registry.inner.sockets.lock().remove(&self.key);
+        self.registry.inner.live.fetch_sub(1, Ordering::AcqRel);
+    }
 }
 
 /// A connection that is to be registered.
@@ -83,6 +102,29 @@ impl Registry {
             actix_web::rt::spawn(async move { handle.close(CloseConnection::going_away()).await });
         }
         Registration { registry: self.clone(), connections, id: new.id, removal: Cell::default() }
+    }
+
+    /// Registers the socket of a resumable connection.
+    pub(super) fn register_socket(
+        &self,
+        api: &ApiId,
+        stage: &StageName,
+        actor: Recipient<CloseConnection>,
+    ) -> SocketRegistration {
+        self.inner.live.fetch_add(1, Ordering::AcqRel);
+        let connections = self.open_stage(api, stage);
+        connections.metrics().opened();
+        let key = self.inner.last_socket.fetch_add(1, Ordering::Relaxed);
+        self.inner.sockets.lock().insert(key, actor.clone());
+        if self.is_draining() {
+            actor.do_send(CloseConnection::going_away());
+        }
+        SocketRegistration { registry: self.clone(), connections, key }
+    }
+
+    /// The sockets of resumable connections.
+    pub(super) fn sockets(&self) -> Vec<Recipient<CloseConnection>> {
+        self.inner.sockets.lock().values().cloned().collect()
     }
 
     /// Whether the node is draining or stopping, and takes no new connections.
@@ -160,7 +202,8 @@ impl Registry {
         }
     }
 
-    fn open_stage(&self, api: &ApiId, stage: &StageName) -> Arc<StageConnections> {
+    /// The connections of a stage, which is added if it is new.
+    pub(super) fn open_stage(&self, api: &ApiId, stage: &StageName) -> Arc<StageConnections> {
         if let Some(connections) = self.stage(api.as_str(), stage.as_str()) {
             return connections;
         }

@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -17,12 +19,15 @@ use super::dedup::{DedupRequest, ReplyCache, Sequenced, SlotTable};
 use super::failure_detector::FailureDetector;
 use super::local::LocalConnections;
 use super::messages::{
-    BroadcastCounts, Command, CommandError, ConnectionInfo, ListQuery, Post, StageKey,
+    BroadcastCounts, Command, CommandError, ConnectionInfo, ListQuery, Listed, Post, StageKey,
 };
 use super::registry::Registry;
+use super::resume::protocol::{self, Origin};
+use super::resume::{Resumable, Shards};
 use super::retry::send_with_retry;
 use super::sdk_retries::Attempt;
 use super::stage_connections::Audience;
+use crate::execute::socket;
 use turnpike_model::connection::ConnectionId;
 
 /// Maximum number of commands and broadcasts in flight to one node.
@@ -37,6 +42,7 @@ pub struct ConnectionRouter {
 struct Inner {
     detector: FailureDetector,
     local: LocalConnections,
+    resumable: Resumable,
     peers: Mutex<HashMap<NodeId, Peer>>,
     /// Where batchers run.
     runtime: Handle,
@@ -105,11 +111,11 @@ impl Message for List {
 
 impl ConnectionRouter {
     /// Starts the router of this node in the current runtime, and begins to answer other nodes.
-    pub fn start(detector: FailureDetector, registry: Registry) -> Self {
+    pub fn start(detector: FailureDetector, registry: Registry, resumable: Resumable) -> Self {
         let local = LocalConnections::new(registry);
         answer_peers(detector.cluster(), &local);
         let runtime = Handle::current();
-        let inner = Inner { detector, local, peers: Mutex::default(), runtime };
+        let inner = Inner { detector, local, resumable, peers: Mutex::default(), runtime };
         Self { inner: Arc::new(inner) }
     }
 
@@ -125,7 +131,33 @@ impl ConnectionRouter {
         if node == self.own_id() {
             return self.inner.local.post(&stage, &id, &text, attempt).await;
         }
-        self.peer(node)?.batcher.post(Post { stage, id, text: ByteBuf::from(text), attempt }).await
+        let Ok(peer) = self.peer(node) else {
+            return Box::pin(self.post_resumable(stage, id, text, attempt)).await;
+        };
+        peer.batcher.post(Post { stage, id, text: ByteBuf::from(text), attempt }).await
+    }
+
+    /// An ID that names no member may name a shard.
+    async fn post_resumable(
+        &self,
+        stage: StageKey,
+        id: ConnectionId,
+        text: Bytes,
+        attempt: Option<Attempt>,
+    ) -> Result<(), CommandError> {
+        let payload = protocol::payload(&socket::Message::Text(text), Origin::default());
+        let result = self.shards().post(stage.clone(), id, payload, attempt).await;
+        let is_full = result == Err(CommandError::QueueFull);
+        self.inner.local.count_deliveries(&stage, result.is_ok().into(), is_full.into());
+        result
+    }
+
+    pub(super) fn resumable(&self) -> &Resumable {
+        &self.inner.resumable
+    }
+
+    pub(super) fn shards(&self) -> &Shards {
+        &self.inner.resumable.shards
     }
 
     /// Carries out a command for a connection on any node. Only [`Command::Describe`] has a result.
@@ -134,16 +166,54 @@ impl ConnectionRouter {
         stage: StageKey,
         id: ConnectionId,
         command: Command,
-    ) -> Result<Option<ConnectionInfo>, CommandError> {
+    ) -> Result<Option<Listed>, CommandError> {
         let node = NodeId::from(id.node());
-        if node == self.own_id() {
-            return self.inner.local.run(&stage, &id, command).await;
-        }
-        self.send(node, RunCommand { stage, id, command }).await?
+        let info = if node == self.own_id() {
+            self.inner.local.run(&stage, &id, command).await?
+        } else if self.peer(node).is_ok() {
+            self.send(node, RunCommand { stage, id, command }).await??
+        } else {
+            return Box::pin(self.shards().run(stage, id, command)).await;
+        };
+        Ok(info.map(|info| (info, None)))
     }
 
-    /// Sends a text message to an audience on all nodes.
+    /// Sends a message to an audience, without the resumable connection `except`. It fails unless
+    /// two nodes have the message for each resumable connection.
     pub(super) async fn broadcast(
+        &self,
+        stage: &StageKey,
+        audience: &Audience,
+        message: &socket::Message,
+        origin: Origin<'_>,
+        except: Option<ConnectionId>,
+    ) -> Result<ByNode<BroadcastCounts>, CommandError> {
+        let text = match message {
+            socket::Message::Text(text) => text.clone(),
+            socket::Message::Bytes(bytes) => BASE64.encode(bytes).into(),
+        };
+        let ordinary = self.broadcast_ordinary(stage, audience, text);
+        if !self.inner.resumable.is_enabled(stage) {
+            let results = ordinary.await;
+            let is_busy = results.values().all(|counts| *counts == Err(CommandError::Busy));
+            return if is_busy { Err(CommandError::Busy) } else { Ok(results) };
+        }
+        let group = if let Audience::Group(group) = audience { Some(&**group) } else { None };
+        let payload = protocol::payload(message, Origin { group, ..origin });
+        let resumable = self.shards().broadcast(stage, audience, &payload, except)?;
+        let (mut results, resumable) = futures_util::join!(ordinary, resumable);
+        for (owner, counts) in resumable {
+            let BroadcastCounts { delivered, full, .. } = counts?;
+            self.inner.local.count_deliveries(stage, delivered, full);
+            if let Some(Ok(sum)) = results.get_mut(&owner) {
+                sum.delivered += delivered;
+                sum.full += full;
+            }
+        }
+        Ok(results)
+    }
+
+    async fn broadcast_ordinary(
         &self,
         stage: &StageKey,
         audience: &Audience,
@@ -164,30 +234,49 @@ impl ConnectionRouter {
     }
 
     /// Counts an audience on all nodes.
-    pub(super) async fn count(&self, stage: &StageKey, audience: &Audience) -> ByNode<u64> {
+    pub(super) async fn count(
+        &self,
+        stage: &StageKey,
+        audience: &Audience,
+    ) -> Result<ByNode<u64>, CommandError> {
         let count = Count { stage: stage.clone(), audience: audience.clone() };
         let own = self.inner.local.count(stage, audience);
         let ask = |node| send_with_retry(&self.inner.detector, node, count.clone());
         let others = self.ask_others(ask).await;
-        others.into_iter().chain([(self.own_id(), Ok(own))]).collect()
+        let mut results: ByNode<u64> =
+            others.into_iter().chain([(self.own_id(), Ok(own))]).collect();
+        if self.inner.resumable.is_enabled(stage) {
+            for (owner, count) in self.shards().count(stage, audience).await? {
+                let sum = results.entry(owner).or_insert(Ok(0));
+                *sum = sum.and_then(|sum| Ok(sum + count?));
+            }
+        }
+        Ok(results)
     }
 
-    /// Lists connections of one node.
+    /// Lists the connections of one of the [`Self::holders`].
     pub(super) async fn list(
         &self,
         node: NodeId,
         stage: StageKey,
         query: ListQuery,
-    ) -> Result<Vec<ConnectionInfo>, CommandError> {
-        if node == self.own_id() {
-            return Ok(self.inner.local.list(&stage, &query).await);
-        }
-        send_with_retry(&self.inner.detector, node, List { stage, query }).await
+    ) -> Result<Vec<Listed>, CommandError> {
+        let listed = if node == self.own_id() {
+            self.inner.local.list(&stage, &query).await
+        } else if let (Err(_), Ok(shard)) = (self.peer(node), u32::try_from(node)) {
+            return self.shards().list(shard, stage, query).await;
+        } else {
+            send_with_retry(&self.inner.detector, node, List { stage, query }).await?
+        };
+        Ok(listed.into_iter().map(|info| (info, None)).collect())
     }
 
-    /// All nodes that may have connections, sorted.
-    pub(super) fn nodes(&self) -> Vec<NodeId> {
-        self.inner.detector.cluster().member_ids()
+    /// The numbers of all nodes and shards that the IDs of a stage may name, each with the node
+    /// that responds for it.
+    pub(super) fn holders(&self, stage: &StageKey) -> BTreeMap<NodeId, NodeId> {
+        let nodes = self.inner.detector.cluster().member_ids().into_iter().map(|node| (node, node));
+        let shards = self.inner.resumable.is_enabled(stage).then(|| self.shards().owners());
+        shards.into_iter().flatten().chain(nodes).collect()
     }
 
     fn own_id(&self) -> NodeId {
@@ -203,7 +292,7 @@ impl ConnectionRouter {
         F: Future<Output = Result<T, CommandError>>,
     {
         let detector = &self.inner.detector;
-        let others = self.nodes().into_iter().filter(|node| *node != self.own_id());
+        let others = detector.cluster().other_ids().into_iter();
         let asked = others.map(|node| {
             let reply = ask(node);
             async move {

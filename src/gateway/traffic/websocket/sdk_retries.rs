@@ -45,8 +45,8 @@ impl Attempt {
 pub(super) struct SdkRetries(Mutex<Generations>);
 
 /// When the young generation is full it replaces the old one.
-#[derive(Debug, Default)]
-struct Generations {
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Generations {
     young: HashMap<Call, u32>,
     old: HashMap<Call, u32>,
 }
@@ -55,21 +55,29 @@ struct Generations {
 type Call = (u128, ConnectionId);
 
 impl SdkRetries {
+    pub(super) fn is_repeated(&self, attempt: Attempt, id: ConnectionId) -> bool {
+        self.0.lock().is_repeated(attempt, id)
+    }
+
+    pub(super) fn record(&self, attempt: Attempt, id: ConnectionId) {
+        self.0.lock().record(attempt, id);
+    }
+}
+
+impl Generations {
     /// Whether another attempt at the same call has sent the message.
     pub(super) fn is_repeated(&self, attempt: Attempt, id: ConnectionId) -> bool {
-        let generations = self.0.lock();
         let call = (attempt.call, id);
-        let sent = generations.young.get(&call).or_else(|| generations.old.get(&call));
+        let sent = self.young.get(&call).or_else(|| self.old.get(&call));
         sent.is_some_and(|number| *number != attempt.number)
     }
 
     /// Remembers an attempt that has sent its message.
-    pub(super) fn record(&self, attempt: Attempt, id: ConnectionId) {
-        let mut generations = self.0.lock();
-        if generations.young.len() >= GENERATION {
-            generations.old = std::mem::take(&mut generations.young);
+    pub(super) fn record(&mut self, attempt: Attempt, id: ConnectionId) {
+        if self.young.len() >= GENERATION {
+            self.old = std::mem::take(&mut self.young);
         }
-        generations.young.insert((attempt.call, id), attempt.number);
+        self.young.insert((attempt.call, id), attempt.number);
     }
 }
 

@@ -49,7 +49,7 @@ pub(super) struct Entry {
 }
 
 /// Selects connections of a stage.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Audience {
     All,
     /// The members of a group.

@@ -2,12 +2,18 @@
 
 use http::HeaderName;
 
+use crate::execute::state::{Connection, Grants};
+use crate::stage::CompiledStage;
 use turnpike_http::Headers;
 
 /// Groups to join, separated by commas.
 const JOIN: HeaderName = HeaderName::from_static("turnpike-join");
 /// Groups to leave, separated by commas.
 const LEAVE: HeaderName = HeaderName::from_static("turnpike-leave");
+/// Groups that a resumable client may join and leave: a header, or a key of the authorizer's context.
+const ALLOW_JOIN: HeaderName = HeaderName::from_static("turnpike-allow-join");
+/// The same for the groups that it may send to.
+const ALLOW_SEND: HeaderName = HeaderName::from_static("turnpike-allow-send");
 /// Maximum length of a group's name, in bytes. Longer ones are ignored.
 const MAX_NAME: usize = 128;
 /// Maximum number of groups in one header. Further ones are ignored.
@@ -32,9 +38,33 @@ pub(super) fn take(headers: &mut Headers) -> Groups {
     groups
 }
 
+/// Removes the grants from the headers of `$connect`, and adds those of the authorizer.
+pub(super) fn take_grants(
+    stage: &CompiledStage,
+    connection: &Connection,
+    headers: &mut Headers,
+) -> Grants {
+    if !stage.is_resumable {
+        return Grants::default();
+    }
+    let [join, send] = [ALLOW_JOIN, ALLOW_SEND].map(|field| {
+        let context = connection.authorized.iter().flat_map(|it| &it.permission.context);
+        let values =
+            context.filter(|(name, _)| field == **name).filter_map(|(_, it)| it.as_deref());
+        let granted = [names(headers, &field), split(values)].concat();
+        headers.remove(&field);
+        granted.into()
+    });
+    Grants { join, send }
+}
+
 fn names(headers: &Headers, field: &HeaderName) -> Vec<Box<str>> {
     let values =
         headers.all(field.as_str()).filter_map(|value| std::str::from_utf8(value.as_bytes()).ok());
+    split(values)
+}
+
+fn split<'a>(values: impl Iterator<Item = &'a str>) -> Vec<Box<str>> {
     let names = values.flat_map(|value| value.split(',')).map(str::trim);
     names
         .filter(|name| !name.is_empty() && name.len() <= MAX_NAME)

@@ -13,7 +13,7 @@ use crate::execute::endpoint::{self};
 use crate::execute::method_request::check_parameters;
 use crate::execute::monitoring::log_lines;
 use crate::execute::state::{
-    Admitted, ApiKind, Connection, EventKind, Located, Outcome, Routed, SocketEvent,
+    Admitted, ApiKind, Connection, EventKind, Grants, Located, Outcome, Routed, SocketEvent,
 };
 use crate::execute::{Execute, gateway_response, method_response, web_acl};
 use crate::message::{Refusal, Request};
@@ -34,6 +34,8 @@ pub struct Connected {
     pub headers: Headers,
     /// The groups that it joins.
     pub groups: Vec<Box<str>>,
+    /// The groups that a resumable client may use by itself.
+    pub(crate) grants: Grants,
 }
 
 /// The result of a request to connect.
@@ -76,11 +78,7 @@ impl Execute {
             let result = Box::pin(self.run(located, &mut outcome)).await;
             return Err(self.finish(result, &mut outcome));
         }
-        let connection =
-            Connection::asked_for(id, &located.stage.api, &located.stage.name, &located.request);
-        let event = SocketEvent { connection: Rc::new(connection), kind: EventKind::Connect };
-        outcome.context_mut().kind = ApiKind::WebSocket(event);
-        self.monitor.begin(&mut outcome);
+        self.begin_handshake(&located, id, &mut outcome);
         let result = match handshake {
             Ok(()) => Box::pin(self.decide(located, id, rate, &mut outcome)).await,
             Err(refusal) => Err(refusal),
@@ -108,8 +106,26 @@ impl Execute {
         decided
     }
 
+    /// Starts the records of a handshake.
+    pub(super) fn begin_handshake(
+        &self,
+        located: &Located,
+        id: ConnectionId,
+        outcome: &mut Outcome,
+    ) {
+        let connection =
+            Connection::asked_for(id, &located.stage.api, &located.stage.name, &located.request);
+        let event = SocketEvent { connection: Rc::new(connection), kind: EventKind::Connect };
+        outcome.context_mut().kind = ApiKind::WebSocket(event);
+        self.monitor.begin(outcome);
+    }
+
     /// Checks the URL, and runs the stage's web ACL.
-    async fn inspect(&self, located: &mut Located, outcome: &mut Outcome) -> Result<(), Refusal> {
+    pub(super) async fn inspect(
+        &self,
+        located: &mut Located,
+        outcome: &mut Outcome,
+    ) -> Result<(), Refusal> {
         check_address(located)?;
         if let Some(rest) = web_acl::inspect_head(located, outcome)? {
             Box::pin(web_acl::inspect_rest(located, rest, &self.backends, outcome)).await?;
@@ -129,7 +145,7 @@ impl Execute {
         rate.await?;
         let Located { request, stage, side, .. } = located;
         let head = Rc::clone(request.head());
-        let connected = |outcome: &Outcome, headers: Headers, groups| {
+        let connected = |outcome: &Outcome, mut headers: Headers, groups| {
             let authorized = outcome.context().authorization();
             let caller = outcome.context().caller.clone();
             let key = outcome.context().key.clone();
@@ -137,7 +153,8 @@ impl Execute {
                 key.or_else(|| api_key::shown_early(&head, &stage, &self.callers.keys, outcome));
             let connection = Connection::asked_for(id, &stage.api, &stage.name, &head);
             let connection = Rc::new(Connection { authorized, caller, key, ..connection });
-            Ok(Decision::Opened(Connected { connection, headers, groups }))
+            let grants = groups::take_grants(&stage, &connection, &mut headers);
+            Ok(Decision::Opened(Connected { connection, headers, groups, grants }))
         };
         let routes = stage.deployed(side).routes.as_ref();
         let route = routes.and_then(|routes| routes.of_connection(CONNECT));

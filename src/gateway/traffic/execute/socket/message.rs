@@ -54,6 +54,8 @@ pub struct Answered {
     pub join: Vec<Box<str>>,
     /// Groups that it leaves.
     pub leave: Vec<Box<str>>,
+    /// Whether the message failed before it reached its integration.
+    pub is_rejected: bool,
 }
 
 /// The bytes of a parsed message that the charge for its processing includes.
@@ -80,8 +82,9 @@ impl Execute {
         let (request, mut outcome) =
             self.begin(SocketEvent { connection: Rc::clone(connection), kind }, came);
         let charge = memory::take(request.holder(), if parsed > MAX_FREE { parsed } else { 0 });
+        let mut is_rejected = true;
         let result = match charge {
-            Some(_) => self.answer_message(request, &mut outcome).await,
+            Some(_) => self.answer_message(request, &mut outcome, &mut is_rejected).await,
             None => Err(Refusal::busy("the memory limit for callers has been reached")),
         };
         let (answered, refusal) = match result {
@@ -89,7 +92,7 @@ impl Execute {
             Err(refusal) => {
                 outcome.refused(&refusal);
                 let message = Some(Message::Text(error_frame::render(&refusal, outcome.context())));
-                (Answered { message, ..Answered::default() }, Some(refusal))
+                (Answered { message, is_rejected, ..Answered::default() }, Some(refusal))
             }
         };
         let ending = record::message(
@@ -101,10 +104,33 @@ impl Execute {
         answered
     }
 
+    /// Checks a client's own request to join or to send to a group. It has no route, so the
+    /// permissions and limits of `$default` apply, if that exists.
+    pub(crate) async fn admit_to_group(&self, connection: &Rc<Connection>) -> Result<(), Refusal> {
+        let document = Err(Unread::NotJson);
+        let kind =
+            EventKind::Message { id: ids::short(), body: Bytes::new(), is_base64: false, document };
+        let (_, mut outcome) =
+            self.begin(SocketEvent { connection: Rc::clone(connection), kind }, Instant::now());
+        let (stage, side) = self.stage_of(&mut outcome)?;
+        let route = stage.deployed(side).routes.as_ref().and_then(|routes| routes.of_message(None));
+        let Some(route) = route else { return signature::refresh(self.signers(), &mut outcome) };
+        outcome.routed_event(route);
+        signature::check_message(self.signers(), &mut outcome)?;
+        let key = api_key::of_message(&route.method, &stage, &self.callers.keys, &outcome)?;
+        throttle::pass_stage(&route.method, &mut outcome).await?;
+        if let Some(key) = &key {
+            throttle::pass_key(key, &route.method, &outcome).await?;
+            quota::spend_of(key, &mut outcome).await?;
+        }
+        Ok(())
+    }
+
     async fn answer_message(
         &self,
         request: Request,
         outcome: &mut Outcome,
+        is_rejected: &mut bool,
     ) -> Result<Answered, Refusal> {
         let (stage, side) = self.stage_of(outcome)?;
         let routes = stage.deployed(side).routes.as_ref();
@@ -122,6 +148,7 @@ impl Execute {
         if let Some(key) = &key {
             quota::spend_of(key, outcome).await?;
         }
+        *is_rejected = false;
         let mut mapped =
             perform(request, stage, (&route, route.replies), &self.backends, outcome).await?;
         let Groups { join, leave } = groups::take(&mut mapped.headers);
@@ -143,7 +170,7 @@ impl Execute {
             Some(message) => format!("{} bytes are sent back", message.bytes().len()),
             None => "nothing is sent back".to_owned(),
         });
-        Ok(Answered { message, join, leave })
+        Ok(Answered { message, join, leave, is_rejected: false })
     }
 }
 

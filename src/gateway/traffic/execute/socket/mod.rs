@@ -11,6 +11,7 @@ mod groups;
 mod handshake;
 mod message;
 mod record;
+mod resume;
 
 use std::rc::Rc;
 

@@ -11,6 +11,7 @@ mod outcome;
 mod overrides;
 mod owner;
 pub(super) mod request_time;
+mod resume_record;
 pub(super) mod secrets;
 mod socket_event;
 mod steps;
@@ -23,6 +24,7 @@ pub(super) use context::{Context, NAMES, PROTOCOL};
 pub(super) use outcome::{AuthorizerAnswer, Outcome};
 pub(super) use overrides::{Overrides, Saved};
 pub use owner::{Owner, PrivateNetwork};
+pub(crate) use resume_record::{Grants, ResumeRecord};
 pub(super) use socket_event::{EventKind, SocketEvent};
 pub(super) use steps::{
     Accepted, Admitted, Answer, Answered, Author, Call, Form, Keyed, Located, Mapped, Prepared,

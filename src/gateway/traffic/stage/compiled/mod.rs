@@ -39,7 +39,7 @@ use kept_deployments::{Inputs, Settings};
 use method::{Models, Shared};
 use turnpike_catalog::{Document, EncodedDocument, Error};
 use turnpike_http::client::{Identity, Kinds, Upstream};
-use turnpike_model::connection::ConnectionId;
+use turnpike_model::connection::{ConnectionId, is_resumable};
 use turnpike_model::http::{self, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::behavior::BehaviorVersion;
@@ -90,6 +90,8 @@ pub struct CompiledStage {
     pub canary: Option<CompiledCanary>,
     /// The claims that identify the API keys of token holders, if the stage's tag names any.
     pub(crate) usage_identifier: Option<UsageIdentifier>,
+    /// Whether its WebSocket clients may ask for resumable connections.
+    pub(crate) is_resumable: bool,
     /// The web ACL, if one is associated.
     pub(crate) web_acl: Option<Box<StageAcl>>,
     /// The metrics of requests to the stage's own deployment.
@@ -245,6 +247,7 @@ impl CompiledStage {
             api: api.clone(),
             name: name.clone(),
             metrics: SideMetrics::new(&base),
+            is_resumable: base.routes.is_some() && is_resumable(tags),
             base,
             is_traced,
             monitoring: monitoring.clone(),
@@ -279,6 +282,7 @@ impl CompiledStage {
             needs_details: false,
             canary: None,
             usage_identifier: None,
+            is_resumable: false,
             web_acl: None,
         }
     }

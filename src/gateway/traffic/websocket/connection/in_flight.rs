@@ -79,7 +79,7 @@ impl InFlightMessages {
     }
 
     /// Joins and leaves the groups that an answer names, and encodes its message.
-    fn finish(&self, Answered { message, join, leave }: Answered) -> Option<Bytes> {
+    fn finish(&self, Answered { message, join, leave, .. }: Answered) -> Option<Bytes> {
         join.iter().for_each(|group| self.registration.join_group(group));
         leave.iter().for_each(|group| self.registration.leave_group(group));
         Some(match message? {

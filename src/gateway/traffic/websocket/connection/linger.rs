@@ -11,6 +11,13 @@ const MAX_DISCARDED: usize = 1 << 20;
 /// Size of a read in bytes.
 const READ_SIZE: usize = 4096;
 
+/// Sends a few last bytes, and closes the socket.
+pub(super) async fn close_with(mut socket: impl AsyncRead + AsyncWrite + Unpin, last: &[u8]) {
+    // A client that does not read them loses them.
+    let _ = tokio::time::timeout(LINGER_TIMEOUT, socket.write_all(last)).await;
+    close(socket).await;
+}
+
 /// Closes a socket. If a socket is closed while it holds unread bytes, the kernel resets the
 /// connection, and the client may never see our close frame. So what the client still sends is read
 /// first, within limits.

@@ -10,6 +10,8 @@ mod frame_limiter;
 mod holdings;
 mod in_flight;
 mod linger;
+mod requests;
+mod resumable;
 mod send_queue;
 mod session;
 #[cfg(test)]
@@ -22,7 +24,7 @@ use std::rc::Rc;
 use std::task::{self, Poll};
 
 use actix::fut::ActorFuture;
-use actix::{Actor, ActorContext, Addr, AsyncContext, Context, Handler, Message, MessageResult};
+use actix::{Actor, ActorContext, AsyncContext, Context, Handler, MessageResult};
 use bytes::Bytes;
 use futures_util::future::join3;
 use tokio::time::Instant;
@@ -33,11 +35,13 @@ use crate::execute::Connection;
 use holdings::Buffers;
 use in_flight::InFlightMessages;
 use session::{CloseStatus, PollContext, Session};
-use timers::{TimerId, Wake};
+use timers::{TimerFired, TimerId};
 use turnpike_http::client_stream::ClientStream;
 use turnpike_http::websocket::GOING_AWAY;
 
 pub(super) use holdings::Holdings;
+pub(super) use requests::Client;
+pub(super) use resumable::{SocketContext, turn_away};
 pub(super) use session::FINISH_TIMEOUT;
 pub(super) use thread_context::ThreadContext;
 
@@ -232,11 +236,6 @@ impl Handler<CloseConnection> for ConnectionActor {
     }
 }
 
-/// Tells a connection that its timer has fired.
-#[derive(Message)]
-#[rtype(result = "()")]
-struct TimerFired;
-
 impl Handler<TimerFired> for ConnectionActor {
     type Result = ();
 
@@ -246,12 +245,6 @@ impl Handler<TimerFired> for ConnectionActor {
         if let Some(open) = &mut self.open {
             open.timer = None;
         }
-    }
-}
-
-impl Wake for Addr<ConnectionActor> {
-    fn wake(&self) -> bool {
-        matches!(self.try_send(TimerFired), Err(actix::prelude::SendError::Full(_)))
     }
 }
 

@@ -43,6 +43,11 @@ pub(super) trait MessageHandler {
     /// Whether it has replied to all messages.
     fn is_idle(&self) -> bool;
 
+    /// Whether it takes the messages that the client sent before it saw our close frame.
+    fn handles_while_closing(&self) -> bool {
+        false
+    }
+
     /// Processes a message that has just been received. Returns the frames of the reply if it is
     /// available at once.
     fn handle(
@@ -73,7 +78,7 @@ pub(super) struct CloseStatus {
 impl CloseStatus {
     const ABNORMAL: Self =
         Self { code: websocket::ABNORMAL, reason: Cow::Borrowed("Connection Closed Abnormally") };
-    const GOING_AWAY: Self =
+    pub(super) const GOING_AWAY: Self =
         Self { code: websocket::GOING_AWAY, reason: Cow::Borrowed("Going away") };
 
     /// The status in a client's close frame. One without a status gets AWS's text.
@@ -195,6 +200,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         }
         self.send(frames, now);
         Ok(())
+    }
+
+    /// Whether the send queue is at most half full, and will be sent. A full one would stop reading.
+    pub(super) fn takes_more(&self, limits: &Limits) -> bool {
+        matches!(self.state, State::Open | State::Finishing { .. })
+            && self.queue.memory() <= limits.queue / 2
     }
 
     /// Sends the reply to a client's message. Replies ignore the limit of the send queue: while it
@@ -418,6 +429,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
             Event::Close(close) => {
                 self.stop_reading(CloseStatus::of(&close), websocket::echo(&close), cx.now);
                 return ControlFlow::Break(());
+            }
+            Event::Message(message) if !self.is_open() && cx.handler.handles_while_closing() => {
+                cx.handler.handle(message, cx.task, cx.now);
             }
             // Between our close frame and the client's, everything else is ignored.
             _ if !self.is_open() => {}

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use actix::{Actor, Addr, Context, Handler, Message};
 use tokio::time::Instant;
 
 /// Interval between checks for timers that are due.
@@ -29,6 +30,17 @@ pub(super) struct TimerId(u32, u32);
 pub(super) trait Wake: 'static {
     /// Wakes it. Returns whether that has to be repeated, because it could not be woken now.
     fn wake(&self) -> bool;
+}
+
+/// Tells an actor that its timer has fired.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(super) struct TimerFired;
+
+impl<A: Actor<Context = Context<A>> + Handler<TimerFired>> Wake for Addr<A> {
+    fn wake(&self) -> bool {
+        matches!(self.try_send(TimerFired), Err(actix::prelude::SendError::Full(_)))
+    }
 }
 
 impl<T: Wake> Timers<T> {

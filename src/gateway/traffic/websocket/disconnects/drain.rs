@@ -45,11 +45,16 @@ impl Registry {
         // may still post replies to them.
         let open = self.stages().into_iter().flat_map(|stage| stage.handles(&Audience::All));
         let mut open: Vec<Arc<dyn ConnectionHandle>> = open.collect();
+        let mut sockets = self.sockets();
         let mut ticks = interval(TICK);
         while self.live_connections() > 0 {
             ticks.tick().await;
             if !self.is_latest_drain(drain) {
                 return;
+            }
+            let rest = batch.saturating_sub(open.len());
+            for socket in sockets.split_off(sockets.len().saturating_sub(rest)) {
+                socket.do_send(CloseConnection::going_away());
             }
             for handle in open.split_off(open.len().saturating_sub(batch)) {
                 handle.close(CloseConnection::going_away()).await;

@@ -7,12 +7,11 @@ use futures_util::stream::poll_fn;
 use tokio::sync::mpsc;
 
 use crate::execute::{Connection, ConnectionRecord, Execute};
+use crate::websocket::messages::ABNORMAL;
 
 /// Maximum number of `$disconnect`s that run concurrently. It is low because the integrations that
 /// they call have other work.
 const MAX_CONCURRENT: usize = 32;
-/// Status of a connection whose end nobody has seen.
-const ABNORMAL: (u16, &str) = (1006, "Connection Closed Abnormally");
 
 /// The connections for which this node has taken over `$disconnect`.
 pub struct OrphanedConnections(pub(super) mpsc::Receiver<ConnectionRecord>);

@@ -41,7 +41,7 @@ pub(super) async fn get(
 ) -> Result<Reply, Refusal> {
     let described = router.run(stage, parse(id)?, Command::Describe).await;
     let info = described.map_err(Refusal::failed)?;
-    let description = info.ok_or_else(|| Refusal::failed(CommandError::Unknown))?.description;
+    let description = info.ok_or_else(|| Refusal::failed(CommandError::Unknown))?.0.description;
     Ok(json_reply(&json!({
         "connectedAt": timestamp(description.connected_at),
         "identity": {

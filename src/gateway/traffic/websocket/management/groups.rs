@@ -20,6 +20,8 @@ use super::super::router::{ByNode, ConnectionRouter};
 use super::super::stage_connections::{Audience, is_group_name};
 use super::connection::{check_text, parse};
 use super::responses::{Refusal, empty, json as json_reply};
+use crate::execute::socket::Message;
+use crate::websocket::resume::protocol::Origin;
 use turnpike_http::Reply;
 
 /// Sends a message to an audience.
@@ -31,10 +33,9 @@ pub(super) async fn send(
 ) -> Result<Reply, Refusal> {
     check(&audience)?;
     check_text(&body)?;
-    let results = router.broadcast(&stage, &audience, body).await;
-    if results.values().all(|counts| *counts == Err(CommandError::Busy)) {
-        return Err(Refusal::failed(CommandError::Busy));
-    }
+    let message = Message::Text(body);
+    let sent = router.broadcast(&stage, &audience, &message, Origin::default(), None);
+    let results = Box::pin(sent).await.map_err(Refusal::failed)?;
     let to_json = |counts: &BroadcastCounts| {
         let BroadcastCounts { delivered, full, gone } = counts;
         json!({"delivered": delivered, "full": full, "gone": gone})
@@ -49,7 +50,7 @@ pub(super) async fn count(
     audience: Audience,
 ) -> Result<Reply, Refusal> {
     check(&audience)?;
-    let results = router.count(&stage, &audience).await;
+    let results = router.count(&stage, &audience).await.map_err(Refusal::failed)?;
     let mut response = by_node(&results, |count| json!({"connections": count}));
     response["connections"] = json!(results.values().flatten().sum::<u64>());
     Ok(json_reply(&response))

@@ -1,4 +1,5 @@
 //! Beyond AWS: `GET /{stage}/@connections` lists connections, sorted by node and then by id.
+//! Resumable connections follow the others.
 //!
 //! `group`, `principal` and `sourceIp` filter them. `limit` is the size of a page, and `nextToken`
 //! requests the next one. `connectionId` requests a single connection.
@@ -6,7 +7,7 @@
 use serde_json::{Value, json};
 use turnpike_cluster::NodeId;
 
-use super::super::messages::{Command, ConnectionInfo, ListQuery, StageKey};
+use super::super::messages::{Command, ConnectionInfo, ListQuery, Listed, Resumption, StageKey};
 use super::super::router::ConnectionRouter;
 use super::super::stage_connections::Audience;
 use super::connection::{parse, timestamp};
@@ -45,17 +46,18 @@ pub(super) async fn list(
     let Parameters { audience, source, limit, after } = parse_parameters(&query)?;
     let first = after.map_or(0, |id| NodeId::from(id.node()));
     let (mut connections, mut unreachable, mut last) = (Vec::new(), Vec::new(), None);
-    for node in router.nodes().into_iter().filter(|node| *node >= first) {
+    for (node, responder) in router.holders(&stage).split_off(&first) {
         let after = after.filter(|_| node == first);
         let (audience, source) = (audience.clone(), source.clone());
         let left = limit - connections.len();
         let query = ListQuery { audience, source, after, limit: left };
         match router.list(node, stage.clone(), query).await {
             Ok(page) => {
-                last = page.last().map(|info| info.id).or(last);
+                last = page.last().map(|(info, _)| info.id).or(last);
                 connections.extend(page.iter().map(to_json));
             }
-            Err(_) => unreachable.push(node),
+            Err(_) if unreachable.contains(&responder) => {}
+            Err(_) => unreachable.push(responder),
         }
         if connections.len() >= limit {
             break;
@@ -92,9 +94,9 @@ fn parse_parameters(query: &Query<'_>) -> Result<Parameters, Refusal> {
     Ok(Parameters { audience, source: text("sourceIp").map(Box::from), limit, after })
 }
 
-fn to_json(info: &ConnectionInfo) -> Value {
+fn to_json((info, resumption): &Listed) -> Value {
     let ConnectionInfo { id, description, groups } = info;
-    json!({
+    let mut shown = json!({
         "connectionId": id.to_string(),
         "node": id.node(),
         "connectedAt": timestamp(description.connected_at),
@@ -105,7 +107,17 @@ fn to_json(info: &ConnectionInfo) -> Value {
         "groups": groups,
         "messages": {"in": description.messages_in, "out": description.messages_out},
         "bytes": {"in": description.bytes_in, "out": description.bytes_out},
-    })
+    });
+    if let Some(Resumption { node, resumes, queued }) = *resumption {
+        let state = match (node, resumes) {
+            (None, _) => "waiting",
+            (Some(_), 0) => "connected",
+            (Some(_), _) => "resumed",
+        };
+        shown["node"] = json!(node);
+        shown["resume"] = json!({"state": state, "count": resumes, "queued": queued});
+    }
+    shown
 }
 
 #[cfg(test)]

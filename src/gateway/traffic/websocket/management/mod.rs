@@ -76,6 +76,11 @@ impl Management {
         Self { rate_limit: self.rate_limit.map(share).map(Arc::new), ..self }
     }
 
+    /// The router through which it reaches connections.
+    pub fn router(&self) -> ConnectionRouter {
+        self.router.clone()
+    }
+
     /// The target of a request; `None` if it is not an `@connections` call.
     pub fn target(&self, request: &Request) -> Option<Target> {
         target::find(&self.directory, request)

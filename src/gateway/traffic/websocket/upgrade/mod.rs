@@ -1,6 +1,8 @@
 //! Turns an HTTP request into a WebSocket connection: checks the handshake and the limits, runs
 //! `$connect`, and starts the connection's actor.
 
+mod resumable;
+
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,17 +11,21 @@ use rustix::net::sockopt::{
 };
 use tokio::net::TcpStream;
 
-use super::connection::{AcceptedConnection, ConnectionActor, Holdings, ThreadContext};
+use super::connection::{
+    AcceptedConnection, Client, ConnectionActor, Holdings, SocketContext, ThreadContext, turn_away,
+};
 use super::connection_limiter::{ConnectionLimiter, LimitExceeded};
 use super::handshake;
 use super::limits::Limits;
 use super::registry::Registry;
+use super::resume::protocol::Recovery;
+use super::router::ConnectionRouter;
 use crate::execute::Execute;
 use crate::execute::socket::Connected;
 use crate::message::{Refusal, Request};
-use turnpike_http::Reply;
 use turnpike_http::client_stream::ClientStream;
-use turnpike_model::connection::ConnectionId;
+use turnpike_http::{Known, Reply};
+use turnpike_model::connection::{ConnectionId, RESUME_PROTOCOL};
 
 /// Time without a packet from the client after which the kernel sends keepalive probes.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
@@ -35,6 +41,8 @@ const ENCRYPTED: usize = 16 * 1024;
 pub struct Upgrader {
     context: Rc<ThreadContext>,
     registry: Registry,
+    sockets: Rc<SocketContext>,
+    router: ConnectionRouter,
     limiter: ConnectionLimiter,
     node: u32,
 }
@@ -45,32 +53,57 @@ impl Upgrader {
         execute: Rc<Execute>,
         registry: Registry,
         limiter: ConnectionLimiter,
+        router: ConnectionRouter,
         limits: Limits,
         node: u32,
     ) -> Self {
         let context = Rc::new(ThreadContext::new(execute, limits));
-        Self { context, registry, limiter, node }
+        let sockets = Rc::new(SocketContext::new(Rc::clone(&context), registry.clone()));
+        Self { context, registry, sockets, router, limiter, node }
     }
 
     /// Accepts the connection that a request asks for, or returns the response that refuses it.
     /// Requests that are not for a WebSocket API are answered in the same way.
     pub async fn upgrade(&self, request: Request) -> Result<Opening, Reply> {
-        let id = ConnectionId::random(self.node);
+        let is_resumable = request.headers.lists(Known::WebSocketProtocol, RESUME_PROTOCOL)
+            && self.context.execute.is_resumable(&request);
+        if let Some(recovery) = Recovery::of(&request.uri).filter(|it| it.is_ours || is_resumable) {
+            return Box::pin(self.resume(request, recovery)).await;
+        }
+        if is_resumable {
+            return Box::pin(self.open_resumable(request)).await;
+        }
         let arrived = request.arrived;
+        let (connected, accept, holdings) =
+            self.connect(request, ConnectionId::random(self.node)).await?;
+        let response = handshake::response(&accept, arrived, &connected.headers);
+        let start = Start::Ordinary(Rc::clone(&self.context), self.registry.clone(), connected);
+        Ok(Opening { start, response, holdings })
+    }
+
+    /// Runs `$connect` if [`Self::check`] passes, and returns the results of both. An ID that
+    /// does not name this node names its shard.
+    async fn connect(
+        &self,
+        request: Request,
+        id: ConnectionId,
+    ) -> Result<(Connected, String, Holdings), Reply> {
         let (checked, handshake) = match self.check(&request) {
             Ok(checked) => (Some(checked), Ok(())),
             Err(refusal) => (None, Err(refusal)),
         };
         let rate = async {
+            if id.node() != self.node {
+                let available = self.router.resumable().check_available(id.node());
+                Box::pin(available).await.map_err(Refusal::busy)?;
+            }
             let exceeded =
                 || Refusal::throttled("the limit of new connections per second was exceeded");
             self.limiter.is_within_rate().await.then_some(()).ok_or_else(exceeded)
         };
         let connected = self.context.execute.connect_within(request, id, handshake, rate).await?;
         let (accept, holdings) = checked.expect("`connect` fails if the handshake did");
-        let response = handshake::response(&accept, arrived, &connected.headers);
-        let (context, registry) = (Rc::clone(&self.context), self.registry.clone());
-        Ok(Opening { context, registry, connected, response, holdings })
+        Ok((connected, accept, holdings))
     }
 
     /// Checks the limits and the handshake. Returns the value of `Sec-WebSocket-Accept`, and the
@@ -93,26 +126,39 @@ impl Upgrader {
 
 /// A connection that is accepted, and waits for its socket.
 pub struct Opening {
-    context: Rc<ThreadContext>,
-    registry: Registry,
-    connected: Connected,
+    start: Start,
     response: Vec<u8>,
     holdings: Holdings,
+}
+
+/// What the socket is for.
+enum Start {
+    Ordinary(Rc<ThreadContext>, Registry, Connected),
+    Resumable(Rc<SocketContext>, Client),
+    /// The connection that the client wants to resume does not exist.
+    Gone,
 }
 
 impl Opening {
     /// Starts the connection's actor. `unread` is what the client sent after its request.
     pub fn open(self, mut socket: ClientStream, unread: Vec<u8>) {
-        let Self { context, registry, connected, response, mut holdings } = self;
+        let Self { start, response, mut holdings } = self;
         holdings.permit.opened();
         if let Err(error) = set_options(socket.socket()) {
             tracing::debug!(%error, "can't set the options of a connection's socket");
         }
         socket.limit_buffer(ENCRYPTED);
-        let Connected { connection, groups, .. } = connected;
-        let accepted =
-            AcceptedConnection { connection, response, socket, unread, groups, holdings };
-        ConnectionActor::start(&context, &registry, accepted);
+        match start {
+            Start::Ordinary(context, registry, Connected { connection, groups, .. }) => {
+                let accepted =
+                    AcceptedConnection { connection, response, socket, unread, groups, holdings };
+                ConnectionActor::start(&context, &registry, accepted);
+            }
+            Start::Resumable(context, client) => {
+                context.start(client, response.into(), holdings, socket, unread);
+            }
+            Start::Gone => turn_away(response, holdings, socket),
+        }
     }
 }
 
