@@ -4,6 +4,7 @@ use turnpike_catalog::Catalog;
 use turnpike_control::system_tags;
 use turnpike_control::tag_limits::{MAX_KEY, MAX_TAGS, MAX_VALUE, RESERVED};
 use turnpike_control::wire::{Error, Input, Members};
+use turnpike_model::connection::RESUME_TAG;
 use turnpike_model::http::{
     CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature, TRANSFER_MODE_TAG,
 };
@@ -130,6 +131,30 @@ pub(crate) fn check_of_websocket_stage(tags: &Strings) -> Result<(), Error> {
              JWT authorizers. Return usageIdentifierKey from a Lambda authorizer instead"
         ))),
         false => Ok(()),
+    }
+}
+
+/// Checks a new value of a stage's tag for resumable connections.
+pub(crate) async fn check_resume(
+    catalog: &Catalog,
+    is_websocket: bool,
+    tags: &Strings,
+    stored: Option<&Strings>,
+) -> Result<(), Error> {
+    let stored = stored.and_then(|stored| stored.get(RESUME_TAG));
+    let value = tags.get(RESUME_TAG).filter(|value| Some(*value) != stored);
+    match value.map(String::as_str) {
+        None | Some("off") => Ok(()),
+        Some("on") if is_websocket => {
+            let setting = format!("the tag {RESUME_TAG}");
+            require_upgraded(catalog.cluster(), &setting).await.map_err(Error::conflict)
+        }
+        Some("on") => Err(Error::bad_request(format!(
+            "The tag '{RESUME_TAG}' is supported only for stages of WebSocket APIs. Remove it"
+        ))),
+        Some(value) => Err(Error::bad_request(format!(
+            "Invalid value '{value}' of tag '{RESUME_TAG}': expected on or off"
+        ))),
     }
 }
 

@@ -71,15 +71,22 @@ impl Target<'_> {
             check_of_stage(&tags)?;
             super::tagging::check_releases(&self.control.catalog, &tags).await?;
         }
+        let mut is_websocket = false;
         if let Taggable::Api(api) | Taggable::ApiStage(api, _) = &thing {
             match (self.read(|documents| kinds::protocol(documents, api))?, is_stage) {
                 (Some(Protocol::Http), true) => check_of_http_stage(&tags)?,
                 (Some(Protocol::Http), false) => check_of_http_api(&tags)?,
                 (Some(Protocol::WebSocket), true) => {
+                    is_websocket = true;
                     super::tagging::check_of_websocket_stage(&tags)?
                 }
                 _ => {}
             }
+        }
+        if is_stage {
+            let stored = Some(&found.tags);
+            super::tagging::check_resume(&self.control.catalog, is_websocket, &tags, stored)
+                .await?;
         }
         if matches!(thing, Taggable::RestApi(_) | Taggable::Api(_)) {
             super::tagging::check_upgraded(&self.control.catalog, &tags, &found.tags).await?;

@@ -34,6 +34,9 @@ impl Target<'_> {
         let mut stage = new(protocol, name, now);
         stage.tags = apigateway::tagging::read_of_stage(self.body)?;
         apigateway::tagging::check_releases(&self.control.catalog, &stage.tags).await?;
+        let is_websocket = protocol == Protocol::WebSocket;
+        apigateway::tagging::check_resume(&self.control.catalog, is_websocket, &stage.tags, None)
+            .await?;
         match protocol {
             Protocol::Http => apigateway::tagging::check_of_http_stage(&stage.tags)?,
             Protocol::WebSocket => apigateway::tagging::check_of_websocket_stage(&stage.tags)?,
