@@ -217,10 +217,20 @@ fn details(one: &Value) -> String {
         ("messages", of("messages")),
         ("bytes", of("bytes")),
     ];
+    let lines = lines.into_iter().chain(resumption(one).map(|state| ("resume", state)));
     output::lines(lines.map(|(name, value)| format!("{name:<13}{value}").trim_end().to_owned()))
 }
 
+/// The state of a resumable connection.
+fn resumption(one: &Value) -> Option<String> {
+    let resume = one.get("resume")?;
+    let [state, count, queued] = ["state", "count", "queued"].map(|name| text(&resume[name]));
+    Some(format!("{state} (resumes: {count}, queued: {queued})"))
+}
+
 fn table(answer: &Value) -> String {
+    let has_resumable = items(&answer["connections"]).iter().any(|one| resumption(one).is_some());
+    let columns: Vec<_> = COLUMNS.into_iter().chain(has_resumable.then_some("RESUME")).collect();
     let connections = items(&answer["connections"]).iter();
     let rows: Vec<Vec<String>> = connections
         .map(|one| {
@@ -231,10 +241,11 @@ fn table(answer: &Value) -> String {
             row.push(format!("{}/{}", one["messages"]["in"], one["messages"]["out"]));
             row.push(text(&one["principalId"]));
             row.push(text(&one["groups"]));
+            row.extend(has_resumable.then(|| resumption(one).unwrap_or_default()));
             row
         })
         .collect();
-    let mut said = output::table(&COLUMNS, &rows);
+    let mut said = output::table(&columns, &rows);
     for node in items(&answer["unreachable"]) {
         said.push_str(&format!("\nnode {node} did not respond"));
     }

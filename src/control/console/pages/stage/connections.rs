@@ -16,6 +16,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let columns = [
         Id("Connection", "connectionId"),
         Text("Node", "node"),
+        Text("Resume", "resume/state"),
+        Text("Queued", "resume/queued"),
         Time("Connected", "connectedAt"),
         Text("Source IP", "sourceIp"),
         Text("Principal", "principalId"),
