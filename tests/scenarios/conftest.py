@@ -66,6 +66,7 @@ LONGEST = (
     "test_terraform_http",
     "test_power_cut",
     "test_restarts",
+    "test_resume_faults",
     "test_bench",
     "test_websocket_conformance",
     "test_control",

@@ -16,8 +16,10 @@ from conftest import BINARY, eventually, fetch, serve
 from kubernetes_cluster import SMALL, CommandFailed, Release, Traffic
 from kubernetes_machine import IPV4, IPV6, IS_FETCHED, machine
 from releases import PREVIOUS, PREVIOUS_VERSION, SECOND, needs_previous, needs_second
+from resumable import Crowd, needs_clients
 
 pytestmark = [
+    needs_clients,
     needs_helm,
     needs_previous,
     needs_second,
@@ -115,9 +117,12 @@ class TestThreeVoters:
         api = sockets.make(pods[0], {"$default": sockets.mock("{}")})
         connections = [sockets.Socket(pod, api) for pod in pods for _ in range(5)]
         release.values["podAnnotations"] = {"update": str(number)}
-        with release.traffic:
+        service, crowd = release.service(), Crowd(pods[0], has_backend=False)
+        resuming = crowd.talking(service.url(crowd.api, "prod"), 9, pause=1000, **service.root)
+        with release.traffic, resuming:
             release.upgrade()
             assert release.settled(3) == release.cluster
+        assert crowd.report["faults"] == {}, crowd.report
         assert not before.items() & release.uids().items()
         for client in connections:
             with pytest.raises(ConnectionClosed) as closed:
