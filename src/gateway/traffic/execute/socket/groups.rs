@@ -12,7 +12,7 @@ const JOIN: HeaderName = HeaderName::from_static("turnpike-join");
 const LEAVE: HeaderName = HeaderName::from_static("turnpike-leave");
 /// Groups that a resumable client may join and leave: a header, or a key of the authorizer's context.
 const ALLOW_JOIN: HeaderName = HeaderName::from_static("turnpike-allow-join");
-/// The same for the groups that it may send to.
+/// Groups that a resumable client may send to.
 const ALLOW_SEND: HeaderName = HeaderName::from_static("turnpike-allow-send");
 /// Maximum length of a group's name, in bytes. Longer ones are ignored.
 const MAX_NAME: usize = 128;

@@ -16,7 +16,7 @@ use tokio::time::{Instant, Sleep, sleep, timeout};
 use super::holdings::{Buffers, Holdings};
 use super::linger;
 use super::requests::{Client, Requests};
-use super::session::{CloseStatus, MessageHandler, PollContext, Session};
+use super::session::{CloseStatus, FINISH_TIMEOUT, MessageHandler, PollContext, Session};
 use super::thread_context::ThreadContext;
 use super::timers::{TimerFired, TimerId, Timers};
 use crate::websocket::handle::CloseConnection;
@@ -29,7 +29,7 @@ use turnpike_http::websocket::{self, ABNORMAL, GOING_AWAY};
 /// Time between the last acknowledgment and the close frame. If both arrive together, the Python
 /// client takes the message for failed.
 const ACK_LEAD: Duration = Duration::from_millis(100);
-/// Time for the last messages without an acknowledgment ID, when a socket leaves.
+/// Time for the messages that cross the close frame of a socket that leaves.
 const BACKLOG_TIMEOUT: Duration = Duration::from_secs(5);
 /// The close codes that come from a proxy that fails or restarts, and not from a client.
 const PROXY_FAILURES: RangeInclusive<u16> = 1011..=1014;
@@ -102,7 +102,7 @@ struct OpenSocket {
     timer: Option<TimerId>,
     holdings: Holdings,
     registration: SocketRegistration,
-    /// The time of the close frame, if the client has to resume elsewhere.
+    /// The earliest time of the close frame, if the client has to resume elsewhere.
     leaving: Option<Pin<Box<Sleep>>>,
 }
 
@@ -114,7 +114,7 @@ impl OpenSocket {
         }
     }
 
-    /// Runs the client's messages. A socket that is leaving closes after the last acknowledgment.
+    /// Runs the client's messages. A socket that is leaving closes after the last one.
     fn poll_requests(&mut self, task: &mut task::Context<'_>, now: Instant) {
         let owed_ack = self.requests.owes_ack();
         let _ = self.requests.poll(task, |frames| self.session.reply(frames, now));
@@ -122,7 +122,8 @@ impl OpenSocket {
         if owed_ack {
             leaving.as_mut().reset(now + ACK_LEAD);
         }
-        if !self.requests.owes_ack() && leaving.as_mut().poll(task).is_ready() {
+        let is_finished = self.requests.is_idle() || now >= leaving.deadline() + FINISH_TIMEOUT;
+        if is_finished && leaving.as_mut().poll(task).is_ready() {
             self.session.close(CloseStatus::GOING_AWAY, now);
         }
     }

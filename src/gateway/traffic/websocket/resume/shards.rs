@@ -226,9 +226,9 @@ impl Shards {
             let mut needs_peers = can_hand_over;
             let mut is_closing = false;
             for channels in self.placed() {
-                is_closing |= channels.shard.set_closing(!can_hand_over);
-                needs_peers =
-                    needs_peers || !channels.uplink.is_idle() || self.is_needed_by(&channels).await;
+                is_closing |= channels.shard.set_closing(!can_hand_over)
+                    || self.is_needed_by(&channels).await;
+                needs_peers |= !channels.uplink.is_idle() || self.owns_connections(&channels);
             }
             let waits_for_peers = needs_peers && started.elapsed() < HANDOVER_TIMEOUT;
             if !waits_for_peers && !is_closing && !self.node.is_disconnecting() {
@@ -237,6 +237,10 @@ impl Shards {
             sleep(STOP_INTERVAL).await;
         }
         tracing::warn!("the node stops before $disconnect has run for all resumable connections");
+    }
+
+    fn owns_connections(&self, Channels { shard, .. }: &Channels) -> bool {
+        shard.owner() == Some(self.node.host.process().node) && shard.has_connections()
     }
 
     /// Whether this node is the backup of an owner that may stop too, and has connections to end.
@@ -257,9 +261,7 @@ impl Shards {
         let held: Vec<_> =
             self.placed().into_iter().filter(|it| it.shard.is_placed_here()).collect();
         let Some(first) = held.first() else { return false };
-        let is_owner =
-            |it: &Arc<Channels>| it.shard.owner() == Some(own) && it.shard.has_connections();
-        let mut needed = if held.iter().any(is_owner) { 1 } else { 2 };
+        let mut needed = if held.iter().any(|it| self.owns_connections(it)) { 1 } else { 2 };
         for node in host.members().into_iter().filter(|it| *it != own && !host.is_silent(*it)) {
             let status = first.shard.send(node, Request::Status).await;
             if !matches!(status, Response::Absent | Response::Status(_, Readiness::Stopping)) {

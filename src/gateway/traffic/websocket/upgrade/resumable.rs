@@ -55,7 +55,7 @@ impl Upgrader {
         Err(unavailable())
     }
 
-    /// Gives a connection to the holder of its token. Clients retry after HTTP errors.
+    /// Gives a connection to the holder of its token. An HTTP error asks the client to retry.
     pub(super) async fn resume(
         &self,
         mut request: Request,

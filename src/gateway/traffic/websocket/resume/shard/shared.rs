@@ -153,8 +153,10 @@ impl Shard {
 
     /// Starts or stops ending all connections. Returns whether this node can, and has some left.
     pub(in crate::websocket::resume) fn set_closing(&self, is_wanted: bool) -> bool {
+        // After a stall of this node, all peers seem to be gone.
+        let is_cut_off = self.placement().replicas.iter().any(|it| self.host().is_silent(it.node));
         let closing = self.owned(|replica, ownership| {
-            ownership.is_closing = is_wanted && ownership.is_confirmed;
+            ownership.is_closing = is_wanted && !is_cut_off && ownership.is_confirmed;
             ownership.is_closing && !replica.state.is_empty()
         });
         closing == Some(true)
