@@ -19,7 +19,6 @@ from releases import PREVIOUS, PREVIOUS_VERSION, SECOND, needs_previous, needs_s
 from resumable import Crowd, needs_clients
 
 pytestmark = [
-    needs_clients,
     needs_helm,
     needs_previous,
     needs_second,
@@ -112,6 +111,7 @@ class TestThreeVoters:
     @pytest.mark.parametrize(
         "number", [1, *(pytest.param(it, marks=pytest.mark.long) for it in (2, 3))]
     )
+    @needs_clients
     def test_an_update_goes_from_pod_to_pod_and_no_call_fails(self, release, number):
         before, pods = release.uids(), [release.pod(name) for name in release.pods()]
         api = sockets.make(pods[0], {"$default": sockets.mock("{}")})

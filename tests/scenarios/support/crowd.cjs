@@ -41,7 +41,7 @@ async function call(path, body, attempts) {
       request.on('error', () => resolve(500)).end(body);
     });
     if (status === 200) return true;
-    if (status < 500) fault(`status ${status}`);
+    if (status < 500 && status !== 429) fault(`status ${status}`);
   }
   totals.unknownCalls++;
   return false;

@@ -72,7 +72,7 @@ class Raw(sockets.Socket):
         """Reads to the end, and returns the close code."""
         with pytest.raises(ConnectionClosed) as caught:
             self.next("nothing")
-        return caught.value.rcvd.code
+        return caught.value.rcvd.code if caught.value.rcvd else 1006
 
 
 def ticket(connection, token):
@@ -81,7 +81,7 @@ def ticket(connection, token):
 
 
 @contextlib.contextmanager
-def balancer(cluster, balance="roundrobin"):
+def balancer(cluster, balance="roundrobin", *more):
     """Runs HAProxy in front of the ready nodes. Yields a function from an API to its URL."""
     port, file = free_port(), cluster[0].data.parent / "haproxy.cfg"
     limit = min(9000, resource.getrlimit(resource.RLIMIT_NOFILE)[1] // 2 - 100)
@@ -91,7 +91,7 @@ def balancer(cluster, balance="roundrobin"):
     for node in cluster:
         check = f"check port {node.ports['admin']} inter 200 fall 1 rise 1"
         lines.append(f"server node{node.number} {node.address('gateway')} {check}")
-    file.write_text("\n".join([*lines, ""]))
+    file.write_text("\n".join([*lines, *more, ""]))
 
     def listens():
         with socket.socket() as probe:

@@ -42,9 +42,9 @@ def test_the_resumable_client_misses_nothing(url, tmp_path):
     command = ["node", "chat.mjs", url.replace(gateway, relay.address)]
     with connect(url, open_timeout=60) as ann, child(command, cwd=tmp_path) as bob:
         bob.stdin.write("hello\n")
-        assert ann.recv(timeout=60) == "hello"
+        assert (ann.recv(timeout=60), bob.stdout.readline()) == ("hello", "hello\n")
         # The relay swallows the next message, and breaks the socket.
         relay.cut()
         ann.send("meanwhile")
-        assert [bob.stdout.readline() for _ in range(2)] == ["hello\n", "meanwhile\n"]
+        assert bob.stdout.readline() == "meanwhile\n"
     relay.close()

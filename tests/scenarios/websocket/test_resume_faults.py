@@ -53,7 +53,8 @@ def test_the_python_client_resumes_after_a_crash(trio):
     grants = {"turnpike-allow-join": "'blue'", "turnpike-allow-send": "'blue'"}
     api = make(trio[0], {"$connect": mock(headers=grants), "me": ME})
     heard, ids = queue.Queue(), []
-    with balancer(trio, "first") as url:
+    # The client can give up after one failed handshake.
+    with balancer(trio, "first", "mode http", "retry-on all-retryable-errors") as url:
         # The client can miss the signal of a quick response, and then waits for its timeout.
         options = {"message_retry_total": 0, "ack_timeout": 15, "start_timeout": 20}
         client = WebPubSubClient(url(api).replace("http", "ws", 1), **options)
@@ -67,10 +68,10 @@ def test_the_python_client_resumes_after_a_crash(trio):
             assert heard.get(timeout=60) == "meanwhile"
             for _ in range(2):
                 client.send_event("message", {"action": "me"}, "json", ack_id=100)
-            client.send_to_group("blue", {"last": True}, "json")
             (identifier,) = ids
-            expected = [f'{{"me": "{identifier}"}}', {"last": True}]
-            assert [heard.get(timeout=60) for _ in expected] == expected
+            assert json.loads(heard.get(timeout=60)) == {"me": identifier}
+            client.send_to_group("blue", {"last": True}, "json")
+            assert heard.get(timeout=60) == {"last": True}
 
 
 @needs_clients
@@ -137,13 +138,14 @@ def test_a_node_that_is_cut_off_loses_the_connection_and_runs_nothing(network, c
         ConnectionId=old.id, Data=text
     )
     post(cut_off, b"before")
+    assert old.texts(1) == ["before"]
     with healed(network):
         network.isolate(cut_off, cluster)
         old.say({"type": "event", "ackId": 1, "data": {"action": "stale"}})
         post(third, b"during")
         new = Raw(second, api, old.ticket)
         assert new.request(1, data={"action": "fresh"}) is None
-    assert old.closed() == 1001 and [it.get("data") for it in old.early] == ["before"]
+    assert old.closed() == 1001 and old.early == []
     post(cut_off, b"after")
     assert new.texts(4) == ["before", "during", "fresh", "after"]
 
