@@ -38,7 +38,7 @@ pub(super) fn take(headers: &mut Headers) -> Groups {
     groups
 }
 
-/// Removes the grants from the headers of `$connect`, and adds those of the authorizer.
+/// Removes the grants from the headers of `$connect`, and adds the authorizer's grants.
 pub(super) fn take_grants(
     stage: &CompiledStage,
     connection: &Connection,

@@ -34,7 +34,7 @@ pub struct Connected {
     pub headers: Headers,
     /// The groups that it joins.
     pub groups: Vec<Box<str>>,
-    /// The groups that a resumable client may use by itself.
+    /// The groups that a resumable client may join or send to.
     pub(crate) grants: Grants,
 }
 

@@ -1,4 +1,4 @@
-//! What another node needs to continue a resumable connection.
+//! The data that another node needs to continue a resumable connection.
 
 use std::net::IpAddr;
 use std::rc::Rc;

@@ -38,7 +38,7 @@ const BUSY: AckError = ("InternalServerError", "The gateway is overloaded. Send 
 const INVALID_GROUP: AckError =
     ("BadRequest", "The group's name is not valid, or the connection is in too many groups");
 
-/// What the messages of one socket need.
+/// The context in which one socket's messages run.
 pub(in crate::websocket) struct Client {
     pub(in crate::websocket) execute: Rc<Execute>,
     pub(in crate::websocket) router: ConnectionRouter,

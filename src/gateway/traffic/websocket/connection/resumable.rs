@@ -34,7 +34,7 @@ const BACKLOG_TIMEOUT: Duration = Duration::from_secs(5);
 /// The close codes that come from a proxy that fails or restarts, and not from a client.
 const PROXY_FAILURES: RangeInclusive<u16> = 1011..=1014;
 
-/// What the resumable sockets of one thread share.
+/// The shared state of one thread's resumable sockets.
 pub(in crate::websocket) struct SocketContext {
     thread: Rc<ThreadContext>,
     timers: Rc<Timers<Addr<SocketActor>>>,

@@ -1,4 +1,4 @@
-//! What shards need from their node, and the messages that they exchange.
+//! The interface between shards and their node, and the messages that they exchange.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -112,7 +112,7 @@ pub(super) enum Response {
     Lost,
 }
 
-/// What the sockets of one process have to send.
+/// The messages and closures for the sockets of one process.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Updates {
     pub(super) ticket: u64,

@@ -156,7 +156,7 @@ impl Operation {
     }
 }
 
-/// What a successful operation returns.
+/// The result of a successful operation.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum Output {
     Done,

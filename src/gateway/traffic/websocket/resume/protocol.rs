@@ -68,7 +68,7 @@ pub(in crate::websocket) enum Incoming {
     },
 }
 
-/// What a client asks for.
+/// The operation that a client requests.
 #[derive(Debug, PartialEq)]
 pub(in crate::websocket) enum Action {
     Event(Message),

@@ -131,7 +131,7 @@ pub struct Opening {
     holdings: Holdings,
 }
 
-/// What the socket is for.
+/// The purpose of the socket.
 enum Start {
     Ordinary(Rc<ThreadContext>, Registry, Connected),
     Resumable(Rc<SocketContext>, Client),

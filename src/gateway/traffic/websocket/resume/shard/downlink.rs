@@ -16,7 +16,7 @@ use crate::websocket::resume::operation::{Closure, LinkId, Payload};
 /// The memory of a place in a mailbox, in bytes.
 const PLACE: usize = 32;
 
-/// What a socket has yet to send. It is a part of the connection's queue, which bounds it.
+/// A socket's unsent messages. They are part of the connection's queue, which bounds them.
 #[derive(Default)]
 pub(in crate::websocket::resume) struct Mailbox {
     /// Sequence numbers and messages, with this socket's share of their memory.

@@ -1,4 +1,4 @@
-//! What the owner has yet to send to each process that has sockets.
+//! The owner's pending updates for each process that has sockets.
 //!
 //! A feed holds positions in the queues, not messages. It is not replicated: after a lost response
 //! or a new owner, it starts again with all unacknowledged messages.

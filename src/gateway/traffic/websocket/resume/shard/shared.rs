@@ -24,7 +24,7 @@ const SUBMIT_WAIT: Duration = Duration::from_secs(1);
 /// Pause before a failed request is repeated.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// What all shards of a node share.
+/// The state that all shards of a node share.
 pub(in crate::websocket::resume) struct Node {
     pub(in crate::websocket::resume) host: Arc<dyn Host>,
     pub(super) limits: ShardLimits,
@@ -59,7 +59,7 @@ pub(in crate::websocket::resume) struct Shard {
     pub(super) ended: Notify,
 }
 
-/// What a node holds of a shard.
+/// A node's local state for a shard.
 #[derive(Default)]
 pub(super) struct Local {
     pub(super) replica: Option<Replica>,
@@ -67,7 +67,7 @@ pub(super) struct Local {
     pub(super) ownership: Option<Ownership>,
 }
 
-/// What only the owner has. None of it is replicated.
+/// The owner's additional state, which is not replicated.
 #[derive(Default)]
 pub(super) struct Ownership {
     pub(super) term: u64,

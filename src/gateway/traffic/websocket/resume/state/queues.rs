@@ -17,7 +17,7 @@ const PLACE: usize = 16;
 #[derive(Default, Serialize, Deserialize)]
 pub(in crate::websocket::resume) struct Queue {
     keys: VecDeque<u64>,
-    /// The sequence number before that of the first message.
+    /// The highest sequence number that the client has acknowledged.
     received: u64,
     bytes: usize,
 }
