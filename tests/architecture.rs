@@ -56,6 +56,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "turnpike_http",
         &[
             "server client websocket",
+            "http2",
             "reply event_loop client_stream certificates",
             "memory splice",
             "body headers presence uri usage",

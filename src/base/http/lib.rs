@@ -13,6 +13,7 @@ pub mod memory;
 pub mod certificates;
 pub mod client_stream;
 mod event_loop;
+mod http2;
 mod reply;
 
 mod body;

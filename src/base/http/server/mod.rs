@@ -13,8 +13,6 @@ mod timeouts;
 mod tunnel;
 mod workers;
 
-use std::rc::Rc;
-
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -38,6 +36,7 @@ pub use workers::{Opened, Worker, WorkerSetup, Workers};
 /// The HTTP server of one worker thread. It shares nothing with those of others.
 pub struct Server {
     timeouts: Timeouts,
+    clock: Clock,
     http1: http1::Server,
 }
 
@@ -45,7 +44,7 @@ impl Server {
     /// Creates a server. `clock` dates its responses. It needs a `LocalSet`.
     pub fn new(timeouts: Timeouts, clock: Clock) -> Self {
         outbox::start_sender();
-        Self { timeouts, http1: http1::Server::new(timeouts, clock) }
+        Self { timeouts, http1: http1::Server::new(timeouts, clock.clone()), clock }
     }
 
     /// Serves a connection until it ends or becomes a WebSocket connection.
@@ -68,7 +67,8 @@ impl Server {
                 self.http1.draining().await;
                 Box::pin(sleep_until(usable_until)).await;
             };
-            let serving = http2::serve(stream, client, Rc::new(service), self.timeouts, closing);
+            let serving =
+                http2::serve(stream, client, service, self.timeouts, self.clock.clone(), closing);
             return Box::pin(serving.map(|()| drop(charge)));
         }
         Box::pin(async move {

@@ -1,61 +1,53 @@
 //! Serves HTTP/2, which clients with TLS can choose.
 //!
 //! Requests reach the same services as those of HTTP/1.1, in the same form ([`exchange`]). Frames
-//! say where a request ends, and hyper refuses what they must not contain
+//! say where a request ends, and h2 refuses what they must not contain
 //! (RFC 9113, 8.2 and 8.3), a body that is not as long as its `content-length` among it.
 
 mod body;
-mod client_wait;
 mod coalesced;
 mod exchange;
 mod header_blocks;
 mod meter;
+mod request;
+mod response;
 mod running;
 #[cfg(test)]
 mod tests;
 
 use std::cell::Cell;
 use std::future::poll_fn;
+use std::pin::pin;
 use std::rc::Rc;
-use std::task::Poll;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use hyper::rt::Executor;
-use hyper::server::conn::http2::Builder;
-use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
+use h2::server::{Builder, Connection};
 use tokio::io::AsyncRead;
 
 use super::service::{Client, Service};
 use super::timeouts::Timeouts;
 use crate::event_loop::Transport;
+use crate::http2::{MAX_HEADERS, MAX_UNSENT, STREAM_WINDOW};
 use crate::memory::{Holder, Pace};
 use coalesced::Coalesced;
 use exchange::Exchange;
-use meter::Meter;
+use response::Piece;
 use running::Running;
+use turnpike_observe::clock::Clock;
 
 /// Maximum number of requests of a connection that are answered at the same time.
 const MAX_STREAMS: u32 = 128;
-/// Maximum size of a request's header fields, as HTTP/2 counts them: 32 bytes for each beside its
-/// text. Whatever is longer than an API allows, but not as long, gets the API's answer.
-const MAX_HEADERS: u32 = 64 * 1024;
-/// Maximum number of bytes of a request's body that a client sends before they are read. With
-/// less, 10 MB from another continent would take longer than a request may.
-const STREAM_WINDOW: u32 = 128 * 1024;
-/// The same for all requests of a connection together. Bodies that wait for slow backends leave
+/// The window for all requests of a connection together. Bodies that wait for slow backends leave
 /// room for the others.
 const CONNECTION_WINDOW: u32 = MAX_STREAMS * STREAM_WINDOW;
-/// Maximum number of bytes of a response that wait for the client beside those that its service
-/// holds.
-const MAX_UNSENT: usize = 32 * 1024;
 /// Maximum number of streams that a client resets before they are looked at. With more its
 /// connection is closed.
 const MAX_RESETS: usize = 100;
 /// Timeout for the end of a connection after its last response.
 const FAREWELL: Duration = Duration::from_secs(3);
-/// Number of a thread's requests that are not charged yet, at which its connections pause.
+/// Number of a thread's requests that wait for their tasks, at which its connections pause.
 const MAX_UNSTARTED: usize = 256;
 
 thread_local! {
@@ -68,54 +60,70 @@ thread_local! {
 pub(super) fn serve<'s, S>(
     stream: S,
     client: Client,
-    service: Rc<impl Service + 'static>,
+    service: impl Service + 'static,
     timeouts: Timeouts,
+    clock: Clock,
     stopping: impl Future<Output = ()> + 's,
 ) -> LocalBoxFuture<'s, ()>
 where
     S: AsyncRead + Transport,
 {
     Box::pin(async move {
-        let (running, meter) = (Rc::new(Running::default()), Meter::new(client.holder()));
-        let exchange = Rc::new(Exchange {
-            service,
-            running: Rc::clone(&running),
-            meter: Rc::clone(&meter),
-            client,
-            timeouts: timeouts.read,
-        });
-        let answer = service_fn(move |request| Rc::clone(&exchange).answer(request));
-        let (holder, stream) = (meter.holder, TokioIo::new(Coalesced::new(stream, meter)));
-        let mut connection = Box::pin(builder().serve_connection(stream, answer));
-        let serving = poll_fn(|task| {
-            if UNSTARTED.get() < MAX_UNSTARTED {
-                return connection.as_mut().poll(task);
+        let exchange = Rc::new(Exchange::new(service, client, timeouts.read, clock));
+        let running = &exchange.running;
+        let mut ending = pin!(async {
+            tokio::select! {
+                () = stopping => {}
+                () = running.is_unused(timeouts) => {}
+                () = gives_way(running, exchange.meter.holder) => {}
             }
-            task.waker().wake_by_ref();
-            Poll::Pending
         });
+        let stream = Coalesced::new(stream, Rc::clone(&exchange.meter));
+        let opened = tokio::select! {
+            biased;
+            opened = Box::pin(builder().handshake(stream)) => opened,
+            () = &mut ending => return,
+        };
+        let Ok(mut connection) = opened else { return };
         let has_ended = tokio::select! {
-            ended = serving => {
-                if let Err(error) = ended {
-                    tracing::debug!(%error, "an HTTP/2 connection was closed");
-                }
-                true
-            }
-            () = stopping => false,
-            () = running.is_unused(timeouts) => false,
-            () = gives_way(&running, holder) => false,
+            () = poll_fn(|task| poll_requests(&mut connection, &exchange, task)) => true,
+            () = ending => false,
         };
         if !has_ended {
-            connection.as_mut().graceful_shutdown();
+            connection.graceful_shutdown();
             tokio::select! {
-                _ = connection.as_mut() => {}
+                () = poll_fn(|task| poll_requests(&mut connection, &exchange, task)) => {}
                 () = running.is_idle(FAREWELL) => {}
             }
         }
         drop(connection);
-        // What a client has asked for is finished without it, too, and counted and logged.
+        // A client's requests are finished without it, too, and counted and logged.
         running.is_idle(Duration::ZERO).await;
     })
+}
+
+/// Drives a connection, and starts a task for each request. Ready when the connection has ended.
+fn poll_requests<S: AsyncRead + Transport>(
+    connection: &mut Connection<Coalesced<S>, Piece>,
+    exchange: &Rc<Exchange<impl Service + 'static>>,
+    task: &mut Context<'_>,
+) -> Poll<()> {
+    if UNSTARTED.get() >= MAX_UNSTARTED {
+        task.waker().wake_by_ref();
+        return Poll::Pending;
+    }
+    let log = |error: h2::Error| tracing::debug!(%error, "an HTTP/2 connection was closed");
+    while let Some(Ok((request, respond))) = ready!(connection.poll_accept(task).map_err(log)) {
+        let opened = exchange.open(request);
+        let exchange = Rc::clone(exchange);
+        UNSTARTED.set(UNSTARTED.get() + 1);
+        // Boxed, because a future is copied several times on its way into a task.
+        tokio::task::spawn_local(Box::pin(async move {
+            UNSTARTED.set(UNSTARTED.get() - 1);
+            exchange.answer(opened, respond).await;
+        }));
+    }
+    Poll::Ready(())
 }
 
 /// Waits until a connection without requests has to give way.
@@ -131,33 +139,14 @@ async fn gives_way(running: &Running, holder: Holder) {
     .await;
 }
 
-fn builder() -> Builder<ThisThread> {
-    let mut builder = Builder::new(ThisThread);
+fn builder() -> Builder {
+    let mut builder = Builder::new();
     builder
         .max_concurrent_streams(MAX_STREAMS)
         .max_header_list_size(MAX_HEADERS)
-        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
-        .max_send_buf_size(MAX_UNSENT)
+        .max_send_buffer_size(MAX_UNSENT)
         .max_pending_accept_reset_streams(MAX_RESETS);
     builder
-}
-
-/// Runs the tasks of a connection in its thread. Each answers a request.
-#[derive(Clone, Copy)]
-struct ThisThread;
-
-impl<F> Executor<F> for ThisThread
-where
-    F: Future<Output = ()> + 'static,
-{
-    fn execute(&self, task: F) {
-        // Boxed, because a future is copied several times on its way into a task.
-        let task = client_wait::limited(Box::pin(task));
-        UNSTARTED.set(UNSTARTED.get() + 1);
-        tokio::task::spawn_local(async {
-            UNSTARTED.set(UNSTARTED.get() - 1);
-            task.await;
-        });
-    }
 }

@@ -31,8 +31,9 @@ fn serve(stream: DuplexStream, service: Application) -> LocalBoxFuture<'static, 
     super::serve(
         stream,
         Client::default(),
-        Rc::new(service),
+        service,
         Timeouts { read, idle: IDLE },
+        Clock::system(),
         pending(),
     )
 }
@@ -273,7 +274,7 @@ async fn a_response_that_its_client_does_not_take_is_given_up() {
                 }
             };
             assert_eq!(received, expected);
-            let expected = if silence == 0 { client_wait::TIMEOUT.as_secs() } else { silence };
+            let expected = if silence == 0 { response::TIMEOUT.as_secs() } else { silence };
             assert_eq!(start.elapsed().as_secs(), expected);
         }
     });

@@ -1,0 +1,33 @@
+//! Converts header fields between our types and the types of `h2`.
+
+use http_for_h2::{HeaderMap, HeaderName, HeaderValue};
+
+use crate::{Headers, Known};
+
+/// Number of fields that a map has room for at first.
+const USUAL_FIELDS: usize = 12;
+
+/// Converts all fields that HTTP/2 allows (RFC 9113, 8.2.2), except for `omitted`.
+pub(crate) fn to_map(headers: &Headers, omitted: Option<Known>) -> HeaderMap {
+    use Known::{Connection, KeepAlive, ProxyConnection, Te, TransferEncoding, Upgrade};
+    use Known::{ExtendedRequestId, HttpRequestId, RequestId, TraceId};
+
+    let mut map = HeaderMap::with_capacity(USUAL_FIELDS);
+    for (name, value) in headers.iter() {
+        let skips_table = match name.known() {
+            Some(Connection | KeepAlive | ProxyConnection | Te | TransferEncoding | Upgrade) => {
+                continue;
+            }
+            known @ Some(_) if known == omitted => continue,
+            // In HPACK's table, unique values would displace the ones that are sent again.
+            Some(RequestId | ExtendedRequestId | HttpRequestId | TraceId) => true,
+            _ => false,
+        };
+        let name = HeaderName::from_bytes(name.as_bytes());
+        if let (Ok(name), Ok(mut value)) = (name, HeaderValue::from_bytes(value.as_bytes())) {
+            value.set_sensitive(skips_table);
+            map.append(name, value);
+        }
+    }
+    map
+}

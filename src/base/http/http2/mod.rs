@@ -1,0 +1,16 @@
+//! The parts of HTTP/2 that the server and the client share, on top of the `h2` crate.
+
+mod fields;
+mod outlet;
+
+pub(crate) use fields::to_map;
+pub(crate) use outlet::{MAX_PIECE, Outlet};
+
+/// Maximum size of a message's header fields. HTTP/2 counts 32 bytes for each, plus its text. A
+/// request that exceeds only an API's limit gets that API's response.
+pub(crate) const MAX_HEADERS: u32 = 64 * 1024;
+/// Maximum number of bytes of a body that a peer sends before they are read. With less, 10 MB from
+/// another continent would take longer than a request may.
+pub(crate) const STREAM_WINDOW: u32 = 128 * 1024;
+/// Number of a stream's unsent bytes at which `h2` takes no further piece.
+pub(crate) const MAX_UNSENT: usize = 32 * 1024;
