@@ -4,6 +4,7 @@
 mod destinations;
 mod general;
 pub mod http1;
+mod http2;
 mod origin;
 pub mod pool;
 mod proxy;

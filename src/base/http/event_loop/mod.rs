@@ -3,8 +3,10 @@
 
 pub(crate) mod outbox;
 mod read_buffer;
+mod task;
 mod timer;
 
 pub(crate) use outbox::{Batched, Transport, end_of_turn};
 pub(crate) use read_buffer::{HEAD_READ, ReadBuffer, body_read};
+pub(crate) use task::OwnedTask;
 pub(crate) use timer::LazyTimer;

@@ -214,6 +214,26 @@ impl<S: Transport> Batched<S> {
         look(&self.0.borrow().stream)
     }
 
+    /// Reads from the stream below, whether or not the last message could be sent.
+    pub(crate) fn read_with<T>(&mut self, read: impl FnOnce(&mut S) -> T) -> T {
+        read(&mut self.0.borrow_mut().stream)
+    }
+
+    /// Like a flush, but a message that waits for the end of the turn counts as sent.
+    pub(crate) fn poll_settled(&mut self, task: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let inner = &mut *self.0.borrow_mut();
+        match inner.state {
+            State::Sent | State::Queued => Poll::Ready(Ok(())),
+            State::Unsent | State::Failed(_) => inner.poll_send(task),
+        }
+    }
+
+    /// The memory of the message that the socket has not taken, in bytes.
+    pub(crate) fn blocked_bytes(&self) -> usize {
+        let inner = self.0.borrow();
+        if matches!(inner.state, State::Unsent) { inner.message.capacity() } else { 0 }
+    }
+
     /// Uses the socket, if it is plain and the last message is sent.
     pub(crate) fn with_plain<T>(&self, action: impl FnOnce(&TcpStream) -> T) -> Option<T> {
         self.0.borrow().stream.plain().filter(|_| self.has_sent()).map(action)

@@ -2,7 +2,7 @@
 
 use http_for_h2::{HeaderMap, HeaderName, HeaderValue};
 
-use crate::{Headers, Known};
+use crate::{FieldValue, Headers, Known, Name};
 
 /// Number of fields that a map has room for at first.
 const USUAL_FIELDS: usize = 12;
@@ -21,6 +21,8 @@ pub(crate) fn to_map(headers: &Headers, omitted: Option<Known>) -> HeaderMap {
             known @ Some(_) if known == omitted => continue,
             // In HPACK's table, unique values would displace the ones that are sent again.
             Some(RequestId | ExtendedRequestId | HttpRequestId | TraceId) => true,
+            // Callers share a backend's table, and could probe it (RFC 7541, 7.1).
+            Some(Known::ApiKey) => true,
             _ => false,
         };
         let name = HeaderName::from_bytes(name.as_bytes());
@@ -30,4 +32,13 @@ pub(crate) fn to_map(headers: &Headers, omitted: Option<Known>) -> HeaderMap {
         }
     }
     map
+}
+
+/// Converts the fields of a response. Returns `None` if HTTP/1.1 could not carry one of them.
+pub(crate) fn from_map(map: &HeaderMap) -> Option<Headers> {
+    let mut headers = Headers::default();
+    for (name, value) in map {
+        headers.append(Name::given(name.as_ref()).ok()?, FieldValue::new(value)?);
+    }
+    Some(headers)
 }

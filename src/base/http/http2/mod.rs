@@ -1,9 +1,11 @@
 //! The parts of HTTP/2 that the server and the client share, on top of the `h2` crate.
 
 mod fields;
+mod inbox;
 mod outlet;
 
-pub(crate) use fields::to_map;
+pub(crate) use fields::{from_map, to_map};
+pub(crate) use inbox::{Arrived, Inbox};
 pub(crate) use outlet::{MAX_PIECE, Outlet};
 
 /// Maximum size of a message's header fields. HTTP/2 counts 32 bytes for each, plus its text. A

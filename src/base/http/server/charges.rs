@@ -19,12 +19,14 @@ pub(super) const ALLOWANCE: usize = 8 << 10;
 pub(super) const IN_TRANSIT: usize = 256 << 10;
 /// The encrypted bytes that wait for a client that does not read.
 pub(super) const ENCRYPTED: usize = 64 << 10;
+/// The bytes of an HTTP/2 connection.
+pub(super) const HTTP2: usize = 64 << 10;
 
 /// The bytes of a connection, with the allowance of one request.
 pub(super) fn connection(stream: &ClientStream) -> usize {
     match stream {
         ClientStream::Plain(_) => 12 << 10,
-        ClientStream::Tls(_) if stream.speaks_http2() => 64 << 10,
+        ClientStream::Tls(_) if stream.speaks_http2() => HTTP2,
         ClientStream::Tls(_) => 28 << 10,
     }
 }

@@ -60,23 +60,36 @@ impl Server {
             // Without room, it is closed at once.
             memory::take(client.holder(), charges::connection(&stream))
         });
-        let Some(charge) = charge else { return Box::pin(async {}) };
+        let Some(mut charge) = charge else { return Box::pin(async {}) };
         if stream.speaks_http2() {
-            let usable_until = Instant::now() + FIRST_REQUEST;
-            let closing = async move {
-                self.http1.draining().await;
-                Box::pin(sleep_until(usable_until)).await;
-            };
-            let serving =
-                http2::serve(stream, client, service, self.timeouts, self.clock.clone(), closing);
-            return Box::pin(serving.map(|()| drop(charge)));
+            return self.serve_http2((stream, Vec::new()), client, service, charge);
         }
         Box::pin(async move {
-            let _charge = charge;
-            if let Some(upgrade) = self.http1.serve(stream, &client, &service).await {
-                (upgrade.opening)(upgrade.stream, upgrade.unread);
+            let Some(upgrade) = self.http1.serve(stream, &client, &service).await else { return };
+            let http1::Upgrade { opening, stream, unread } = upgrade;
+            if let Some(opening) = opening {
+                opening(stream, unread);
+            } else if charge.set(charges::HTTP2) {
+                self.serve_http2((stream, unread), client, service, charge).await;
             }
         })
+    }
+
+    fn serve_http2(
+        &self,
+        stream: (ClientStream, Vec<u8>),
+        client: Client,
+        service: impl Service + 'static,
+        charge: memory::Charge,
+    ) -> LocalBoxFuture<'_, ()> {
+        let usable_until = Instant::now() + FIRST_REQUEST;
+        let closing = async move {
+            self.http1.draining().await;
+            Box::pin(sleep_until(usable_until)).await;
+        };
+        let serving =
+            http2::serve(stream, client, service, self.timeouts, self.clock.clone(), closing);
+        Box::pin(serving.map(|()| drop(charge)))
     }
 
     /// While the server drains, it tells clients to reconnect: by `Connection: close` on each

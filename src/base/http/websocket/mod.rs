@@ -1,5 +1,5 @@
 //! The WebSocket protocol (RFC 6455) without I/O: an incremental parser for what clients send, and
-//! an encoder for what they are sent.
+//! an encoder for what they are sent. Only [`tunnel`] uses sockets.
 //!
 //! The frame layer is our own, because actix-http's `ws::Parser` needs a complete frame in a buffer
 //! of the connection before it reports anything. Invalid UTF-8 is then found at the end of a frame
@@ -15,6 +15,7 @@ mod header;
 mod message;
 mod reader;
 mod status;
+pub mod tunnel;
 mod writer;
 
 pub use close::Close;

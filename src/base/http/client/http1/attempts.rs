@@ -19,6 +19,7 @@ use http::Method;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::connection::{CONNECT_TIMEOUT, Connection};
+use super::extension::Protocol;
 use super::lane::{Lane, Lease, Slot};
 use super::response::{self, Terms};
 use super::waiting::Waiting;
@@ -33,6 +34,8 @@ const MAX_CONNECTS: usize = 8;
 const CONNECT_DELAY: Duration = Duration::from_millis(250);
 /// The same once it has accepted, for the TLS handshake.
 const HANDSHAKE_DELAY: Duration = Duration::from_secs(1);
+/// The head start of a sticky caller's target. It allows for one lost packet.
+const STICKY_DELAY: Duration = Duration::from_millis(1500);
 /// Time without an acknowledged packet after which the machine of a target counts as dead.
 const DEAD_AFTER: Duration = Duration::from_secs(3);
 /// Maximum length of a body that the other kernel accepts even if its program does not read.
@@ -84,6 +87,11 @@ impl Progress {
         self.rare().body.set(Some(body));
     }
 
+    #[inline]
+    pub(super) fn take_body(&self) -> Option<Body> {
+        self.rare.get()?.body.take()
+    }
+
     fn rare(&self) -> &Rare {
         self.rare.get_or_init(Box::default)
     }
@@ -97,6 +105,9 @@ impl Progress {
 impl Attempts<'_> {
     /// Makes attempts one after the other. `side` is 1 for those that run beside a silent one.
     pub(super) async fn run(&self, side: usize) -> Result<Answer, Error> {
+        if let Some(extension) = self.exchange.extension.as_deref().filter(|it| it.is_http2()) {
+            return Box::pin(self.run_multiplexed(side, extension)).await;
+        }
         let mut chosen = if side == 0 { self.choose(self.started, &[]) } else { None };
         let is_repeatable = is_repeatable(self.call) && self.lane.rules.get().retries > 0;
         loop {
@@ -109,10 +120,18 @@ impl Attempts<'_> {
                 (Some(slot), Some(connection)) => {
                     (Lease::new(slot, self.exchange.is_copy), connection)
                 }
-                (chosen, _) => Box::pin(self.connect(chosen, side)).await?,
+                (chosen, _) => Box::pin(self.connect(chosen, side, async |it| Ok(it))).await?,
             };
             self.wait_for(&lease.slot, side);
-            connection.start(self.call, self.progress.rare.get().and_then(|rare| rare.body.take()));
+            connection.start(self.call, self.progress.take_body());
+            if self
+                .exchange
+                .extension
+                .as_ref()
+                .is_some_and(|it| matches!(it.protocol, Protocol::WebSocket(_)))
+            {
+                connection.expect_switch();
+            }
             if !is_repeatable {
                 // The server could close the connection between its check and the end of a long turn.
                 connection.hurry();
@@ -129,21 +148,37 @@ impl Attempts<'_> {
     }
 
     #[inline]
-    fn choose(&self, now: Instant, tried: &[Rc<Slot>]) -> Option<Rc<Slot>> {
-        if self.exchange.is_copy {
+    pub(super) fn choose(&self, now: Instant, tried: &[Rc<Slot>]) -> Option<Rc<Slot>> {
+        if let Some(slot) = self.preferred(now, tried) {
+            Some(slot)
+        } else if self.exchange.is_copy {
             self.lane.choose_for_copy(tried)
         } else {
             self.lane.choose(now, tried)
         }
     }
 
+    pub(super) fn untried(&self) -> Option<Rc<Slot>> {
+        self.choose(Instant::now(), &self.progress.rare().tried.borrow())
+    }
+
     #[inline]
-    fn wait_for(&self, slot: &Rc<Slot>, side: usize) {
+    fn preferred(&self, now: Instant, tried: &[Rc<Slot>]) -> Option<Rc<Slot>> {
+        self.lane.preferred(self.exchange.extension.as_ref()?.affinity.as_ref()?, now, tried)
+    }
+
+    /// Whether a target has the session of a sticky caller, so that only its loss is a reason to move.
+    pub(super) fn is_preferred(&self, slot: &Rc<Slot>) -> bool {
+        self.preferred(Instant::now(), &[]).is_some_and(|it| Rc::ptr_eq(&it, slot))
+    }
+
+    #[inline]
+    pub(super) fn wait_for(&self, slot: &Rc<Slot>, side: usize) {
         self.progress.awaited(side).set(Some((Rc::clone(slot), slot.target.latest_response())));
     }
 
     /// Records a failed exchange, and decides whether the request is sent again.
-    async fn goes_on_after(&self, error: &Error, is_reused: bool, side: usize) -> bool {
+    pub(super) async fn goes_on_after(&self, error: &Error, is_reused: bool, side: usize) -> bool {
         let Some((slot, _)) = self.progress.awaited(side).take() else { return false };
         if matches!(error, Error::RequestBody(_)) {
             return false;
@@ -158,7 +193,8 @@ impl Attempts<'_> {
         if is_dead {
             slot.idle.clear();
         }
-        let has_other = self.has_other_than(&slot);
+        let stays = is_reused && !is_dead && self.is_preferred(&slot);
+        let has_other = !stays && self.has_other_than(&slot);
         if has_other {
             self.progress.rare().last_resort.set(is_reused.then(|| Rc::clone(&slot)));
             self.progress.rare().tried.borrow_mut().push(Rc::clone(&slot));
@@ -186,7 +222,7 @@ impl Attempts<'_> {
         self.client.open(way, self.call, || {}).await.is_ok()
     }
 
-    fn has_other_than(&self, slot: &Rc<Slot>) -> bool {
+    pub(super) fn has_other_than(&self, slot: &Rc<Slot>) -> bool {
         self.lane.has_other_than(slot, &self.progress.rare().tried.borrow())
     }
 
@@ -207,14 +243,16 @@ impl Attempts<'_> {
     }
 
     /// Opens a connection to `first`, or to whichever of the next targets accepts one first.
-    async fn connect(
+    /// `finish` runs the handshake of the protocol.
+    pub(super) async fn connect<T>(
         &self,
         mut first: Option<Rc<Slot>>,
         side: usize,
-    ) -> Result<(Lease, Box<Connection>), Error> {
+        finish: impl AsyncFn(Box<Connection>) -> Result<T, Error>,
+    ) -> Result<(Lease, T), Error> {
         let tried = &self.progress.rare().tried;
-        let untried = || self.choose(Instant::now(), &tried.borrow());
-        let next = || untried().or_else(|| self.progress.rare().last_resort.take());
+
+        let next = || self.untried().or_else(|| self.progress.rare().last_resort.take());
         let mut error = Error::NoTarget(self.lane.pool.name.clone());
         first = first.or_else(next);
         if first.is_none() && timeout(CONNECT_TIMEOUT, self.lane.pool.resolve()).await != Ok(false)
@@ -233,7 +271,7 @@ impl Attempts<'_> {
                     tried.borrow_mut().push(Rc::clone(&slot));
                     pending.push(Rc::clone(&slot));
                     self.wait_for(&pending[0], side);
-                    opening.push(self.open(slot, &next_at));
+                    opening.push(self.open(slot, &next_at, &finish));
                 }
             }
             let (lease, result) = tokio::select! {
@@ -272,16 +310,21 @@ impl Attempts<'_> {
         Error::UnknownHost(origin.host.clone())
     }
 
-    async fn open(
+    async fn open<T>(
         &self,
         slot: Rc<Slot>,
         next_at: &Cell<Instant>,
-    ) -> (Lease, Result<Box<Connection>, Error>) {
+        finish: &impl AsyncFn(Box<Connection>) -> Result<T, Error>,
+    ) -> (Lease, Result<T, Error>) {
+        if self.is_preferred(&slot) {
+            next_at.set(Instant::now() + STICKY_DELAY.min(self.call.timeout / 4));
+        }
         let lease = Lease::new(slot, self.exchange.is_copy);
         let delay = HANDSHAKE_DELAY.min(self.call.timeout / 4);
         let accepted = || next_at.set(Instant::now() + delay);
         let way = (lease.slot.target.address, self.lane.tunnel.as_ref());
-        let result = self.client.open(way, self.call, accepted).await;
+        let result =
+            async { finish(self.client.open(way, self.call, accepted).await?).await }.await;
         (lease, result)
     }
 
@@ -385,7 +428,11 @@ impl Attempts<'_> {
     fn hedges(&self, slot: Rc<Slot>, silence: Duration) -> bool {
         let is_due = self.lane.rules.get().hedge_after.is_some_and(|limit| silence >= limit);
         let is_hedged = &self.progress.rare().is_hedged;
-        let hedges = is_due && !is_hedged.get() && self.is_safe() && self.resend();
+        let hedges = is_due
+            && !is_hedged.get()
+            && !self.is_preferred(&slot)
+            && self.is_safe()
+            && self.resend();
         if hedges {
             is_hedged.set(true);
             self.progress.rare().tried.borrow_mut().push(slot);

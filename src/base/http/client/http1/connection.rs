@@ -29,6 +29,10 @@ use crate::splice::{Link, Sink};
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval at which the kernel probes the machine of a target that is slow to respond.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// Time without a packet after which the kernel probes a connection that stays open.
+const LONG_PROBE_INTERVAL: Duration = Duration::from_secs(10);
+/// Time without an acknowledged packet after which an HTTP/2 connection fails.
+const MAX_SILENCE: Duration = Duration::from_secs(30);
 /// Maximum length of a request body that is copied behind its head, in bytes: one buffer costs the
 /// kernel less than two.
 pub(super) const MAX_COPIED: usize = 4 * 1024;
@@ -42,16 +46,18 @@ pub(super) struct Connection {
     in_step: bool,
     /// Whether the kernel probes the other machine.
     is_probing: bool,
+    /// Whether the request is a WebSocket handshake.
+    is_handshake: bool,
     /// The rest of the request, which is sent whenever the response is read.
     upload: Option<Box<Upload>>,
 }
 
 /// A plain socket, or a socket with TLS.
 #[cfg(not(test))]
-type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+pub(super) type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 /// In tests, a stream may also consist of bytes in memory.
 #[cfg(test)]
-type Stream = Either<TcpStream, Either<Box<TlsStream<TcpStream>>, super::fuzz::Pieces>>;
+pub(super) type Stream = Either<TcpStream, Either<Box<TlsStream<TcpStream>>, super::fuzz::Pieces>>;
 
 impl Connection {
     /// A connection that reads from memory.
@@ -68,6 +74,7 @@ impl Connection {
             buffer: ReadBuffer::default(),
             in_step: true,
             is_probing: false,
+            is_handshake: false,
             upload: None,
         })
     }
@@ -180,13 +187,13 @@ impl Connection {
         poll_fn(|task| self.stream.poll_answer(task)).await;
         loop {
             let mut before = self.buffer.len();
-            while let Some(head) = wire::read_head(&mut self.buffer)? {
+            while let Some(head) = self.take_head()? {
                 // The limit also applies to a head that arrived in one read.
                 if before - self.buffer.len() > MAX_HEAD {
                     return Err(too_long());
                 }
                 before = self.buffer.len();
-                if !head.status.is_informational() {
+                if !head.status.is_informational() || head.status.as_u16() == 101 {
                     if self.is_probing {
                         self.probe(None);
                     }
@@ -206,6 +213,41 @@ impl Connection {
                 return Err(Error::Network(io::ErrorKind::UnexpectedEof.into()));
             }
         }
+    }
+
+    #[inline(always)]
+    fn take_head(&mut self) -> Result<Option<wire::Head>, Error> {
+        if self.is_handshake {
+            wire::read_any_head(&mut self.buffer, true)
+        } else {
+            wire::read_head(&mut self.buffer)
+        }
+    }
+
+    /// Notes that the request is a WebSocket handshake. Whatever the status, the server may have
+    /// stopped reading HTTP, so the connection is not reused.
+    pub(super) fn expect_switch(&mut self) {
+        self.is_handshake = true;
+        self.in_step = false;
+    }
+
+    /// Has the connection fail if the other machine stops acknowledging packets. HTTP/2's pings are
+    /// no option, because gRPC servers close the connections of clients that send them often.
+    pub(super) fn limit_silence(&self) {
+        let set =
+            |socket: &TcpStream| SockRef::from(socket).set_tcp_user_timeout(Some(MAX_SILENCE));
+        // Without the option, calls still end at their timeouts.
+        let _ = self.stream.inspect(|stream| socket(stream).map(set));
+    }
+
+    /// Returns the stream and its unused bytes, for a protocol whose connections stay open.
+    pub(super) fn into_parts(self) -> (Batched<Stream>, ReadBuffer) {
+        let probes =
+            TcpKeepalive::new().with_time(LONG_PROBE_INTERVAL).with_interval(LONG_PROBE_INTERVAL);
+        let set = |socket: &TcpStream| SockRef::from(socket).set_tcp_keepalive(&probes);
+        // Without the option, the idle limits still apply.
+        let _ = self.stream.inspect(|stream| socket(stream).map(set));
+        (self.stream, self.buffer)
     }
 
     /// Starts or stops the kernel's probes. They tell a dead machine from a slow program, whose

@@ -15,7 +15,10 @@ use tokio::time::Instant;
 use super::idle::IdleConnections;
 use super::{Call, EndpointTls, Origin};
 use crate::client::Tunnel;
-use crate::client::pool::{Algorithm, Failure, Pool, Pools, Rank, RequestKind, Rules, Target};
+use crate::client::http2::Channels;
+use crate::client::pool::{
+    Affinity, Algorithm, Failure, Pool, Pools, Rank, RequestKind, Rules, Target,
+};
 
 /// Retries that each request adds to the budget.
 const RETRY_SHARE: f64 = 0.2;
@@ -101,6 +104,7 @@ pub(super) struct Slot {
     pool: Arc<Pool>,
     pub(super) target: Arc<Target>,
     pub(super) idle: IdleConnections,
+    pub(super) channels: Channels,
 }
 
 /// An attempt that counts as in flight until this is dropped.
@@ -160,7 +164,12 @@ impl Lanes {
         let now = Instant::now();
         self.all.borrow_mut().retain(|_, lane| {
             lane.update();
-            let open = lane.slots.borrow().iter().filter(|slot| slot.idle.sweep(now)).count();
+            let open = lane
+                .slots
+                .borrow()
+                .iter()
+                .filter(|slot| slot.idle.sweep(now) | slot.channels.sweep(now))
+                .count();
             let was_used = lane.swept.replace(lane.requests.get()) != lane.requests.get();
             open > 0 || was_used || Rc::strong_count(lane) > 1
         });
@@ -182,6 +191,21 @@ impl Lane {
             return Some(Rc::clone(slot));
         }
         self.compare(&slots, next, now, tried)
+    }
+
+    /// The target that a caller sticks to, unless it is out of service or was `tried`.
+    #[cold]
+    pub(super) fn preferred(
+        &self,
+        affinity: &Affinity,
+        now: Instant,
+        tried: &[Rc<Slot>],
+    ) -> Option<Rc<Slot>> {
+        self.update();
+        let slots = self.slots.borrow();
+        let untried = slots.iter().filter(|it| !tried.iter().any(|known| Rc::ptr_eq(known, it)));
+        let scored = untried.filter_map(|slot| Some((affinity.score(&slot.target, now)?, slot)));
+        scored.max_by_key(|(score, _)| *score).map(|(_, slot)| Rc::clone(slot))
     }
 
     /// Chooses the target for a mirrored request. It takes no turn, because callers would otherwise
@@ -268,7 +292,12 @@ impl Lane {
         let slot = |target: Arc<Target>| {
             known.remove(&Arc::as_ptr(&target)).unwrap_or_else(|| {
                 let idle = IdleConnections::new(self.idle_timeout);
-                Rc::new(Slot { pool: Arc::clone(&self.pool), target, idle })
+                Rc::new(Slot {
+                    pool: Arc::clone(&self.pool),
+                    target,
+                    idle,
+                    channels: Channels::new(self.idle_timeout),
+                })
             })
         };
         // Workers and nodes must not all start with the same target.

@@ -2,16 +2,20 @@
 //! [pools](super::pool), reuses connections, and takes no lock while all goes well.
 //!
 //! It is our own because the way to the backend is where a gateway's processor time goes (see
-//! `docs/internals/performance.md`).
+//! `docs/internals/performance.md`). An [`Extension`] selects HTTP/2, gRPC or a WebSocket handshake.
 
 mod attempts;
 mod body;
 mod connection;
+mod extension;
 #[cfg(test)]
 mod fuzz;
 mod idle;
 mod lane;
+mod multiplexed;
+mod multiplexed_response;
 mod response;
+mod switched;
 mod upload;
 mod waiting;
 mod wire;
@@ -41,7 +45,9 @@ use lane::Lanes;
 use turnpike_observe::per_thread::Local;
 use waiting::Waiting;
 
+pub use extension::{Extension, Protocol};
 pub use response::is_event_stream;
+pub use switched::Switched;
 
 /// Maximum number of timers that are kept for later calls.
 const MAX_TIMERS: usize = 256;
@@ -73,7 +79,7 @@ pub struct Call {
     pub target: String,
     /// Header fields, without those of the framing.
     pub headers: Headers,
-    /// The body. A stream must have a length.
+    /// The body. A stream must have a length, except in HTTP/2.
     pub body: Body,
     /// Timeout for all attempts until the response's head, without the time that is spent waiting
     /// for the request's body. For the response's body see [`Exchange::is_buffered`].
@@ -107,6 +113,8 @@ pub struct Exchange {
     pub attempts: Option<RefCell<Vec<(SocketAddr, String)>>>,
     /// Whether the call is a mirrored request, which must not affect how callers are served.
     pub is_copy: bool,
+    /// Set for other protocols than HTTP/1.1, and for sticky callers.
+    pub extension: Option<Box<Extension>>,
     /// Set for a slow call that can be sent again: the time without any packet after which its
     /// target's machine counts as dead.
     dead_after: Cell<Option<Duration>>,
@@ -136,7 +144,8 @@ impl Exchange {
     fn take_body(&mut self, call: &mut Call) -> Option<Body> {
         match &mut call.body {
             Body::Stream { length, bytes } => {
-                let (waiting, bytes) = Waiting::watch(bytes);
+                let is_grpc = self.extension.as_ref().is_some_and(|it| it.grpc().is_some());
+                let (waiting, bytes) = Waiting::watch(bytes, is_grpc);
                 self.waiting = Some(waiting);
                 Some(Body::Stream { length: *length, bytes })
             }
@@ -299,7 +308,7 @@ impl Client {
         exchange: &mut Exchange,
         started: Instant,
     ) -> Result<Answer, Error> {
-        if !is_repeatable(call) {
+        if !is_repeatable(call) && !exchange.extension.as_ref().is_some_and(|it| it.is_http2()) {
             // Such a request is sent right after the check of its connection. Waiting first still
             // sends it together with the other requests of this turn. No wait may follow before its
             // attempt starts, or all of them would see the same number in flight.

@@ -1,18 +1,19 @@
 //! Receives a response: its head, then its body whole or as a stream, and tells the pool how it
 //! went.
 
-use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, StreamExt, try_unfold};
 use http::StatusCode;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::body::{Framing, Reading};
 use super::connection::Connection;
+use super::extension::Protocol;
 use super::lane::Lease;
-use super::waiting::Waiting;
+use super::switched::Switched;
+use super::waiting::{Patience, Waiting};
 use super::wire::Head;
 use super::{Answer, Call, Error, Exchange};
 use crate::client::pool::RequestKind;
@@ -28,6 +29,17 @@ pub(super) struct Terms<'a> {
     pub(super) call: &'a Call,
     pub(super) exchange: &'a Exchange,
     pub(super) started: Instant,
+}
+
+impl Terms<'_> {
+    /// The time that is left for the body of a response with these fields.
+    pub(super) fn patience(&self, headers: &Headers) -> Patience {
+        let is_whole = self.exchange.is_buffered && !is_event_stream(headers);
+        let waiting = self.exchange.waiting.clone();
+        let spent = self.started.elapsed().saturating_sub(Waiting::of(&waiting));
+        let time = self.call.timeout.saturating_sub(if is_whole { spent } else { Duration::ZERO });
+        Patience { time, is_whole, waiting }
+    }
 }
 
 /// The state that is needed to complete a response.
@@ -65,6 +77,14 @@ pub(super) async fn receive(
     terms.exchange.note(target.address, || format!("status {}", head.status.as_u16()));
     let announced = head.idle_timeout();
     let Head { status, headers, keep_alive } = head;
+    if let Some(extension) = &terms.exchange.extension {
+        extension.responder.set(Some(target.address));
+        if let (Protocol::WebSocket(accept), 101) = (&extension.protocol, status.as_u16()) {
+            extension.switched.set(Some(Switched::new(connection, &lease, &headers, accept)?));
+            lease.report(true, || terms.call.kind());
+            return Ok(Answer { status, headers, body: Body::Empty });
+        }
+    }
     let ending = Ending { lease, status, keep_alive, announced };
     let body = match framing {
         Framing::None => Body::Empty,
@@ -92,7 +112,7 @@ async fn long_body(
     framing: Framing,
     mut ending: Ending,
     headers: &Headers,
-    Terms { call, exchange, started }: Terms<'_>,
+    terms @ Terms { call, exchange, .. }: Terms<'_>,
 ) -> Result<Body, Error> {
     // The body may wait for a slow reader.
     connection.buffer.release();
@@ -107,11 +127,8 @@ async fn long_body(
         };
         start.extend_from_slice(&piece);
     }
-    let waiting = exchange.waiting.clone();
-    let spent = started.elapsed().saturating_sub(Waiting::of(&waiting));
-    let time = if is_whole { call.timeout.saturating_sub(spent) } else { call.timeout };
     let link = reading.link.clone();
-    let rest = Rest { reading, ending, kind: call.kind(), time, is_whole, waiting };
+    let rest = Rest { reading, ending, kind: call.kind(), patience: terms.patience(headers) };
     let rest = try_unfold(Some(rest), |rest| async {
         let Some(rest) = rest else { return Ok(None) };
         rest.next().await
@@ -127,29 +144,14 @@ struct Rest {
     reading: Reading,
     ending: Ending,
     kind: RequestKind,
-    /// The time that the endpoint has for the next piece.
-    time: Duration,
-    /// Whether `time` is for all pieces together. The time that their reader takes does not count.
-    is_whole: bool,
-    waiting: Option<Rc<Waiting>>,
+    patience: Patience,
 }
 
 impl Rest {
     /// The next piece, and what is left behind it.
     async fn next(mut self) -> Result<Option<(Bytes, Option<Self>)>, BodyError> {
-        let (began, waited) = (Instant::now(), Waiting::of(&self.waiting));
-        let for_caller = || Waiting::of(&self.waiting).saturating_sub(waited);
-        let left = || self.time.saturating_sub(began.elapsed().saturating_sub(for_caller()));
-        let result = loop {
-            match timeout(left(), self.reading.next()).await {
-                Ok(result) => break result,
-                Err(_) if left().is_zero() => break Err(Error::Timeout(self.time)),
-                Err(_) => {}
-            }
-        };
-        if self.is_whole {
-            self.time = left();
-        }
+        let result = self.patience.wait(self.reading.next()).await;
+        let result = result.unwrap_or(Err(Error::Timeout(self.patience.time)));
         match result {
             Ok(Some(piece)) if !self.reading.is_at_end() => Ok(Some((piece, Some(self)))),
             // A reader that knows the length may not ask again after the last piece.

@@ -2,14 +2,14 @@
 //! does not count towards the endpoint's timeout.
 
 use std::cell::Cell;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Stream, stream};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use crate::{BodyError, ByteStream, observe_lengths};
 
@@ -22,11 +22,16 @@ pub(super) struct Waiting {
 }
 
 impl Waiting {
-    /// Takes a body, and returns it with what measures it.
-    pub(super) fn watch(bytes: &mut ByteStream) -> (Rc<Self>, ByteStream) {
+    /// Takes a body, and returns it with what measures it. If `is_open_ended`, all time up to its
+    /// latest piece counts, so the endpoint has its timeout anew for each piece.
+    pub(super) fn watch(bytes: &mut ByteStream, is_open_ended: bool) -> (Rc<Self>, ByteStream) {
         let waiting = Rc::new(Self::default());
+        let began = is_open_ended.then(Instant::now);
         let bytes = std::mem::replace(bytes, Box::pin(stream::empty()));
-        (Rc::clone(&waiting), observe_lengths(bytes, |bytes| Box::pin(Watched { bytes, waiting })))
+        (
+            Rc::clone(&waiting),
+            observe_lengths(bytes, |bytes| Box::pin(Watched { bytes, waiting, began })),
+        )
     }
 
     /// The time so far, which is none for a call without a streamed body.
@@ -44,9 +49,40 @@ impl Waiting {
     }
 }
 
+/// The time that an endpoint has for the body of its response.
+pub(super) struct Patience {
+    /// The time for the next piece.
+    pub(super) time: Duration,
+    /// Whether `time` is for all pieces together. The time that their reader takes does not count.
+    pub(super) is_whole: bool,
+    pub(super) waiting: Option<Rc<Waiting>>,
+}
+
+impl Patience {
+    /// Waits for the next piece. Returns `None` if the time runs out.
+    pub(super) async fn wait<T>(&mut self, next: impl Future<Output = T>) -> Option<T> {
+        let (began, waited) = (Instant::now(), Waiting::of(&self.waiting));
+        let for_caller = || Waiting::of(&self.waiting).saturating_sub(waited);
+        let left = || self.time.saturating_sub(began.elapsed().saturating_sub(for_caller()));
+        let mut next = pin!(next);
+        let piece = loop {
+            match timeout(left(), &mut next).await {
+                Ok(piece) => break piece,
+                Err(_) if left().is_zero() => return None,
+                Err(_) => {}
+            }
+        };
+        if self.is_whole {
+            self.time = left();
+        }
+        Some(piece)
+    }
+}
+
 struct Watched {
     bytes: ByteStream,
     waiting: Rc<Waiting>,
+    began: Option<Instant>,
 }
 
 impl Drop for Watched {
@@ -64,6 +100,10 @@ impl Stream for Watched {
         let polled = self.bytes.as_mut().poll_next(context);
         match (&polled, self.waiting.since.get()) {
             (Poll::Pending, None) => self.waiting.since.set(Some(Instant::now())),
+            (Poll::Ready(_), _) if let Some(began) = self.began => {
+                self.waiting.before.set(began.elapsed());
+                self.waiting.since.set(None);
+            }
             (Poll::Ready(_), Some(_)) => {
                 self.waiting.before.set(self.waiting.so_far());
                 self.waiting.since.set(None);

@@ -85,10 +85,14 @@ pub(super) fn read_head(buffer: &mut BytesMut) -> Result<Option<Head>, Error> {
         buffer.advance(USUAL_STATUS.len() + length);
         return Ok(Some(head));
     }
-    read_any_head(buffer)
+    read_any_head(buffer, false)
 }
 
-fn read_any_head(buffer: &mut BytesMut) -> Result<Option<Head>, Error> {
+/// Like [`read_head`]. The response to a handshake may switch protocols.
+pub(super) fn read_any_head(
+    buffer: &mut BytesMut,
+    is_handshake: bool,
+) -> Result<Option<Head>, Error> {
     let mut fields = [const { MaybeUninit::uninit() }; MAX_FIELDS];
     let mut parsed = httparse::Response::new(&mut []);
     let parser = httparse::ParserConfig::default();
@@ -102,8 +106,8 @@ fn read_any_head(buffer: &mut BytesMut) -> Result<Option<Head>, Error> {
     };
     let status = parsed.code.and_then(|code| StatusCode::from_u16(code).ok());
     let status = status.ok_or(Error::Malformed("invalid status code"))?;
-    // No call asks for another protocol, and what follows would be none of HTTP (RFC 9110, 15.2.2).
-    if status == StatusCode::SWITCHING_PROTOCOLS {
+    // The bytes after it would not be HTTP (RFC 9110, 15.2.2).
+    if status == StatusCode::SWITCHING_PROTOCOLS && !is_handshake {
         return Err(Error::Malformed("unexpected 101 Switching Protocols"));
     }
     let headers = Headers::parsed(parsed.headers, buffer);
@@ -134,12 +138,14 @@ mod tests {
             [0, USUAL_FIELDS, USUAL_FIELDS + 1, MAX_FIELDS + 1].map(|it| "A: b\r\n".repeat(it));
         let odd = ["A:b\n", " A: b\r\n", "A : b\r\n", "A: b", "Connection: Close\r\n"];
         for fields in many.iter().map(String::as_str).chain(odd) {
-            let [usual, any] = [read_head, read_any_head].map(|read| {
-                let mut buffer = BytesMut::from(&*format!("HTTP/1.1 200 OK\r\n{fields}\r\nrest"));
-                let parts =
-                    |head: Head| (head.status, head.headers.lines().to_vec(), head.keep_alive);
-                (read(&mut buffer).ok().map(|head| head.map(parts)), buffer)
-            });
+            let [usual, any] =
+                [read_head, |buffer: &mut _| read_any_head(buffer, false)].map(|read| {
+                    let mut buffer =
+                        BytesMut::from(&*format!("HTTP/1.1 200 OK\r\n{fields}\r\nrest"));
+                    let parts =
+                        |head: Head| (head.status, head.headers.lines().to_vec(), head.keep_alive);
+                    (read(&mut buffer).ok().map(|head| head.map(parts)), buffer)
+                });
             assert_eq!(usual, any, "{fields:?}");
         }
     }

@@ -4,6 +4,7 @@
 //! that they resolve to. All workers share it. Each worker chooses targets and keeps connections by
 //! itself (`http1`), and reads the list again only when its version changes.
 
+mod affinity;
 mod discovery;
 mod dns;
 mod evidence;
@@ -26,6 +27,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+pub use affinity::{Affinity, Preference};
 pub(super) use evidence::RequestKind;
 use in_flight::InFlight;
 pub use registry::{Pools, Settings};

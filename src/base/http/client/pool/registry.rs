@@ -23,6 +23,8 @@ const MAX_UNUSED: usize = 1024;
 pub struct Settings {
     /// Time after which an idle connection is closed.
     pub idle_timeout: Duration,
+    /// Time without data in either direction after which a gRPC call ends.
+    pub grpc_idle_timeout: Duration,
     /// Maximum number of requests in flight to one pool.
     pub max_requests: u32,
     /// The name servers. If there are none, those of `/etc/resolv.conf` are used.
@@ -36,6 +38,7 @@ impl Default for Settings {
         Self {
             // Many servers close theirs after 60 to 75 seconds.
             idle_timeout: Duration::from_secs(50),
+            grpc_idle_timeout: Duration::from_secs(600),
             max_requests: u32::MAX,
             name_servers: Vec::new(),
             destinations: Destinations::any(),

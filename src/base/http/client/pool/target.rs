@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::Endpoint;
 use super::evidence::{Event, RequestKind, Samples};
 use super::rules::Rules;
+use crate::Signal;
 use turnpike_observe::per_thread::Striped;
 
 /// Ejections grow to this multiple of the first one. A target that stays in service that long
@@ -35,6 +36,8 @@ pub struct Target {
     pub endpoint: Endpoint,
     /// The address.
     pub address: SocketAddr,
+    /// Ends the tunnels and gRPC streams of a former target, when its time to drain is over.
+    pub removal: Signal,
     attempts: Striped<Attempts>,
     /// The number of started attempts at the last [`Self::take_counts`].
     reported: AtomicU64,
@@ -172,6 +175,7 @@ impl Target {
         Self {
             endpoint: endpoint.clone(),
             address,
+            removal: Signal::default(),
             attempts: Striped::default(),
             reported: AtomicU64::default(),
             failures: AtomicU64::default(),

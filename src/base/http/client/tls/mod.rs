@@ -167,6 +167,16 @@ impl EndpointTls {
         });
         Arc::clone(&SHARED)
     }
+
+    /// Like [`Self::unverified`], for targets that speak HTTP/2.
+    pub fn unverified_http2() -> Arc<Self> {
+        static SHARED: LazyLock<Arc<EndpointTls>> = LazyLock::new(|| {
+            let mut config = anonymous(Trust::Anyone);
+            config.alpn_protocols = vec![crate::client_stream::HTTP2.to_vec()];
+            Arc::new(EndpointTls { config: Arc::new(config), server_name: None })
+        });
+        Arc::clone(&SHARED)
+    }
 }
 
 /// The TLS settings that one compiled stage needs, each made once.

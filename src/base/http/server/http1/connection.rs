@@ -157,7 +157,8 @@ impl<S: Socket> Connection<S> {
 
     /// The socket, and what was read from it and not used. `None` unless all was sent.
     pub(super) fn leave(self) -> Option<(S, Vec<u8>)> {
-        Some((self.stream.into_inner()?, self.buffer.to_vec()))
+        // A probe has begun a response that the next owner would begin again.
+        Some((self.stream.into_inner().filter(|_| !self.is_probed)?, self.buffer.to_vec()))
     }
 
     /// Has the end of a response sent at the end of the event loop's turn.
@@ -215,6 +216,26 @@ impl<S: Socket> Connection<S> {
                 Poll::Pending => return self.poll_head_timeout(task).map(Err),
             }
         }
+    }
+
+    /// Whether a plain connection starts with HTTP/2's preface and a `SETTINGS` frame (RFC 9113, 3.4).
+    /// After a request, a proxy in front would not know that the protocol has changed.
+    pub(super) fn poll_preface(&mut self, task: &mut Context<'_>) -> Poll<bool> {
+        const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+        const SETTINGS: u8 = 4;
+        while self.answered == 0
+            && self.is_plain()
+            && self.buffer.iter().zip(PREFACE).all(|(a, b)| a == b)
+        {
+            if let Some([_, _, _, kind, ..]) = self.buffer.get(PREFACE.len()..) {
+                return Poll::Ready(*kind == SETTINGS);
+            }
+            if ready!(self.poll_read(HEAD_READ, task)).is_err() {
+                break;
+            }
+            self.buffer.release();
+        }
+        Poll::Ready(false)
     }
 
     /// Charges a new request, of which this many bytes have arrived.

@@ -40,6 +40,8 @@ use turnpike_observe::clock::Clock;
 /// Time for which a body is still read after its request was answered. A client that has sent
 /// everything by then gets the answer, and not a broken connection.
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(3);
+/// Timeout for the rest of HTTP/2's preface.
+const PREFACE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for closing a connection in order.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -56,7 +58,8 @@ pub(super) struct Server {
 
 /// A connection that has left the server, with none of the server's memory.
 pub(super) struct Upgrade<S> {
-    pub(super) opening: Opening,
+    /// `None` if the client has sent HTTP/2's preface.
+    pub(super) opening: Option<Opening>,
     pub(super) stream: S,
     /// What the client sent after its request.
     pub(super) unread: Vec<u8>,
@@ -136,12 +139,13 @@ impl Server {
                     match service.answer(request, client).await {
                         Answer::Reply(reply) => (reply, terms),
                         Answer::Last(reply) => (reply, Terms { is_last: true, ..terms }),
-                        Answer::Upgrade(opening) => {
-                            let (stream, unread) =
-                                Rc::into_inner(connection)?.into_inner().leave()?;
-                            return Some(Upgrade { opening, stream, unread });
-                        }
+                        Answer::Upgrade(opening) => return leave(connection, Some(opening)),
                     }
+                }
+                Err(NoRequest::Refused(Fault::Malformed))
+                    if Box::pin(has_preface(&connection)).await =>
+                {
+                    return leave(connection, None);
                 }
                 Err(NoRequest::Refused(fault)) => (refusal(fault, client, service), Terms::LAST),
                 Err(NoRequest::Ended) => break,
@@ -164,6 +168,19 @@ impl Server {
         let _ = timeout(CLOSE_TIMEOUT, connection::close(&connection)).await;
         None
     }
+}
+
+fn leave<S: Socket>(
+    connection: Rc<RefCell<Connection<S>>>,
+    opening: Option<Opening>,
+) -> Option<Upgrade<S>> {
+    let (stream, unread) = Rc::into_inner(connection)?.into_inner().leave()?;
+    Some(Upgrade { opening, stream, unread })
+}
+
+async fn has_preface<S: Socket>(connection: &RefCell<Connection<S>>) -> bool {
+    timeout(PREFACE_TIMEOUT, poll_fn(|task| connection.borrow_mut().poll_preface(task))).await
+        == Ok(true)
 }
 
 /// Ends a connection of a stopping server: at once if it is idle, and soon if a request is due.

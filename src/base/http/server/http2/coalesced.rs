@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, ready};
 
+use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::header_blocks::HeaderBlocks;
@@ -23,6 +24,8 @@ const BLOCKED: usize = 2 * charges::ENCRYPTED;
 /// buffer, and fails if there is no room for that.
 pub(super) struct Coalesced<S> {
     stream: Batched<S>,
+    /// The bytes that were read to recognize the protocol.
+    unread: Bytes,
     meter: Rc<Meter>,
     blocks: HeaderBlocks,
     open_block: Option<Metered>,
@@ -30,9 +33,9 @@ pub(super) struct Coalesced<S> {
 }
 
 impl<S: Transport> Coalesced<S> {
-    pub(super) fn new(stream: S, meter: Rc<Meter>) -> Self {
+    pub(super) fn new(stream: S, unread: Bytes, meter: Rc<Meter>) -> Self {
         let (stream, blocks) = (Batched::new(stream), HeaderBlocks::new());
-        Self { stream, meter, blocks, open_block: None, blocked: None }
+        Self { stream, unread, meter, blocks, open_block: None, blocked: None }
     }
 
     fn charged<T>(&mut self, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
@@ -60,7 +63,11 @@ impl<S: AsyncRead + Transport> AsyncRead for Coalesced<S> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let (this, before) = (self.get_mut(), buffer.filled().len());
-        ready!(Pin::new(&mut this.stream).poll_read(task, buffer))?;
+        if this.unread.is_empty() {
+            ready!(Pin::new(&mut this.stream).poll_read(task, buffer))?;
+        } else {
+            buffer.put_slice(&this.unread.split_to(this.unread.len().min(buffer.remaining())));
+        }
         let is_open = this.blocks.read(&buffer.filled()[before..]);
         Poll::Ready(charge_while(is_open, &mut this.open_block, &this.meter, OPEN_BLOCK))
     }
@@ -115,7 +122,7 @@ mod tests {
         let testing = async {
             outbox::start_sender();
             let (near, mut far) = duplex(1000);
-            let mut stream = Coalesced::new(near, Meter::new(Default::default()));
+            let mut stream = Coalesced::new(near, Bytes::new(), Meter::new(Default::default()));
             let sent = Vec::from_iter(0..=u8::MAX).repeat(400);
             stream.write_all(b"first").await.unwrap();
             stream.flush().await.unwrap();

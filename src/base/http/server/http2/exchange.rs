@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::pin::pin;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::task::Poll;
 use std::time::UNIX_EPOCH;
 
@@ -12,15 +12,14 @@ use h2::RecvStream;
 use h2::server::SendResponse;
 use http_for_h2::{self as http2, HeaderValue};
 
-use super::body::Arriving;
 use super::meter::{Meter, Metered};
-use super::request;
 use super::response::{self, Piece};
 use super::running::Running;
+use super::{body, request};
 use crate::server::charges;
 use crate::server::service::{Answer, Client, Received, Service, bad_request};
 use crate::server::timeouts::ReadTimeouts;
-use crate::{Body, FieldValue, Known, Reply};
+use crate::{FieldValue, Known, Presence, Reply, grpc};
 use turnpike_observe::clock::Clock;
 
 /// The state that the requests of a connection share.
@@ -40,6 +39,7 @@ pub(super) struct Opened {
     /// The request, or the server's own response to it.
     request: Result<Received, fn() -> Reply>,
     is_head: bool,
+    call: Option<Rc<grpc::Call>>,
     meter: Rc<Meter>,
     _charge: Option<Metered>,
 }
@@ -64,7 +64,7 @@ impl<A: Service> Exchange<A> {
         let is_head = head.method == http2::Method::HEAD;
         let mut meter = Rc::clone(&self.meter);
         let Some(mut request) = request::read(&head) else {
-            return Opened { request: Err(bad_request), is_head, meter, _charge: None };
+            return Opened { request: Err(bad_request), is_head, call: None, meter, _charge: None };
         };
         // The requests of a trusted proxy count for the callers that it names.
         if let Some(holder) =
@@ -73,14 +73,14 @@ impl<A: Service> Exchange<A> {
             meter = Meter::new(holder);
         }
         let length = request.headers.last(Known::ContentLength).and_then(FieldValue::number);
-        if length != Some(0) && !body.is_end_stream() {
-            let arriving = Arriving::new(body, length, self.timeouts, meter.holder);
-            request.body = Body::Stream { length, bytes: Box::pin(arriving) };
-        }
+        let is_call =
+            head.method == http2::Method::POST && grpc::has_content_type(&request.headers);
+        let call = is_call.then(Rc::default);
+        request.body = body::of(body, length, call.as_ref(), self.timeouts, meter.holder);
         let in_transit = charges::in_transit(request.body.length());
         let charge = meter.take(request::memory_of(&head) + in_transit);
         let request = charge.is_some().then_some(request).ok_or(charges::unavailable as _);
-        Opened { request, is_head, meter, _charge: charge }
+        Opened { request, is_head, call, meter, _charge: charge }
     }
 
     /// Answers a request, unless the client takes it back before its turn.
@@ -92,21 +92,40 @@ impl<A: Service> Exchange<A> {
         let mut reply = match opened.request {
             Ok(request) => {
                 // Allocated first, so that the future is built in place instead of being copied.
-                Box::into_pin(Box::write(Box::new_uninit(), self.ask(request, &mut respond))).await
+                Box::into_pin(Box::write(
+                    Box::new_uninit(),
+                    self.ask(request, &opened.call, &mut respond),
+                ))
+                .await
             }
             Err(reply) => reply(),
         };
         charges::response(&mut reply, || opened.meter.holder);
+        let call = opened.call.as_deref();
+        if let Some(call) = call.filter(|_| reply.status.as_u16() >= 400) {
+            give_status(call, &mut reply);
+        }
         let response = response::split(reply, opened.is_head, self.date());
-        if let Err(reason) = response::send(&mut respond, response, &opened.meter).await {
+        if let Err(reason) = response::send(&mut respond, response, &opened.meter, call).await {
             respond.send_reset(reason);
         }
     }
 
     /// Runs the service. If the client takes the request back, the service is told and finishes it.
-    async fn ask(&self, mut request: Received, respond: &mut SendResponse<Piece>) -> Reply {
-        let has_left = Rc::new(Cell::new(false));
-        request.caller = Some(Rc::<Cell<bool>>::downgrade(&has_left));
+    async fn ask(
+        &self,
+        mut request: Received,
+        call: &Option<Rc<grpc::Call>>,
+        respond: &mut SendResponse<Piece>,
+    ) -> Reply {
+        let flag: Rc<Cell<bool>>;
+        let (caller, has_left): (Weak<dyn Presence>, _) = if let Some(call) = call {
+            (Rc::<grpc::Call>::downgrade(call), &call.is_canceled)
+        } else {
+            flag = Rc::default();
+            (Rc::<Cell<bool>>::downgrade(&flag), &*flag)
+        };
+        request.caller = Some(caller);
         let mut answering = pin!(self.service.answer(request, &self.client));
         let watched = poll_fn(|task| {
             loop {
@@ -134,4 +153,16 @@ impl<A: Service> Exchange<A> {
         });
         value.clone()
     }
+}
+
+/// Gives a gRPC status to a rejection that has come before or after the service's own handling.
+#[cold]
+fn give_status(call: &grpc::Call, reply: &mut Reply) {
+    if call.is_claimed.get() && call.code().is_none() {
+        return;
+    }
+    let advice =
+        if reply.status.is_client_error() { "; check the host name (authority)" } else { "" };
+    let message = format!("{}{advice}", reply.status);
+    call.reject(reply, grpc::Code::of_rejection(reply.status), &message);
 }

@@ -1,4 +1,4 @@
-//! Serves HTTP/2, which clients with TLS can choose.
+//! Serves HTTP/2, which clients choose in the TLS handshake, or else by sending its preface.
 //!
 //! Requests reach the same services as those of HTTP/1.1, in the same form ([`exchange`]). Frames
 //! say where a request ends, and h2 refuses what they must not contain
@@ -58,7 +58,7 @@ thread_local! {
 /// Serves a connection until it ends. When `stopping` is ready, the client is told to send no more
 /// requests, and those that have arrived are answered.
 pub(super) fn serve<'s, S>(
-    stream: S,
+    (stream, unread): (S, Vec<u8>),
     client: Client,
     service: impl Service + 'static,
     timeouts: Timeouts,
@@ -78,7 +78,7 @@ where
                 () = gives_way(running, exchange.meter.holder) => {}
             }
         });
-        let stream = Coalesced::new(stream, Rc::clone(&exchange.meter));
+        let stream = Coalesced::new(stream, unread.into(), Rc::clone(&exchange.meter));
         let opened = tokio::select! {
             biased;
             opened = Box::pin(builder().handshake(stream)) => opened,

@@ -18,12 +18,14 @@ use crate::event_loop::{LazyTimer, end_of_turn};
 use crate::http2::{MAX_PIECE, Outlet, to_map};
 use crate::memory::Pace;
 use crate::server::charges;
-use crate::{Body, BodyError, ByteStream, Known, Reply};
+use crate::{Body, BodyError, ByteStream, Known, Reply, grpc};
 
 /// Timeout for a client to take the next piece of a response.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 /// Length of a response that needs no charge of its own, in bytes.
 const SHORT: usize = 128;
+/// The memory of a frame that waits in h2, without its data, in bytes.
+const FRAME: usize = 512;
 /// Length of a large body's end that is copied, in bytes. It exceeds what h2 may still have to send
 /// when the response's task ends, after which nothing would make a slow client give way.
 const TAIL: usize = 3 * MAX_PIECE;
@@ -70,15 +72,25 @@ pub(super) fn split(reply: Reply, is_head: bool, date: HeaderValue) -> (http2::R
 /// Sends a response. After an error, the stream has to be reset for that reason.
 pub(super) async fn send(
     respond: &mut SendResponse<Piece>,
-    (head, body): (http2::Response<()>, Body),
+    (mut head, body): (http2::Response<()>, Body),
     meter: &Rc<Meter>,
+    call: Option<&grpc::Call>,
 ) -> Result<(), Reason> {
-    let is_empty = body.length() == Some(0);
-    let stream = respond.send_response(head, is_empty).map_err(failed)?;
-    let outlet = Outlet::new(stream);
-    let mut sender = Sender { outlet, meter, pace: Pace::default(), timer: LazyTimer::default() };
+    let mut is_empty = body.length() == Some(0);
+    let call = call.filter(|call| call.is_forwarded() || call.code().is_some());
+    if let Some(call) = call {
+        head.headers_mut().remove(header::CONTENT_LENGTH);
+        // Clients tell initial from trailing metadata even in a response without messages.
+        is_empty = matches!(body, Body::Empty);
+        if is_empty && let Some(trailers) = call.trailers.take() {
+            head.headers_mut().extend(trailers);
+        }
+    }
+    let outlet = Outlet::new(respond.send_response(head, is_empty).map_err(failed)?);
+    let mut sender =
+        Sender { outlet, meter, call, pace: Pace::default(), timer: LazyTimer::default() };
     match body {
-        Body::Whole(bytes) if !is_empty => sender.send(bytes, true).await,
+        Body::Whole(bytes) if !is_empty => sender.finish(bytes).await,
         Body::Stream { length, bytes } if !is_empty => sender.stream(bytes, length).await,
         _ => Ok(()),
     }
@@ -92,6 +104,7 @@ fn failed(_: impl std::error::Error) -> Reason {
 struct Sender<'a> {
     outlet: Outlet<Piece>,
     meter: &'a Rc<Meter>,
+    call: Option<&'a grpc::Call>,
     pace: Pace,
     timer: LazyTimer,
 }
@@ -113,10 +126,10 @@ impl Sender<'_> {
                 None => break BodyError::other_length(),
                 Some(Err(error)) => break error,
             };
-            self.send(piece, is_last).await?;
             if is_last {
-                return Ok(());
+                return self.finish(piece).await;
             }
+            self.send(piece, false).await?;
         };
         tracing::warn!(%error, "a response ended early");
         // A reset discards the frames that are not written yet.
@@ -124,11 +137,23 @@ impl Sender<'_> {
         Err(Reason::INTERNAL_ERROR)
     }
 
+    /// Sends the last piece, and the trailers of a gRPC call.
+    async fn finish(&mut self, last: Bytes) -> Result<(), Reason> {
+        let has_trailers = self.call.is_some_and(|call| call.trailers.borrow().is_some());
+        if !has_trailers || !last.is_empty() {
+            self.send(last, !has_trailers).await?;
+        }
+        let trailers = self.call.filter(|_| has_trailers).and_then(|call| call.trailers.take());
+        trailers
+            .map_or(Ok(()), |trailers| self.outlet.stream.send_trailers(trailers).map_err(failed))
+    }
+
     async fn send(&mut self, bytes: Bytes, is_last: bool) -> Result<(), Reason> {
         let mut rest = charges::piece(bytes, self.meter.holder).map_err(failed)?;
         let size = rest.len();
         // A short one, such as a rejection, fits into the charge for its stream.
-        let charged = size.min(charges::IN_TRANSIT).saturating_sub(SHORT);
+        let charged =
+            size.min(charges::IN_TRANSIT).saturating_sub(SHORT) + if is_last { 0 } else { FRAME };
         let charge = Rc::new(self.meter.take(charged).ok_or(Reason::INTERNAL_ERROR)?);
         loop {
             let mut bytes = rest.split_to(rest.len().min(MAX_PIECE));
@@ -144,6 +169,7 @@ impl Sender<'_> {
                 Poll::Ready(room) => Poll::Ready(room),
             });
             room.await.ok_or(Reason::CANCEL)?;
+            self.call.filter(|_| since.is_some()).inspect(|call| call.touch());
             let piece = Piece { bytes, _charge: Rc::clone(&charge) };
             self.outlet.stream.send_data(piece, is_last && rest.is_empty()).map_err(failed)?;
             if rest.is_empty() {
@@ -155,7 +181,10 @@ impl Sender<'_> {
     /// Waits while the client takes nothing of `size` bytes. Ready if the response is given up.
     fn poll_timeout(&mut self, since: Instant, size: usize, task: &mut Context<'_>) -> Poll<()> {
         if !self.pace.must_give_way(self.meter.holder, size, task) {
-            ready!(self.timer.poll_until(since + TIMEOUT, task));
+            ready!(match self.call.filter(|call| call.is_exempt()) {
+                Some(call) => call.poll_expiry(&mut self.timer, task),
+                None => self.timer.poll_until(since + TIMEOUT, task),
+            });
         }
         tracing::debug!("aborting a response because the client is not reading it");
         Poll::Ready(())

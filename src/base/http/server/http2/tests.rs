@@ -29,7 +29,7 @@ const IDLE: Duration = Duration::from_secs(300);
 fn serve(stream: DuplexStream, service: Application) -> LocalBoxFuture<'static, ()> {
     let read = ReadTimeouts { head: HEAD, idle: BODY, whole: None };
     super::serve(
-        stream,
+        (stream, Vec::new()),
         Client::default(),
         service,
         Timeouts { read, idle: IDLE },

@@ -1,0 +1,139 @@
+//! One worker's HTTP/2 connections to one target.
+
+use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
+use std::io;
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use h2::client::{Builder, SendRequest};
+use tokio::io::AsyncRead;
+use tokio::time::Instant;
+
+use super::socket::Socket;
+use crate::event_loop::{Batched, Transport};
+use crate::http2::{MAX_HEADERS, MAX_UNSENT, STREAM_WINDOW};
+
+/// Maximum number of streams of a connection. Further calls open another connection.
+const MAX_STREAMS: usize = 100;
+/// Number of canceled streams after which a connection gets no more. Servers take many resets for
+/// an attack, and would close the connection with the calls of all other callers.
+const MAX_CANCELED: u32 = 100;
+/// The window of a connection. Streams with slow readers can fill only a part of it.
+const CONNECTION_WINDOW: u32 = 4 * MAX_STREAMS as u32 * STREAM_WINDOW;
+
+/// A connection. It closes when this is dropped and its streams have ended.
+pub(in crate::client) struct Channel {
+    pub(super) sender: RefCell<SendRequest<Bytes>>,
+    pub(super) streams: Cell<usize>,
+    pub(super) canceled: Cell<u32>,
+    /// Held by each upload that waits for the server. Such an upload may have used up the window of
+    /// the whole connection, so new streams go to another one.
+    pub(super) blocked: Rc<()>,
+    used: Cell<Instant>,
+}
+
+impl Channel {
+    /// Waits for the server's settings. So no call is sent to a server that is frozen, or that does
+    /// not speak HTTP/2, and the call can still go to another target.
+    pub(in crate::client) async fn open(
+        stream: Batched<impl AsyncRead + Transport>,
+    ) -> io::Result<Rc<Self>> {
+        let mut builder = Builder::new();
+        builder
+            .enable_push(false)
+            .initial_max_send_streams(0)
+            .initial_window_size(STREAM_WINDOW)
+            .initial_connection_window_size(CONNECTION_WINDOW)
+            .max_header_list_size(MAX_HEADERS)
+            .max_send_buffer_size(MAX_UNSENT)
+            // Late frames of canceled streams would count toward this limit.
+            .max_local_error_reset_streams(None);
+        let (sender, connection) =
+            builder.handshake(Socket(stream)).await.map_err(io::Error::other)?;
+        let mut connection = Box::new(connection);
+        poll_fn(|task| match connection.poll_unpin(task) {
+            Poll::Ready(_) => Poll::Ready(Err(io::Error::other(
+                "the target did not accept HTTP/2; check the pool's protocol and protocol version",
+            ))),
+            Poll::Pending if connection.max_concurrent_send_streams() > 0 => Poll::Ready(Ok(())),
+            Poll::Pending => Poll::Pending,
+        })
+        .await?;
+        tokio::task::spawn_local(connection.map(drop));
+        let used = Cell::new(Instant::now());
+        Ok(Rc::new(Self {
+            sender: sender.into(),
+            streams: 0.into(),
+            canceled: 0.into(),
+            blocked: Rc::default(),
+            used,
+        }))
+    }
+
+    fn has_room(&self) -> bool {
+        self.streams.get() < MAX_STREAMS
+            && Rc::strong_count(&self.blocked) == 1
+            && self.streams.get() < self.sender.borrow().current_max_send_streams()
+    }
+
+    fn is_usable(&self) -> bool {
+        let ready = self.sender.borrow_mut().poll_ready(&mut Context::from_waker(Waker::noop()));
+        matches!(ready, Poll::Ready(Ok(()))) && self.canceled.get() < MAX_CANCELED
+    }
+}
+
+/// The connections that take new streams, oldest first.
+pub(in crate::client) struct Channels {
+    all: RefCell<Vec<Rc<Channel>>>,
+    idle_timeout: Duration,
+}
+
+impl Channels {
+    pub(in crate::client) fn new(idle_timeout: Duration) -> Self {
+        Self { all: RefCell::default(), idle_timeout }
+    }
+
+    /// A connection with room for another stream.
+    pub(in crate::client) fn find(&self, now: Instant) -> Option<Rc<Channel>> {
+        let mut all = self.all.borrow_mut();
+        loop {
+            let at = all.iter().position(|channel| channel.has_room())?;
+            if self.is_kept(&all[at], now) {
+                all[at].used.set(now);
+                return Some(Rc::clone(&all[at]));
+            }
+            all.remove(at);
+        }
+    }
+
+    /// Keeps a new connection, unless a concurrent call has opened one with room.
+    pub(in crate::client) fn adopt(&self, new: Rc<Channel>) -> Rc<Channel> {
+        self.find(Instant::now()).unwrap_or_else(|| {
+            if !self.idle_timeout.is_zero() {
+                self.all.borrow_mut().push(Rc::clone(&new));
+            }
+            new
+        })
+    }
+
+    /// Gives a connection no more streams.
+    pub(in crate::client) fn retire(&self, channel: &Rc<Channel>) {
+        self.all.borrow_mut().retain(|known| !Rc::ptr_eq(known, channel));
+    }
+
+    /// Drops the connections that have ended or were idle for too long. Returns whether any are left.
+    pub(in crate::client) fn sweep(&self, now: Instant) -> bool {
+        let mut all = self.all.borrow_mut();
+        all.retain(|channel| self.is_kept(channel, now));
+        !all.is_empty()
+    }
+
+    fn is_kept(&self, channel: &Channel, now: Instant) -> bool {
+        channel.is_usable()
+            && (channel.streams.get() > 0 || now <= channel.used.get() + self.idle_timeout)
+    }
+}
