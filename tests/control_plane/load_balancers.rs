@@ -100,7 +100,14 @@ async fn target_groups() {
     let changes = vec![
         (json!({"TargetType": "lambda"}), UNSUPPORTED, "lambda"),
         (json!({"Protocol": "UDP"}), "UnsupportedProtocol", "UDP"),
-        (json!({"ProtocolVersion": "GRPC"}), UNSUPPORTED, "HTTP1"),
+        (json!({"ProtocolVersion": "HTTP3"}), INVALID, "HTTP1"),
+        (json!({"ProtocolVersion": "GRPC", "Protocol": "TCP"}), INVALID, "HTTPS group"),
+        (json!({"ProtocolVersion": "GRPC", "Matcher": {"GrpcCode": "200"}}), INVALID, "0 to 99"),
+        (
+            json!({"ProtocolVersion": "GRPC", "Matcher": {"HttpCode": "200"}}),
+            UNSUPPORTED,
+            "GrpcCode",
+        ),
         (json!({"Port": 65536}), INVALID, "at 'port'"),
         (json!({"HealthCheckEnabled": false}), UNSUPPORTED, "TCP"),
         (json!({"HealthCheckPath": "/a b"}), INVALID, "HealthCheckPath"),
@@ -126,7 +133,7 @@ async fn target_groups() {
     let attribute = |key, value| json!({"Attributes": [pair(key, value)]});
     let delay = "deregistration_delay.timeout_seconds";
     let changes = vec![
-        (attribute("stickiness.enabled", "true"), UNSUPPORTED, "stickiness"),
+        (attribute("load_balancing.algorithm.anomaly_mitigation", "on"), UNSUPPORTED, "anomaly"),
         (attribute(delay, "3601"), INVALID, "0 to 3600"),
         (attribute("proxy_protocol_v2.enabled", "true"), INVALID, "not supported"),
     ];

@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 
 /// The tag that makes a stage's connections resumable: `on` or `off`.
 pub const RESUME_TAG: &str = "websocket-resume";
+/// The tag that lets WebSocket connections pass through a REST or HTTP stage: `on` or `off`.
+pub const PASSTHROUGH_TAG: &str = "websocket-passthrough";
 /// The subprotocol with which a client asks for a resumable connection.
 pub const RESUME_PROTOCOL: &str = "json.reliable.webpubsub.azure.v1";
 

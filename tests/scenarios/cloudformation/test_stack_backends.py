@@ -86,6 +86,21 @@ def test_a_stack_creates_changes_and_destroys_a_pool(one: Node, backend: str) ->
             call(**{name: [arn]})
 
 
+def test_a_sticky_grpc_group_keeps_its_defaults_in_an_update(one: Node) -> None:
+    group = {"ProtocolVersion": "GRPC"}
+    stack = Stack(one).create({"Resources": pool({}, group | {"Matcher": {"GrpcCode": "0-5"}})})
+    sticky = {"TargetGroupAttributes": [{"Key": "stickiness.enabled", "Value": "true"}]}
+    stack.update({"Resources": pool({}, group | sticky)})
+    assert stack.drifts() == {}
+    groups = one.client("elbv2").describe_target_groups()["TargetGroups"]
+    (found,) = [it for it in groups if it.get("ProtocolVersion") == "GRPC"]
+    assert (found["HealthCheckPath"], found["Matcher"]) == (
+        "/AWS.ALB/healthcheck",
+        {"GrpcCode": "12"},
+    )
+    stack.delete()
+
+
 def test_rejected_updates_are_rolled_back(one: Node) -> None:
     targets = [{"Id": "127.0.0.1", "Port": 1}]
     stack = Stack(one).create({"Resources": pool({}, {"Targets": targets})})
@@ -93,7 +108,7 @@ def test_rejected_updates_are_rolled_back(one: Node) -> None:
         {"Targets": [{"Id": "127.0.0.1", "Port": 2}, {"Id": "not a host"}]},
         {"Targets": [{"Id": "127.0.0.1", "Port": 70000}]},
         {"TargetGroupAttributes": [{"Key": "no.such.key", "Value": "1"}]},
-        {"TargetGroupAttributes": [{"Key": "stickiness.enabled", "Value": "true"}]},
+        {"TargetGroupAttributes": [{"Key": "stickiness.enabled", "Value": "maybe"}]},
         {"HealthCheckPath": "no slash"},
     ]:
         stack.update({"Resources": pool({}, group)}, "UPDATE_ROLLBACK_COMPLETE")

@@ -13,6 +13,16 @@ pub mod attribute {
     pub const ALGORITHM: &str = "load_balancing.algorithm.type";
     /// The duration of slow start.
     pub const SLOW_START: &str = "slow_start.duration_seconds";
+    /// Whether callers stick to targets.
+    pub const STICKINESS: &str = "stickiness.enabled";
+    /// How a sticky caller is recognized.
+    pub const STICKINESS_TYPE: &str = "stickiness.type";
+    /// The lifetime of the cookie of the type `lb_cookie`.
+    pub const COOKIE_SECONDS: &str = "stickiness.lb_cookie.duration_seconds";
+    /// The name of the application's cookie, or `*` for any.
+    pub const APP_COOKIE_NAME: &str = "stickiness.app_cookie.cookie_name";
+    /// The lifetime of the cookie of the type `app_cookie`.
+    pub const APP_COOKIE_SECONDS: &str = "stickiness.app_cookie.duration_seconds";
     /// The duration of draining.
     pub const DEREGISTRATION_DELAY: &str = "deregistration_delay.timeout_seconds";
     /// The number of healthy targets below which all targets are used.
@@ -26,9 +36,9 @@ pub mod attribute {
 spelled! {
     /// The protocol of a listener, a target group or a health check.
     Protocol {
-        /// HTTP/1.1.
+        /// HTTP.
         Http = "HTTP",
-        /// HTTP/1.1 over TLS. A target's certificate is not verified, as at AWS.
+        /// HTTP over TLS. A target's certificate is not verified, as at AWS.
         Https = "HTTPS",
         /// The bytes that the integration sends. A health check only connects.
         Tcp = "TCP",
@@ -47,6 +57,41 @@ impl Protocol {
     pub fn is_http(self) -> bool {
         matches!(self, Self::Http | Self::Https)
     }
+}
+
+spelled! {
+    /// The protocol version of an HTTP or HTTPS target group.
+    #[derive(Default)]
+    ProtocolVersion {
+        /// HTTP/1.1.
+        #[default]
+        Http1 = "HTTP1",
+        /// HTTP/2.
+        Http2 = "HTTP2",
+        /// HTTP/2, with gRPC's health checks and with streams of any length.
+        Grpc = "GRPC",
+    }
+}
+
+impl ProtocolVersion {
+    /// Returns `true` for HTTP/1.1.
+    pub fn is_default(&self) -> bool {
+        *self == Self::Http1
+    }
+}
+
+/// How a caller is kept on one target.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Stickiness {
+    /// By a cookie of the gateway.
+    Cookie {
+        /// The cookie's lifetime.
+        seconds: u32,
+        /// The name of the application's cookie, if the gateway's only accompanies that.
+        application: Option<String>,
+    },
+    /// By the caller's address.
+    SourceIp,
 }
 
 spelled! {
@@ -80,6 +125,9 @@ pub struct TargetGroup {
     pub name: String,
     /// The protocol of requests to targets.
     pub protocol: Protocol,
+    /// The version of that protocol.
+    #[serde(default, skip_serializing_if = "ProtocolVersion::is_default")]
+    pub protocol_version: ProtocolVersion,
     /// The port of targets that are registered without one.
     pub port: u16,
     /// The active health check.
@@ -108,6 +156,23 @@ impl TargetGroup {
     pub fn slow_start(&self) -> Option<Duration> {
         let seconds = self.number(attribute::SLOW_START).filter(|seconds| *seconds > 0)?;
         Some(Duration::from_secs(seconds.into()))
+    }
+
+    /// How callers stick to targets, if they do.
+    pub fn stickiness(&self) -> Option<Stickiness> {
+        let text = |key| self.attributes.get(key).map_or("", String::as_str);
+        let cookie = |key, application| Stickiness::Cookie {
+            seconds: self.number(key).unwrap_or(86_400),
+            application,
+        };
+        (text(attribute::STICKINESS) == "true").then(|| match text(attribute::STICKINESS_TYPE) {
+            "app_cookie" => cookie(
+                attribute::APP_COOKIE_SECONDS,
+                Some(text(attribute::APP_COOKIE_NAME).to_owned()),
+            ),
+            kind if kind == "source_ip" || !self.protocol.is_http() => Stickiness::SourceIp,
+            _ => cookie(attribute::COOKIE_SECONDS, None),
+        })
     }
 
     /// The time for which a deregistered target drains.
@@ -167,6 +232,9 @@ pub struct HealthCheck {
     pub path: String,
     /// The statuses of a successful check. Unused with TCP.
     pub matcher: Matcher,
+    /// In a gRPC group, the status codes that replace `matcher`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grpc_codes: Option<GrpcCodes>,
     /// The time between checks of a target, at least 1.
     pub interval_seconds: u32,
     /// The timeout of a check, from 1 to the interval.
@@ -175,6 +243,13 @@ pub struct HealthCheck {
     pub healthy_threshold: u32,
     /// The consecutive failures that make a target unhealthy.
     pub unhealthy_threshold: u32,
+}
+
+impl HealthCheck {
+    /// AWS's default path in a gRPC group. Servers answer it with `UNIMPLEMENTED`.
+    pub const GRPC_PATH: &str = "/AWS.ALB/healthcheck";
+    /// The method of gRPC's own health checking protocol.
+    pub const GRPC_HEALTH_PATH: &str = "/grpc.health.v1.Health/Check";
 }
 
 /// A set of HTTP statuses, written as `200`, `200,204` or `200-299`.
@@ -195,20 +270,39 @@ impl Matcher {
     pub fn matches(&self, status: u16) -> bool {
         self.1.iter().any(|range| range.contains(&status))
     }
+
+    fn parse(text: String, allowed: RangeInclusive<u16>) -> Option<Self> {
+        let status = |text: &str| text.trim().parse().ok().filter(|it| allowed.contains(it));
+        let range = |text: &str| {
+            let (first, last) = text.split_once('-').unwrap_or((text, text));
+            Some(status(first)?..=status(last)?).filter(|range| !range.is_empty())
+        };
+        let ranges = (text.len() <= Self::MAX_LENGTH).then(|| text.split(',').map(range).collect());
+        Some(Self(text, ranges.flatten()?))
+    }
 }
 
 impl TryFrom<String> for Matcher {
     type Error = &'static str;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        let status = |text: &str| text.trim().parse().ok().filter(|it| (200..=599).contains(it));
-        let range = |text: &str| {
-            let (first, last) = text.split_once('-').unwrap_or((text, text));
-            Some(status(first)?..=status(last)?).filter(|range| !range.is_empty())
-        };
-        let ranges = (text.len() <= Self::MAX_LENGTH).then(|| text.split(',').map(range).collect());
-        let expected = "expected statuses from 200 to 599, such as 200, 200,204 or 200-299";
-        Ok(Self(text, ranges.flatten().ok_or(expected)?))
+        Self::parse(text, 200..=599)
+            .ok_or("expected statuses from 200 to 599, such as 200, 200,204 or 200-299")
+    }
+}
+
+/// A set of gRPC status codes, written like a [`Matcher`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(try_from = "String")]
+pub struct GrpcCodes(pub Matcher);
+
+impl TryFrom<String> for GrpcCodes {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        Matcher::parse(text, 0..=99)
+            .map(Self)
+            .ok_or("expected codes from 0 to 99, such as 12, 0,12 or 0-5")
     }
 }
 

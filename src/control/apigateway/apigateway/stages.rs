@@ -38,7 +38,7 @@ impl Target<'_> {
         let deployment = DeploymentId::new(self.body.required("deploymentId", NO_DEPLOYMENT)?);
         let mut stage = new(self, StageName::new(name), deployment.clone(), "description")?;
         super::tagging::check_releases(&self.control.catalog, &stage.tags).await?;
-        super::tagging::check_resume(&self.control.catalog, false, &stage.tags, None).await?;
+        super::tagging::check_socket_tags(&self.control.catalog, false, &stage.tags, None).await?;
         if let Some(settings) = self.body.object("canarySettings")? {
             let named = settings.non_empty("deploymentId")?;
             stage.canary =

@@ -4,7 +4,7 @@ use turnpike_catalog::Catalog;
 use turnpike_control::system_tags;
 use turnpike_control::tag_limits::{MAX_KEY, MAX_TAGS, MAX_VALUE, RESERVED};
 use turnpike_control::wire::{Error, Input, Members};
-use turnpike_model::connection::RESUME_TAG;
+use turnpike_model::connection::{PASSTHROUGH_TAG, RESUME_TAG};
 use turnpike_model::http::{
     CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature, TRANSFER_MODE_TAG,
 };
@@ -134,28 +134,32 @@ pub(crate) fn check_of_websocket_stage(tags: &Strings) -> Result<(), Error> {
     }
 }
 
-/// Checks a new value of a stage's tag for resumable connections.
-pub(crate) async fn check_resume(
+/// Checks new values of the stage's tags that enable WebSocket features.
+pub(crate) async fn check_socket_tags(
     catalog: &Catalog,
     is_websocket: bool,
     tags: &Strings,
     stored: Option<&Strings>,
 ) -> Result<(), Error> {
-    let stored = stored.and_then(|stored| stored.get(RESUME_TAG));
-    let value = tags.get(RESUME_TAG).filter(|value| Some(*value) != stored);
-    match value.map(String::as_str) {
-        None | Some("off") => Ok(()),
-        Some("on") if is_websocket => {
-            let setting = format!("the tag {RESUME_TAG}");
-            require_upgraded(catalog.cluster(), &setting).await.map_err(Error::conflict)
-        }
-        Some("on") => Err(Error::bad_request(format!(
-            "The tag '{RESUME_TAG}' is supported only for stages of WebSocket APIs. Remove it"
-        ))),
-        Some(value) => Err(Error::bad_request(format!(
-            "Invalid value '{value}' of tag '{RESUME_TAG}': expected on or off"
-        ))),
+    for (name, is_supported, apis) in
+        [(RESUME_TAG, is_websocket, "WebSocket"), (PASSTHROUGH_TAG, !is_websocket, "REST and HTTP")]
+    {
+        let stored = stored.and_then(|stored| stored.get(name));
+        match tags.get(name).filter(|value| Some(*value) != stored).map(String::as_str) {
+            None | Some("off") => Ok(()),
+            Some("on") if is_supported => {
+                let setting = format!("the tag {name}");
+                require_upgraded(catalog.cluster(), &setting).await.map_err(Error::conflict)
+            }
+            Some("on") => Err(Error::bad_request(format!(
+                "The tag '{name}' is supported only for stages of {apis} APIs. Remove it"
+            ))),
+            Some(value) => Err(Error::bad_request(format!(
+                "Invalid value '{value}' of tag '{name}': expected on or off"
+            ))),
+        }?;
     }
+    Ok(())
 }
 
 /// Something may have these tags.

@@ -85,7 +85,7 @@ impl Target<'_> {
         }
         if is_stage {
             let stored = Some(&found.tags);
-            super::tagging::check_resume(&self.control.catalog, is_websocket, &tags, stored)
+            super::tagging::check_socket_tags(&self.control.catalog, is_websocket, &tags, stored)
                 .await?;
         }
         if matches!(thing, Taggable::RestApi(_) | Taggable::Api(_)) {

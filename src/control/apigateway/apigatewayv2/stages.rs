@@ -35,8 +35,13 @@ impl Target<'_> {
         stage.tags = apigateway::tagging::read_of_stage(self.body)?;
         apigateway::tagging::check_releases(&self.control.catalog, &stage.tags).await?;
         let is_websocket = protocol == Protocol::WebSocket;
-        apigateway::tagging::check_resume(&self.control.catalog, is_websocket, &stage.tags, None)
-            .await?;
+        apigateway::tagging::check_socket_tags(
+            &self.control.catalog,
+            is_websocket,
+            &stage.tags,
+            None,
+        )
+        .await?;
         match protocol {
             Protocol::Http => apigateway::tagging::check_of_http_stage(&stage.tags)?,
             Protocol::WebSocket => apigateway::tagging::check_of_websocket_stage(&stage.tags)?,

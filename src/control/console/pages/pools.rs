@@ -119,11 +119,13 @@ async fn listeners(visit: &Visit, group: &Value) -> Result<Markup> {
 
 fn settings(group: &Value) -> Markup {
     let fact = |path| short(&group.text(path));
+    let is_grpc = group["ProtocolVersion"] == "GRPC";
     view::facts(&[
         ("Protocol", fact("Protocol")),
+        ("Protocol version", fact("ProtocolVersion")),
         ("Health check protocol", fact("HealthCheckProtocol")),
         ("Health check path", fact("HealthCheckPath")),
-        ("Success codes", fact("Matcher/HttpCode")),
+        ("Success codes", fact(if is_grpc { "Matcher/GrpcCode" } else { "Matcher/HttpCode" })),
         ("Interval (s)", fact("HealthCheckIntervalSeconds")),
         ("Timeout (s)", fact("HealthCheckTimeoutSeconds")),
         ("Target group ARN", view::copyable(group.str("TargetGroupArn"))),

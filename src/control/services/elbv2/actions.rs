@@ -48,7 +48,10 @@ pub(super) fn read(form: &Form, name: &str) -> Result<Option<(Action, Option<u32
 fn forward(action: &Form) -> Result<Forward, Error> {
     action.allow_only("Type Order TargetGroupArn ForwardConfig")?;
     if action.flag("ForwardConfig.TargetGroupStickinessConfig.Enabled")? == Some(true) {
-        return Err(unsupported("target group stickiness", "Disable it."));
+        return Err(unsupported(
+            "target group stickiness",
+            "Disable it. The attribute stickiness.enabled keeps callers on a target within a group.",
+        ));
     }
     let tuples = action.structures("ForwardConfig.TargetGroups");
     limits::GROUPS_PER_ACTION.check(tuples.len())?;

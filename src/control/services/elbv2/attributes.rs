@@ -87,7 +87,7 @@ const GROUP: &[Row] = &[
     (attribute::MINIMUM_HEALTHY_COUNT, "1", Number(1, MAX_TARGETS)),
     (attribute::MINIMUM_HEALTHY_PERCENTAGE, "off", NumberOr(1, 100, "off")),
     ("load_balancing.cross_zone.enabled", AS_BALANCER, OneOf(&["true", "false", AS_BALANCER])),
-    ("stickiness.enabled", "false", Only),
+    (attribute::STICKINESS, "false", Flag),
     (
         "target_group_health.dns_failover.minimum_healthy_targets.count",
         "1",
@@ -103,16 +103,16 @@ const HTTP_GROUP: &[Row] = &[
     (attribute::ALGORITHM, "round_robin", OneOf(Algorithm::NAMES)),
     (attribute::SLOW_START, "0", NumberOr(30, 900, "0")),
     ("load_balancing.algorithm.anomaly_mitigation", "off", Only),
-    ("stickiness.type", "lb_cookie", OneOf(&["lb_cookie", "app_cookie"])),
-    ("stickiness.app_cookie.cookie_name", "", Text),
-    ("stickiness.app_cookie.duration_seconds", "86400", Number(1, 604_800)),
-    ("stickiness.lb_cookie.duration_seconds", "86400", Number(1, 604_800)),
+    (attribute::STICKINESS_TYPE, "lb_cookie", OneOf(&["lb_cookie", "app_cookie", "source_ip"])),
+    (attribute::APP_COOKIE_NAME, "", Text),
+    (attribute::APP_COOKIE_SECONDS, "86400", Number(1, 604_800)),
+    (attribute::COOKIE_SECONDS, "86400", Number(1, 604_800)),
 ];
 const TCP_GROUP: &[Row] = &[
     ("deregistration_delay.connection_termination.enabled", "false", Only),
     ("preserve_client_ip.enabled", "false", Only),
     ("proxy_protocol_v2.enabled", "false", Only),
-    ("stickiness.type", "source_ip", Only),
+    (attribute::STICKINESS_TYPE, "source_ip", Only),
     ("target_health_state.unhealthy.connection_termination.enabled", "true", Only),
     ("target_health_state.unhealthy.draining_interval_seconds", "0", Only),
 ];

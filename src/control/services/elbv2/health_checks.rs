@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use super::input::{Parameters, invalid, parsed, unsupported};
 use turnpike_control::wire::Error;
 use turnpike_control::wire::query::Form;
-use turnpike_model::balancer::{HealthCheck, Protocol};
+use turnpike_model::balancer::{HealthCheck, Protocol, ProtocolVersion};
 
 /// The value of `HealthCheckPort` that means each target's own port.
 pub(super) const TRAFFIC_PORT: &str = "traffic-port";
@@ -13,20 +13,28 @@ pub(super) const TRAFFIC_PORT: &str = "traffic-port";
 const INTERVALS: RangeInclusive<u32> = 1..=300;
 const TIMEOUTS: RangeInclusive<u32> = 1..=120;
 const THRESHOLDS: RangeInclusive<u32> = 2..=10;
+const HTTP_CODE: &str = "Matcher.HttpCode";
+const GRPC_CODE: &str = "Matcher.GrpcCode";
 /// Maximum length of the path, in bytes.
 const MAX_PATH: usize = 1024;
 
 /// Reads the health check of a new group with this protocol.
-pub(super) fn read(form: &Form, protocol: Protocol) -> Result<HealthCheck, Error> {
+pub(super) fn read(
+    form: &Form,
+    protocol: Protocol,
+    version: ProtocolVersion,
+) -> Result<HealthCheck, Error> {
     let (protocol, statuses, timeout) = match protocol.is_http() {
         true => (Protocol::Http, "200", 5),
         false => (Protocol::Tcp, "200-399", 10),
     };
     let interval_seconds = form.integer("HealthCheckIntervalSeconds", INTERVALS)?.unwrap_or(30);
+    let is_grpc = version == ProtocolVersion::Grpc;
     let mut check = HealthCheck {
         protocol,
         port: None,
-        path: "/".to_owned(),
+        path: if is_grpc { HealthCheck::GRPC_PATH } else { "/" }.to_owned(),
+        grpc_codes: is_grpc.then(|| parsed(GRPC_CODE, "12")).transpose()?,
         matcher: parsed("Matcher", statuses)?,
         interval_seconds,
         timeout_seconds: interval_seconds.min(timeout),
@@ -43,8 +51,12 @@ pub(super) fn apply(form: &Form, check: &mut HealthCheck) -> Result<(), Error> {
         let advice = "For a backend without a health endpoint, set HealthCheckProtocol to TCP.";
         return Err(unsupported("disabled health checks", advice));
     }
-    if form.given("Matcher.GrpcCode").is_some() {
-        return Err(unsupported("gRPC health checks", "Use Matcher.HttpCode."));
+    let [matcher, other] =
+        if check.grpc_codes.is_some() { [GRPC_CODE, HTTP_CODE] } else { [HTTP_CODE, GRPC_CODE] };
+    if form.given(other).is_some() {
+        let advice =
+            format!("Use {matcher}. gRPC health checks belong to the ProtocolVersion GRPC.");
+        return Err(unsupported(format!("{other} in this target group"), &advice));
     }
     let protocol = form.choice("HealthCheckProtocol", &["HTTP", "HTTPS", "TCP"])?;
     check.protocol = protocol.and_then(Protocol::parse).unwrap_or(check.protocol);
@@ -52,8 +64,7 @@ pub(super) fn apply(form: &Form, check: &mut HealthCheck) -> Result<(), Error> {
         TRAFFIC_PORT => None,
         _ => form.port("HealthCheckPort")?.or(check.port),
     };
-    let (path, statuses) =
-        (form.bounded("HealthCheckPath", MAX_PATH)?, form.given("Matcher.HttpCode"));
+    let (path, statuses) = (form.bounded("HealthCheckPath", MAX_PATH)?, form.given(matcher));
     if !check.protocol.is_http() && (path.is_some() || statuses.is_some()) {
         return Err(Error::validation("A TCP health check cannot have a path or a matcher."));
     }
@@ -65,7 +76,10 @@ pub(super) fn apply(form: &Form, check: &mut HealthCheck) -> Result<(), Error> {
         check.path = path;
     }
     if let Some(statuses) = statuses {
-        check.matcher = parsed("Matcher.HttpCode", statuses)?;
+        match &mut check.grpc_codes {
+            Some(codes) => *codes = parsed(matcher, statuses)?,
+            None => check.matcher = parsed(matcher, statuses)?,
+        }
     }
     for (name, range, value) in [
         ("HealthCheckIntervalSeconds", INTERVALS, &mut check.interval_seconds),

@@ -62,7 +62,12 @@ impl Target<'_> {
         let Some(key) = added.keys().find(|key| key.starts_with(POOL_TAG_PREFIX)) else {
             return Ok(());
         };
-        let upgraded = require_upgraded(self.catalog.cluster(), &format!("the tag {key}")).await;
+        self.require_upgraded(&format!("the tag {key}")).await
+    }
+
+    /// Rejects a setting that a member of an earlier release would ignore.
+    pub(super) async fn require_upgraded(&self, setting: &str) -> Result<(), Error> {
+        let upgraded = require_upgraded(self.catalog.cluster(), setting).await;
         upgraded.map_err(|message| told("InvalidConfigurationRequest", message))
     }
 

@@ -6,13 +6,16 @@ use serde_json::{Value, json};
 
 use super::attributes::Table;
 use super::documents::{new_id, not_found};
-use super::input::{Parameters, missing, unsupported};
+use super::input::{Parameters, invalid, missing, unsupported};
 use super::{Output, Target, health_checks, limits, tags};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::{Error, if_found};
-use turnpike_model::balancer::{Algorithm, ResourceKind, TargetGroup, TargetType};
+use turnpike_model::balancer::{
+    Algorithm, ProtocolVersion, ResourceKind, Stickiness, TargetGroup, TargetType, attribute,
+};
 use turnpike_model::rest::Strings;
+use turnpike_model::text::is_alphanumeric_or;
 
 impl Target<'_> {
     /// The ARN of the target group that the call creates.
@@ -24,6 +27,10 @@ impl Target<'_> {
     pub(super) async fn create_target_group(&self) -> Output {
         let new = self.read_group()?;
         self.check_pool_settings().await?;
+        if !new.protocol_version.is_default() {
+            self.require_upgraded(&format!("the protocol version {}", new.protocol_version))
+                .await?;
+        }
         let key = keys::target_group(&new.name);
         self.change(|| {
             let Some(old) = self.catalog.get(&key)?.map(|found| found.value) else {
@@ -49,20 +56,26 @@ impl Target<'_> {
         if let kind @ ("lambda" | "alb") = form.text("TargetType") {
             return Err(unsupported(format!("targets of type {kind}"), "Use the type ip."));
         }
-        if let Some(version) = form.given("ProtocolVersion")
-            && !version.eq_ignore_ascii_case("HTTP1")
-        {
-            return Err(unsupported(format!("the protocol version '{version:.20}'"), "Use HTTP1."));
-        }
         let protocol = form.protocol()?.ok_or_else(|| missing("Protocol"))?;
+        let version = form.given("ProtocolVersion").unwrap_or("HTTP1");
+        let protocol_version = ProtocolVersion::parse(&version.to_ascii_uppercase())
+            .filter(|it| it.is_default() || protocol.is_http())
+            .ok_or_else(|| {
+                invalid(
+                    "ProtocolVersion",
+                    version,
+                    "expected HTTP1, or HTTP2 or GRPC in an HTTP or HTTPS group",
+                )
+            })?;
         let target_type = form.choice("TargetType", TargetType::NAMES)?.and_then(TargetType::parse);
         let address_type = form.choice("IpAddressType", &["ipv4", "ipv6"])?;
         Ok(TargetGroup {
             arn: self.group_arn(&new_id())?,
             name: form.name()?.to_owned(),
             protocol,
+            protocol_version,
             port: form.port("Port")?.ok_or_else(|| missing("Port"))?,
-            health_check: health_checks::read(form, protocol)?,
+            health_check: health_checks::read(form, protocol, protocol_version)?,
             targets: Vec::new(),
             attributes: Strings::new(),
             target_type: target_type.unwrap_or(TargetType::Instance),
@@ -137,12 +150,27 @@ impl Target<'_> {
     }
 
     pub(super) async fn modify_target_group_attributes(&self) -> Output {
+        let pairs = self.form.items("Attributes", limits::ATTRIBUTES)?;
+        if pairs
+            .iter()
+            .any(|it| it.text("Key") == attribute::STICKINESS && it.text("Value") == "true")
+        {
+            self.require_upgraded("stickiness").await?;
+        }
         self.change_group(|group| {
             let output =
                 Table::of_group(group.protocol).modify(self.form, &mut group.attributes)?;
             if group.slow_start().is_some() && group.algorithm() != Algorithm::RoundRobin {
                 let message = "Slow start requires the algorithm round_robin.";
                 return Err(told("InvalidConfigurationRequest", message));
+            }
+            if let Some(Stickiness::Cookie { application: Some(name), .. }) = group.stickiness()
+                && (name.is_empty()
+                    || name.starts_with("AWSALB")
+                    || !is_alphanumeric_or(&name, "!#$%&'*+-.^_`|~"))
+            {
+                let expected = "expected * or the name of a cookie that does not start with AWSALB";
+                return Err(invalid(attribute::APP_COOKIE_NAME, &name, expected));
             }
             Ok(output)
         })
@@ -193,12 +221,16 @@ type Users = BTreeMap<String, BTreeSet<String>>;
 fn show(group: &TargetGroup, users: &Users) -> Value {
     let check = &group.health_check;
     let is_http = check.protocol.is_http();
+    let matcher = match &check.grpc_codes {
+        Some(codes) => json!({"GrpcCode": codes}),
+        None => json!({"HttpCode": check.matcher}),
+    };
     let port = check.port.map(|port| port.to_string());
     json!({
         "TargetGroupArn": group.arn,
         "TargetGroupName": group.name,
         "Protocol": group.protocol,
-        "ProtocolVersion": group.protocol.is_http().then_some("HTTP1"),
+        "ProtocolVersion": group.protocol.is_http().then_some(group.protocol_version),
         "Port": group.port,
         "VpcId": group.vpc_id,
         "TargetType": group.target_type,
@@ -208,7 +240,7 @@ fn show(group: &TargetGroup, users: &Users) -> Value {
         "HealthCheckProtocol": check.protocol,
         "HealthCheckPort": port.as_deref().unwrap_or(health_checks::TRAFFIC_PORT),
         "HealthCheckPath": is_http.then_some(&check.path),
-        "Matcher": is_http.then(|| json!({"HttpCode": check.matcher})),
+        "Matcher": is_http.then_some(matcher),
         "HealthCheckIntervalSeconds": check.interval_seconds,
         "HealthCheckTimeoutSeconds": check.timeout_seconds,
         "HealthyThresholdCount": check.healthy_threshold,

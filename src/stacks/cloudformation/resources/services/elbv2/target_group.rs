@@ -12,6 +12,7 @@ use super::calls::{self, call, describe, find, get, number, read_tags, tags};
 use crate::handler::{Handler, Step};
 use crate::template::{items, text};
 use turnpike_control::wire::Error;
+use turnpike_model::balancer::HealthCheck;
 
 const NOUN: &str = "TargetGroup";
 /// Maximum length of a name.
@@ -112,6 +113,10 @@ fn health_check(properties: &Value) -> Value {
     if *properties.get("HealthCheckProtocol").unwrap_or(&defaults["HealthCheckProtocol"]) != "TCP" {
         defaults["HealthCheckPath"] = "/".into();
         defaults["Matcher"] = json!({"HttpCode": if is_http { "200" } else { "200-399" }});
+        if text(&properties["ProtocolVersion"]).eq_ignore_ascii_case("GRPC") {
+            defaults["HealthCheckPath"] = HealthCheck::GRPC_PATH.into();
+            defaults["Matcher"] = json!({"GrpcCode": "12"});
+        }
     }
     or_defaults(properties, &defaults)
 }
