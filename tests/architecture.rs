@@ -35,7 +35,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "turnpike_traffic::execute",
         &[
             // Entry points.
-            "invoke socket try_it",
+            "invoke socket try_it tunnel",
             "self",
             // Phases.
             "cache caller_side mirror recording",
@@ -46,7 +46,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             // Helpers of the phases.
             "backends monitoring rendering",
             "transform validation",
-            "ambiguity failures memory offload",
+            "ambiguity failures grpc memory offload",
             // A request's state, and the header rules that it applies.
             "state",
             "headers",
@@ -55,11 +55,13 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "turnpike_http",
         &[
-            "server client websocket",
-            "http2",
+            "server client",
+            "websocket",
+            "presence",
+            "http2 grpc",
             "reply event_loop client_stream certificates",
             "memory splice",
-            "body headers presence uri usage",
+            "body headers signal uri usage",
             "self",
         ],
     ),

@@ -118,6 +118,10 @@ impl Service for Connection {
             return rejection;
         }
         if may_upgrade && websocket::is_upgrade(&request) {
+            if apis.execute.has_tunnels(&request) {
+                let opening = Box::pin(apis.upgrader.tunnel(request, caller)).await;
+                return opening.map_or_else(Answer::Reply, Answer::Upgrade);
+            }
             let opening = Box::pin(apis.upgrader.upgrade(request)).await;
             return opening.map_or_else(Answer::Reply, |opening| {
                 Answer::Upgrade(Box::new(|stream, unread| opening.open(stream, unread)))

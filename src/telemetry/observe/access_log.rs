@@ -48,7 +48,7 @@ pub struct AccessLog {
 }
 
 /// A `$context` variable in a format.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Variable {
     /// Its name, such as `identity.sourceIp`.
     pub name: String,
@@ -175,6 +175,41 @@ impl AccessLog {
         if let Some(groups) = &self.groups {
             push(stored, groups, line);
         }
+    }
+
+    /// The log for one line that is written later. Only the variables that are `deferred` remain, and
+    /// the others are replaced by their values.
+    pub fn prefilled(
+        &self,
+        deferred: impl Fn(&Variable) -> bool,
+        value: impl Fn(&Variable, &mut Vec<u8>),
+    ) -> Self {
+        let mut parts = Vec::new();
+        let mut text = String::new();
+        for (before, variable) in &self.parts {
+            text.push_str(before);
+            if deferred(variable) {
+                parts.push((text.split_off(0), variable.clone()));
+                continue;
+            }
+            let mut written = Vec::new();
+            value(variable, &mut written);
+            text.push_str(&String::from_utf8_lossy(if written.is_empty() {
+                &[NO_VALUE]
+            } else {
+                &written
+            }));
+        }
+        parts.shrink_to_fit();
+        let end = [&*text, &self.end].concat();
+        let capacity =
+            parts.iter().map(|(text, _)| text.len() + USUAL_VALUE).sum::<usize>() + end.len();
+        Self { printed: self.printed.clone(), groups: self.groups.clone(), parts, end, capacity }
+    }
+
+    /// The length that most lines stay below, in bytes.
+    pub fn capacity(&self) -> usize {
+        self.capacity
     }
 
     fn line(&self, reader: Reader, value: &impl Fn(&Variable, Reader, &mut Vec<u8>)) -> String {

@@ -4,7 +4,7 @@ use metrics::{Counter, Gauge, Label, counter, gauge};
 
 use super::metrics::{
     WEBSOCKET_BROADCASTS, WEBSOCKET_CONNECTIONS, WEBSOCKET_DELIVERIES, WEBSOCKET_HOPS,
-    WEBSOCKET_RESUMABLE_ENDED, WEBSOCKET_RESUMES, WEBSOCKET_WAITING,
+    WEBSOCKET_RESUMABLE_ENDED, WEBSOCKET_RESUMES, WEBSOCKET_TUNNELS, WEBSOCKET_WAITING,
 };
 
 /// The metrics of one stage's connections on this node.
@@ -67,6 +67,13 @@ impl ConnectionMetrics {
 pub fn set_waiting(api: &str, stage: &str, count: u64) {
     gauge!(WEBSOCKET_WAITING.name, "api" => api.to_owned(), "stage" => stage.to_owned())
         .set(count as f64);
+}
+
+/// Counts the end of a tunnel.
+pub fn tunnel_ended(api: &str, stage: &str, reason: &str) {
+    let labels = [("api", api), ("stage", stage), ("reason", reason)];
+    let labels = labels.map(|(name, value)| Label::new(name, value.to_owned()));
+    counter!(WEBSOCKET_TUNNELS.name, labels.to_vec()).increment(1);
 }
 
 /// Counts a request to resume.

@@ -5,10 +5,14 @@ use std::time::Duration;
 
 use metrics::{Counter, Histogram, Label, counter, histogram};
 
-use super::metrics::{CACHE_HITS, CACHE_MISSES, INTEGRATION_LATENCY, LATENCY, REQUESTS};
+use super::metrics::{
+    CACHE_HITS, CACHE_MISSES, GRPC_CALLS, INTEGRATION_LATENCY, LATENCY, REQUESTS,
+};
 
 /// Status classes, as label values.
 const CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
+/// Number of status codes that gRPC defines.
+const GRPC_CODES: usize = 17;
 
 fn class(status: u16) -> usize {
     usize::from((status / 100).clamp(1, 5)) - 1
@@ -35,6 +39,7 @@ struct Series {
     requests: [Counter; 5],
     latency: Histogram,
     integration_latency: Histogram,
+    grpc_calls: OnceLock<Box<[OnceLock<Counter>; GRPC_CODES]>>,
 }
 
 impl Series {
@@ -47,6 +52,7 @@ impl Series {
         });
         Self {
             requests,
+            grpc_calls: OnceLock::new(),
             latency: histogram!(LATENCY.name, labels.to_vec()),
             integration_latency: histogram!(INTEGRATION_LATENCY.name, labels.to_vec()),
         }
@@ -57,6 +63,19 @@ impl MethodMetrics {
     /// Whether nothing was recorded.
     pub fn is_idle(&self) -> bool {
         self.0.get().is_none()
+    }
+
+    /// Counts a gRPC call by the number and the name of its status code.
+    pub fn record_grpc(&self, method: &MethodLabels<'_>, code: u8, name: &'static str) {
+        let series = self.0.get_or_init(|| Box::new(Series::new(method)));
+        let Some(calls) = series.grpc_calls.get_or_init(Box::default).get(usize::from(code)) else {
+            return;
+        };
+        let register = || {
+            let [api, stage, _, resource] = method.labels();
+            counter!(GRPC_CALLS.name, vec![api, stage, resource, Label::new("code", name)])
+        };
+        calls.get_or_init(register).increment(1);
     }
 
     /// Records a request and its response.

@@ -47,6 +47,8 @@ const METHOD_LABELS: &[&str] = &["api", "stage", "method", "resource"];
 metrics! {
     REQUESTS: Counter "turnpike_requests_total", &["api", "stage", "method", "resource", "status"],
         "Completed requests, by API, stage, method, resource and status class (2xx to 5xx).";
+    GRPC_CALLS: Counter "turnpike_grpc_calls_total", &["api", "stage", "resource", "code"],
+        "Completed gRPC calls that matched a method, by the name of their status code.";
     LATENCY: Histogram "turnpike_request_duration_seconds", METHOD_LABELS,
         "Time from receiving the request headers to sending the response headers, in seconds.";
     INTEGRATION_LATENCY: Histogram "turnpike_integration_duration_seconds", METHOD_LABELS,
@@ -87,7 +89,9 @@ metrics! {
         &["api", "stage", "route"],
         "Time spent in WebSocket API integrations, in seconds (IntegrationLatency in CloudWatch).";
     WEBSOCKET_CONNECTIONS: Gauge "turnpike_websocket_connections", STAGE_LABELS,
-        "Open WebSocket connections on this node, by API and stage.";
+        "Open WebSocket connections and tunnels on this node, by API and stage.";
+    WEBSOCKET_TUNNELS: Counter "turnpike_websocket_tunnels_total", &["api", "stage", "reason"],
+        "WebSocket tunnels that have ended, by the value of `$context.tunnel.closeReason`.";
     WEBSOCKET_UNTOLD: Gauge "turnpike_websocket_untold_connections", &[],
         "WebSocket connections on this node whose opening or closing is not yet replicated. If \
          the node fails, another node runs $disconnect for the replicated connections.";

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use http::Method;
 use rustls::ClientConfig;
 use tokio::sync::Semaphore;
@@ -16,8 +17,8 @@ use super::Balancers;
 use super::group::{Group, Problem};
 use turnpike_http::client::pool::{Endpoint, Health, Target};
 use turnpike_http::client::{EndpointTls, Origin, http1};
-use turnpike_http::{Body, FieldValue, Headers, Known};
-use turnpike_model::balancer::{HealthCheck, TargetReason};
+use turnpike_http::{Body, FieldValue, Headers, Known, grpc};
+use turnpike_model::balancer::{HealthCheck, Matcher, TargetReason};
 use turnpike_observe::tasks;
 
 /// Maximum number of checks that run at once.
@@ -27,6 +28,9 @@ const MAX_RUNNING: usize = 256;
 const SCAN: Duration = Duration::from_secs(1);
 /// The `User-Agent` of AWS's checks, by which applications keep them out of their logs.
 const USER_AGENT: &str = "ELB-HealthChecker/2.0";
+
+/// The response of gRPC's health service whose status is `SERVING`.
+const SERVING: &[u8] = &[0, 0, 0, 0, 2, 0x08, 1];
 
 struct Checker {
     client: http1::Client,
@@ -51,7 +55,9 @@ impl Balancers {
         let mut watches = HashMap::<*const Target, Watch>::new();
         loop {
             let mut former = std::mem::take(&mut watches);
-            for group in self.groups().into_iter().filter(|group| group.is_in_use()) {
+            let groups = self.groups();
+            groups.iter().for_each(|group| group.end_drained_streams(self.0.clock.millis()));
+            for group in groups.into_iter().filter(|group| group.is_in_use()) {
                 let targets = group.pool.targets();
                 group
                     .problems
@@ -78,7 +84,8 @@ async fn watch(checker: Rc<Checker>, group: Arc<Group>, target: Arc<Target>) {
     loop {
         let (started, document) = (Instant::now(), group.document.load_full());
         let settings = &document.health_check;
-        let result = checker.check(&target, settings).await;
+        let is_http2 = !group.version.is_default() && settings.protocol.is_http();
+        let result = checker.check(&target, settings, is_http2).await;
         let (verdict, needed) = match (&result, target.health()) {
             (Ok(()), Health::Unhealthy) => (Health::Healthy, settings.healthy_threshold),
             (Ok(()), _) => (Health::Healthy, 1),
@@ -111,7 +118,12 @@ async fn watch(checker: Rc<Checker>, group: Arc<Group>, target: Arc<Target>) {
 }
 
 impl Checker {
-    async fn check(&self, target: &Target, settings: &HealthCheck) -> Result<(), Problem> {
+    async fn check(
+        &self,
+        target: &Target,
+        settings: &HealthCheck,
+        is_http2: bool,
+    ) -> Result<(), Problem> {
         let _turn = self.running.acquire().await;
         let port = settings.port.unwrap_or(target.address.port());
         let (host, secure) = (target.endpoint.host.clone(), settings.protocol.is_secure());
@@ -121,7 +133,11 @@ impl Checker {
         headers.append(Known::Connection, FieldValue::trusted("close"));
         let call = http1::Call {
             origin: Arc::new(Origin { secure, host, port, authority }),
-            tls: secure.then(EndpointTls::unverified),
+            tls: secure.then(if is_http2 {
+                EndpointTls::unverified_http2
+            } else {
+                EndpointTls::unverified
+            }),
             method: Method::GET,
             target: settings.path.clone(),
             headers,
@@ -129,12 +145,18 @@ impl Checker {
             timeout: seconds(settings.timeout_seconds),
         };
         let address = SocketAddr::new(target.address.ip(), port);
-        match self.client.probe(address, &call, settings.protocol.is_http()).await {
-            Ok(Some(status)) if !settings.matcher.matches(status.as_u16()) => Err((
+        let result = if is_http2 {
+            self.probe_http2(address, call, settings).await
+        } else {
+            let probed = self.client.probe(address, &call, settings.protocol.is_http()).await;
+            probed.map(|status| mismatch(&settings.matcher, status?.as_u16()))
+        };
+        match result {
+            Ok(Some(found)) => Err((
                 TargetReason::ResponseCodeMismatch,
-                format!("Health checks failed with these codes: [{}]", status.as_u16()),
+                format!("Health checks failed with these codes: [{found}]"),
             )),
-            Ok(_) => Ok(()),
+            Ok(None) => Ok(()),
             Err(http1::Error::Timeout(_)) => {
                 Err((TargetReason::Timeout, "Request timed out".to_owned()))
             }
@@ -144,6 +166,38 @@ impl Checker {
             }
         }
     }
+
+    /// Returns the target's answer if that fails the check.
+    async fn probe_http2(
+        &self,
+        address: SocketAddr,
+        mut call: http1::Call,
+        settings: &HealthCheck,
+    ) -> Result<Option<String>, http1::Error> {
+        let Some(codes) = &settings.grpc_codes else {
+            let answer = self.client.probe_http2(address, &call, None).await?;
+            return Ok(mismatch(&settings.matcher, answer.status.as_u16()));
+        };
+        call.method = Method::POST;
+        call.headers.append_text(Known::ContentType, grpc::CONTENT_TYPE);
+        call.body = Body::Whole(Bytes::from_static(&[0; grpc::PREFIX]));
+        let state = Rc::default();
+        let answer = self.client.probe_http2(address, &call, Some(&state)).await?;
+        Ok(match (state.code(), answer.body) {
+            (None, _) => Some(format!("HTTP {}", answer.status.as_u16())),
+            // The health service reports a failure in the message of a successful call.
+            (Some(grpc::Code::OK), Body::Whole(message))
+                if call.target == HealthCheck::GRPC_HEALTH_PATH && message != SERVING =>
+            {
+                Some("NOT_SERVING".to_owned())
+            }
+            (Some(code), _) => mismatch(&codes.0, code.0.into()),
+        })
+    }
+}
+
+fn mismatch(expected: &Matcher, code: u16) -> Option<String> {
+    (!expected.matches(code)).then(|| code.to_string())
 }
 
 fn seconds(count: u32) -> Duration {

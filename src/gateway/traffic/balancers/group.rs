@@ -5,20 +5,26 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::sticky::Sticky;
 use turnpike_http::client::pool::{self, Endpoint, Health, Policy, Pool, Pools, Rules};
 use turnpike_model::balancer::{
-    Algorithm, PoolSettings, Protocol, Target, TargetGroup, TargetReason, TargetState, TargetStatus,
+    Algorithm, PoolSettings, Protocol, ProtocolVersion, Target, TargetGroup, TargetReason,
+    TargetState, TargetStatus,
 };
 
 /// A target group on this node.
-pub(super) struct Group {
-    pub(super) pool: Arc<Pool>,
+pub(crate) struct Group {
+    pub(crate) pool: Arc<Pool>,
     /// It never changes.
     pub(super) protocol: Protocol,
+    pub(crate) version: ProtocolVersion,
+    pub(crate) sticky: ArcSwapOption<Sticky>,
+    /// Whether it speaks HTTP/1.1 and has no stickiness.
+    is_plain: AtomicBool,
     pub(super) document: ArcSwap<TargetGroup>,
     /// Why the last check of each address has failed.
     pub(super) problems: Mutex<HashMap<std::net::SocketAddr, Problem>>,
@@ -36,6 +42,9 @@ impl Group {
         Arc::new(Self {
             pool,
             protocol: document.protocol,
+            version: document.protocol_version,
+            sticky: ArcSwapOption::empty(),
+            is_plain: AtomicBool::default(),
             document: ArcSwap::from_pointee(document.clone()),
             problems: Mutex::default(),
             is_in_use: AtomicBool::default(),
@@ -49,6 +58,29 @@ impl Group {
 
     pub(super) fn set_in_use(&self, is_in_use: bool) {
         self.is_in_use.store(is_in_use, Relaxed);
+    }
+
+    pub(super) fn is_plain(&self) -> bool {
+        self.is_plain.load(Relaxed)
+    }
+
+    /// Ends the tunnels and gRPC streams of the targets whose time to drain is over at `now`.
+    pub(super) fn end_drained_streams(&self, now: i64) {
+        let former = self.pool.draining();
+        let document = self.document.load();
+        for target in former {
+            if !document
+                .targets_at(now)
+                .any(|it| it.id == target.endpoint.host && it.port == target.endpoint.port)
+            {
+                target.removal.raise();
+            }
+        }
+    }
+
+    /// Ends the tunnels and gRPC streams of a deleted group.
+    pub(super) fn end_all_streams(&self) {
+        self.pool.targets().iter().chain(&self.pool.draining()).for_each(|it| it.removal.raise());
     }
 
     /// Applies the document's targets and settings.
@@ -68,6 +100,9 @@ impl Group {
             min_healthy: (document.minimum_healthy_count() as usize)
                 .max((percentage * endpoints.len()).div_ceil(100)),
         };
+        let sticky = Sticky::of(&document);
+        self.is_plain.store(sticky.is_none() && self.version.is_default(), Relaxed);
+        self.sticky.store(sticky.map(Arc::new));
         self.document.store(Arc::new(document));
         self.pool.set(endpoints, policy);
     }

@@ -4,6 +4,7 @@
 mod checks;
 mod group;
 mod route;
+mod sticky;
 
 use std::collections::HashMap as Map;
 use std::sync::Arc;
@@ -13,7 +14,6 @@ use foldhash::HashMap;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use group::Group;
 use route::Balancer;
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_http::client::Origin;
@@ -21,6 +21,7 @@ use turnpike_http::client::pool::Pools;
 use turnpike_model::balancer::{PoolSettings, ResourceName, TargetGroup, TargetStatus};
 use turnpike_observe::clock::Clock;
 
+pub(crate) use group::Group;
 pub(crate) use route::LocalRoute;
 pub use route::Via;
 
@@ -111,6 +112,10 @@ impl Balancers {
             groups.insert(document.arn.clone(), Arc::clone(&group));
             self.update(&group, document);
         }
+        former
+            .values()
+            .filter(|it| !groups.values().any(|kept| Arc::ptr_eq(&kept.pool, &it.pool)))
+            .for_each(|it| it.end_all_streams());
         let mut table = Table::default();
         for stored in balancers {
             let balancer = Arc::new(Balancer::new(stored.value, &groups));

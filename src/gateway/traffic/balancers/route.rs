@@ -32,6 +32,8 @@ pub(crate) enum LocalRoute {
     Direct,
     /// To the targets of a group.
     Pool(Local<Pool>),
+    /// To the targets of a group that has stickiness or another protocol version.
+    Group(Local<Group>),
     /// Nowhere: the listener has responded.
     Answer(Box<http1::Answer>),
 }
@@ -98,7 +100,11 @@ impl Balancer {
                 call.origin = Arc::new(Origin { secure, ..Origin::clone(&call.origin) });
             }
         }
-        Ok(LocalRoute::Pool(Local::of(&group.pool)))
+        Ok(if group.is_plain() {
+            LocalRoute::Pool(Local::of(&group.pool))
+        } else {
+            LocalRoute::Group(Local::of(group))
+        })
     }
 }
 
@@ -162,12 +168,12 @@ fn select(
 }
 
 /// Draws a group by weight. As at AWS, one without healthy targets keeps its share.
-fn choose(groups: &Weighted) -> Option<&Group> {
+fn choose(groups: &Weighted) -> Option<&Arc<Group>> {
     if let [(only, _)] = &groups[..] {
         return Some(only);
     }
     let total: u32 = groups.iter().map(|(_, weight)| weight).sum();
     let mut drawn = rand::random_range(0..total.max(1));
     let mut is_drawn = |weight: u32| drawn.checked_sub(weight).map(|left| drawn = left).is_none();
-    groups.iter().find(|(_, weight)| is_drawn(*weight)).map(|(group, _)| &**group)
+    groups.iter().find(|(_, weight)| is_drawn(*weight)).map(|(group, _)| group)
 }

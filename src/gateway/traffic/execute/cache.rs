@@ -12,7 +12,9 @@ use super::state::{Accepted, Context, Outcome, Routed};
 use super::transform::sources::Sources;
 use crate::authorizer::decide;
 use crate::message::Refusal;
-use crate::stage::{CachePolicy, CachedResponse, Lookup, MAX_CACHED_BODY, Side};
+use crate::stage::{
+    CachePolicy, CachedResponse, CompiledIntegration, Lookup, MAX_CACHED_BODY, Side,
+};
 use turnpike_http::{Body, FieldValue, Known, MAX_UNCOUNTED, Reply, memory};
 use turnpike_mapping::parameters::Source;
 use turnpike_model::rest::UnauthorizedCacheControl;
@@ -42,7 +44,10 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
         return Ok(Found::Nothing(accepted, None));
     };
     let context = outcome.context();
-    let Some(key) = key(policy, context).filter(|_| !outcome.is_copy) else {
+    let is_call = context.grpc.is_some() && context.head().method == Method::POST;
+    let is_stream = matches!(&accepted.routed.method.integration, CompiledIntegration::Http(http)
+        if http.proxy && (outcome.is_handshake() || is_call && http.via.is_some()));
+    let Some(key) = key(policy, context).filter(|_| !outcome.is_copy && !is_stream) else {
         return Ok(Found::Nothing(accepted, None));
     };
     let (key, is_sampled) = in_rollout(key, context);
@@ -182,7 +187,8 @@ pub(super) async fn keep(
     let policy: Option<&CachePolicy> =
         outcome.context().method().and_then(|method| method.staged.cache.as_ref());
     let Some(policy) = policy else { return Ok(()) };
-    if outcome.context().kind.is_http() && !is_reusable(reply, policy) {
+    let context = outcome.context();
+    if context.forwarded_grpc().is_some() || context.kind.is_http() && !is_reusable(reply, policy) {
         return Ok(());
     }
     // A rollout does not see hits, so it would not notice that callers keep getting the failure.

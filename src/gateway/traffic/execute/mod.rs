@@ -34,6 +34,7 @@ mod gateway_response;
 mod ambiguity;
 mod backends;
 mod failures;
+mod grpc;
 mod headers;
 mod memory;
 mod mirror;
@@ -48,6 +49,7 @@ mod validation;
 pub mod invoke;
 pub mod socket;
 pub mod try_it;
+pub(crate) mod tunnel;
 
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
@@ -66,6 +68,7 @@ use monitoring::access_log::Ending;
 use monitoring::trial;
 use state::{Admitted, Located, Outcome};
 use transform::compression;
+use turnpike_http::grpc::has_content_type;
 use turnpike_http::{Body, Known, Presence, Reply};
 use turnpike_iam::CallerCache;
 use turnpike_observe::clock::Clock;
@@ -82,7 +85,7 @@ pub use monitoring::monitor::Monitor;
 pub use monitoring::sampler::Sampler;
 pub use monitoring::tracer::Tracer;
 pub use state::{Connection, ConnectionRecord, Owner, PrivateNetwork};
-pub(crate) use state::{Grants, ResumeRecord};
+pub(crate) use state::{Grants, Handshake, ResumeRecord};
 
 /// What a worker remembers of callers, so that it need not look them up for each request.
 pub struct Callers {
@@ -149,11 +152,20 @@ impl Execute {
     ) -> Reply {
         let mut outcome = Outcome::new(&self.owner, &request, Instant::now());
         outcome.caller = caller;
+        if has_content_type(&request.headers) {
+            grpc::begin(&mut outcome);
+        }
         let limits = &self.backends.limits;
         let result = match endpoint::locate(&self.directory, limits, request, None, &mut outcome) {
             Ok(located) => self.run(located, &mut outcome).await,
             Err(refusal) => Err(refusal),
         };
+        self.respond(result, outcome)
+    }
+
+    /// Finishes a request now, or when its streamed response has ended.
+    #[inline(always)]
+    fn respond(&self, result: Result<Reply, Refusal>, mut outcome: Outcome) -> Reply {
         match result {
             Ok(mut reply @ Reply { body: Body::Stream { .. }, .. }) => {
                 mark(&mut reply, &outcome);
@@ -184,8 +196,13 @@ impl Execute {
             }
         };
         mark(&mut reply, outcome);
+        let mut status = reply.status;
+        match &refusal {
+            Some(refusal) => grpc::reject(&mut reply, refusal, outcome.context()),
+            None => status = grpc::counted(status, outcome),
+        }
         let length = reply.body.length();
-        let ending = Ending { status: reply.status, length, refusal: refusal.as_ref() };
+        let ending = Ending { status, length, refusal: refusal.as_ref() };
         recording::record(&self.monitor, outcome, &ending);
         reply
     }

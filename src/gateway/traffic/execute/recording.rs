@@ -9,9 +9,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::Stream;
 use http::StatusCode;
-use tokio::time::Instant;
+use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::failures::broken;
+use super::grpc;
 use super::monitoring::access_log::Ending;
 use super::monitoring::monitor::Monitor;
 use super::monitoring::{diagnosis, samples, trial};
@@ -38,10 +39,13 @@ pub(super) fn record(monitor: &Monitor, outcome: &mut Outcome, ending: &Ending<'
 pub(super) fn record_later(monitor: &Rc<Monitor>, mut outcome: Outcome, reply: &mut Reply) {
     let Body::Stream { length, bytes } = reply.body.take() else { return };
     outcome.responded();
+    let is_measured =
+        outcome.context().compared.is_some() && outcome.context().forwarded_grpc().is_some();
+    let long = is_measured.then(|| Box::pin(sleep_until(outcome.started + LONG_STREAM)));
     let (monitor, outcome) = (Rc::clone(monitor), Some(outcome));
     let status = reply.status;
     let bytes = observe_lengths(bytes, |bytes| {
-        Box::pin(Recorded { bytes, monitor, outcome, status, length, sent: 0 })
+        Box::pin(Recorded { bytes, monitor, outcome, status, length, sent: 0, long })
     });
     reply.body = Body::Stream { length, bytes };
 }
@@ -53,6 +57,8 @@ struct Recorded {
     status: StatusCode,
     length: Option<u64>,
     sent: u64,
+    /// Set for a gRPC call in a rollout, which may be silent for longer than a step waits.
+    long: Option<Pin<Box<Sleep>>>,
 }
 
 impl Recorded {
@@ -74,7 +80,7 @@ impl Recorded {
         let refusal = failure.map(broken).inspect(|refusal| outcome.refused(refusal));
         let (status, length) = match &refusal {
             Some(refusal) => (refusal.status, Some(self.sent)),
-            None => (self.status, self.length.or(Some(self.sent))),
+            None => (grpc::counted(self.status, &mut outcome), self.length.or(Some(self.sent))),
         };
         record(&self.monitor, &mut outcome, &Ending { status, length, refusal: refusal.as_ref() });
     }
@@ -85,6 +91,9 @@ impl Stream for Recorded {
 
     fn poll_next(self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
+        if this.long.take_if(|long| long.as_mut().poll(task).is_ready()).is_some() {
+            this.measure_if_long();
+        }
         let next = ready!(this.bytes.as_mut().poll_next(task));
         match &next {
             Some(Ok(piece)) => {
@@ -99,7 +108,15 @@ impl Stream for Recorded {
                 }
                 this.measure_if_long();
             }
-            Some(Err(error)) => this.end(Some(error.clone())),
+            Some(Err(error)) => {
+                let has_status =
+                    this.outcome.as_ref().is_some_and(|it| it.context().grpc_code().is_some());
+                this.end(Some(error.clone()));
+                // A gRPC call reports its failure in the trailers.
+                if has_status {
+                    return Poll::Ready(None);
+                }
+            }
             None => this.end(None),
         }
         Poll::Ready(next)
@@ -109,6 +126,10 @@ impl Stream for Recorded {
 impl Drop for Recorded {
     fn drop(&mut self) {
         self.outcome.iter().for_each(trial::observe_unfinished);
+        self.outcome
+            .iter()
+            .filter_map(|it| it.context().forwarded_grpc())
+            .for_each(|it| it.cancel());
         self.end(None);
     }
 }

@@ -2,13 +2,14 @@
 
 use std::borrow::Cow;
 use std::net::{IpAddr, Ipv4Addr};
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::{StreamExt, stream};
 use percent_encoding::percent_decode_str;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::backends::Backends;
 use super::monitoring::{sampled_request, trial};
@@ -17,12 +18,14 @@ use super::state::{Form, Located, Outcome};
 use super::transform::compression;
 use crate::message::{Peer, Refusal};
 use crate::stage::{SharedAcl, StageAcl};
-use turnpike_http::{Body, BodyError, Headers, Known};
+use turnpike_http::{Body, BodyError, Headers, Known, grpc};
 use turnpike_mapping::path::normalized;
 use turnpike_waf::{Action, Inspection, Request, Rule, Spellings, WebAcl, has_inserted_prefix};
 
 /// Time after which an inspection on another thread starts no further test, and rejects the request.
 const MAX_INSPECTION: Duration = Duration::from_secs(5);
+/// Time in which a gRPC request has to end after its first message, or else counts as oversize.
+const END_OF_CALL: Duration = Duration::from_millis(250);
 
 /// Runs the rules that do not need the body, as far as they are quick. Returns the inspection if it
 /// must go on with [`inspect_rest`].
@@ -49,7 +52,8 @@ pub(super) async fn inspect_rest(
     compression::inflate(located, &backends.memory, backends.limits.body).await?;
     let acl = located.stage.web_acl.as_ref().and_then(|it| it.shared.compiled.as_ref().ok());
     let limit = acl.map_or(0, |acl| acl.body_limit);
-    let start = peek(&mut located.request.body, limit + 1).await.map_err(Refusal::body)?;
+    let call = outcome.context().grpc.clone();
+    let start = peek(&mut located.request.body, limit + 1, call).await.map_err(Refusal::body)?;
     if !inspect(located, outcome, &mut inspection, Some(&start), None)? {
         go_on(located, outcome, &mut inspection, Some(start)).await?;
     }
@@ -129,15 +133,28 @@ impl OwnedRequest {
 }
 
 /// Returns at least the first `wanted` bytes of a body, or all of a shorter one. The body is kept.
-async fn peek(body: &mut Body, wanted: usize) -> Result<Bytes, BodyError> {
+/// It stops soon after the first message of a gRPC call, whose caller may wait for an answer.
+async fn peek(
+    body: &mut Body,
+    wanted: usize,
+    call: Option<Rc<grpc::Call>>,
+) -> Result<Bytes, BodyError> {
     let bytes = match body {
         Body::Empty => return Ok(Bytes::new()),
         Body::Whole(bytes) => return Ok(bytes.clone()),
         Body::Stream { bytes, .. } => bytes,
     };
     let mut start = BytesMut::new();
+    let mut until = None;
     while start.len() < wanted {
-        let Some(piece) = bytes.next().await else {
+        let next = if call.is_some() && grpc::has_message(&start) {
+            let until = *until.get_or_insert_with(|| Instant::now() + END_OF_CALL);
+            let Ok(next) = timeout_at(until, bytes.next()).await else { break };
+            next
+        } else {
+            bytes.next().await
+        };
+        let Some(piece) = next else {
             let whole = start.freeze();
             *body = Body::Whole(whole.clone());
             return Ok(whole);
@@ -145,6 +162,15 @@ async fn peek(body: &mut Body, wanted: usize) -> Result<Bytes, BodyError> {
         start.extend_from_slice(&piece?);
     }
     let (start, rest) = (start.freeze(), std::mem::replace(bytes, Box::pin(stream::empty())));
+    // Any other backend would read the uninspected rest as a part of the same body.
+    let call = call.filter(|_| start.len() < wanted);
+    let rest = rest.map(move |piece| match &call {
+        Some(call) if !call.is_exempt() => {
+            call.fail(grpc::Code::PERMISSION_DENIED, "Forbidden");
+            Err(BodyError::Broken("more than one message".to_owned()))
+        }
+        _ => piece,
+    });
     *bytes = Box::pin(stream::iter([Ok(start.clone())]).chain(rest));
     Ok(start)
 }
@@ -248,7 +274,10 @@ fn view<'r>(
         },
         now: request.arrived,
         body: &start[..start.len().min(limit)],
-        is_body_oversize: start.len() > limit || (!start.is_empty() && is_compressed(request)),
+        is_body_oversize: start.len() > limit
+            || (!start.is_empty()
+                && (is_compressed(request) || matches!(request.body, Body::Stream { .. })))
+            || (start.first() == Some(&1) && grpc::has_content_type(&request.headers)),
         spellings,
     }
 }

@@ -76,7 +76,7 @@ impl Request {
         &self.head
     }
 
-    /// Takes the body out of the request. It needs no limit here: the endpoint phase has set one.
+    /// Takes the body out of the request. The endpoint phase has limited it, unless it is a gRPC stream.
     pub fn take_body(&mut self) -> Body {
         self.body.take()
     }

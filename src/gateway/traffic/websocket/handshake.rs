@@ -43,7 +43,8 @@ pub(super) fn check(head: &Head) -> Result<String, Refusal> {
     }
 }
 
-/// The response that opens a connection, as its bytes on the wire. No extension is ever negotiated.
+/// The response that opens a connection, as its bytes on the wire. The node itself negotiates no
+/// extension.
 pub(super) fn response(accept: &str, now: Duration, headers: &Headers) -> Vec<u8> {
     let date = httpdate::fmt_http_date(UNIX_EPOCH + now);
     let mut bytes =

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use actix::Recipient;
 use arc_swap::ArcSwap;
 use foldhash::HashMap;
 use parking_lot::Mutex;
@@ -19,6 +18,7 @@ use tokio::time::timeout;
 use super::handle::{CloseConnection, ConnectionHandle};
 use super::replication_log::{Removal, ReplicationLog};
 use super::stage_connections::{Entry, StageConnections};
+use turnpike_http::Signal;
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::id::{ApiId, StageName};
 
@@ -44,12 +44,17 @@ struct Inner {
     live: AtomicUsize,
     /// Changes that are to be replicated to another node.
     replication_log: ReplicationLog,
-    /// The sockets of resumable connections, which only a drain looks for.
-    sockets: Mutex<HashMap<u64, Recipient<CloseConnection>>>,
+    /// Tunnels and the sockets of resumable connections, which only a drain looks for.
+    sockets: Mutex<HashMap<u64, Closer>>,
     last_socket: AtomicU64,
+    /// The signal that closes the tunnels of each stage that has had any.
+    deletions: Mutex<HashMap<(ApiId, StageName), Signal>>,
 }
 
-/// The entry of a resumable connection's socket, held by its actor.
+/// Closes a socket with the code 1001.
+type Closer = Arc<dyn Fn() + Send + Sync>;
+
+/// The entry of a tunnel, or of a resumable connection's socket.
 pub(super) struct SocketRegistration {
     registry: Registry,
     connections: Arc<StageConnections>,
@@ -104,26 +109,39 @@ impl Registry {
         Registration { registry: self.clone(), connections, id: new.id, removal: Cell::default() }
     }
 
-    /// Registers the socket of a resumable connection.
+    /// Registers a tunnel or the socket of a resumable connection. A drain calls `close`.
     pub(super) fn register_socket(
         &self,
         api: &ApiId,
         stage: &StageName,
-        actor: Recipient<CloseConnection>,
+        close: impl Fn() + Send + Sync + 'static,
     ) -> SocketRegistration {
         self.inner.live.fetch_add(1, Ordering::AcqRel);
         let connections = self.open_stage(api, stage);
         connections.metrics().opened();
         let key = self.inner.last_socket.fetch_add(1, Ordering::Relaxed);
-        self.inner.sockets.lock().insert(key, actor.clone());
+        let close: Closer = Arc::new(close);
+        self.inner.sockets.lock().insert(key, Arc::clone(&close));
         if self.is_draining() {
-            actor.do_send(CloseConnection::going_away());
+            close();
         }
         SocketRegistration { registry: self.clone(), connections, key }
     }
 
-    /// The sockets of resumable connections.
-    pub(super) fn sockets(&self) -> Vec<Recipient<CloseConnection>> {
+    /// The signal that a stage was deleted.
+    pub(super) fn deletion(&self, api: &ApiId, stage: &StageName) -> Signal {
+        self.inner.deletions.lock().entry((api.clone(), stage.clone())).or_default().clone()
+    }
+
+    /// Closes the tunnels of the stages that were deleted.
+    pub(super) fn close_tunnels(&self, is_deleted: impl Fn(&ApiId, &StageName) -> bool) {
+        let mut all = self.inner.deletions.lock();
+        all.extract_if(|(api, stage), _| is_deleted(api, stage))
+            .for_each(|(_, signal)| signal.raise());
+    }
+
+    /// The tunnels, and the sockets of resumable connections.
+    pub(super) fn sockets(&self) -> Vec<Closer> {
         self.inner.sockets.lock().values().cloned().collect()
     }
 
@@ -176,6 +194,8 @@ impl Registry {
 
     /// Removes the stages that do not exist and have no connections.
     pub fn remove_stages(&self, exists: impl Fn(&str, &str) -> bool) {
+        // A handshake may have outlasted its stage.
+        self.close_tunnels(|api, stage| !exists(api.as_str(), stage.as_str()));
         let is_gone = |one: &StageConnections| !exists(one.api.as_str(), one.stage.as_str());
         if !self.stages().iter().any(|one| is_gone(one)) {
             return;

@@ -86,7 +86,10 @@ pub(super) fn locate(
     // At AWS the part that names the API is never a part of the caller's path.
     let shown = (form == Form::Other).then(|| Rc::clone(&path));
     outcome.context_mut().located(&stage, side, shown);
-    request.body.bound(limits.body).map_err(Refusal::body)?;
+    // A gRPC stream gets its limit where it is read or forwarded.
+    if outcome.context().grpc.is_none() || request.body.length().is_some() {
+        request.body.bound(limits.body).map_err(Refusal::body)?;
+    }
     Ok(Located { request, stage, side, path, form })
 }
 

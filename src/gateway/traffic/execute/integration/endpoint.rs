@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use tokio::time::Instant;
 
+use super::protocol;
 use crate::balancers::{LocalRoute, Via};
 use crate::execute::Backends;
 use crate::execute::failures::refuse;
@@ -12,8 +13,8 @@ use crate::execute::monitoring::log_lines;
 use crate::execute::state::{Context, Outcome, Routed};
 use crate::message::{Head, Peer, Refusal};
 use crate::stage::{CompiledHttp, CompiledIntegration, TargetKind};
-use turnpike_http::Body;
 use turnpike_http::client::http1::{self, Exchange};
+use turnpike_http::{Body, Known};
 use turnpike_model::rest::behavior::Difference;
 use turnpike_observe::per_thread::Local;
 
@@ -28,17 +29,27 @@ pub(super) async fn call(
 ) -> Result<http1::Answer, Refusal> {
     log_lines::sending(outcome, call);
     let (started, mut exchange) = (Instant::now(), Exchange::new(true));
+    let mut group = None;
     if let CompiledIntegration::Http(http) = &routed.method.integration {
         exchange.is_buffered = !http.streams && buffers(http, outcome.context());
         if let Some(via) = &http.via {
             match route(via, call, routed, backends)? {
                 LocalRoute::Direct => {}
                 LocalRoute::Pool(pool) => exchange.use_pool(pool),
+                LocalRoute::Group(found) => exchange.use_pool(Local::of(&group.insert(found).pool)),
                 LocalRoute::Answer(answer) => {
                     outcome.integration_latency = Some(started.elapsed());
                     return Ok(*answer);
                 }
             }
+        }
+        if group.is_some()
+            || outcome.context().grpc.is_some()
+            || routed.request.headers.has(Known::Upgrade)
+        {
+            let parts = (&mut *call, &mut exchange);
+            Box::pin(protocol::choose(parts, http.proxy, group.as_deref(), backends, outcome))
+                .await?;
         }
     }
     exchange.consume_body();
@@ -53,6 +64,9 @@ pub(super) async fn call(
         explain(&attempts.into_inner(), call, outcome);
     }
     let mut answer = result.map_err(|error| refuse(error).at_backend(&call.origin.authority))?;
+    if let Some(extension) = &exchange.extension {
+        protocol::conclude(extension, &mut answer, group.as_deref(), outcome);
+    }
     if matches!(answer.body, Body::Stream { .. }) {
         outcome.integration_status = Some(answer.status);
         let result = Box::pin(buffer(&mut answer, &exchange, &routed.request, backends)).await;

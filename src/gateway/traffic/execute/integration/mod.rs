@@ -2,6 +2,7 @@
 
 mod endpoint;
 pub(super) mod lambda;
+mod protocol;
 pub(super) mod rights;
 pub(super) mod service;
 
@@ -72,10 +73,12 @@ async fn receive(
 ) -> Result<(), Refusal> {
     let (limit, took) = (backends.limits.answer, outcome.integration_latency.unwrap_or_default());
     outcome.integration_answered(answer);
-    if !routed.method.integration.streams() {
+    let streams =
+        routed.method.integration.streams() || outcome.context().forwarded_grpc().is_some();
+    if !streams {
         answer.body.bound(limit).map_err(broken)?;
     }
-    if outcome.is_traced() && !routed.method.integration.streams() {
+    if outcome.is_traced() && !streams {
         answer.body = answer.body.take().gathered(SHOWN).await.map_err(broken)?;
     } else if outcome.is_test() {
         let reading = backends.response_body(answer.body.take(), outcome.context().head());

@@ -135,9 +135,8 @@ fn described(call: &Call) -> String {
     let bytes = match &call.body {
         Body::Empty => "without a body".to_owned(),
         Body::Whole(bytes) => format!("{} bytes", bytes.len()),
-        Body::Stream { length, .. } => {
-            format!("{} bytes, streamed", length.unwrap_or_default())
-        }
+        Body::Stream { length: Some(length), .. } => format!("{length} bytes, streamed"),
+        Body::Stream { length: None, .. } => "streamed".to_owned(),
     };
     format!("{} {}, {bytes}", call.method, call.uri())
 }
@@ -199,8 +198,10 @@ async fn called(
     };
     // A small body is read whole first: so its backend never sees one that breaks off, and does not
     // wait for a slow caller. So is one without a length: AWS always sends `Content-Length`, and
-    // WSGI applications read nothing without it.
-    if let Body::Stream { length, .. } = call.body {
+    // WSGI applications read nothing without it. For a gRPC call, the integration phase decides.
+    if let Body::Stream { length, .. } = call.body
+        && context.grpc.is_none()
+    {
         let longest = if call.method.is_idempotent() { KEPT } else { GATHERED };
         if length.is_none_or(|length| length <= longest) {
             call.body = Body::Whole(backends.request_body(call.body.take(), context.head()).await?);

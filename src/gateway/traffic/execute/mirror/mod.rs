@@ -68,7 +68,7 @@ pub(super) fn select(located: &mut Located, outcome: &Outcome) -> Option<Job> {
         compared.mirror.set(Some(Waiting::LostRoute));
         return None;
     }
-    if !settings.methods.iter().any(|method| method == verb) {
+    if outcome.is_handshake() || !settings.methods.iter().any(|method| method == verb) {
         return None;
     }
     let budget = Arc::clone(located.stage.trial()?.copies());
@@ -159,6 +159,7 @@ impl Job {
         self.route.figures.lock().mirror.started += 1;
         let Responded { served, headers, body } = responded;
         let body = capture::finished(body).await;
+        let Some(served) = self.original.ended_as(served) else { return };
         let base = Arc::new(compare::response(&self.settings, served, &headers, body));
         if !self.original.has_body().await || !self.may_send(1, worker).await {
             self.route.figures.lock().mirror.dropped += 1;

@@ -21,9 +21,10 @@ use crate::execute::{cors, endpoint, gateway_response};
 use crate::ids;
 use crate::message::{Head, Refusal, Request};
 use crate::stage::{CompiledStage, MirroredResponse, Side};
-use turnpike_http::{Body, BodyError, FieldValue, Known, Reply};
+use turnpike_http::{Body, BodyError, FieldValue, Known, Reply, grpc};
 use turnpike_model::rest::Mirror;
 use turnpike_observe::per_thread::Local;
+use turnpike_observe::served::Served;
 
 /// Maximum time until a response starts. It is above the default timeout of integrations.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(35);
@@ -80,6 +81,14 @@ impl Original {
         capture::finished(arriving).await.map(|body| self.body = body).is_some()
     }
 
+    /// The base's result, by the status of a gRPC call. `None` if that call is to have no copy.
+    pub(super) fn ended_as(&self, served: Served) -> Option<Served> {
+        let Some(call) = self.context.forwarded_grpc() else { return Some(served) };
+        let status = call.counts_as()?.as_u16();
+        let latency = served.latency.filter(|_| status < 400);
+        (!matches!(status, 401 | 403 | 429 | 499)).then_some(Served { status, latency, ..served })
+    }
+
     /// Runs a copy on one side. If `is_plain` is set, the copy requests an uncompressed response.
     pub(super) async fn replay(
         &self,
@@ -90,6 +99,10 @@ impl Original {
     ) -> MirroredResponse {
         let mut head = Head { id: ids::long(), extended: ids::short(), ..Head::clone(&self.head) };
         head.headers.set(Known::Mirror, FieldValue::trusted(b"true"));
+        if self.context.grpc.is_some() {
+            // Only calls that met their deadline have copies, so it would favor the base.
+            head.headers.remove(&grpc::TIMEOUT);
+        }
         if is_plain {
             head.headers.set(Known::AcceptEncoding, FieldValue::trusted(b"identity"));
         }
@@ -101,6 +114,7 @@ impl Original {
         let located = Located { request, stage, side, path, form: self.form };
         let mut outcome = Outcome::of(self.context.clone(), Instant::now());
         outcome.context_mut().changed_side(side);
+        outcome.context_mut().grpc = self.context.grpc.as_ref().map(|_| Rc::default());
         outcome.is_copy = true;
         let phases = async {
             endpoint::check_entrance(&located.stage, side, located.form, &outcome)?;
@@ -122,6 +136,7 @@ impl Original {
             Ok(Err(BodyError::TooLong { .. })) | Err(_) => (reply.status, None),
             Ok(Err(_)) => (StatusCode::BAD_GATEWAY, None),
         };
+        let status = outcome.context().grpc_code().map_or(status, |code| code.counts_as());
         let served = trial::served(&outcome, status);
         MirroredResponse {
             is_rejected,

@@ -17,12 +17,13 @@ use turnpike_observe::failures::{Cause, Failure, FailureCounters, FailureLog, Re
 /// The counters of requests that match no stage.
 static NO_STAGE: LazyLock<FailureCounters> = LazyLock::new(FailureCounters::default);
 
-/// Returns `true` if the gateway rejected the request, or a 5xx status occurred.
+/// Returns `true` if the gateway rejected the request or its protocol, or a 5xx status occurred.
 #[inline(always)]
 pub(super) fn has_failed(outcome: &Outcome, ending: &Ending<'_>) -> bool {
     let is_error = |status: StatusCode| status.as_u16() >= 500;
     ending.refusal.is_some()
         || is_error(ending.status)
+        || outcome.advice().is_some()
         || outcome.integration_status.is_some_and(is_error)
         || outcome.function_status.is_some_and(is_error)
 }
@@ -107,6 +108,9 @@ fn reason(outcome: &Outcome, ending: &Ending<'_>) -> Cow<'static, str> {
         };
     }
     match backend_error(outcome) {
+        Some(_) if let Some(code) = outcome.context().grpc_code() => {
+            format!("the call ended with the gRPC status {} ({})", code.0, code.name()).into()
+        }
         Some(status) => format!("the backend responded with status {}", status.as_u16()).into(),
         None if outcome.has_function_failed => "the function failed; see its log".into(),
         None => "the API maps the integration's response to this status".into(),
@@ -140,6 +144,10 @@ fn describe(outcome: &Outcome, ending: &Ending<'_>, cause: Option<Cause>) -> Fai
         status: ending.status.as_u16(),
         response_type: ending.refusal.map(|refusal| refusal.response_type().as_str().into()),
         cause: cause.map(|cause| cause.as_str().into()),
-        reason: reason(outcome, ending),
+        reason: match outcome.advice() {
+            Some(advice) if ending.refusal.is_none() && cause.is_none() => advice.into(),
+            Some(advice) => format!("{}; {advice}", reason(outcome, ending)).into(),
+            None => reason(outcome, ending),
+        },
     }
 }

@@ -12,3 +12,4 @@ pub(super) mod sampler;
 pub(super) mod samples;
 pub(super) mod tracer;
 pub(super) mod trial;
+pub(super) mod tunnel_log;

@@ -58,7 +58,9 @@ impl Monitor {
             diagnosis::record(sinks, outcome, ending);
         }
         let Some(stage) = outcome.context().stage() else { return };
-        if let Some(log) = &stage.access_log {
+        if let Some(log) = &stage.access_log
+            && !outcome.relay.as_ref().is_some_and(|it| it.is_logged_later)
+        {
             let is_canary = outcome.context().side() == Some(Side::Canary);
             let queues = [&self.logs, &self.printed];
             log.write(queues, self.clock.millis(), is_canary, |variable, reader, line| {

@@ -188,6 +188,7 @@ fn measure(
         Some(refusal) => {
             !outcome.is_integrated && is_same_on_both_sides(refusal, compared, context)
         }
+        None if context.grpc_code().is_some_and(|_| status.is_server_error()) => false,
         None => compared.is_some_and(|it| it.is_measured.get()),
     };
     if is_skipped {

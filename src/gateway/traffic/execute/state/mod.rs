@@ -10,6 +10,7 @@ mod log_details;
 mod outcome;
 mod overrides;
 mod owner;
+mod relay;
 pub(super) mod request_time;
 mod resume_record;
 pub(super) mod secrets;
@@ -24,6 +25,7 @@ pub(super) use context::{Context, NAMES, PROTOCOL};
 pub(super) use outcome::{AuthorizerAnswer, Outcome};
 pub(super) use overrides::{Overrides, Saved};
 pub use owner::{Owner, PrivateNetwork};
+pub(crate) use relay::Handshake;
 pub(crate) use resume_record::{Grants, ResumeRecord};
 pub(super) use socket_event::{EventKind, SocketEvent};
 pub(super) use steps::{

@@ -14,6 +14,7 @@ use super::context::Context;
 use super::limit_headers;
 use super::log_details::LogDetails;
 use super::owner::Owner;
+use super::relay::Relay;
 use super::secrets;
 use super::trace::Trace;
 use crate::authorizer::{Authorized, Denied};
@@ -45,6 +46,7 @@ pub(crate) struct Outcome {
     latency: Option<Duration>,
     /// Tells whether the caller has left, until an endpoint is called.
     pub(crate) caller: Option<Weak<dyn Presence>>,
+    pub(crate) relay: Option<Box<Relay>>,
     /// Number of attempts that failed before the one that decided the request.
     pub(crate) retried: u8,
     /// Whether the integration was called, even if it is a mock.
@@ -103,6 +105,7 @@ impl Outcome {
             started,
             latency: None,
             caller: None,
+            relay: None,
             retried: 0,
             is_integrated: false,
             has_matched_pattern: false,
@@ -184,6 +187,17 @@ impl Outcome {
     /// Whether the request is a test invocation, whose log shows whole responses.
     pub(crate) fn is_test(&self) -> bool {
         self.context.head().peer == Peer::Test
+    }
+
+    /// Whether the request may become a tunnel.
+    pub(crate) fn is_handshake(&self) -> bool {
+        self.relay.as_ref().is_some_and(|it| it.handshake.is_some())
+    }
+
+    /// Why the request could not use the protocol that it asked for.
+    #[inline]
+    pub(crate) fn advice(&self) -> Option<&'static str> {
+        self.relay.as_ref()?.advice
     }
 
     /// Whether a request trace is recorded.
@@ -330,6 +344,9 @@ impl Outcome {
             ApiKind::WebSocket(_) => self.mark_event(reply),
         }
         self.report_limits(&mut reply.headers);
+        if let Some(relay) = &self.relay {
+            reply.headers.append_from(&relay.cookies, |_| true);
+        }
     }
 
     /// Adds the `RateLimit` fields, if the request counts in a usage plan that enables them.
@@ -380,6 +397,9 @@ impl Outcome {
             };
             if let Some(metrics) = stage.metrics(side).method(method) {
                 metrics.record(&place, status, latency, self.integration_latency);
+                if let Some(code) = self.context.grpc_code() {
+                    metrics.record_grpc(&place, code.defined().0, code.name());
+                }
             }
         }
         if tracing::enabled!(tracing::Level::DEBUG) {

@@ -222,7 +222,9 @@ pub(crate) async fn deflate(reply: &mut Reply, context: &Context) -> Result<(), 
     // Streamed responses are not compressed
     // (docs/internals/aws/integrations.md#response-streaming).
     let streams = context.method().is_some_and(|method| method.integration.streams());
-    let Some(minimum) = minimum.filter(|_| !streams) else { return Ok(()) };
+    let Some(minimum) = minimum.filter(|_| !streams && context.forwarded_grpc().is_none()) else {
+        return Ok(());
+    };
     let coding = context.head().headers.last_text(Known::AcceptEncoding).and_then(preferred);
     let Some(coding) = coding.filter(|_| !reply.headers.has(Known::ContentEncoding)) else {
         return Ok(());

@@ -39,7 +39,7 @@ use kept_deployments::{Inputs, Settings};
 use method::{Models, Shared};
 use turnpike_catalog::{Document, EncodedDocument, Error};
 use turnpike_http::client::{Identity, Kinds, Upstream};
-use turnpike_model::connection::{ConnectionId, is_resumable};
+use turnpike_model::connection::{ConnectionId, PASSTHROUGH_TAG, is_resumable};
 use turnpike_model::http::{self, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::behavior::BehaviorVersion;
@@ -92,6 +92,8 @@ pub struct CompiledStage {
     pub(crate) usage_identifier: Option<UsageIdentifier>,
     /// Whether its WebSocket clients may ask for resumable connections.
     pub(crate) is_resumable: bool,
+    /// Whether its HTTP proxy integrations pass WebSocket connections through.
+    pub(crate) has_tunnels: bool,
     /// The web ACL, if one is associated.
     pub(crate) web_acl: Option<Box<StageAcl>>,
     /// The metrics of requests to the stage's own deployment.
@@ -248,6 +250,8 @@ impl CompiledStage {
             name: name.clone(),
             metrics: SideMetrics::new(&base),
             is_resumable: base.routes.is_some() && is_resumable(tags),
+            has_tunnels: base.routes.is_none()
+                && tags.get(PASSTHROUGH_TAG).is_some_and(|it| it == "on"),
             base,
             is_traced,
             monitoring: monitoring.clone(),
@@ -283,6 +287,7 @@ impl CompiledStage {
             canary: None,
             usage_identifier: None,
             is_resumable: false,
+            has_tunnels: false,
             web_acl: None,
         }
     }

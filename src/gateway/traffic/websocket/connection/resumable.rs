@@ -62,7 +62,7 @@ impl SocketContext {
                 registration: self.registry.register_socket(
                     &connection.api,
                     &connection.stage,
-                    recipient,
+                    move || recipient.do_send(CloseConnection::going_away()),
                 ),
                 session: Session::new(socket, greeting, unread, Instant::now()),
                 requests: Requests::new(client, self.thread.limits.wire.takes_binary),

@@ -53,8 +53,8 @@ impl Registry {
                 return;
             }
             let rest = batch.saturating_sub(open.len());
-            for socket in sockets.split_off(sockets.len().saturating_sub(rest)) {
-                socket.do_send(CloseConnection::going_away());
+            for close in sockets.split_off(sockets.len().saturating_sub(rest)) {
+                close();
             }
             for handle in open.split_off(open.len().saturating_sub(batch)) {
                 handle.close(CloseConnection::going_away()).await;

@@ -54,6 +54,7 @@ use replica_store::{ReplicaDeleted, ReplicaStore};
 use replicator::Replica;
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_model::connection::ConnectionId;
+use turnpike_model::id::{ApiId, StageName};
 
 pub use orphans::OrphanedConnections;
 
@@ -176,10 +177,15 @@ impl DisconnectCoordinator {
         }
     }
 
+    fn is_deleted(&self, api: &ApiId, stage: &StageName) -> bool {
+        !self.inner.catalog.read(|it| {
+            it.exists(&keys::api_stage(api, stage)) || it.exists(&keys::stage(api, stage))
+        })
+    }
+
     /// Closes the connections of a stage that was deleted.
     fn close_if_deleted(&self, connections: &Arc<StageConnections>) {
-        let key = keys::api_stage(&connections.api, &connections.stage);
-        if !self.inner.catalog.read(|documents| documents.exists(&key)) {
+        if self.is_deleted(&connections.api, &connections.stage) {
             close(connections, false, |_| true);
         }
     }
@@ -187,7 +193,10 @@ impl DisconnectCoordinator {
 
 impl ChangeListener for DisconnectCoordinator {
     fn changed(&self, key: &str) {
-        if let Some((api, stage)) = keys::parse_api_stage(key) {
+        if let Some((api, stage)) = keys::parse_api_stage(key).or_else(|| keys::parse_stage(key)) {
+            self.inner.registry.close_tunnels(|of, name| {
+                (of, name) == (&api, &stage) && self.is_deleted(of, name)
+            });
             if let Some(connections) = self.inner.registry.stage(api.as_str(), stage.as_str()) {
                 self.close_if_deleted(&connections);
             }
@@ -197,6 +206,7 @@ impl ChangeListener for DisconnectCoordinator {
     }
 
     fn reload(&self) {
+        self.inner.registry.close_tunnels(|api, stage| self.is_deleted(api, stage));
         let stages = self.inner.registry.stages();
         stages.iter().for_each(|connections| self.close_if_deleted(connections));
         self.yield_to_takeover();

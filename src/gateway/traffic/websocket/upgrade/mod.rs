@@ -2,6 +2,7 @@
 //! `$connect`, and starts the connection's actor.
 
 mod resumable;
+mod tunnel;
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -97,9 +98,7 @@ impl Upgrader {
                 let available = self.router.resumable().check_available(id.node());
                 Box::pin(available).await.map_err(Refusal::busy)?;
             }
-            let exceeded =
-                || Refusal::throttled("the limit of new connections per second was exceeded");
-            self.limiter.is_within_rate().await.then_some(()).ok_or_else(exceeded)
+            check_rate(&self.limiter).await
         };
         let connected = self.context.execute.connect_within(request, id, handshake, rate).await?;
         let (accept, holdings) = checked.expect("`connect` fails if the handshake did");
@@ -143,11 +142,7 @@ impl Opening {
     /// Starts the connection's actor. `unread` is what the client sent after its request.
     pub fn open(self, mut socket: ClientStream, unread: Vec<u8>) {
         let Self { start, response, mut holdings } = self;
-        holdings.permit.opened();
-        if let Err(error) = set_options(socket.socket()) {
-            tracing::debug!(%error, "can't set the options of a connection's socket");
-        }
-        socket.limit_buffer(ENCRYPTED);
+        prepare(&mut socket, &mut holdings);
         match start {
             Start::Ordinary(context, registry, Connected { connection, groups, .. }) => {
                 let accepted =
@@ -160,6 +155,20 @@ impl Opening {
             Start::Gone => turn_away(response, holdings, socket),
         }
     }
+}
+
+async fn check_rate(limiter: &ConnectionLimiter) -> Result<(), Refusal> {
+    let exceeded = || Refusal::throttled("the limit of new connections per second was exceeded");
+    limiter.is_within_rate().await.then_some(()).ok_or_else(exceeded)
+}
+
+/// Prepares the socket of an accepted connection.
+fn prepare(socket: &mut ClientStream, holdings: &mut Holdings) {
+    holdings.permit.opened();
+    if let Err(error) = set_options(socket.socket()) {
+        tracing::debug!(%error, "can't set the options of a connection's socket");
+    }
+    socket.limit_buffer(ENCRYPTED);
 }
 
 /// Has a client noticed that is gone without closing.

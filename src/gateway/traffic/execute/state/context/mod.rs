@@ -17,7 +17,7 @@ use crate::execute::headers::trace_id;
 use crate::message::{DescribedCertificate, Head, Peer, Request, TlsClient, Via};
 use crate::stage::{BasePaths, CompiledMethod, CompiledStage, Deployed, PathParameters, Side};
 use crate::usage::KeyAccess;
-use turnpike_http::{FieldValue, Headers, Known};
+use turnpike_http::{FieldValue, Headers, Known, grpc};
 use turnpike_iam::KnownCaller;
 use turnpike_mapping::input::Parameters;
 use turnpike_mapping::query::Query;
@@ -63,6 +63,8 @@ pub(crate) struct Context {
     pub(crate) compared: Option<Rc<Compared>>,
     /// The decision of the stage's web ACL, once it has inspected the request.
     pub(crate) is_allowed_by_acl: Option<bool>,
+    /// Set if the caller makes a gRPC call. Anyone can claim that, so it lifts no limit by itself.
+    pub(crate) grpc: Option<Rc<grpc::Call>>,
 }
 
 impl Context {
@@ -87,6 +89,7 @@ impl Context {
             secrets: None,
             compared: None,
             is_allowed_by_acl: None,
+            grpc: None,
         }
     }
 
@@ -242,6 +245,18 @@ impl Context {
     /// The cluster's region, by which policies can name an API or a function of any region.
     pub(crate) fn cluster_region(&self) -> &str {
         &self.owner.region
+    }
+
+    /// The gRPC call, if it has gone to a backend that can answer it.
+    #[inline]
+    pub(crate) fn forwarded_grpc(&self) -> Option<&Rc<grpc::Call>> {
+        self.grpc.as_ref().filter(|call| call.is_forwarded())
+    }
+
+    /// The status of a gRPC call that has ended.
+    #[inline]
+    pub(crate) fn grpc_code(&self) -> Option<grpc::Code> {
+        self.grpc.as_ref()?.code()
     }
 
     /// Whether the request's path named the API.

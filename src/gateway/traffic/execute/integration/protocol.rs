@@ -1,0 +1,102 @@
+//! Chooses the protocol of a call and the caller's target, unless the call is a plain HTTP/1.1
+//! request to any target.
+
+use std::rc::Rc;
+
+use http::Method;
+
+use crate::balancers::Group;
+use crate::execute::Backends;
+use crate::execute::state::Outcome;
+use crate::message::Refusal;
+use turnpike_http::client::EndpointTls;
+use turnpike_http::client::http1::{Answer, Call, Exchange, Extension, Protocol};
+use turnpike_http::{Body, FieldValue, Known};
+use turnpike_model::balancer::ProtocolVersion;
+
+const NO_TUNNEL: &str = "a WebSocket handshake was forwarded as a plain request; to pass the \
+    connection through, set the stage tag websocket-passthrough=on, and use an HTTP_PROXY \
+    integration that keeps the method GET";
+const NO_GRPC: &str = "a gRPC call was forwarded as a plain request; use an HTTP_PROXY integration \
+    with a pool from `turnpike backends add --protocol-version grpc`";
+
+/// Adapts the call and its exchange to the caller's protocol and to the target group.
+pub(super) async fn choose(
+    (call, exchange): (&mut Call, &mut Exchange),
+    is_proxy: bool,
+    group: Option<&Group>,
+    backends: &Backends,
+    outcome: &mut Outcome,
+) -> Result<(), Refusal> {
+    let context = Rc::clone(outcome.context());
+    let request = context.head();
+    let version = group.map(|group| group.version).unwrap_or_default();
+    let mut protocol = if version.is_default() { Protocol::Http1 } else { Protocol::Http2 };
+    let handshake = outcome.relay.as_mut().and_then(|relay| relay.handshake.take());
+    if let Some(handshake) = handshake
+        .filter(|_| is_proxy && call.method == Method::GET && version != ProtocolVersion::Grpc)
+    {
+        // Rollouts skip a throttled request only if it has not reached an integration.
+        handshake.rate.await.inspect_err(|_| outcome.is_integrated = false)?;
+        // The caller's own fields may name other protocols too.
+        call.headers.set(Known::Connection, FieldValue::trusted("Upgrade"));
+        call.headers.set(Known::Upgrade, FieldValue::trusted("websocket"));
+        call.body = Body::Empty;
+        protocol = Protocol::WebSocket(handshake.accept);
+    } else if request.headers.lists(Known::Upgrade, "websocket") && !context.kind.is_websocket() {
+        advise(NO_TUNNEL, outcome);
+    } else if let Some(grpc) = &context.grpc {
+        if version.is_default() || !is_proxy || call.method != Method::POST {
+            advise(NO_GRPC, outcome);
+            if let Body::Stream { .. } = call.body {
+                call.body = Body::Whole(backends.request_body(call.body.take(), request).await?);
+            }
+        } else {
+            if version == ProtocolVersion::Grpc {
+                grpc.exempt();
+            } else {
+                call.body.bound(backends.limits.body).map_err(Refusal::body)?;
+            }
+            let idle = backends.balancers.pools().settings().grpc_idle_timeout;
+            grpc.forward(&mut call.headers, outcome.started, idle);
+            exchange.is_buffered = false;
+            protocol = Protocol::Grpc(Rc::clone(grpc));
+        }
+    }
+    if call.origin.secure && matches!(protocol, Protocol::Http2 | Protocol::Grpc(_)) {
+        call.tls = Some(EndpointTls::unverified_http2());
+    }
+    let affinity = group.and_then(|group| Some(group.sticky.load().as_ref()?.affinity(request)));
+    let holder = request.holder();
+    exchange.extension =
+        Some(Box::new(Extension { protocol, holder, affinity, ..Extension::default() }));
+    Ok(())
+}
+
+#[cold]
+fn advise(advice: &'static str, outcome: &mut Outcome) {
+    outcome.relay.get_or_insert_default().advice = Some(advice);
+    outcome.decided("protocol", |_| advice.to_owned());
+}
+
+/// Keeps the connection of an accepted handshake, and the cookies of a sticky caller.
+#[inline(never)]
+pub(super) fn conclude(
+    extension: &Extension,
+    answer: &mut Answer,
+    group: Option<&Group>,
+    outcome: &mut Outcome,
+) {
+    if let Some(switched) = extension.switched.take() {
+        answer.headers.remove(Known::Connection);
+        outcome.relay.get_or_insert_default().switched = Some(switched);
+    }
+    if let Some((affinity, target)) = extension.affinity.zip(extension.responder.get())
+        && let Some(group) = group
+        && let Some(sticky) = &*group.sticky.load()
+    {
+        let cookies =
+            sticky.cookies(affinity, target, &answer.headers, outcome.context().head().secure);
+        outcome.relay.get_or_insert_default().cookies = cookies;
+    }
+}

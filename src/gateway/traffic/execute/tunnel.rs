@@ -1,0 +1,69 @@
+//! Runs a WebSocket handshake for a REST or an HTTP API. It is a request like any other, until the
+//! backend switches protocols.
+
+use std::rc::{Rc, Weak};
+
+use http::StatusCode;
+use tokio::time::Instant;
+
+use super::monitoring::tunnel_log::TunnelLog;
+use super::state::{Handshake, Outcome};
+use super::{Execute, domain_name, endpoint};
+use crate::message::{Refusal, Request};
+use turnpike_http::client::http1::Switched;
+use turnpike_http::{Headers, Known, Presence, Reply};
+use turnpike_model::http::DEFAULT;
+
+/// A handshake that the backend has accepted.
+pub(crate) struct Accepted {
+    pub(crate) backend: Switched,
+    /// The fields for the client, without the ones of the handshake itself.
+    pub(crate) headers: Headers,
+    pub(crate) log: TunnelLog,
+}
+
+impl Execute {
+    /// Whether a request is for a stage that passes WebSocket connections through.
+    pub(crate) fn has_tunnels(&self, request: &Request) -> bool {
+        let mut base_paths = None;
+        let address = domain_name::find(self.directory.names(), request, None, &mut base_paths);
+        let Ok(address) = address else { return false };
+        let find = |name| self.directory.find(&address.api, name);
+        find(address.stage).or_else(|| find(DEFAULT)).is_some_and(|stage| stage.has_tunnels)
+    }
+
+    /// Runs all phases. Returns the response instead, unless the backend has accepted.
+    pub(crate) async fn open_tunnel(
+        self: &Rc<Self>,
+        request: Request,
+        caller: Option<Weak<dyn Presence>>,
+        handshake: Result<Handshake, Refusal>,
+    ) -> Result<Accepted, Reply> {
+        let mut outcome = Outcome::new(&self.owner, &request, Instant::now());
+        outcome.caller = caller;
+        let result = async {
+            let limits = &self.backends.limits;
+            let located = endpoint::locate(&self.directory, limits, request, None, &mut outcome)?;
+            if located.stage.has_tunnels {
+                let handshake = handshake.inspect_err(|_| {
+                    // Neither side of a rollout is to blame.
+                    outcome.context_mut().compared = None;
+                    self.monitor.begin(&mut outcome);
+                })?;
+                outcome.relay.get_or_insert_default().handshake = Some(handshake);
+            }
+            Box::pin(self.run(located, &mut outcome)).await
+        }
+        .await;
+        let is_accepted =
+            result.as_ref().is_ok_and(|it| it.status == StatusCode::SWITCHING_PROTOCOLS);
+        let switched = outcome.relay.as_mut().and_then(|relay| relay.switched.take());
+        let logged = |backend| Some((backend, TunnelLog::begin(&self.monitor, &mut outcome)?));
+        let Some((backend, log)) = switched.filter(|_| is_accepted).and_then(logged) else {
+            return Err(self.respond(result, outcome));
+        };
+        let mut headers = self.finish(result, &mut outcome).headers;
+        headers.remove(Known::WebSocketAccept);
+        Ok(Accepted { backend, headers, log })
+    }
+}
