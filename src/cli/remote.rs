@@ -295,6 +295,10 @@ impl Client for Remote {
         error.downcast_ref::<Refused>().map(|refused| refused.status.as_u16())
     }
 
+    fn region(&self) -> &str {
+        &self.region
+    }
+
     /// The URL has a placeholder if the caller may not read the cluster's status.
     fn address<'a>(&'a self, api: &'a str) -> LocalBoxFuture<'a, String> {
         Box::pin(async move {

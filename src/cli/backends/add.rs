@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::api::{Api, items, text};
 use super::target::{Target, addresses};
 use crate::output::{self, Outcome};
-use turnpike_model::balancer::{PoolSettings, attribute};
+use turnpike_model::balancer::{HealthCheck, PoolSettings, attribute};
 use turnpike_model::json::{members, without_nulls};
 
 /// The interval of a new pool's health checks, in seconds.
@@ -18,12 +18,20 @@ const TIMEOUT: u32 = 5;
 const THRESHOLD: u32 = 2;
 /// The statuses of a successful HTTP check.
 const SUCCESS: &str = "200-399";
+/// The codes of a successful check by gRPC's health service, which a server need not have.
+const GRPC_SUCCESS: &str = "0,12";
 
 /// The settings of a pool.
 #[derive(Args)]
 pub(super) struct Options {
-    /// Path for HTTP health checks, which must return a status from 200 to 399 [default: only open
-    /// a connection].
+    /// Protocol of requests to the targets. It cannot be changed later [default: http1].
+    #[arg(long, value_enum, ignore_case = true, value_name = "VERSION")]
+    protocol_version: Option<Version>,
+    /// Keep each caller on one target [default: off].
+    #[arg(long, value_enum, value_name = "BY")]
+    sticky: Option<Sticky>,
+    /// Path for health checks, which must return a status from 200 to 399, or OK in gRPC [default:
+    /// only open a connection, or call gRPC's health service].
     #[arg(long, value_name = "PATH")]
     health_path: Option<String>,
     /// Time between health checks [default: 5].
@@ -70,15 +78,49 @@ enum Algorithm {
     WeightedRandom,
 }
 
+#[derive(Clone, Copy, PartialEq, ValueEnum)]
+enum Version {
+    /// HTTP/1.1
+    Http1,
+    /// HTTP/2
+    Http2,
+    /// gRPC
+    Grpc,
+}
+
+#[derive(Clone, Copy, PartialEq, ValueEnum)]
+enum Sticky {
+    /// By a cookie that the gateway sets
+    #[value(alias = "lb_cookie")]
+    Cookie,
+    /// By the caller's address
+    #[value(alias = "source_ip")]
+    SourceIp,
+    /// Not at all
+    Off,
+}
+
 impl Options {
+    /// The value of `ProtocolVersion`, if it is given.
+    fn version(&self) -> Option<String> {
+        Some(self.protocol_version?.to_possible_value()?.get_name().to_ascii_uppercase())
+    }
+
     /// The members of `ModifyTargetGroup` that change the group's health check.
     fn health_check(&self, group: &Value) -> Value {
         let is_new = self.health_path.is_some() && group["HealthCheckProtocol"] == "TCP";
         let protocol = if is_secure(group) { "HTTPS" } else { "HTTP" };
+        let matcher = if group["ProtocolVersion"] == "GRPC" {
+            let codes =
+                |path| if path == HealthCheck::GRPC_HEALTH_PATH { GRPC_SUCCESS } else { "0" };
+            self.health_path.as_deref().map(|path| json!({"GrpcCode": codes(path)}))
+        } else {
+            is_new.then(|| json!({"HttpCode": SUCCESS}))
+        };
         without_nulls(json!({
             "HealthCheckPath": self.health_path,
             "HealthCheckProtocol": is_new.then_some(protocol),
-            "Matcher": is_new.then(|| json!({"HttpCode": SUCCESS})),
+            "Matcher": matcher,
             "HealthCheckIntervalSeconds": self.health_interval,
             "HealthCheckTimeoutSeconds": self.health_interval.map(|it| it.min(TIMEOUT)),
         }))
@@ -100,7 +142,14 @@ impl Options {
 
     fn attributes(&self) -> Vec<Value> {
         let algorithm = self.algorithm.and_then(|it| it.to_possible_value());
+        let stickiness = self.sticky.and_then(|sticky| match sticky {
+            Sticky::Cookie => Some("lb_cookie"),
+            Sticky::SourceIp => Some("source_ip"),
+            Sticky::Off => None,
+        });
         let all = [
+            (attribute::STICKINESS, self.sticky.map(|it| (it != Sticky::Off).to_string())),
+            (attribute::STICKINESS_TYPE, stickiness.map(str::to_owned)),
             (attribute::ALGORITHM, algorithm.map(|it| it.get_name().replace('-', "_"))),
             (attribute::SLOW_START, self.slow_start.map(|it| it.to_string())),
             (attribute::DEREGISTRATION_DELAY, self.drain_seconds.map(|it| it.to_string())),
@@ -115,13 +164,20 @@ impl Options {
 pub(super) async fn run(api: &Api, name: &str, targets: &[Target], options: &Options) -> Outcome {
     let existing = api.named("TargetGroups", name).await?;
     let protocol = protocol(name, existing.as_ref(), targets)?;
+    if let Some((group, wanted)) = existing.as_ref().zip(options.version()) {
+        let current = group["ProtocolVersion"].as_str().unwrap_or("HTTP1");
+        ensure!(
+            current == wanted,
+            "pool {name} uses {current}, and cannot change to {wanted}; create another pool"
+        );
+    }
     let is_attached =
         existing.as_ref().is_some_and(|it| !items(&it["LoadBalancerArns"]).is_empty());
     let balancer = if is_attached { None } else { unused_balancer(api, name).await? };
     let is_new = existing.is_none();
     let group = match existing {
         Some(group) => group,
-        None => create_group(api, name, protocol).await?,
+        None => create_group(api, name, protocol, options).await?,
     };
     let completed = async {
         configure(api, &group, targets, options).await?;
@@ -174,10 +230,16 @@ async fn unused_balancer(api: &Api, name: &str) -> anyhow::Result<Option<Value>>
     Ok(Some(balancer))
 }
 
-async fn create_group(api: &Api, name: &str, protocol: &str) -> anyhow::Result<Value> {
-    let input = json!({
+async fn create_group(
+    api: &Api,
+    name: &str,
+    protocol: &str,
+    options: &Options,
+) -> anyhow::Result<Value> {
+    let mut input = json!({
         "Name": name,
         "Protocol": protocol,
+        "ProtocolVersion": options.version(),
         "Port": if protocol == "HTTPS" { 443 } else { 80 },
         "TargetType": "ip",
         "HealthCheckProtocol": "TCP",
@@ -186,7 +248,12 @@ async fn create_group(api: &Api, name: &str, protocol: &str) -> anyhow::Result<V
         "HealthyThresholdCount": THRESHOLD,
         "UnhealthyThresholdCount": THRESHOLD,
     });
-    Ok(api.call("CreateTargetGroup", input).await?["TargetGroups"][0].clone())
+    if options.protocol_version == Some(Version::Grpc) {
+        input["HealthCheckProtocol"] = protocol.into();
+        input["HealthCheckPath"] = HealthCheck::GRPC_HEALTH_PATH.into();
+        input["Matcher"] = json!({"GrpcCode": GRPC_SUCCESS});
+    }
+    Ok(api.call("CreateTargetGroup", without_nulls(input)).await?["TargetGroups"][0].clone())
 }
 
 /// Applies the options and registers the targets. If a step is rejected, the options get their

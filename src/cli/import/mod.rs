@@ -27,8 +27,9 @@ use turnpike_model::json::{items, text};
 /// their deployments unless they use auto-deploy.
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// Path or URL of the document.
-    file: PathBuf,
+    /// Path or URL of the document. With --route, it is optional.
+    #[arg(required_unless_present = "route")]
+    file: Option<PathBuf>,
     #[command(flatten)]
     options: Options,
     #[command(flatten)]
@@ -45,7 +46,10 @@ pub(super) struct Arguments {
 
 pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let Arguments { file, options, wait, yes, admin, output } = arguments;
-    let source = Source::read(&file).await?;
+    let source = match &file {
+        Some(file) => Source::read(file).await?,
+        None => Source::empty(),
+    };
     let remote = admin.remote()?;
     let plan = Plan::new(&remote, &options, source).await?;
     plan.notes.iter().for_each(output::mention);
@@ -53,6 +57,12 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         output::say(difference(&plan.planned, plan.known(), &plan.repairs));
         plan.quota_change.iter().for_each(output::say);
     }
+    ensure!(
+        file.is_some()
+            || items(&plan.planned["changes"]).iter().all(|it| it["change"] != "removed"),
+        "without a document, this import would remove parts of the API; name its document or all \
+         of its routes, or add --mode merge for a REST API"
+    );
     // A new API replaces nothing, so the one-command form needs no confirmation for it.
     let is_confirmed = yes || !plan.changes_api() || (plan.known().is_none() && options.adapts());
     ensure!(

@@ -26,6 +26,11 @@ pub(crate) struct BackendFlags {
         value_name = "SECONDS", default_value_t = 50,
         value_parser = clap::value_parser!(u64).range(..=86_400))]
     backend_idle_timeout: u64,
+    /// Time without a message in either direction after which a gRPC call ends.
+    #[arg(long, help_heading = BACKENDS, env = "TURNPIKE_GRPC_IDLE_SECONDS",
+        value_name = "SECONDS", default_value_t = 600,
+        value_parser = clap::value_parser!(u64).range(1..=604_800))]
+    grpc_idle_seconds: u64,
     /// Maximum number of requests in flight to one backend pool.
     ///
     /// The limit applies per node. Additional requests get 503. The default is 8192 or a quarter of
@@ -47,6 +52,7 @@ impl BackendFlags {
         let default = defaults();
         Backends {
             idle_timeout: Duration::from_secs(self.backend_idle_timeout),
+            grpc_idle_timeout: Duration::from_secs(self.grpc_idle_seconds),
             max_requests: self.backend_max_requests.unwrap_or(default.max_requests),
             name_servers: self.dns_server,
             ..default

@@ -21,6 +21,9 @@ pub trait Client {
     /// The status of the response that caused an error of [`Client::request`].
     fn status_of(&self, error: &anyhow::Error) -> Option<u16>;
 
+    /// The region that requests are signed for.
+    fn region(&self) -> &str;
+
     /// An API's URL without the stage.
     fn address<'a>(&'a self, api: &'a str) -> LocalBoxFuture<'a, String>;
 

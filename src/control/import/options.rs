@@ -8,6 +8,7 @@ use crate::apis::ApiType;
 use crate::usage_plan::Quota;
 use turnpike_model::http::DEFAULT;
 use turnpike_model::json::members;
+use turnpike_model::rest::Verb;
 use turnpike_model::text::is_alphanumeric_or;
 
 /// The options of an import.
@@ -19,6 +20,12 @@ pub struct Options {
     /// Deploy the API to this stage, and print its URL.
     #[arg(long, value_name = "NAME", value_parser = stage)]
     pub stage: Option<String>,
+    /// Also proxy a route that the document lacks, such as 'GET /ws' or 'ANY /{proxy+}'; repeatable.
+    #[arg(long, value_name = "ROUTE", value_parser = route, requires = "backend")]
+    pub(crate) route: Vec<(Verb, String)>,
+    /// Pass WebSocket connections through to the backend, by tagging the stage.
+    #[arg(long, requires = "stage")]
+    pub(crate) websocket_passthrough: bool,
     /// Reject requests that lack a required parameter or whose JSON body is invalid.
     #[arg(long)]
     pub(crate) validate: bool,
@@ -94,6 +101,16 @@ fn backend(text: &str) -> Result<String, &'static str> {
     // The parser adds a slash, but a slash that the user wrote turns off the base path.
     let has_path = text.split_once("//").is_some_and(|(_, rest)| rest.contains('/'));
     Ok(url.origin().ascii_serialization() + if has_path { url.path() } else { "" })
+}
+
+fn route(text: &str) -> Result<(Verb, String), &'static str> {
+    let parsed = match text.split_whitespace().collect::<Vec<_>>()[..] {
+        [verb, path] if path.starts_with('/') => {
+            Verb::parse(&verb.to_ascii_uppercase()).map(|verb| (verb, path.to_owned()))
+        }
+        _ => None,
+    };
+    parsed.ok_or("expected an HTTP method or ANY, and a path, such as 'POST /shop.Orders/{method}'")
 }
 
 fn stage(text: &str) -> Result<String, &'static str> {

@@ -118,9 +118,10 @@ impl Plan {
                 client.call("GET", target.split('?').next().unwrap_or_default(), None).await?
             };
             let Some(stage) = &options.stage else { return Ok(Imported { api, published: None }) };
-            let key = options.requires_key().then_some(options.quota.as_ref());
+
             let published =
-                publish::publish(client, (self.kind, &api), stage, key, &self.operations).await?;
+                publish::publish(client, (self.kind, &api), stage, options, &self.operations)
+                    .await?;
             Ok(Imported { api, published: Some(published) })
         })
     }
@@ -194,6 +195,7 @@ async fn prepare(
         "only HTTP APIs have a $default stage; choose another name or add --type http"
     );
     if let Some(document) = &mut document {
+        options.route.iter().for_each(|(verb, path)| document.add_route(*verb, path));
         let mut http_features = (kind == ApiType::Http).then(String::new);
         if kind == ApiType::Http
             && options.adapts()

@@ -6,10 +6,13 @@ use serde_json::{Value, json};
 use crate::apis::ApiType;
 use crate::client::Client;
 use crate::fate::{self, Fate};
-use crate::usage_plan::{self, Access, Quota};
+use crate::options::Options;
+use crate::usage_plan::{self, Access};
 use turnpike_apigateway::adapter::{Guard, Operation};
 use turnpike_control::stage_path;
 use turnpike_mapping::query::encoded;
+use turnpike_model::arn;
+use turnpike_model::connection::PASSTHROUGH_TAG;
 use turnpike_model::json::text;
 use turnpike_model::rest::ROLLOUT_TAG;
 
@@ -30,20 +33,25 @@ pub struct Published {
     needs_key: bool,
 }
 
-/// Deploys `api`. With `key`, the stage also gets a usage plan, which has that quota if any.
+/// Deploys `api`. The stage also gets the tag and the usage plan that the options ask for.
 pub(crate) async fn publish(
     client: &dyn Client,
     (kind, api): (ApiType, &Value),
     stage: &str,
-    key: Option<Option<&Quota>>,
+    options: &Options,
     operations: &[Operation],
 ) -> anyhow::Result<Published> {
     let id = kind.id(api);
     let deployment = deploy(client, kind, id, stage).await;
     let mut deployment =
         deployment.with_context(|| format!("imported the API {id}, but can't deploy it"))?;
+    if options.websocket_passthrough {
+        let failure = || format!("deployed the API {id}, but can't set the tag {PASSTHROUGH_TAG}");
+        enable_tunnels(client, kind, id, stage).await.with_context(failure)?;
+    }
     let mut access = None;
-    if let Some(quota) = key {
+    if options.requires_key() {
+        let quota = options.quota.as_ref();
         let provided = usage_plan::provide(client, (id, text(&api["name"]), stage), quota).await;
         let failure =
             || format!("created a deployment of the API {id}, but can't set up its usage plan");
@@ -76,6 +84,23 @@ pub(crate) async fn publish(
         standing,
         is_direct,
     })
+}
+
+async fn enable_tunnels(
+    client: &dyn Client,
+    kind: ApiType,
+    id: &str,
+    stage: &str,
+) -> anyhow::Result<()> {
+    let (verb, tags, apis) = match kind {
+        ApiType::Rest => ("PUT", "/tags", "restapis"),
+        ApiType::Http => ("POST", "/v2/tags", "apis"),
+    };
+    let region = client.region();
+    let partition = arn::partition(region);
+    let arn = format!("arn:{partition}:apigateway:{region}::/{apis}/{id}/stages/{stage}");
+    let body = json!({"tags": {PASSTHROUGH_TAG: "on"}});
+    client.call(verb, &format!("{tags}/{}", encoded(&arn)), Some(body)).await.map(drop)
 }
 
 fn example(operations: &[Operation]) -> Option<&Operation> {

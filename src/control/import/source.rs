@@ -32,6 +32,12 @@ impl Source {
         Ok(Self { name, bytes, max_expansion: None })
     }
 
+    /// A document without operations, for a service that has none.
+    pub fn empty() -> Self {
+        let bytes = br#"{"openapi": "3.0.3", "info": {"version": "1"}, "paths": {}}"#.to_vec();
+        Self { name: "the routes".to_owned(), bytes, max_expansion: None }
+    }
+
     /// Reads a file or a URL, with the rights of this process.
     pub async fn read(location: &Path) -> anyhow::Result<Self> {
         let Some(url) = location.to_str().and_then(web_url) else {

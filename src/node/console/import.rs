@@ -101,6 +101,10 @@ impl Client for Session<'_> {
         error.downcast_ref::<Failure>().map(|failure| failure.status)
     }
 
+    fn region(&self) -> &str {
+        &self.host.site().region
+    }
+
     fn address<'a>(&'a self, api: &'a str) -> LocalBoxFuture<'a, String> {
         Box::pin(async move { self.host.endpoint(api) })
     }

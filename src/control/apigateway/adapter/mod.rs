@@ -23,7 +23,7 @@ pub use security::Guard;
 use turnpike_control::wire::MAX_BODY;
 use turnpike_mapping::uri::Uri;
 use turnpike_model::json::{items, members, scalar, take, text};
-use turnpike_model::rest::Strings;
+use turnpike_model::rest::{Strings, Verb};
 
 /// Maximum size of everything that is copied in place of references, in bytes.
 const MAX_COPIED: usize = 64 << 20;
@@ -104,6 +104,16 @@ impl Document {
             object(&mut self.root, &["info"])["title"] = title.into();
             self.log.add("info.title", format!("set to '{title}', the name of the API"));
         }
+    }
+
+    /// Adds an operation, unless the document has it.
+    pub fn add_route(&mut self, verb: Verb, path: &str) {
+        let member = if verb == Verb::Any {
+            ANY_METHOD.to_owned()
+        } else {
+            verb.as_str().to_ascii_lowercase()
+        };
+        object(&mut self.root, &["paths", path, &member, "responses"]);
     }
 
     /// Repairs the document and adds what the options request.
