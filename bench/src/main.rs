@@ -31,6 +31,7 @@ mod suite;
 mod websocket;
 
 mod gateway;
+mod grpc_upstream;
 mod jobs;
 mod kv;
 mod load;
@@ -131,6 +132,9 @@ enum Command {
     /// WebSocket connections that idle or echo
     #[command(hide = true)]
     WebsocketLoad(websocket::LoadOptions),
+    /// A gRPC server that echoes
+    #[command(hide = true)]
+    GrpcUpstream,
     /// A bare WebSocket server
     #[command(hide = true)]
     WebsocketYardstick(websocket::YardstickOptions),
@@ -191,6 +195,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::WebsocketLoad(options) => Box::pin(websocket::load(options)).await,
         Command::WebsocketYardstick(options) => Box::pin(websocket::yardstick(options)).await,
         Command::Node(options) => Box::pin(node::run(options)).await,
+        Command::GrpcUpstream => grpc_upstream::run().await,
         Command::Load(options) => load::run(options).await,
         Command::Upstream(options) => upstream::run(options).await,
     }

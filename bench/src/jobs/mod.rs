@@ -22,7 +22,7 @@ use crate::gateway::turnpike::{self, Addresses, Launch, Node};
 use crate::load::{Call, SERVER_NAME};
 use crate::upstream::Upstream;
 use issuer::Issuer;
-use pools::Pool;
+pub(crate) use pools::Pool;
 use signature::Signer;
 
 /// Maximum length of a body that gateways read whole before they forward it, in bytes.

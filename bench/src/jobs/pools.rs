@@ -52,16 +52,26 @@ impl Pool {
     /// Creates a load balancer on the node with this admin address. Returns its host name when all
     /// upstreams are healthy.
     pub(crate) async fn declared(&self, node: SocketAddr) -> anyhow::Result<String> {
+        Self::declare(node, &HOSTS, self.port, &[]).await
+    }
+
+    /// Like [`declared`](Self::declared), for any targets and with further members of their group.
+    pub(crate) async fn declare(
+        node: SocketAddr,
+        hosts: &[Ipv4Addr],
+        port: u16,
+        more: &[(&str, &str)],
+    ) -> anyhow::Result<String> {
         let elb = async |action: &str, members: &[(&str, &str)]| {
             let service = ("elasticloadbalancing", "2015-12-01");
             query(node, service, action, members).await
         };
-        let port = self.port.to_string();
+        let port = port.to_string();
         let (name, http, port) = (("Name", "bench"), ("Protocol", "HTTP"), ("Port", &*port));
         let members = [name, http, port, ("TargetType", "ip"), ("VpcId", "vpc-1")];
-        let created = elb("CreateTargetGroup", &members).await?;
+        let created = elb("CreateTargetGroup", &[&members, more].concat()).await?;
         let group = ("TargetGroupArn", element(&created, "TargetGroupArn")?);
-        for host in HOSTS {
+        for host in hosts {
             elb("RegisterTargets", &[group, ("Targets.member.1.Id", &host.to_string())]).await?;
         }
         let balancer = elb("CreateLoadBalancer", &[name]).await?;
@@ -74,7 +84,7 @@ impl Pool {
         ];
         elb("CreateListener", &listener).await?;
         while elb("DescribeTargetHealth", &[group]).await?.matches(">healthy<").count()
-            < HOSTS.len()
+            < hosts.len()
         {
             tokio::time::sleep(POLL).await;
         }

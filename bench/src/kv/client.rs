@@ -53,7 +53,7 @@ impl Connection {
 }
 
 /// Reads a whole body.
-pub(super) async fn collect(body: &mut RecvStream) -> anyhow::Result<Vec<u8>> {
+pub(crate) async fn collect(body: &mut RecvStream) -> anyhow::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     while let Some(data) = body.data().await {
         let data = data?;

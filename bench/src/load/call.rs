@@ -34,6 +34,12 @@ pub(crate) struct Call {
     /// Speak HTTP/2: each of --connections is a stream, and eight share a connection
     #[arg(long, requires = "trust", conflicts_with = "reconnect")]
     pub(crate) http2: bool,
+    /// With --http2: the number of streams that share a connection, instead of eight
+    #[arg(long, requires = "http2", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) streams: Option<u32>,
+    /// Send the body as a unary gRPC call, which must return it with the status OK
+    #[arg(long, requires = "http2")]
+    pub(crate) grpc: bool,
     /// Open a connection for each request; with https, a session that is not resumed is a failure
     #[arg(long)]
     pub(crate) reconnect: bool,
@@ -63,7 +69,8 @@ impl Call {
         let target = |value: &str| {
             let headers: Vec<_> = self.header.iter().map(|one| one.replace(EACH, value)).collect();
             let url = self.url.replace(EACH, value);
-            Target::parse(&url, self.host.as_deref(), &headers, body.as_deref())
+            let target = Target::parse(&url, self.host.as_deref(), &headers, body.as_deref())?;
+            Ok(if self.grpc { target.into_grpc() } else { target })
         };
         let targets = values.lines().map(target).collect::<anyhow::Result<Vec<_>>>()?;
         let address = targets.first().context("the file of --each is empty")?.address;
@@ -80,6 +87,9 @@ impl Call {
         command.args(self.body.iter().flat_map(|body| ["--body", body]));
         command.args(self.body_bytes.map(|bytes| format!("--body-bytes={bytes}")));
         command.args(self.http2.then_some("--http2")).args(self.reconnect.then_some("--reconnect"));
+        command
+            .args(self.streams.map(|count| format!("--streams={count}")))
+            .args(self.grpc.then_some("--grpc"));
         for (flag, file) in [("--trust", &self.trust), ("--each", &self.each)] {
             if let Some(file) = file {
                 command.arg(flag).arg(file);

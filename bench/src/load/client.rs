@@ -39,7 +39,7 @@ impl Clients {
         let tls = trust.map(|file| tls::configuration(file, protocol)).transpose()?;
         let mut http2 = Arc::default();
         let client = |number: u32| {
-            if number.is_multiple_of(STREAMS) {
+            if number.is_multiple_of(self.call.streams.unwrap_or(STREAMS)) {
                 http2 = Arc::default();
             }
             let session = tls.as_ref().map(tls::Session::new);

@@ -42,5 +42,13 @@ pub(super) async fn exchange(
             kept.extend_from_slice(&data);
         }
     }
+    if request.headers().contains_key("te") {
+        let trailers = body.trailers().await?.unwrap_or(head.headers);
+        let is_ok = trailers.get("grpc-status").is_some_and(|status| status == "0");
+        anyhow::ensure!(
+            is_ok && bytes == request.body().len() as u64,
+            "a call failed: {trailers:?}"
+        );
+    }
     Ok(Answer { status: head.status.as_u16(), bytes, close: false })
 }

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use anyhow::Context as _;
 use bytes::Bytes;
-use http_for_h2::Request;
+use http_for_h2::{HeaderValue, Request};
 use reqwest::Url;
 
 /// An address of this machine and the request for it.
@@ -67,6 +67,22 @@ impl Target {
             .body(body.unwrap_or_default().to_owned().into())
             .context("the request is malformed")?;
         Ok(Target { address, request: request.into_bytes(), parts })
+    }
+
+    /// Makes the body the message of a gRPC call, with the fields that gRPC's clients send.
+    pub(super) fn into_grpc(mut self) -> Target {
+        let length = (self.parts.body().len() as u32).to_be_bytes();
+        *self.parts.body_mut() = [&[0], &length[..], self.parts.body()].concat().into();
+        for (name, value) in [
+            ("content-type", "application/grpc"),
+            ("te", "trailers"),
+            ("grpc-accept-encoding", "identity, deflate, gzip"),
+            ("grpc-timeout", "10S"),
+            ("user-agent", "turnpike-bench"),
+        ] {
+            self.parts.headers_mut().insert(name, HeaderValue::from_static(value));
+        }
+        self
     }
 }
 

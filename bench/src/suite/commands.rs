@@ -17,6 +17,7 @@ use crate::values::Spread;
 /// The figures that have a target.
 pub(super) mod names {
     pub(crate) const IDLE_SOCKET: &str = "Idle WebSocket, bytes";
+    pub(crate) const IDLE_TUNNEL: &str = "Idle tunnel, bytes";
     pub(crate) const ECHO: &str = "Echo: CPU time / fastwebsockets'";
     pub(crate) const PUSH: &str = "Push on the owning node, CPU µs";
     pub(crate) const COMMITS: &str = "Commits a second / etcd's, 64 clients";

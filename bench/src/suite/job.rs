@@ -58,6 +58,10 @@ pub(super) enum Job {
     Lambda,
     /// TLS, key, log, web ACL and pool
     Mix,
+    /// A WebSocket echo through a tunnel
+    Tunnel,
+    /// A unary gRPC call over TLS
+    Grpc,
     /// Two workers compared with one
     Workers,
     /// Latency during background work

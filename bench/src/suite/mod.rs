@@ -6,6 +6,7 @@ mod duels;
 mod growth;
 mod latency;
 mod overload;
+mod passthrough;
 mod workers;
 
 mod answers;
@@ -130,6 +131,8 @@ async fn measure(
         return Box::pin(duels::run(arena, job, kind, results)).await;
     }
     match job {
+        Job::Tunnel => Box::pin(passthrough::tunnel(arena, results)).await,
+        Job::Grpc => Box::pin(passthrough::grpc(arena, results)).await,
         Job::Latency => Box::pin(latency::run(arena, results)).await,
         Job::Workers => Box::pin(workers::run(arena, results)).await,
         Job::Disturbed => Box::pin(disturbed::run(arena, results)).await,

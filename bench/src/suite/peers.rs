@@ -52,6 +52,8 @@ pub(super) enum Setup {
     For(Kind),
     /// Plain requests and reloads, for which nginx needs its master process.
     Reloads,
+    /// Tunnels and gRPC calls to the upstream with this port, in nginx.
+    Passthrough(u16),
 }
 
 impl Peer {
@@ -136,6 +138,11 @@ impl Peer {
         let (template, arguments) = self.files().context("this peer is no proxy")?;
         let [plain, tls] = gateway::free_addresses()?;
         let keys: Vec<_> = (0..KEYS).map(keys::value).chain([site.key.value.clone()]).collect();
+        let upstream = if let Setup::Passthrough(port) = setup {
+            port
+        } else {
+            fixture.upstream.address.port()
+        };
         let is_mix = setup == Setup::For(Kind::Mix);
         // A line that starts with one of these placeholders is dropped unless its condition holds.
         let only_if = |condition| Vec::from_iter(bool::then(condition, String::new));
@@ -147,7 +154,7 @@ impl Peer {
             ("@API@", &[site.api.path_of("")]),
             ("@PORT@", &[plain.port().to_string()]),
             ("@TLS_PORT@", &[tls.port().to_string()]),
-            ("@UPSTREAM@", &[fixture.upstream.address.port().to_string()]),
+            ("@UPSTREAM@", &[upstream.to_string()]),
             ("@CERTIFICATE@", &[fixture.certificate.display().to_string()]),
             ("@PRIVATE_KEY@", &[fixture.certificate.with_extension("key").display().to_string()]),
             ("@KEYED@", &[site.api.path_of("keyed")]),

@@ -119,25 +119,25 @@ pub(crate) async fn echo_while(
 }
 
 /// A load for a server.
-pub(super) struct Load<'a> {
-    pub(super) target: &'a Target,
-    pub(super) connections: u32,
+pub(crate) struct Load<'a> {
+    pub(crate) target: &'a Target,
+    pub(crate) connections: u32,
     /// Duration of echoing, in seconds; without it, connections idle.
-    pub(super) seconds: Option<u64>,
+    pub(crate) seconds: Option<u64>,
 }
 
 /// Connections that idle until this is dropped.
-pub(super) struct Held {
-    pub(super) per_second: f64,
+pub(crate) struct Held {
+    pub(crate) per_second: f64,
     _process: Process,
 }
 
 /// A load that is running.
-pub(super) struct Running(Process);
+pub(crate) struct Running(Process);
 
 impl Load<'_> {
     /// Opens idle connections.
-    pub(super) async fn hold(&self, cores: &str) -> anyhow::Result<Held> {
+    pub(crate) async fn hold(&self, cores: &str) -> anyhow::Result<Held> {
         let Running(mut process) = self.start(cores)?;
         let per_second =
             process.announced("open ", OPEN_TIMEOUT).await.context("idle connections")?;
@@ -145,11 +145,11 @@ impl Load<'_> {
     }
 
     /// Echoes; returns the number of echoed messages.
-    pub(super) async fn echo(&self, cores: &str) -> anyhow::Result<u64> {
+    pub(crate) async fn echo(&self, cores: &str) -> anyhow::Result<u64> {
         self.start(cores)?.finish().await
     }
 
-    pub(super) fn start(&self, cores: &str) -> anyhow::Result<Running> {
+    pub(crate) fn start(&self, cores: &str) -> anyhow::Result<Running> {
         let program = std::env::current_exe().context("cannot find this program")?;
         let mut command: Command = cores::pinned(&program, cores);
         command.arg("websocket-load").args(["--address", &self.target.address.to_string()]);
@@ -163,7 +163,7 @@ impl Load<'_> {
 
 impl Running {
     /// Waits for the end; returns the number of echoed messages.
-    pub(super) async fn finish(mut self) -> anyhow::Result<u64> {
+    pub(crate) async fn finish(mut self) -> anyhow::Result<u64> {
         Ok(self.0.announced("echoed ", OPEN_TIMEOUT).await.context("echoes")?.parse()?)
     }
 }

@@ -17,11 +17,10 @@ use crate::options::{Common, Rounds};
 use crate::output::{self, Format};
 use crate::system;
 use crate::values::Spread;
-use load::Load;
 use server::{Server, Servers};
 
-pub(crate) use load::{Options as LoadOptions, echo_while, run as load};
-pub(crate) use server::echo_api;
+pub(crate) use load::{Load, Options as LoadOptions, echo_while, run as load};
+pub(crate) use server::{Target, echo_api};
 pub(crate) use witness::{Options as WitnessOptions, run as witness};
 pub(crate) use yardstick::{Options as YardstickOptions, run as yardstick};
 

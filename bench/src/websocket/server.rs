@@ -27,11 +27,11 @@ server.on('listening', () => console.log('listening 127.0.0.1:' + server.address
 ";
 
 /// The destination of connections.
-pub(super) struct Target {
-    pub(super) address: SocketAddr,
-    pub(super) path: String,
+pub(crate) struct Target {
+    pub(crate) address: SocketAddr,
+    pub(crate) path: String,
     /// The log file of the load generator.
-    pub(super) log: PathBuf,
+    pub(crate) log: PathBuf,
 }
 
 /// A server that echoes.
