@@ -105,12 +105,12 @@ fn backend(text: &str) -> Result<String, &'static str> {
 
 fn route(text: &str) -> Result<(Verb, String), &'static str> {
     let parsed = match text.split_whitespace().collect::<Vec<_>>()[..] {
-        [verb, path] if path.starts_with('/') => {
+        [verb, path] if path.starts_with('/') && !path.contains(['?', '#']) => {
             Verb::parse(&verb.to_ascii_uppercase()).map(|verb| (verb, path.to_owned()))
         }
         _ => None,
     };
-    parsed.ok_or("expected an HTTP method or ANY, and a path, such as 'POST /shop.Orders/{method}'")
+    parsed.ok_or("expected an HTTP method or ANY, and a path without a query, such as 'POST /shop.Orders/{method}'")
 }
 
 fn stage(text: &str) -> Result<String, &'static str> {

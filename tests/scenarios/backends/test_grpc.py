@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import signal
 
 import grpc
 import pytest
@@ -300,6 +301,16 @@ def test_a_backend_that_dies_ends_its_streams_and_new_calls_go_elsewhere(node, o
             assert status(say, b"pong") == "UNAVAILABLE"
         assert logged(node, api, 1) == [("504", "14")]
         check_all_kinds(stub)
+
+
+@needs_modules
+def test_calls_with_deadlines_leave_a_frozen_target_before_its_health_checks_fail(node, orders):
+    with node_server("grpc") as frozen:
+        _, _, stub = fronted(node, frozen, orders, options=(*GRPC, "--health-interval", "300"))
+        assert {status(stub.echo, b"") for _ in range(4)} == {"OK"}
+        frozen.send_signal(signal.SIGSTOP)
+        results = [status(stub.echo, b"", timeout=2) for _ in range(16)]
+        assert 1 <= results.count("DEADLINE_EXCEEDED") <= 3, results
 
 
 def test_streams_outlast_drains_until_the_time_of_their_target_is_over(tmp_path, orders):

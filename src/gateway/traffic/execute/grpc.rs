@@ -28,7 +28,8 @@ pub(super) fn reject(reply: &mut Reply, refusal: &Refusal, context: &Context) {
     }
     let known = call.code().filter(|code| *code != Code::OK);
     let code = known.unwrap_or_else(|| code_of(refusal, context.method().is_some()));
-    call.reject(reply, code, call.abandoned().unwrap_or(refusal.logged_message()));
+    let timeout = (refusal.cause() == Some(Cause::Timeout)).then_some("The integration timed out");
+    call.reject(reply, code, call.abandoned().or(timeout).unwrap_or(refusal.logged_message()));
 }
 
 fn code_of(refusal: &Refusal, is_routed: bool) -> Code {

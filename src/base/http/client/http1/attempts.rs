@@ -31,7 +31,7 @@ use crate::client::pool::Failure;
 const MAX_CONNECTS: usize = 8;
 /// Time after which the next target is tried as well, if one has not accepted the connection (RFC
 /// 8305, 5).
-const CONNECT_DELAY: Duration = Duration::from_millis(250);
+pub(super) const CONNECT_DELAY: Duration = Duration::from_millis(250);
 /// The same once it has accepted, for the TLS handshake.
 const HANDSHAKE_DELAY: Duration = Duration::from_secs(1);
 /// The head start of a sticky caller's target. It allows for one lost packet.
@@ -320,7 +320,10 @@ impl Attempts<'_> {
             next_at.set(Instant::now() + STICKY_DELAY.min(self.call.timeout / 4));
         }
         let lease = Lease::new(slot, self.exchange.is_copy);
-        let delay = HANDSHAKE_DELAY.min(self.call.timeout / 4);
+        let left = self.exchange.extension.as_ref().and_then(|it| it.grpc()?.time_left());
+        let delay =
+            left.map_or(HANDSHAKE_DELAY, |left| (left / 2).clamp(CONNECT_DELAY, HANDSHAKE_DELAY));
+        let delay = delay.min(self.call.timeout / 4);
         let accepted = || next_at.set(Instant::now() + delay);
         let way = (lease.slot.target.address, self.lane.tunnel.as_ref());
         let result =

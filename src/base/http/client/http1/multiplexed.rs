@@ -13,7 +13,7 @@ use http_for_h2::uri::Scheme;
 use http_for_h2::{self as http2, HeaderValue, header};
 use tokio::time::{Instant, timeout};
 
-use super::attempts::Attempts;
+use super::attempts::{Attempts, CONNECT_DELAY};
 use super::connection::{CONNECT_TIMEOUT, Connection};
 use super::extension::Extension;
 use super::lane::{Lease, Slot};
@@ -53,6 +53,7 @@ impl Attempts<'_> {
             };
             self.wait_for(&lease.slot, side);
             let slot = Rc::clone(&lease.slot);
+            let heard = slot.target.latest_response();
             let error = match send(&channel, self.call, &mut upload, grpc).await {
                 Ok((mut stream, response)) => {
                     slot.target.responded(Instant::now());
@@ -76,6 +77,15 @@ impl Attempts<'_> {
                     slot.channels.retire(&channel);
                     chosen = self.instead_of(slot, &error);
                     continue;
+                }
+                Err(Broken::Abandoned) => {
+                    // Deadlines are no failures, but a frozen target fails the next handshake.
+                    if slot.target.latest_response() == heard
+                        && self.started.elapsed() >= CONNECT_DELAY
+                    {
+                        slot.channels.retire(&channel);
+                    }
+                    Error::CallerLeft
                 }
                 Err(broken) => error_of(broken, grpc),
             };

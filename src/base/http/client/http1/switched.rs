@@ -19,7 +19,7 @@ pub struct Switched {
 
 impl Switched {
     /// Checks the fields of a response with the status 101. A backend that merely passes on a status
-    /// would go on reading HTTP, and the caller's next requests would bypass the gateway.
+    /// would keep reading HTTP, and the caller's next requests would bypass the gateway.
     pub(super) fn new(
         mut connection: Box<Connection>,
         lease: &Lease,

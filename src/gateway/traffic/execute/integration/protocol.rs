@@ -19,6 +19,8 @@ const NO_TUNNEL: &str = "a WebSocket handshake was forwarded as a plain request;
     integration that keeps the method GET";
 const NO_GRPC: &str = "a gRPC call was forwarded as a plain request; use an HTTP_PROXY integration \
     with a pool from `turnpike backends add --protocol-version grpc`";
+const NO_CALL: &str = "a plain request was forwarded to a gRPC pool; a call needs HTTP/2, the method \
+    POST and the content type application/grpc";
 
 /// Adapts the call and its exchange to the caller's protocol and to the target group.
 pub(super) async fn choose(
@@ -62,6 +64,8 @@ pub(super) async fn choose(
             exchange.is_buffered = false;
             protocol = Protocol::Grpc(Rc::clone(grpc));
         }
+    } else if version == ProtocolVersion::Grpc {
+        advise(NO_CALL, outcome);
     }
     if call.origin.secure && matches!(protocol, Protocol::Http2 | Protocol::Grpc(_)) {
         call.tls = Some(EndpointTls::unverified_http2());

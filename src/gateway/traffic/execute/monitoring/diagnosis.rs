@@ -100,6 +100,9 @@ fn cause(outcome: &Outcome, ending: &Ending<'_>) -> Option<Cause> {
 }
 
 fn reason(outcome: &Outcome, ending: &Ending<'_>) -> Cow<'static, str> {
+    if let Some(reason) = outcome.context().grpc.as_ref().and_then(|call| call.abandoned()) {
+        return reason.into();
+    }
     if let Some(refusal) = ending.refusal {
         let reason = redaction::reason(refusal, outcome.context());
         return match outcome.has_responded() {

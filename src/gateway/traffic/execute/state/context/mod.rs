@@ -63,7 +63,7 @@ pub(crate) struct Context {
     pub(crate) compared: Option<Rc<Compared>>,
     /// The decision of the stage's web ACL, once it has inspected the request.
     pub(crate) is_allowed_by_acl: Option<bool>,
-    /// Set if the caller makes a gRPC call. Anyone can claim that, so it lifts no limit by itself.
+    /// Set if the caller makes a gRPC call. Anyone can claim that, so this alone lifts no limit.
     pub(crate) grpc: Option<Rc<grpc::Call>>,
 }
 
