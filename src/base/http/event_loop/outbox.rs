@@ -76,22 +76,25 @@ pub(crate) fn start_sender() {
     tokio::task::spawn_local(unconstrained(poll_fn(move |task| sender.poll(task))));
 }
 
+/// Uses the thread's outbox, if it has one.
+#[inline(always)]
+fn with_outbox<T>(action: impl FnOnce(&mut Outbox) -> T) -> Option<T> {
+    OUTBOX.try_with(|outbox| outbox.borrow_mut().as_mut().map(action)).ok()?
+}
+
 /// An empty buffer, in the memory of an earlier one if there is any.
 #[inline]
 pub(crate) fn buffer() -> Vec<u8> {
-    OUTBOX.with_borrow_mut(|outbox| outbox.as_mut()?.spare.pop()).unwrap_or_default()
+    with_outbox(|outbox| outbox.spare.pop()).flatten().unwrap_or_default()
 }
 
 #[inline]
 fn give_back(mut buffer: Vec<u8>) {
     buffer.clear();
-    OUTBOX.with_borrow_mut(|outbox| match outbox {
-        Some(Outbox { spare, .. })
-            if spare.len() < MAX_SPARE && buffer.capacity() <= MAX_SPARE_BYTES =>
-        {
+    with_outbox(|Outbox { spare, .. }| {
+        if spare.len() < MAX_SPARE && buffer.capacity() <= MAX_SPARE_BYTES {
             spare.push(buffer);
         }
-        Some(_) | None => {}
     });
 }
 
@@ -166,14 +169,14 @@ impl<S: Transport> Batched<S> {
     }
 
     /// Has a message sent at the end of the turn. Its owner must go on to read or to flush.
+    #[inline(always)]
     pub(crate) fn send_later(&mut self, message: Vec<u8>) {
         let inner = &mut *self.0.borrow_mut();
         if !matches!(inner.state, State::Sent) {
             return inner.message.extend(message);
         }
         (inner.message, inner.sent, inner.state) = (message, 0, State::Unsent);
-        OUTBOX.with_borrow_mut(|outbox| {
-            let Some(outbox) = outbox else { return };
+        with_outbox(|outbox| {
             inner.state = State::Queued;
             outbox.queue.push(Rc::<RefCell<Inner<S>>>::downgrade(&self.0));
             if let (Some(sender), 1) = (&outbox.sender, outbox.queue.len()) {
@@ -237,6 +240,13 @@ impl<S: Transport> Batched<S> {
     /// Uses the socket, if it is plain and the last message is sent.
     pub(crate) fn with_plain<T>(&self, action: impl FnOnce(&TcpStream) -> T) -> Option<T> {
         self.0.borrow().stream.plain().filter(|_| self.has_sent()).map(action)
+    }
+
+    /// Sends what a plain socket takes without a wait, and returns its length.
+    #[inline]
+    pub(crate) fn send_now(&self, bytes: &[u8]) -> usize {
+        let sent = self.with_plain(|socket| rustix::net::send(socket, bytes, SendFlags::empty()));
+        sent.and_then(Result::ok).inspect(|sent| S::count_sent(*sent)).unwrap_or(0)
     }
 
     /// See [`Sink::forward`]. The stream must be plain.
@@ -336,7 +346,7 @@ impl<S: Transport> Queued for RefCell<Inner<S>> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Batched<S> {
-    #[inline]
+    #[inline(always)]
     fn poll_read(
         self: Pin<&mut Self>,
         task: &mut Context<'_>,

@@ -160,20 +160,19 @@ impl Execute {
             Ok(located) => self.run(located, &mut outcome).await,
             Err(refusal) => Err(refusal),
         };
-        self.respond(result, outcome)
-    }
-
-    /// Finishes a request now, or when its streamed response has ended.
-    #[inline(always)]
-    fn respond(&self, result: Result<Reply, Refusal>, mut outcome: Outcome) -> Reply {
         match result {
-            Ok(mut reply @ Reply { body: Body::Stream { .. }, .. }) => {
-                mark(&mut reply, &outcome);
-                recording::record_later(&self.monitor, outcome, &mut reply);
-                reply
+            Ok(reply @ Reply { body: Body::Stream { .. }, .. }) => {
+                self.finish_later(reply, outcome)
             }
             result => self.finish(result, &mut outcome),
         }
+    }
+
+    /// Finishes a request when its streamed response has ended.
+    fn finish_later(&self, mut reply: Reply, outcome: Outcome) -> Reply {
+        mark(&mut reply, &outcome);
+        recording::record_later(&self.monitor, outcome, &mut reply);
+        reply
     }
 
     /// Refuses a request whose URL was too long to be read.

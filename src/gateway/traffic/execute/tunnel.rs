@@ -11,7 +11,7 @@ use super::state::{Handshake, Outcome};
 use super::{Execute, domain_name, endpoint};
 use crate::message::{Refusal, Request};
 use turnpike_http::client::http1::Switched;
-use turnpike_http::{Headers, Known, Presence, Reply};
+use turnpike_http::{Body, Headers, Known, Presence, Reply};
 use turnpike_model::http::DEFAULT;
 
 /// A handshake that the backend has accepted.
@@ -60,7 +60,12 @@ impl Execute {
         let switched = outcome.relay.as_mut().and_then(|relay| relay.switched.take());
         let logged = |backend| Some((backend, TunnelLog::begin(&self.monitor, &mut outcome)?));
         let Some((backend, log)) = switched.filter(|_| is_accepted).and_then(logged) else {
-            return Err(self.respond(result, outcome));
+            return Err(match result {
+                Ok(reply @ Reply { body: Body::Stream { .. }, .. }) => {
+                    self.finish_later(reply, outcome)
+                }
+                result => self.finish(result, &mut outcome),
+            });
         };
         let mut headers = self.finish(result, &mut outcome).headers;
         headers.remove(Known::WebSocketAccept);

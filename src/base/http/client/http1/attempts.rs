@@ -147,7 +147,7 @@ impl Attempts<'_> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn choose(&self, now: Instant, tried: &[Rc<Slot>]) -> Option<Rc<Slot>> {
         if let Some(slot) = self.preferred(now, tried) {
             Some(slot)

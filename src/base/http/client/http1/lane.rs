@@ -178,7 +178,7 @@ impl Lanes {
 
 impl Lane {
     /// Chooses the target for an attempt: the next of the best rank that was not `tried`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn choose(&self, now: Instant, tried: &[Rc<Slot>]) -> Option<Rc<Slot>> {
         self.update();
         let slots = self.slots.borrow();

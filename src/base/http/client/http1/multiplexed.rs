@@ -64,11 +64,8 @@ impl Attempts<'_> {
                     stream.continue_upload(upload);
                     let terms =
                         Terms { call: self.call, exchange: self.exchange, started: self.started };
-                    return Receiving::new(stream, Some(lease), grpc).answer(
-                        response,
-                        extension.holder,
-                        terms,
-                    );
+                    let receiving = Receiving::new(stream, Some(lease), grpc);
+                    return receiving.answer(response, extension.holder, terms);
                 }
                 Err(Broken::Unprocessed(error))
                     if unprocessed < MAX_UNPROCESSED && upload.rewind() =>
@@ -78,13 +75,8 @@ impl Attempts<'_> {
                     chosen = self.instead_of(slot, &error);
                     continue;
                 }
-                Err(Broken::Abandoned) => {
-                    // Deadlines are no failures, but a frozen target fails the next handshake.
-                    if slot.target.latest_response() == heard
-                        && self.started.elapsed() >= CONNECT_DELAY
-                    {
-                        slot.channels.retire(&channel);
-                    }
+                Err(Broken::Abandoned) if self.may_be_frozen(&slot, heard) => {
+                    slot.channels.retire(&channel);
                     Error::CallerLeft
                 }
                 Err(broken) => error_of(broken, grpc),
@@ -96,6 +88,12 @@ impl Attempts<'_> {
             }
             chosen = self.untried();
         }
+    }
+
+    /// Whether a target has responded to nobody during a call. A deadline is no failure, so the
+    /// handshake of a new connection has to decide.
+    fn may_be_frozen(&self, slot: &Slot, heard: u64) -> bool {
+        slot.target.latest_response() == heard && self.started.elapsed() >= CONNECT_DELAY
     }
 
     /// The next target after a refusal. That is no failure: servers renew connections with GOAWAY.

@@ -4,6 +4,7 @@ use std::io::IoSlice;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use bytes::Buf;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::event_loop::{Batched, HEAD_READ, ReadBuffer, Transport};
@@ -59,6 +60,11 @@ impl Flow {
             self.has_ended = !matches!(ready!(read), Ok(1..));
             let admitted = admit(&self.unsent);
             self.unsent.truncate(admitted);
+            if admitted > 0 && !self.is_shut {
+                let sent = to.send_now(&self.unsent);
+                self.bytes += sent as u64;
+                self.unsent.advance(sent);
+            }
         }
         if !self.is_shut {
             // After an error, the receiver has gone anyway.
