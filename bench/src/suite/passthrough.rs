@@ -20,8 +20,8 @@ use crate::values::Spread;
 use crate::websocket::{Load, Target};
 use crate::{cores, system};
 
-/// Number of idle tunnels. A gateway needs two files for each.
-const IDLE_TUNNELS: u32 = 4000;
+/// Number of idle tunnels. Each takes two of nginx's `worker_connections`.
+const IDLE_TUNNELS: u32 = 3000;
 /// Length of a call's message in each direction, in bytes.
 const MESSAGE: usize = 200;
 /// Timeout for an upstream to listen.
