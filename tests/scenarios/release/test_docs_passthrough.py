@@ -19,14 +19,16 @@ def test_each_service_is_behind_a_key_after_three_commands(tmp_path):
         servers = {"3001": first, "3002": second, "50051": orders}
         ports = free_ports() | {shown: it.address.split(":")[1] for shown, it in servers.items()}
 
-        def follow(name, interpreter, more=""):
-            said = run(replaced(block(f"{name}_service"), ports), tmp_path)
+        def follow(service, client, *interpreter):
+            said = run(replaced(service, ports), tmp_path)
             made = re.search(r"imported as (?P<API>\w+).*API key: +(?P<KEY>\S+)", said, re.S)
-            command = [*interpreter, replaced(block(f"{name}_client"), ports) + more]
+            command = [*interpreter, replaced(client, ports)]
             return subprocess.check_output(
                 command, env=ENVIRONMENT | made.groupdict(), text=True, timeout=60
             ).strip()
 
         with quickstart(tmp_path, ports):
-            assert follow("socketio", ["node", "-e"], ASK) in (ports["3001"], ports["3002"])
-            assert follow("grpc", [sys.executable, "-c"]) == "b'hello'"
+            who = follow(block("socketio_service"), block("socketio_client") + ASK, "node", "-e")
+            assert who in (ports["3001"], ports["3002"])
+            echo = follow(block("grpc_service"), block("grpc_client"), sys.executable, "-c")
+            assert echo == "b'hello'"
