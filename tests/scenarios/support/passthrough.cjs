@@ -25,7 +25,9 @@ const roles = {
   "ws-server"() {
     const server = http.createServer((_, response) => response.end("plain"));
     const { WebSocketServer } = require("ws");
-    new WebSocketServer({ server, perMessageDeflate: true }).on("connection", (socket) => {
+    // Autobahn sends a message in more fragments than the default allows.
+    const options = { server, perMessageDeflate: true, maxFragments: 2 ** 17 };
+    new WebSocketServer(options).on("connection", (socket) => {
       socket.on("error", () => {});
       socket.on("message", (data, binary) => socket.send(data, { binary }));
     });
