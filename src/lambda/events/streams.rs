@@ -9,11 +9,13 @@ use crate::remote::{Failure, Remote, Reservation, string, take_list};
 use crate::source::{Kind, Resource};
 
 /// Maximum number of shards of a stream, open and closed.
-const MAX_SHARDS: usize = 4000;
+pub(crate) const MAX_SHARDS: usize = 4000;
 /// Maximum number of pages of a listing.
 const MAX_PAGES: usize = 200;
 /// Pause between the pages of a listing: DynamoDB allows 10 calls per second.
 const PAGE_PAUSE: Duration = Duration::from_millis(150);
+/// Number of records that a read requests, at least: DynamoDB's limit.
+pub(crate) const PAGE: usize = 1000;
 /// The time for which every stream keeps its records, at least.
 pub(crate) const MIN_RETENTION: Duration = Duration::from_secs(24 * 3600);
 
@@ -157,10 +159,10 @@ impl Stream {
     /// Reads records. It requests more than a small batch needs, because a shard allows only a few
     /// reads per second.
     pub(crate) async fn read(&self, iterator: &str, wanted: usize) -> Result<Page, Failure> {
-        let mut input = json!({"ShardIterator": iterator, "Limit": 1000});
+        let mut input = json!({"ShardIterator": iterator, "Limit": PAGE});
         if self.is_kinesis() {
             input["StreamARN"] = json!(self.resource.arn);
-            input["Limit"] = json!(wanted.clamp(1000, 10_000));
+            input["Limit"] = json!(wanted.clamp(PAGE, 10_000));
         }
         let (mut page, memory) =
             self.remote.read(self.service(), &self.resource.region, "GetRecords", input).await?;

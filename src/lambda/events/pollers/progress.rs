@@ -48,6 +48,11 @@ impl Progress {
         self.checkpoints.get(shard)
     }
 
+    /// The shards that have a checkpoint.
+    pub(super) fn shards(&self) -> impl Iterator<Item = &String> {
+        self.checkpoints.keys().filter(|shard| *shard != Checkpoint::STREAM)
+    }
+
     pub(super) fn advance(&mut self, shard: &str, checkpoint: Checkpoint) {
         if self.checkpoint(shard) != Some(&checkpoint) {
             self.checkpoints.insert(shard.to_owned(), checkpoint);

@@ -8,18 +8,18 @@ use super::counts::Step;
 use super::poller::Poller;
 use super::records::Record;
 use crate::mapping::{Cause, Checkpoint, Start};
-use crate::streams::{Page, Position, Stream};
+use crate::streams::{PAGE, Page, Position, Stream};
 use crate::{Backoff, Failure};
 
 /// Minimum interval between reads of a shard that has more records. Kinesis allows five reads per
 /// second for all consumers together.
 pub(super) const BUSY: Duration = Duration::from_millis(250);
-/// Interval between reads of a Kinesis shard that is caught up: AWS's rate.
+/// Interval between reads of a shard that is caught up: Lambda's rate for Kinesis.
 const IDLE: Duration = Duration::from_secs(1);
 
 /// Number of empty reads after which an emulator's DynamoDB iterator is replaced. After a canceled
 /// transaction, moto's existing iterators return no further records.
-const MAX_EMPTY_READS: u32 = 20;
+const MAX_EMPTY_READS: u32 = 6;
 
 /// The position of a poller in a shard.
 pub(super) struct Reader<'a> {
@@ -97,7 +97,7 @@ impl<'a> Reader<'a> {
                 self.backoff.reset();
                 self.poller.recovered(Cause::Source);
                 let is_idle = page.records.is_empty() && page.behind == Some(0);
-                self.next_read = started + if is_idle { IDLE } else { BUSY };
+                self.next_read = started + self.interval(&page, is_closed);
                 // Emulators return an iterator even at the end of a closed shard.
                 self.has_ended =
                     page.next.is_none() || is_closed && is_idle && self.stream.is_emulated();
@@ -110,6 +110,19 @@ impl<'a> Reader<'a> {
             }
         }
         Vec::new()
+    }
+
+    /// The time from a read to the next one.
+    fn interval(&self, page: &Page, is_closed: bool) -> Duration {
+        match page.behind {
+            // Emulators report no distance for records that arrived at the same time.
+            Some(0) if page.records.is_empty() || !is_closed && page.records.len() < PAGE => IDLE,
+            // DynamoDB reports no distance, and bills each read. Children wait for a closed shard.
+            None if page.records.is_empty() && !is_closed => {
+                IDLE.min(BUSY * (1 + self.empty_reads / 2))
+            }
+            _ => BUSY,
+        }
     }
 
     /// Returns `None` if a closed shard has no records at the position.
@@ -126,8 +139,7 @@ impl<'a> Reader<'a> {
     fn accept(&mut self, page: Page) -> Vec<Record> {
         self.iterator = page.next;
         self.empty_reads = if page.records.is_empty() { self.empty_reads + 1 } else { 0 };
-        if self.empty_reads >= MAX_EMPTY_READS {
-            self.empty_reads = 0;
+        if page.records.is_empty() && self.empty_reads.is_multiple_of(MAX_EMPTY_READS) {
             // Only a pinned iterator has the exact start of a mapping that has read nothing yet.
             if self.not_before.is_none() && !self.stream.is_kinesis() && self.stream.is_emulated() {
                 self.iterator = None;

@@ -17,12 +17,14 @@ use super::records::{self, Record};
 use super::retries::Delivery;
 use crate::Backoff;
 use crate::mapping::{Cause, Checkpoint};
-use crate::streams::{Shard, Stream};
+use crate::streams::{MAX_SHARDS, MIN_RETENTION, Shard, Stream};
 
 /// Interval between listings of the shards.
 const LISTING: Duration = Duration::from_secs(5);
 /// Interval between checks of a stream's creation time at AWS, which limits that call per account.
 const CREATION_CHECK: Duration = Duration::from_secs(60);
+/// Time for which children wait for an unfinished parent that the listings omit.
+const OMISSION: Duration = Duration::from_secs(14);
 /// Maximum number of concurrent reads of one mapping.
 const MAX_READS: usize = 32;
 
@@ -31,6 +33,8 @@ struct Shards<'a> {
     poller: &'a Poller,
     stream: Stream,
     listed: RefCell<BTreeMap<String, Shard>>,
+    /// The known shards that the last listing lacks, each with the time of its first omission.
+    omitted: RefCell<HashMap<String, Instant>>,
     relisted: Notify,
     reads: Semaphore,
 }
@@ -41,6 +45,7 @@ pub(super) async fn poll(poller: &Poller) {
         poller,
         stream: Stream::new(poller.remote.clone(), poller.source.clone()),
         listed: RefCell::default(),
+        omitted: RefCell::default(),
         relisted: Notify::new(),
         reads: Semaphore::new(MAX_READS),
     };
@@ -54,6 +59,7 @@ pub(super) async fn poll(poller: &Poller) {
         for shard in shards.listed.take().keys() {
             poller.counts.set_age(shard, None);
         }
+        shards.omitted.take();
         poller.progress.borrow_mut().retain(|_| false);
         poller.advance(Checkpoint::STREAM, created);
     }
@@ -83,8 +89,7 @@ impl Shards<'_> {
             }
             let pause = match self.stream.shards().await {
                 Ok(shards) => {
-                    self.listed.replace(shards.into_iter().map(|it| (it.id.clone(), it)).collect());
-                    self.relisted.notify_one();
+                    self.accept(shards);
                     backoff.reset();
                     LISTING
                 }
@@ -98,6 +103,23 @@ impl Shards<'_> {
         std::future::pending().await
     }
 
+    /// Replaces the listing. It may be incomplete, so a shard that it omits keeps its checkpoint for a
+    /// day. Otherwise, the shard's records would be delivered again.
+    fn accept(&self, shards: Vec<Shard>) {
+        let before =
+            self.listed.replace(shards.into_iter().map(|it| (it.id.clone(), it)).collect());
+        let (listed, mut omitted) = (self.listed.borrow(), self.omitted.borrow_mut());
+        let mut progress = self.poller.progress.borrow_mut();
+        for shard in before.keys().chain(progress.shards()).filter(|it| !listed.contains_key(*it)) {
+            omitted.entry(shard.clone()).or_insert_with(Instant::now);
+        }
+        // A job that restarts daily would otherwise collect checkpoints without limit.
+        let kept = if omitted.len() > MAX_SHARDS { OMISSION } else { MIN_RETENTION };
+        omitted.retain(|shard, since| !listed.contains_key(shard) && since.elapsed() < kept);
+        progress.retain(|shard| listed.contains_key(shard) || omitted.contains_key(shard));
+        self.relisted.notify_one();
+    }
+
     async fn consume_all(&self) {
         let (mut tasks, mut running) = (FuturesUnordered::new(), HashSet::new());
         loop {
@@ -107,12 +129,13 @@ impl Shards<'_> {
                 Some(shard) = tasks.next() => drop(running.remove(&shard)),
                 () = self.relisted.notified() => {}
             }
-            let (listed, mut progress) = (self.listed.borrow(), self.poller.progress.borrow_mut());
-            if !listed.is_empty() {
-                progress.retain(|shard| listed.contains_key(shard) || running.contains(shard));
-            }
+            let (listed, progress) = (self.listed.borrow(), self.poller.progress.borrow());
+            let omitted = self.omitted.borrow();
             let is_finished = |id: &str| progress.checkpoint(id) == Some(&Checkpoint::Finished);
-            for shard in startable(&listed, &running, is_finished) {
+            let awaited =
+                omitted.iter().filter(|(id, since)| since.elapsed() < OMISSION && !is_finished(id));
+            let pending = awaited.map(|(id, _)| id).chain(&running).cloned().collect();
+            for shard in startable(&listed, &pending, is_finished) {
                 running.insert(shard.clone());
                 tasks.push(async move {
                     self.consume(&shard).await;
