@@ -23,6 +23,9 @@ const JAVASCRIPT_V3: &str = "client-api-gateway client-apigatewaymanagementapi c
     client-ses client-sesv2 client-sfn client-sns client-sqs client-ssm client-sts \
     credential-providers lib-dynamodb lib-storage s3-presigned-post s3-request-presigner \
     util-dynamodb";
+const PIP: &str = "-m pip install --upgrade --no-input --no-user";
+/// The SDKs need no install scripts, and this command may run as root.
+const NPM: &str = "npm install --ignore-scripts --no-audit --no-fund --prefix";
 /// Maximum number of lines of a failed installer's output in an error.
 const MAX_QUOTED_LINES: usize = 15;
 
@@ -58,8 +61,11 @@ enum Language {
 /// One run of an installer.
 #[derive(Serialize)]
 struct Sdk {
-    name: &'static str,
+    name: String,
     language: Language,
+    /// The installer's command, without the directory and the packages.
+    #[serde(skip)]
+    installer: String,
     directory: PathBuf,
     packages: Vec<String>,
 }
@@ -79,6 +85,18 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
             Ok(()) => installed.push(sdk),
             Err(missing) => {
                 output::mention(format!("skipped {}: {missing} is not on the PATH", sdk.name));
+                skipped.push(sdk);
+            }
+        }
+    }
+    if installed.iter().any(|sdk| sdk.language == Language::Python) {
+        for sdk in other_pythons(&directory) {
+            output::mention(format!("installing {} in {}", sdk.name, sdk.directory.display()));
+            // No function may need this interpreter, so its failure is not the command's.
+            if let Ok(Ok(())) = install(&sdk) {
+                installed.push(sdk);
+            } else {
+                output::mention(format!("warning: skipped {}, because pip failed", sdk.name));
                 skipped.push(sdk);
             }
         }
@@ -119,21 +137,46 @@ fn plan(directory: &Path, more: &[String]) -> [Sdk; 3] {
             vec!["aws-sdk@2".to_owned()],
         ),
     ]
-    .map(|(name, language, directory, packages)| Sdk { name, language, directory, packages })
+    .map(|(name, language, directory, packages)| {
+        let installer = match language {
+            Language::Python => format!("python3 {PIP} --target"),
+            Language::Nodejs => NPM.to_owned(),
+        };
+        Sdk { name: name.to_owned(), language, installer, directory, packages }
+    })
+}
+
+/// An SDK for each working interpreter whose version is not that of `python3`.
+fn other_pythons(directory: &Path) -> Vec<Sdk> {
+    let run = |program: &str, arguments: &[&str]| {
+        let result = Command::new(program).args(arguments).stdin(Stdio::null()).output().ok()?;
+        result.status.success().then(|| String::from_utf8_lossy(&result.stdout).into_owned())
+    };
+    let usual = run("python3", &["--version"]).unwrap_or_default();
+    let sdk = |(program, version): (String, String)| {
+        let directory = sdks::of_python(directory, &version);
+        let is_needed = directory.exists() || !usual.contains(&format!(" {version}."));
+        run(&program, &["--version"]).filter(|_| is_needed)?;
+        let installer = match run(&program, &["-c", "import pip"]) {
+            Some(_) => format!("{program} {PIP} --target"),
+            None => {
+                format!("python3 {PIP} --python-version {version} --only-binary :all: --target")
+            }
+        };
+        let (name, packages) = (format!("boto3 for Python {version}"), vec!["boto3".to_owned()]);
+        Some(Sdk { name, language: Language::Python, installer, directory, packages })
+    };
+    sdks::pythons().into_iter().filter_map(sdk).collect()
 }
 
 /// Runs an SDK's installer. The inner error names a program that is not installed.
-fn install(sdk: &Sdk) -> anyhow::Result<Result<(), &'static str>> {
-    let (program, options) = match sdk.language {
-        Language::Python => ("python3", "-m pip install --upgrade --no-input --no-user --target"),
-        // The SDKs need no install scripts, and this command may run as root.
-        Language::Nodejs => ("npm", "install --ignore-scripts --no-audit --no-fund --prefix"),
-    };
+fn install(sdk: &Sdk) -> anyhow::Result<Result<(), String>> {
+    let (program, options) = sdk.installer.split_once(' ').unwrap_or_default();
     std::fs::create_dir_all(&sdk.directory)?;
     let mut command = Command::new(program);
     command.args(options.split(' ')).arg(&sdk.directory).arg("--").args(&sdk.packages);
     let result = match command.stdin(Stdio::null()).output() {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Err(program)),
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Err(program.to_owned())),
         result => result?,
     };
     if result.status.success() {

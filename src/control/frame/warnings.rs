@@ -13,6 +13,8 @@ use turnpike_iam::Caller;
 pub const AWS_REJECTS: &str = "AWS rejects ";
 /// The start of a warning about a change that is not in effect everywhere yet.
 pub const WAS_SAVED: &str = "The change was saved, but ";
+/// The start of a warning about a package that the node cannot run.
+pub const FOREIGN_PACKAGE: &str = "The package's native code is built for ";
 /// Maximum number of warnings of a call.
 const MAX_WARNINGS: usize = 10;
 /// Maximum number of inputs that a node logs as tolerated.

@@ -34,6 +34,12 @@ const MAX_COMPONENT: usize = 255;
 /// Maximum number of components in a name. Each directory takes a disk block.
 const MAX_DEPTH: usize = 100;
 
+/// The prefix of the unpacked links that point outside their package. It is not a directory, so they
+/// lead nowhere, and the node never follows one. `layers` gives them their real targets.
+pub(super) const NOWHERE: &str = "/dev/null";
+/// The file that marks an unpacked package with such links.
+pub(super) const HAS_LINKS: &str = ".turnpike-links";
+
 /// Why a package is refused.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -151,7 +157,7 @@ fn walk(package: impl Read + Seek, packed: u64, into: Option<&Path>) -> Result<u
             create_all(parent)?;
         }
         if entry.is_symlink() {
-            let target = link_target(entry, &name, &path)?;
+            let target = link_target(entry, &path)?;
             links.insert(path, target);
             continue;
         }
@@ -159,12 +165,44 @@ fn walk(package: impl Read + Seek, packed: u64, into: Option<&Path>) -> Result<u
         left = left.checked_sub(copied).ok_or_else(over)?;
     }
     // Links are created last, so that no entry is written through one.
-    for (path, target) in links {
-        if let Some(into) = into {
-            symlink(target, into.join(path))?;
-        }
+    if let Some(into) = into {
+        create_links(into, &links)?;
     }
     Ok(limit - left)
+}
+
+fn create_links(into: &Path, links: &HashMap<PathBuf, String>) -> io::Result<()> {
+    links.iter().try_for_each(|(path, target)| symlink(target, into.join(path)))?;
+    let marker = into.join(HAS_LINKS);
+    if links.values().any(|it| it.starts_with(NOWHERE)) && marker.symlink_metadata().is_err() {
+        create(&marker, 0o444)?;
+    }
+    Ok(())
+}
+
+/// The processor that a package's programs and libraries need, unless one of them is for this machine.
+/// Portable packages have builds for several processors.
+pub fn foreign_architecture(package: impl Read + Seek) -> Option<&'static str> {
+    let (mut archive, mut foreign) = (ZipArchive::new(package).ok()?, None);
+    for at in 0..archive.len() {
+        let (mut entry, mut head) = (archive.by_index(at).ok()?, [0; 20]);
+        let name = entry.name().ok()?;
+        let may_be_binary = !name.contains('.') || name.ends_with(".so") || name.ends_with(".node");
+        if !may_be_binary || entry.read_exact(&mut head).is_err() {
+            continue;
+        }
+        // `e_machine` in the ELF header.
+        let (is_native, architecture) = match head {
+            [0x7f, b'E', b'L', b'F', .., 62, 0] => (cfg!(target_arch = "x86_64"), "x86_64"),
+            [0x7f, b'E', b'L', b'F', .., 183, 0] => (cfg!(target_arch = "aarch64"), "arm64"),
+            _ => continue,
+        };
+        if is_native {
+            return None;
+        }
+        foreign = Some(architecture);
+    }
+    foreign
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -201,15 +239,16 @@ impl Tree {
     }
 }
 
-/// Reads the target of a symbolic link at `path`, and checks that it stays inside the package.
-fn link_target(link: ZipFile<'_, impl Read>, name: &str, path: &Path) -> Result<String, Error> {
+/// Reads the target of a symbolic link at `path`. One outside the package is put below [`NOWHERE`].
+fn link_target(link: ZipFile<'_, impl Read>, path: &Path) -> Result<String, Error> {
     let mut target = String::new();
     link.take(MAX_LINK).read_to_string(&mut target).map_err(|_| Error::Malformed)?;
     let depth = path.components().count() - 1;
     if stays_inside(&target, depth) {
         return Ok(target);
     }
-    Err(Error::Outside(format!("{} -> {}", shortened(name), shortened(&target))))
+    let absolute = target.strip_prefix('/').filter(|rest| stays_inside(rest, 0));
+    Ok(format!("{NOWHERE}/{}", absolute.unwrap_or("outside")))
 }
 
 /// Inflates at most `limit` bytes of a file, into `place` or into nothing; returns how many it had.
@@ -314,15 +353,23 @@ mod tests {
             (&[("b/../../a.py", "1")], false),
             (&[("/etc/passwd", "1")], false),
             (&[("a\\..\\..\\b", "1")], false),
-            (&[("link@", "/etc/passwd")], false),
-            (&[("b/link@", "../../x")], false),
-            (&[("b/link@", "c/../../../x")], false),
+            (&[("link@", "/tmp"), ("link/x", "1")], false),
             (&[("link@", "b"), ("link/x", "1")], false),
         ] {
             let bytes = archive(entries);
             let place = tempfile::tempdir().expect("a directory");
             let unpacked = unpack(Cursor::new(&bytes), bytes.len() as u64, place.path());
             assert_eq!(unpacked.is_ok(), fine, "{entries:?}: {unpacked:?}");
+        }
+    }
+
+    #[test]
+    fn unpacked_links_out_of_the_package_lead_nowhere() {
+        for target in ["/etc/passwd", "/", "/opt/../etc", "/../null", "../..", "../b/../..", ""] {
+            let bytes = archive(&[("b/link@", target)]);
+            let place = tempfile::tempdir().expect("a directory");
+            unpack(Cursor::new(&bytes), bytes.len() as u64, place.path()).expect("unpacked");
+            assert!(fs::metadata(place.path().join("b/link")).is_err(), "{target}");
         }
     }
 

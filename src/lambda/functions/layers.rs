@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 use uuid::Uuid;
 
+use super::archive::{HAS_LINKS, NOWHERE};
 use super::directory::{create_all, restrict};
 use super::error::InvokeError;
 use super::packages::Packages;
@@ -29,6 +30,8 @@ use turnpike_model::layer::{Content, LayerArn};
 const DIRECTORY: &str = "layers";
 /// Maximum size of a script whose paths are translated, in bytes.
 const MAX_SCRIPT: u64 = 256 * 1024;
+/// The host's directories to which a package's absolute links may lead, as they do in Lambda.
+const OF_HOST: [&str; 5] = ["bin", "lib", "lib64", "tmp", "usr"];
 /// The variable that names a program which starts the runtime.
 pub(super) const WRAPPER: &str = "AWS_LAMBDA_EXEC_WRAPPER";
 
@@ -90,6 +93,7 @@ impl Trees {
         let names_task = |text: String| text.contains("/var/task");
         let is_needed = !version.layers.is_empty()
             || has_wrapper
+            || package.join(HAS_LINKS).exists()
             || script(&package.join("bootstrap")).is_some_and(names_task);
         if !is_needed {
             return Ok(None);
@@ -190,7 +194,7 @@ fn build(root: &Path, runtime: &str, sources: &[PathBuf]) -> io::Result<()> {
     }
     let mut executables = Vec::new();
     for (at, source) in sources.iter().enumerate() {
-        merge(source, if at == 0 { &task } else { &opt }, &mut executables)?;
+        merge(root, source, if at == 0 { &task } else { &opt }, &mut executables)?;
     }
     let paths = Paths { task: &task, opt: Some(&opt) };
     executables.sort();
@@ -216,7 +220,7 @@ fn build(root: &Path, runtime: &str, sources: &[PathBuf]) -> io::Result<()> {
 
 /// Links the entries of `from` into `into`, replacing what is there, and lists the executables.
 /// The archive's limit on nesting bounds the recursion.
-fn merge(from: &Path, into: &Path, executables: &mut Vec<PathBuf>) -> io::Result<()> {
+fn merge(root: &Path, from: &Path, into: &Path, executables: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let (source, target, found) =
@@ -226,12 +230,12 @@ fn merge(from: &Path, into: &Path, executables: &mut Vec<PathBuf>) -> io::Result
                 remove(&target)?;
                 create_directory(&target)?;
             }
-            merge(&source, &target, executables)?;
+            merge(root, &source, &target, executables)?;
             continue;
         }
         remove(&target)?;
         if found.is_symlink() {
-            symlink(fs::read_link(&source)?, &target)?;
+            symlink(destination(root, fs::read_link(&source)?), &target)?;
             continue;
         }
         // Some volumes have no hard links.
@@ -241,6 +245,15 @@ fn merge(from: &Path, into: &Path, executables: &mut Vec<PathBuf>) -> io::Result
         }
     }
     Ok(())
+}
+
+/// The target of an unpacked link in the tree at `root`.
+fn destination(root: &Path, target: PathBuf) -> PathBuf {
+    match target.strip_prefix(NOWHERE) {
+        Ok(path) if path.starts_with("opt") || path.starts_with("var/task") => root.join(path),
+        Ok(path) if OF_HOST.iter().any(|it| path.starts_with(it)) => Path::new("/").join(path),
+        _ => target,
+    }
 }
 
 /// Creates a directory that the functions' user can read, whatever the node's umask is.

@@ -315,7 +315,7 @@ fn version_in<'a>(name: &'a str, prefix: &str) -> Option<&'a str> {
 }
 
 /// The commands on the `PATH` that have a version in their name, with that version, best first.
-fn versioned_commands(prefix: &str, wanted: &str) -> Vec<(String, String)> {
+pub(super) fn versioned_commands(prefix: &str, wanted: &str) -> Vec<(String, String)> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let entries = std::env::split_paths(&path).filter_map(|it| it.read_dir().ok()).flatten();
     let mut found: Vec<_> = entries

@@ -243,7 +243,7 @@ impl EnvironmentSpec {
         }
         match language(&self.version.runtime) {
             Some(Language::Python(_)) => {
-                paths.push(("PYTHONPATH", format!("{functions}/{}", sdks::PYTHON)));
+                paths.push(("PYTHONPATH", self.python_sdk().display().to_string()));
             }
             Some(Language::Node(major)) => {
                 if major.parse::<u32>().unwrap_or(0) <= sdks::LAST_WITH_V2 {
@@ -257,10 +257,20 @@ impl EnvironmentSpec {
         paths
     }
 
+    /// The directory of the SDK for the function's interpreter.
+    fn python_sdk(&self) -> PathBuf {
+        let functions = self.runtimes.parent().unwrap_or(&self.runtimes);
+        let own = match &self.launch {
+            Launch::Interpreter { version, .. } => Some(sdks::of_python(functions, version)),
+            Launch::Bootstrap => None,
+        };
+        own.filter(|it| it.join("boto3").is_dir()).unwrap_or_else(|| functions.join(sdks::PYTHON))
+    }
+
     /// The value of `LAMBDA_RUNTIME_DIR`. Start scripts put it on `PYTHONPATH` to find boto3.
     fn runtime_directory(&self) -> PathBuf {
         match (language(&self.version.runtime), &self.tree) {
-            (Some(Language::Python(_)), Some(_)) => self.runtimes.with_file_name(sdks::PYTHON),
+            (Some(Language::Python(_)), Some(_)) => self.python_sdk(),
             _ => self.runtimes.clone(),
         }
     }

@@ -10,7 +10,7 @@ use super::{Target, errors};
 use turnpike_assets::{blobs, s3};
 use turnpike_catalog::{Catalog, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input};
-use turnpike_control::{Authentication, Control};
+use turnpike_control::{Authentication, Control, FOREIGN_PACKAGE};
 use turnpike_functions::archive;
 use turnpike_identity::sigv4;
 use turnpike_model::function::{Code, FunctionName, LATEST};
@@ -50,6 +50,16 @@ impl Target<'_> {
             }
         };
         let unpacked = measure(bytes.clone()).await?;
+        let package = std::io::Cursor::new(bytes.clone());
+        if let Ok(Some(foreign)) =
+            tokio::task::spawn_blocking(|| archive::foreign_architecture(package)).await
+        {
+            let own = std::env::consts::ARCH;
+            self.control.warn(format!(
+                "{FOREIGN_PACKAGE}{foreign}, but this node has an {own} processor and cannot run \
+                 it. Build the package for {own}."
+            ));
+        }
         // That it is enough of a package to be kept says nothing of a call that is only tried.
         if !is_new && self.body.boolean("DryRun")? == Some(true) {
             let sha256 = sigv4::hex_sha256(&bytes);

@@ -17,8 +17,8 @@ use crate::stack::{Claim, Instance, Resource, Stack};
 use crate::store::Store;
 use crate::template::{Secrets, items, text};
 use turnpike_catalog::{Edit, Key, Sealed, Stored, Witness, keys};
-use turnpike_control::AWS_REJECTS;
 use turnpike_control::wire::Error;
+use turnpike_control::{AWS_REJECTS, FOREIGN_PACKAGE};
 use turnpike_control::{Exempt, exempting};
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_model::id::ApiId;
@@ -258,8 +258,9 @@ impl<'a> Step<'a> {
                 Ok(response) => {
                     let warnings =
                         response.headers.iter().filter(|it| it.0 == "x-turnpike-warning");
-                    let (tolerated, others): (Vec<_>, Vec<_>) =
-                        warnings.partition(|it| it.1.starts_with(AWS_REJECTS));
+                    let (tolerated, others): (Vec<_>, Vec<_>) = warnings.partition(|it| {
+                        [AWS_REJECTS, FOREIGN_PACKAGE].iter().any(|start| it.1.starts_with(start))
+                    });
                     tolerated.into_iter().for_each(|(_, warning)| self.warn(warning));
                     if !others.is_empty() && collection == "deployments" {
                         self.warn(FAULTY_DEPLOYMENT);

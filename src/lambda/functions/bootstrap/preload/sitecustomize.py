@@ -126,8 +126,10 @@ def extend_module_path() -> None:
     runtime = os.environ.get("AWS_EXECUTION_ENV", "").rpartition("_")[2]
     if ROOT:
         sys.path[1:1] = [f"{ROOT}/opt/python/lib/{runtime}/site-packages", f"{ROOT}/opt/python"]
-    if f"{FUNCTIONS}/sdks/python" not in sys.path:
-        sys.path.append(f"{FUNCTIONS}/sdks/python")
+    # The common directory may have further packages that the operator has installed.
+    for version in (f"3.{sys.version_info[1]}", ""):
+        if f"{FUNCTIONS}/sdks/python{version}" not in sys.path:
+            sys.path.append(f"{FUNCTIONS}/sdks/python{version}")
 
 
 def with_advice(message: str) -> str:
