@@ -76,10 +76,10 @@ async fn invalid_calls_are_rejected() {
             "",
         ),
         Rejected::new(
-            "CreateInstanceProfile",
-            json!({"InstanceProfileName": "x"}),
+            "CreateAccountAlias",
+            json!({"AccountAlias": "x"}),
             "InvalidAction",
-            "Could not find operation CreateInstanceProfile for version 2010-05-08",
+            "Could not find operation CreateAccountAlias for version 2010-05-08",
         ),
         limit(
             "SimulateCustomPolicy",

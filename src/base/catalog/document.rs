@@ -122,6 +122,7 @@ impl Document for iam::Role {}
 impl Document for iam::ManagedPolicy {}
 impl Document for iam::AccessKey {}
 impl Document for iam::OpenIdProvider {}
+impl Document for iam::InstanceProfile {}
 impl Document for http::RouteResponse {}
 impl Document for http::IntegrationResponse {}
 impl Document for http::Model {}

@@ -167,3 +167,20 @@ impl ManagedPolicy {
         Some(&version.document)
     }
 }
+
+/// An instance profile. It is only stored, because no instance gets credentials from a cluster.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct InstanceProfile {
+    /// Its name.
+    pub name: String,
+    /// Its path.
+    pub path: String,
+    /// Its unique ID.
+    pub id: String,
+    /// The time of its creation, in seconds since 1970.
+    pub created: i64,
+    /// The name of its role.
+    pub role: Option<String>,
+    /// Its tags.
+    pub tags: Strings,
+}

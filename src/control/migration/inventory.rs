@@ -50,6 +50,7 @@ const KINDS: &[(&[&str], Fate)] = &[
     (&["functions"], Listed("functions")),
     (&["functioncode"], PartOf("functions")),
     (&["identity/groups"], Listed("IAM groups")),
+    (&["identity/instanceprofiles"], Listed("instance profiles")),
     (&["identity/oidcproviders"], Listed("OpenID Connect providers")),
     (&["identity/policies"], Listed("IAM policies")),
     (&["identity/roles"], Listed("IAM roles")),

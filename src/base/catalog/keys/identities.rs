@@ -2,7 +2,9 @@
 //! case, and are written in small letters here.
 
 use super::{Key, Prefix, Sealed, part};
-use turnpike_model::iam::{AccessKey, Group, ManagedPolicy, OpenIdProvider, Role, User};
+use turnpike_model::iam::{
+    AccessKey, Group, InstanceProfile, ManagedPolicy, OpenIdProvider, Role, User,
+};
 
 /// The beginning of the keys of everything that says who callers are and what they may do.
 const IDENTITIES: &str = "identity/";
@@ -83,6 +85,16 @@ pub fn open_id_providers() -> Prefix<OpenIdProvider> {
 /// An OpenID Connect provider. Its name is a part of condition keys, which have no case.
 pub fn open_id_provider(name: &str) -> Key<OpenIdProvider> {
     key("oidcproviders", name)
+}
+
+/// All instance profiles.
+pub fn instance_profiles() -> Prefix<InstanceProfile> {
+    prefix("instanceprofiles")
+}
+
+/// An instance profile.
+pub fn instance_profile(name: &str) -> Key<InstanceProfile> {
+    key("instanceprofiles", name)
 }
 
 /// The login profile of the user with this unique ID, which a new name does not change.

@@ -33,6 +33,7 @@
 //! | `identity/deletedroles/{hash}` | the record that a role was deleted, by the hash of its ARN |
 //! | `identity/deletedroles/{hash}/{hash}` | a function that was granted to that role afterwards |
 //! | `identity/groups/{name}` | a group of users |
+//! | `identity/instanceprofiles/{name}` | an instance profile |
 //! | `identity/oidcproviders/{name}` | an OpenID Connect provider, by its URL without the scheme |
 //! | `identity/policies/{name}` | a managed policy of the account's own, with its versions |
 //! | `identity/roles/{name}` | a role |

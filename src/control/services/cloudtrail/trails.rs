@@ -28,7 +28,7 @@ const FLAGS: [(&str, &str, bool); 4] = [
     ("IsOrganizationTrail", "IsOrganizationTrail", false),
 ];
 /// Members whose effect a caller would rely on, and that have none here.
-const UNSUPPORTED: [&str; 3] = ["SnsTopicName", "CloudWatchLogsLogGroupArn", "KmsKeyId"];
+const UNSUPPORTED: [&str; 2] = ["CloudWatchLogsLogGroupArn", "KmsKeyId"];
 
 fn missing(name: &str) -> Error {
     told("TrailNotFoundException", format!("Unknown trail: {name}"))
@@ -140,6 +140,7 @@ impl Target<'_> {
                 format!("Turnpike does not support {member} on trails."),
             ));
         }
+        self.set_topic(trail)?;
         for (given, shown, default) in FLAGS {
             let flag = trail.flags.entry(shown).or_insert(default.into());
             *flag = self.input.get::<bool>(given)?.or(flag.as_bool()).into();
@@ -161,6 +162,26 @@ impl Target<'_> {
             arn::partition(&self.control.settings.region)
         );
         Need::new("s3:PutObject", objects).check(&self.context.caller)
+    }
+
+    /// Stores the topic for announcements of files, which is given by name or by ARN.
+    fn set_topic(&self, trail: &mut Trail) -> Result<(), Error> {
+        /// Maximum length of a topic's name or ARN: AWS's limit.
+        const MAX_TOPIC: usize = 256;
+        let Some(topic) = self.input.get::<String>("SnsTopicName")? else { return Ok(()) };
+        trail.flags.retain(|name, _| !name.starts_with("SnsTopic"));
+        if topic.len() > MAX_TOPIC {
+            let message = format!("SnsTopicName must have at most {MAX_TOPIC} characters.");
+            return Err(told("InvalidSnsTopicNameException", message));
+        } else if !topic.is_empty() {
+            let own = self.context.arn(&topic).replacen(":cloudtrail:", ":sns:", 1);
+            let arn = if topic.starts_with("arn:") { topic.clone() } else { own };
+            trail.flags.insert("SnsTopicARN".to_owned(), arn.into());
+            trail.flags.insert("SnsTopicName".to_owned(), topic.into());
+            self.control
+                .warn("SnsTopicName is stored, but the topic gets no notifications.".to_owned());
+        }
+        Ok(())
     }
 
     pub(super) async fn change_trail(&self) -> Result<Value, Error> {

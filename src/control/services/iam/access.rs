@@ -7,7 +7,7 @@ use super::{Target, linked_roles, tags};
 use turnpike_catalog::{Documents, keys};
 use turnpike_control::access::{Need, Needs};
 use turnpike_control::wire::Error;
-use turnpike_model::iam::{OpenIdProvider, Role, User};
+use turnpike_model::iam::{InstanceProfile, OpenIdProvider, Role, User};
 use turnpike_model::rest::Strings;
 
 /// A resource as policies see it.
@@ -63,6 +63,14 @@ impl Target<'_> {
                 None => at(self.created("policy", "PolicyName")),
             },
             Subject::Provider => Ok(self.provider(documents)),
+            Subject::Profile => match InstanceProfile::named(self, documents) {
+                Ok(found) => Ok(Resource {
+                    arn: self.arn(&found.value),
+                    tags: found.value.tags,
+                    boundary: None,
+                }),
+                Err(_) => at(self.created(InstanceProfile::KIND, "InstanceProfileName")),
+            },
             Subject::Users => below("user"),
             Subject::Groups => below("group"),
             Subject::Roles => below("role"),
@@ -134,13 +142,16 @@ impl Target<'_> {
     fn need(&self, arn: String, resource: &Resource) -> Result<Need, Error> {
         let given = |parameter| self.form.get(parameter).map(str::to_owned);
         let boundary = given("PermissionsBoundary").or_else(|| resource.boundary.clone());
+        let added = tags::read(self.form)?;
+        // A user or role that is created has the call's tags.
+        let is_new = matches!(self.context.operation(), "CreateUser" | "CreateRole");
         Ok(self
             .context
             .need(arn)
             .with_key("iam:policyarn", given("PolicyArn"))
             .with_key("iam:awsservicename", given("AWSServiceName"))
             .with_key("iam:permissionsboundary", boundary)
-            .with_tags(&resource.tags, &tags::read(self.form)?, &self.form.list("TagKeys"))
-            .with_tag_values("iam:resourcetag", &resource.tags))
+            .with_tags(&resource.tags, &added, &self.form.list("TagKeys"))
+            .with_tag_values("iam:resourcetag", if is_new { &added } else { &resource.tags }))
     }
 }

@@ -5,7 +5,9 @@ use turnpike_catalog::{Document, Documents, Edit, Key, Prefix, Stored, keys};
 use turnpike_control::wire::Error;
 use turnpike_control::wire::query::Output;
 use turnpike_identity::principal::Kind;
-use turnpike_model::iam::{Group, ManagedPolicy, OpenIdProvider, Policies, Role, User};
+use turnpike_model::iam::{
+    Group, InstanceProfile, ManagedPolicy, OpenIdProvider, Policies, Role, User,
+};
 use turnpike_model::rest::Strings;
 
 /// Something with a name, a path and an ARN.
@@ -103,6 +105,14 @@ entity!(
     |target: &Target<'_>, documents| { target.own_policy(documents, target.text("PolicyArn")) }
 );
 
+entity!(
+    InstanceProfile,
+    "instance-profile",
+    instance_profile,
+    instance_profiles,
+    |target: &Target<'_>, documents| find(documents, target.text("InstanceProfileName"))
+);
+
 macro_rules! holder {
     ($type:ident, $size:literal, |$entity:ident| $boundary:expr) => {
         impl Holder for $type {
@@ -154,7 +164,7 @@ macro_rules! tagged {
     )+};
 }
 
-tagged!(User Role ManagedPolicy OpenIdProvider);
+tagged!(User Role InstanceProfile ManagedPolicy OpenIdProvider);
 
 /// The entity with this name.
 pub(super) fn find<E: Entity>(documents: &Documents<'_>, name: &str) -> Result<Stored<E>, Error> {

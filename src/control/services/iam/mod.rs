@@ -12,6 +12,7 @@ mod entities;
 mod errors;
 mod groups;
 mod inline_policies;
+mod instance_profiles;
 mod limits;
 mod linked_roles;
 mod login_profiles;

@@ -126,6 +126,26 @@ operations! {
     ListAttachedRolePolicies: Read, on(Role) "RoleName PathPrefix Marker MaxItems"
         => list_attached::<iam::Role>();
 
+    CreateInstanceProfile: Write, on(Profile) "InstanceProfileName Path Tags"
+        => create_instance_profile().await;
+    GetInstanceProfile: Read, on(Profile) "InstanceProfileName" => get_instance_profile();
+    ListInstanceProfiles: Read, on(Account) "PathPrefix Marker MaxItems"
+        => list_instance_profiles();
+    ListInstanceProfilesForRole: Read, on(Role) "RoleName Marker MaxItems"
+        => list_instance_profiles();
+    DeleteInstanceProfile: Write, on(Profile) "InstanceProfileName"
+        => delete_instance_profile().await;
+    AddRoleToInstanceProfile: Write, on(Profile) "InstanceProfileName RoleName"
+        => add_role_to_instance_profile().await;
+    RemoveRoleFromInstanceProfile: Write, on(Profile) "InstanceProfileName RoleName"
+        => remove_role_from_instance_profile().await;
+    TagInstanceProfile: Write, on(Profile) "InstanceProfileName Tags"
+        => tag::<iam::InstanceProfile>().await;
+    UntagInstanceProfile: Write, on(Profile) "InstanceProfileName TagKeys"
+        => untag::<iam::InstanceProfile>().await;
+    ListInstanceProfileTags: Read, on(Profile) "InstanceProfileName Marker MaxItems"
+        => list_tags::<iam::InstanceProfile>();
+
     CreateOpenIDConnectProvider: Write, on(Provider)
         "Url ClientIDList ThumbprintList Tags ContextProvider IdentityCenterInstanceArn"
         => create_provider().await;
@@ -165,10 +185,6 @@ operations! {
         => list_server_certificates();
     ListServiceSpecificCredentials: Read, on(User) "UserName ServiceName AllUsers Marker MaxItems"
         => list_service_specific_credentials();
-    ListInstanceProfiles: Read, on(Account) "PathPrefix Marker MaxItems"
-        => list_instance_profiles();
-    ListInstanceProfilesForRole: Read, on(Role) "RoleName Marker MaxItems"
-        => list_instance_profiles();
     ListAccountAliases: Read, on(Account) "Marker MaxItems" => list_account_aliases();
     ListSAMLProviders: Read, on(Account) "" => list_saml_providers();
     GetAccountSummary: Read, on(Account) "" => get_account_summary();

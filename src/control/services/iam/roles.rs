@@ -101,7 +101,11 @@ impl Target<'_> {
                     role.name
                 )));
             }
+            let profiles = documents.list(&keys::instance_profiles())?;
             let left = match () {
+                () if profiles.iter().any(|it| it.value.role.as_ref() == Some(&role.name)) => {
+                    "must remove roles from instance profile first"
+                }
                 () if !role.policies.attached.is_empty() => "must detach all policies first",
                 () if !role.policies.inline.is_empty() => "must delete policies first",
                 () => {

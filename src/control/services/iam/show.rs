@@ -23,7 +23,13 @@ fn boundary(arn: Option<&String>) -> Option<Value> {
 }
 
 impl Target<'_> {
-    fn shown<E: Entity>(&self, entity: &E, name: &str, id: &str, created: i64) -> Members {
+    pub(super) fn shown<E: Entity>(
+        &self,
+        entity: &E,
+        name: &str,
+        id: &str,
+        created: i64,
+    ) -> Members {
         Members::new()
             .set("Path", entity.path())
             .set(name, entity.name())

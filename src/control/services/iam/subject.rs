@@ -22,6 +22,8 @@ pub(super) enum Subject {
     KeyOwner,
     /// The OpenID Connect provider that it names or creates, or else all of them.
     Provider,
+    /// The instance profile that it names or creates.
+    Profile,
     /// The role of a service.
     LinkedRole,
     /// The identity whose policies are evaluated.

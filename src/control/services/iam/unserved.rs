@@ -1,4 +1,4 @@
-//! What users and roles don't have here: MFA devices, certificates, instance profiles.
+//! What users and roles don't have here: MFA devices and certificates.
 //! Clients look for them before they delete a user or role, and find none.
 
 use super::{Target, errors, list_of};
@@ -22,7 +22,6 @@ none! {
     list_signing_certificates "Certificates"
     list_server_certificates "ServerCertificateMetadataList"
     list_service_specific_credentials "ServiceSpecificCredentials"
-    list_instance_profiles "InstanceProfiles"
     list_account_aliases "AccountAliases"
 }
 
