@@ -174,6 +174,18 @@ impl Taggable {
     }
 }
 
+/// The name under which a stack, parameter or export is stored for a call in `region`.
+///
+/// Names are unique across regions, but the CDK's bootstrap needs its names in each region. The first
+/// region keeps the plain name. `home` returns the region of whatever is stored under a name.
+pub fn stored_name(name: &str, region: &str, home: impl Fn(&str) -> Option<String>) -> String {
+    const OF_BOOTSTRAP: [&str; 3] = ["CDKToolkit", "cdk-bootstrap/", "CdkBootstrap-"];
+    let regional = format!("{name} in {region}");
+    let is_regional = OF_BOOTSTRAP.iter().any(|it| name.trim_start_matches('/').starts_with(it))
+        && (home(&regional).is_some() || home(name).is_some_and(|home| home != region));
+    if is_regional { regional } else { name.to_owned() }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,8 +8,9 @@ use crate::definition::Definition;
 use crate::stack::{Link, Output, Stack};
 use crate::store::Store;
 use crate::template::{UNKNOWN, format_error};
-use turnpike_catalog::{Document, Edit, Stored, keys};
+use turnpike_catalog::{Document, Edit, Key, Stored, keys};
 use turnpike_control::wire::Error;
+use turnpike_model::arn;
 
 /// An export, as `ListExports` shows it.
 #[derive(Serialize, Deserialize)]
@@ -22,13 +23,21 @@ pub(crate) struct Export {
 
 impl Document for Export {}
 
+/// The key of the export that a stack means by a name.
+fn key(store: &Store, stack: &Stack, name: &str) -> Key<Export> {
+    keys::stack_exports().key(&arn::stored_name(name, stack.region(), |name| {
+        let found = store.get::<Export>(&keys::stack_exports().key(name)).ok()??;
+        found.value.exporting_stack_id.split(':').nth(3).map(str::to_owned)
+    }))
+}
+
 /// An export that this stack may import, if it exists.
 pub(crate) fn get(
     store: &Store,
     stack: &Stack,
     name: &str,
 ) -> Result<Option<Stored<Export>>, Error> {
-    let found = store.get::<Export>(&keys::stack_exports().key(name))?;
+    let found = store.get(&key(store, stack, name))?;
     Ok(found.filter(|found| found.value.exporting_stack_id != stack.arn))
 }
 
@@ -59,7 +68,7 @@ pub(crate) fn import(
                 )));
             }
             stack.imports.insert(name.clone());
-            let edit = Edit::new().rely_on(&keys::stack_exports().key(name), &found);
+            let edit = Edit::new().rely_on(&key(store, stack, name), &found);
             Ok(edit.put(&keys::stack_imports(name).key(stack.id()), &Link(stack.name.clone())))
         })
         .collect()
@@ -85,7 +94,7 @@ pub(crate) fn export(store: &Store, stack: &mut Stack, outputs: &[Output]) -> Re
             return Err(format_error("The Name field of Export must not depend on any resources."));
         }
         wanted.insert(name);
-        let key = keys::stack_exports().key(name);
+        let key = key(store, stack, name);
         let new = Export {
             exporting_stack_id: stack.arn.clone(),
             name: name.clone(),
@@ -104,9 +113,7 @@ pub(crate) fn export(store: &Store, stack: &mut Stack, outputs: &[Output]) -> Re
         };
     }
     for name in stack.exports.iter().filter(|name| !wanted.contains(name)) {
-        edit = edit
-            .and(unused(store, name, "deleted")?)
-            .discard(&keys::stack_exports::<Export>().key(name));
+        edit = edit.and(unused(store, name, "deleted")?).discard(&key(store, stack, name));
     }
     stack.exports = wanted.into_iter().cloned().collect();
     Ok(edit)

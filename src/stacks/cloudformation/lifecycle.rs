@@ -56,12 +56,13 @@ impl<'a> Draft<'a> {
     pub(crate) fn new(stacks: &'a Stacks, name: &str, region: &str) -> Result<Self, Error> {
         let (store, names) = (&stacks.store, keys::stack_names());
         check_name("stackName", name)?;
+        let stored = store.stored_name(name, region);
         if store.catalog.level() < LEVEL {
             return Err(Error::validation(
                 "Some nodes run an earlier release that does not support stacks. Upgrade all nodes \
                  first.",
             ));
-        } else if store.find(name)?.is_some() {
+        } else if store.find(&stored)?.is_some() {
             return Err(told("AlreadyExistsException", format!("Stack [{name}] already exists")));
         } else if store.catalog.read(|documents| documents.has_at_least(&names, MAX_STACKS)) {
             return Err(told(
@@ -72,7 +73,7 @@ impl<'a> Draft<'a> {
         let arn = stacks.arn_in(region, "cloudformation", &format!("stack/{name}/{}", new_id()));
         let stack =
             Stack { arn, name: name.to_owned(), created: store.clock.millis(), ..Stack::default() };
-        let edits = vec![Edit::new().create(&names.key(name), &Link(stack.id().to_owned()))];
+        let edits = vec![Edit::new().create(&names.key(&stored), &Link(stack.id().to_owned()))];
         Ok(Self { store, found: None, stack, edits })
     }
 
@@ -252,7 +253,8 @@ impl<'a> Draft<'a> {
     fn bury(&mut self) -> Result<(), Error> {
         let now = self.store.clock.millis();
         (self.stack.deleted, self.stack.definition) = (Some(now), None);
-        let edit = Edit::new().discard(&keys::stack_names::<Link>().key(&self.stack.name));
+        let name = self.store.stored_name(&self.stack.name, self.stack.region());
+        let edit = Edit::new().discard(&keys::stack_names::<Link>().key(&name));
         self.add(edit.discard_all(&keys::stack_parts::<()>(self.stack.id(), "sealed")));
         let outputs = self.stack.secret("outputs");
         if let Some(found) = self.store.get(&outputs)? {

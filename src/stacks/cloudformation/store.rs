@@ -15,6 +15,7 @@ use crate::definition::Definition;
 use crate::stack::{Event, Link, Output, Resource, Stack, last_part};
 use turnpike_catalog::{Catalog, Document, Edit, Key, Prefix, Sealed, Stored, keys};
 use turnpike_control::wire::Error;
+use turnpike_model::arn;
 use turnpike_observe::clock::{Clock, rfc3339_millis};
 
 /// A wait looks again after this time even if nothing has changed: deadlines pass, leaders change.
@@ -99,6 +100,13 @@ impl Store {
     pub(crate) fn stack(&self, name: &str) -> Result<Stored<Stack>, Error> {
         self.find(name)?
             .ok_or_else(|| Error::validation(format!("Stack with id {name} does not exist")))
+    }
+
+    /// The name by which [`Self::find`] finds the stack that a call in a region means.
+    pub(crate) fn stored_name(&self, name: &str, region: &str) -> String {
+        arn::stored_name(name, region, |name| {
+            Some(self.find(name).ok()??.value.region().to_owned())
+        })
     }
 
     pub(crate) fn seal(&self, value: &impl Serialize) -> Sealed {

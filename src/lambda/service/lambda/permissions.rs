@@ -6,6 +6,7 @@ use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_functions::Reference;
 use turnpike_functions::policy::{self, principal_of};
 use turnpike_model::function::{Alias, LATEST, Policy, Statement, Version};
+use turnpike_model::id::ApiId;
 
 /// Maximum size of a function's policy, in bytes: AWS's 20 KB.
 const MAX_POLICY: usize = 20_480;
@@ -26,6 +27,7 @@ impl Target<'_> {
             ));
         }
         let statement = self.statement()?;
+        self.check_source_region(&statement)?;
         let key = keys::function_policy(&named.name, named.qualifier.as_deref());
         let (found, revision, edit) = self.begin_change(&named, self.body.text("RevisionId")?)?;
         let mut policy = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
@@ -38,6 +40,29 @@ impl Target<'_> {
         let edit = edit.upsert(&key, found.as_ref(), &policy);
         self.commit(edit).await?;
         Ok(Answer::json(201, Members::new().set("Statement", shown)))
+    }
+
+    /// Rejects a permission that names one of the cluster's APIs by the caller's region, although the
+    /// API has the cluster's. It would never apply.
+    fn check_source_region(&self, statement: &Statement) -> Result<(), Error> {
+        let parts: Vec<_> =
+            statement.source_arn.iter().flat_map(|it| it.split([':', '/'])).collect();
+        let ["arn", _, "execute-api", region, _, api, ..] = parts[..] else { return Ok(()) };
+        let (catalog, api) = (&self.control.catalog, ApiId::new(api));
+        let rest = catalog.get(&keys::rest_api(&api))?.map(|found| found.value.region);
+        let home = rest.or(catalog.get(&keys::api(&api))?.map(|found| found.value.region));
+        if home != Some(None)
+            || self.control.serves_region(region)
+            || region != self.control.region_of(self.call)
+        {
+            return Ok(());
+        }
+        Err(errors::invalid(format!(
+            "SourceArn names the API in {region}, but this cluster creates everything in {0}, so \
+             every request would fail. Use {0}, or start every node with --follow-regions and \
+             create the API again.",
+            self.control.settings.region
+        )))
     }
 
     /// 404 if nothing was ever permitted; there is no empty policy.

@@ -10,6 +10,7 @@ use super::content::Change;
 use super::records::{Bucket, Object, Upload};
 use super::{Target, settings, xml};
 use turnpike_catalog::{Edit, keys};
+use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_observe::clock::rfc3339;
 
@@ -65,7 +66,14 @@ impl Target<'_> {
             home = home.map(|called| wanted.map_or(called, str::to_owned));
         }
         settings::set_tags(&mut settings, tags)?;
+        let created =
+            Answer { headers: vec![("location", format!("/{name}"))], ..Answer::empty(200) };
         if self.find_bucket()?.is_some() {
+            // S3 reports no conflict in its oldest region. A stack must not adopt a bucket.
+            let is_of_stack = self.call.header(Control::REGION_HEADER).is_some();
+            if self.bucket_region()? == "us-east-1" && body.is_empty() && !is_of_stack {
+                return Ok(created);
+            }
             let message = "Your previous request to create the named bucket succeeded and you already own it.";
             return Err(Error::told(409, "BucketAlreadyOwnedByYou", message));
         } else if catalog.read(|it| it.has_at_least(&keys::buckets::<Bucket>(), MAX_BUCKETS)) {
@@ -82,7 +90,7 @@ impl Target<'_> {
             settings,
         };
         catalog.commit(Edit::new().create(&keys::bucket(name), &bucket)).await?;
-        Ok(Answer { headers: vec![("location", format!("/{name}"))], ..Answer::empty(200) })
+        Ok(created)
     }
 
     pub(super) fn head_bucket(&self) -> Result<Answer, Error> {

@@ -28,8 +28,9 @@ impl Target<'_> {
         let (name, value): (String, String) =
             (self.input.required("Name")?, self.input.required("Value")?);
         self.check_name(&name)?;
+        let stored = self.stored_name(&name);
         let (catalog, key, found) =
-            (&self.control.catalog, keys::parameter(&name), self.find(&name)?);
+            (&self.control.catalog, keys::parameter(&stored), self.find(&name)?);
         if self.is_set("Overwrite")? && !self.input.tags("Tags")?.is_empty() {
             return Err(Error::validation(
                 "Invalid request: tags and overwrite can't be used together.",
@@ -61,10 +62,11 @@ impl Target<'_> {
         let version = Version { value, kind: parameter.kind.clone(), modified: parameter.modified };
         let sealed = catalog.seal(json!(version).to_string().as_bytes());
         let edit = Edit::new().upsert(&key, found.as_ref(), &parameter);
-        let oldest = keys::parameter_version(&name, parameter.version.saturating_sub(MAX_VERSIONS));
+        let oldest =
+            keys::parameter_version(&stored, parameter.version.saturating_sub(MAX_VERSIONS));
         catalog
             .commit(
-                edit.put(&keys::parameter_version(&name, parameter.version), &sealed)
+                edit.put(&keys::parameter_version(&stored, parameter.version), &sealed)
                     .discard(&oldest),
             )
             .await?;
@@ -148,7 +150,7 @@ impl Target<'_> {
     }
 
     fn removal(&self, name: &str) -> Result<Option<Edit>, Error> {
-        let key = keys::parameter(name);
+        let key = keys::parameter(&self.stored_name(name));
         Ok(self.find(name)?.map(|found| Edit::new().delete(&key, &found).discard_below(&key)))
     }
 }

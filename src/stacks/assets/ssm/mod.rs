@@ -67,7 +67,20 @@ impl<'a> Target<'a> {
     }
 
     fn find(&self, name: &str) -> Result<Option<Stored<Parameter>>, Error> {
-        Ok(self.control.catalog.get(&keys::parameter(name))?)
+        // Only the names from `stored_name` have spaces.
+        Ok(self
+            .control
+            .catalog
+            .get(&keys::parameter(&self.stored_name(name)))?
+            .filter(|_| !name.contains(' ')))
+    }
+
+    /// The name in a parameter's keys.
+    fn stored_name(&self, name: &str) -> String {
+        arn::stored_name(name, &self.control.region_for(&self.context.call), |name| {
+            let found = self.control.catalog.get::<Parameter>(&keys::parameter(name)).ok()??;
+            Some(found.value.region.unwrap_or_else(|| self.control.settings.region.clone()))
+        })
     }
 
     /// Splits a name or an ARN from its `:{version}`, if the operation reads values.

@@ -20,7 +20,11 @@ impl Target<'_> {
         self.tag_changes()?.apply(&mut parameter.tags, &TagRules::VALIDATION)?;
         self.control
             .catalog
-            .commit(Edit::new().update(&keys::parameter(&parameter.name), &found, &parameter))
+            .commit(Edit::new().update(
+                &keys::parameter(&self.stored_name(&parameter.name)),
+                &found,
+                &parameter,
+            ))
             .await?;
         Ok(json!({}))
     }

@@ -52,7 +52,8 @@ impl Target<'_> {
 
     /// A version with its value, if it is still there.
     pub(super) fn show_value(&self, name: &str, number: u64) -> Result<Option<Members>, Error> {
-        let (catalog, key) = (&self.control.catalog, keys::parameter_version(name, number));
+        let (catalog, key) =
+            (&self.control.catalog, keys::parameter_version(&self.stored_name(name), number));
         let Some(sealed) = catalog.get(&key)? else { return Ok(None) };
         let opened =
             catalog.unseal(&sealed.value).and_then(|text| serde_json::from_slice(&text).ok());

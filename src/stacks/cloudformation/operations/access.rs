@@ -20,7 +20,11 @@ const BY_CHANGE_SET: [&str; 5] =
     ["DeleteChangeSet", "DescribeChangeSet", "DescribeEvents", "ExecuteChangeSet", "GetTemplate"];
 
 /// The stack that a call names, by itself or by one of its parts.
-pub(super) fn named_stack(store: &Store, form: &Form) -> Result<Option<Stored<Stack>>, Error> {
+pub(super) fn named_stack(
+    store: &Store,
+    form: &Form,
+    region: &str,
+) -> Result<Option<Stored<Stack>>, Error> {
     let search = |has: &dyn Fn(&Stack) -> Result<bool, Error>| {
         for stack in store.list(&keys::stacks())? {
             if has(&stack)? {
@@ -35,7 +39,7 @@ pub(super) fn named_stack(store: &Store, form: &Form) -> Result<Option<Stored<St
         ("DescribeStackDriftDetectionStatus", _) => {
             store.get(&keys::stacks().key(form.text("StackDriftDetectionId")))
         }
-        (_, Some(name)) => store.find(name),
+        (_, Some(name)) => store.find(&store.stored_name(name, region)),
         (action, None) if BY_CHANGE_SET.contains(&action) => search(&|stack| {
             let found =
                 store.get(&ChangeSet::all(stack).key(set.split('/').nth(1).unwrap_or_default()))?;

@@ -64,7 +64,8 @@ impl<'a> Target<'a> {
         let (stacks, form) = (context.state::<Arc<Stacks>>()?, &context.input.form);
         let client = Client::of(&stacks.control, &context.call, &context.caller);
         let store = &stacks.store;
-        Ok(Self { stacks, store, form, context, client, found: access::named_stack(store, form)? })
+        let found = access::named_stack(store, form, &client.region)?;
+        Ok(Self { stacks, store, form, context, client, found })
     }
 
     /// The stack that the call names. Clients know the words for a missing one, which differ by
