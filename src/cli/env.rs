@@ -114,6 +114,8 @@ struct Target {
     credentials: Credentials,
     token: Option<String>,
     emulator: Option<String>,
+    /// Whether clients must trust the quickstart's authority.
+    has_authority: bool,
 }
 
 impl Target {
@@ -150,6 +152,10 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let mut variables = variables(&target, arguments.deploy_tools);
     if arguments.deploy_tools && target.emulator.is_some() && arguments.data.is_dir() {
         variables.push(("NODE_OPTIONS".to_owned(), Some(node_options(&arguments.data)?)));
+    }
+    if target.has_authority {
+        let trust = quickstart::trust::variables(&arguments.data)?.into_iter();
+        variables.extend(trust.map(|(name, path)| (name.to_owned(), Some(path))));
     }
     if let [program, words @ ..] = &arguments.command[..] {
         let mut command = Command::new(program);
@@ -208,6 +214,7 @@ fn target(Arguments { data, admin_url, region, .. }: &Arguments) -> anyhow::Resu
                 credentials,
                 token: None,
                 emulator: left.aws_endpoint,
+                has_authority: left.urls == quickstart::Urls::Host,
             })
         }
         (None, Some(url)) => of_cluster(&url, None),
@@ -239,6 +246,7 @@ fn of_cluster(url: &str, region: Option<&str>) -> anyhow::Result<Target> {
         credentials,
         token,
         emulator: None,
+        has_authority: false,
     })
 }
 
@@ -255,7 +263,7 @@ fn gateway(admin: &str, status: &Value) -> Option<String> {
 
 /// The variables to set, and those to remove, which have no value.
 fn variables(target: &Target, deploy_tools: bool) -> Vec<(String, Option<String>)> {
-    let Target { admin, gateway, region, credentials, token, emulator } = target;
+    let Target { admin, gateway, region, credentials, token, emulator, .. } = target;
     let endpoint = |service| (format!("AWS_ENDPOINT_URL_{service}"), Some(admin.clone()));
     let mut all: Vec<_> = target.own_services().map(|it| endpoint(it.0)).collect();
     let settings = [

@@ -3,6 +3,7 @@
 
 mod local_authority;
 mod sample_portal;
+pub(super) mod trust;
 
 use std::fs::{File, TryLockError};
 use std::io::Write;
@@ -11,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use clap::{Args, Command};
+use clap::{Args, Command, ValueEnum};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use turnpike_cluster::{RESERVE, Start};
@@ -27,9 +28,9 @@ use turnpike_control::PublicUrl;
 use turnpike_functions::{CredentialsOf, Settings};
 use turnpike_http::client::Destinations;
 use turnpike_identity::sigv4::Credentials;
-use turnpike_model::arn;
 use turnpike_model::json::items;
-use turnpike_node::{Config, Connections, Limits, Node, Tls};
+use turnpike_model::{arn, local_hosts};
+use turnpike_node::{Config, Connections, Limits, Node, Options, Tls};
 use turnpike_observe::clock::Clock;
 use turnpike_traffic::execute::PrivateNetwork;
 
@@ -47,6 +48,10 @@ pub(super) struct Arguments {
     /// proxy or tunnel [default: the quickstart's own address]
     #[arg(long, env = "TURNPIKE_PUBLIC_URL", value_name = "URL")]
     public_url: Option<PublicUrl>,
+    /// The form of APIs' URLs in stack outputs and printed commands, unless --public-url is set. The
+    /// data directory remembers it [default: host, or path for a directory from before 0.4.0]
+    #[arg(long, env = "TURNPIKE_URLS", value_enum)]
+    urls: Option<Urls>,
     /// Run Lambda functions as local processes. The value is their working directory, or "on" to
     /// use one inside the data directory. See `turnpike serve --help` for how they are isolated.
     #[arg(long, env = "TURNPIKE_FUNCTIONS", value_name = "DIR")]
@@ -73,6 +78,17 @@ pub(super) struct Arguments {
     isolation: IsolationFlags,
 }
 
+/// A form of URLs.
+#[derive(Clone, Copy, Default, PartialEq, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Urls {
+    /// Each API has a host name below localhost, with HTTPS. Applications' own links need this.
+    Host,
+    /// The path names the API, without TLS.
+    #[default]
+    Path,
+}
+
 /// What the quickstart leaves for `turnpike env`, readable by its owner alone.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Left {
@@ -83,6 +99,8 @@ pub(super) struct Left {
     pub(super) backend_port: u16,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) aws_endpoint: Option<String>,
+    #[serde(default)]
+    pub(super) urls: Urls,
 }
 
 impl Left {
@@ -153,18 +171,22 @@ fn start_backend(last_port: Option<u16>) -> anyhow::Result<u16> {
     Ok(port)
 }
 
-/// The settings of the HTTPS listener, with a newly issued certificate.
-fn tls(Arguments { data, region, .. }: &Arguments, address: SocketAddr) -> anyhow::Result<Tls> {
+/// The settings of HTTPS, with a newly issued certificate.
+fn tls(
+    Arguments { data, region, .. }: &Arguments,
+    gateway: Option<SocketAddr>,
+) -> anyhow::Result<Tls> {
     let certificates = local_authority::issue(data, region, Clock::system().seconds());
-    let certificates = Some(certificates.context("can't create the certificate for --tls")?);
-    Ok(Tls { gateway: Some(address), admin: None, metrics: None, certificates })
+    let certificates = Some(certificates.context("can't create the certificate for HTTPS")?);
+    Ok(Tls { gateway, admin: None, metrics: None, certificates })
 }
 
-fn config(arguments: &Arguments, console: Console) -> anyhow::Result<Config> {
+fn config(arguments: &Arguments, urls: Urls, console: Console) -> anyhow::Result<Config> {
     let (listen, credentials) = (arguments.ports.find()?, arguments.functions_credentials);
     let isolation = arguments.isolation.settings(&arguments.paths, true)?;
     let functions = Settings::from_flag(arguments.functions.clone(), &arguments.data)
         .map(|settings| Settings { credentials, isolation, ..settings });
+    let has_tls = listen.tls.is_some() || urls == Urls::Host;
     let own_url = format!("http://{}", listen.edge).parse().ok();
     Ok(Config {
         data: arguments.data.clone(),
@@ -174,7 +196,7 @@ fn config(arguments: &Arguments, console: Console) -> anyhow::Result<Config> {
         metrics: listen.metrics,
         cluster: listen.cluster,
         edge: Some(listen.edge),
-        tls: listen.tls.map(|address| tls(arguments, address)).transpose()?,
+        tls: has_tls.then(|| tls(arguments, listen.tls)).transpose()?,
         public_url: arguments.public_url.clone().or(own_url),
         advertise: None,
         start: Start::Bootstrap,
@@ -220,9 +242,13 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     if let Some(url) = &arguments.aws_endpoint {
         emulator::wait_for(url).await?;
     }
-    let backend_port = start_backend(read(&arguments.data)?.map(|left| left.backend_port))?;
-    let console = Console::new(None);
-    let node = Node::start(config(&arguments, console.clone())?).await?;
+    let last = read(&arguments.data)?;
+    let backend_port = start_backend(last.as_ref().map(|left| left.backend_port))?;
+    let urls = arguments.urls.or(last.map(|left| left.urls)).unwrap_or(Urls::Host);
+    let has_hosts = urls == Urls::Host && arguments.public_url.is_none();
+    let (console, mut options) = (Console::new(None), Options::default());
+    options.local_authority = has_hosts.then(|| authority(&arguments.data));
+    let node = Node::start_with(config(&arguments, urls, console.clone())?, options).await?;
     let endpoint = format!("http://{}", node.addresses.edge.unwrap_or(node.addresses.admin));
     let credentials = node.root.credentials.clone();
     let left = Left {
@@ -232,6 +258,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         secret_access_key: credentials.secret_access_key.clone(),
         backend_port,
         aws_endpoint: arguments.aws_endpoint.clone(),
+        urls,
     };
     // Locked for as long as this runs: see `running`.
     let _lock = write(&arguments.data, &left)?;
@@ -244,7 +271,8 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         output::mention(format!("warning: can't set up the sample portal: {error:#}"));
         String::new()
     });
-    tell(&node, (&api, found), &portal, &console, &arguments);
+    let hosts = if has_hosts { about_hosts(&node, &api, &arguments).await } else { String::new() };
+    tell(&node, (&api, found), (&portal, &hosts), &console, &arguments);
     Ok(node.run().await?)
 }
 
@@ -298,10 +326,36 @@ async fn sample(remote: &Remote, backend_port: u16) -> anyhow::Result<(String, b
     Ok((id, false))
 }
 
+/// The file that clients must trust.
+fn authority(data: &Path) -> PathBuf {
+    let data = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
+    data.join(local_authority::CERTIFICATE)
+}
+
+/// The paragraphs about the host names of APIs.
+async fn about_hosts(node: &Node, api: &str, Arguments { data, region, .. }: &Arguments) -> String {
+    /// Time after which a name counts as unknown to the system's resolver.
+    const LOOKUP: Duration = Duration::from_millis(500);
+    let port = node.addresses.edge.unwrap_or(node.addresses.admin).port();
+    let host = format!("{}:{port}", local_hosts::of_api(api, region));
+    let advice = match tokio::time::timeout(LOOKUP, tokio::net::lookup_host(&host)).await {
+        Ok(Ok(_)) => "",
+        _ => {
+            "\n\nOn this machine, only browsers and curl resolve such names. For other programs, \
+            install\nlibnss-myhostname, add the name to /etc/hosts, or start with --urls path."
+        }
+    };
+    format!(
+        "\n\nEach API has its own host name, with HTTPS. After `turnpike env`, clients trust it \
+         without --cacert.\n\n  curl https://{host}/{STAGE}/pets --cacert {}{advice}",
+        word(&authority(data))
+    )
+}
+
 fn tell(
     node: &Node,
     (api, found): (&str, bool),
-    portal: &str,
+    (portal, hosts): (&str, &str),
     console: &Console,
     arguments: &Arguments,
 ) {
@@ -317,8 +371,7 @@ fn tell(
         if data == default_data() { String::new() } else { format!(" --data {}", word(data)) };
     let pets = format!("/_aws/execute-api/{api}/{STAGE}/pets");
     let (https, curl_https) = addresses.tls_gateway.map_or_else(Default::default, |address| {
-        let authority = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
-        let authority = word(&authority.join(local_authority::CERTIFICATE));
+        let authority = word(&authority(data));
         (
             format!("\n  APIs over HTTPS          https://{address}"),
             format!("\n\n  curl --cacert {authority} https://{address}{pets}"),
@@ -334,7 +387,7 @@ Turnpike is running. Its data is in {data}. Press Ctrl-C to stop it.
   Metrics                  http://{metrics}/metrics{emulator}
   Access key               {key}
   Secret key               {secret}
-  Console, signed in       http://{admin}{link}{portal}
+  Console, signed in       http://{admin}{link}{portal}{hosts}
 
 {made} ({api}) in front of a pet store.
 

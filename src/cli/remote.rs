@@ -303,7 +303,8 @@ impl Client for Remote {
     fn address<'a>(&'a self, api: &'a str) -> LocalBoxFuture<'a, String> {
         Box::pin(async move {
             let status = self.status().await;
-            if let Some(Ok(url)) = status["publicUrl"].as_str().map(str::parse::<PublicUrl>) {
+            let url = status["localUrl"].as_str().or(status["publicUrl"].as_str());
+            if let Some(Ok(url)) = url.map(str::parse::<PublicUrl>) {
                 return url.endpoint(api).to_string();
             }
             let host =

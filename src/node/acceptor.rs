@@ -87,7 +87,8 @@ impl Acceptor {
             false => (OPERATORS, &shared.memory.operators),
         };
         memory::install(budget.clone());
-        let listener = role.listener(&shared, threads, port, tls.is_some()).await;
+        let listener =
+            role.listener(&shared, threads, port, tls.is_some() && role != Role::Edge).await;
         let listener =
             Rc::new(listener.map_err(|()| io::Error::other("failed to set up the routes"))?);
         let timeouts = Timeouts { read, idle: KEEP_ALIVE };
@@ -95,7 +96,7 @@ impl Acceptor {
         tasks::spawn_local(follow_drains(Rc::clone(&server), shared.service.clone()));
         let proxies = ProxyCheck::new(proxies, role.serves_apis());
         let handshakes = tls.map(Handshakes::new);
-        Ok(Box::new(Worker { reserve, proxies, handshakes, server, listener }))
+        Ok(Box::new(Worker { role, reserve, proxies, handshakes, server, listener }))
     }
 }
 
@@ -111,6 +112,7 @@ async fn follow_drains(server: Rc<server::Server>, service: Service) {
 
 /// What one worker thread does with new connections.
 struct Worker {
+    role: Role,
     reserve: Arc<Reserve>,
     /// For a node with trusted proxies.
     proxies: Option<ProxyCheck>,
@@ -153,12 +155,28 @@ impl Worker {
         }
     }
 
+    /// Waits for the first byte. Applications put `https://` before the host of any request, so the
+    /// edge listener has both protocols on one port.
+    async fn starts_with_tls(&self, socket: &TcpStream) -> io::Result<bool> {
+        /// The type of a handshake record (RFC 8446, 5.1).
+        const HANDSHAKE: u8 = 22;
+        let mut first = [0];
+        tokio::select! {
+            peeked = tokio::time::timeout(HEAD_DEADLINE, socket.peek(&mut first)) => peeked??,
+            () = self.server.giving_up() => return Err(io::ErrorKind::ConnectionAborted.into()),
+        };
+        Ok(first == [HANDSHAKE])
+    }
+
     async fn secure(
         &self,
         socket: TcpStream,
         proxied: Option<&Proxied>,
     ) -> io::Result<ClientStream> {
         let Some(handshakes) = &self.handshakes else { return Ok(ClientStream::Plain(socket)) };
+        if self.role == Role::Edge && !Box::pin(self.starts_with_tls(&socket)).await? {
+            return Ok(ClientStream::Plain(socket));
+        }
         let client = match proxied {
             Some(proxied) => proxied.address(),
             None => socket.peer_addr().ok().map(|peer| peer.ip()),

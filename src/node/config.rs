@@ -136,6 +136,9 @@ pub struct Options {
     pub catalog_memory: Option<u64>,
     /// The limits of resumable WebSocket connections.
     pub websocket_resume: websocket::ResumeSettings,
+    /// The certificate of a quickstart's authority. With it, the edge listener also accepts TLS, and
+    /// the URLs of APIs have host names below `localhost`.
+    pub local_authority: Option<PathBuf>,
 }
 
 impl Default for Options {
@@ -150,6 +153,7 @@ impl Default for Options {
             shutdown_delay: Duration::ZERO,
             catalog_memory: None,
             websocket_resume: websocket::ResumeSettings::default(),
+            local_authority: None,
         }
     }
 }

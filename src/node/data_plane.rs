@@ -7,7 +7,7 @@ use turnpike_cluster::Cluster;
 
 use turnpike_aws::client::issuers::Issuers;
 use turnpike_catalog::{Catalog, ChangeListener};
-use turnpike_control::PublicUrl;
+use turnpike_control::{PublicUrl, Settings};
 use turnpike_functions::{ArnScope, Functions, Settings as FunctionSettings};
 use turnpike_http::client::Upstream;
 use turnpike_http::client::pool::Pools;
@@ -205,7 +205,7 @@ fn balancers(config: &Config, catalog: &Catalog, clock: &Clock, tls: &Upstream) 
 /// What integrations call: backends by HTTP, services of AWS, and functions, here or at AWS. The
 /// service proxy is where functions find all services.
 pub(super) fn reach(
-    config: &Config,
+    (config, control): (&Config, &Settings),
     catalog: &Catalog,
     clock: &Clock,
     DataPlane { tls, balancers, telemetry, directory, .. }: &DataPlane,
@@ -229,6 +229,7 @@ pub(super) fn reach(
                 region: config.region.clone(),
                 credentials: settings.credentials,
                 admin_auth: config.admin_auth,
+                control: control.clone(),
             };
             service_proxy::start(socket, node)
         })?;

@@ -183,8 +183,8 @@ impl Node {
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let plane =
             DataPlane::start(&config, &options, &ports, &catalog, &clock, &iam, &recorder).await?;
-        let (settings, owner) = (settings(&config, &root, &ports)?, owner(&config));
-        let reach = reach(&config, &catalog, &clock, &plane, &iam, &ports)?;
+        let (settings, owner) = (settings(&config, &options, &root, &ports)?, owner(&config));
+        let reach = reach((&config, &settings), &catalog, &clock, &plane, &iam, &ports)?;
         let control = control(catalog, &clock, iam, &reach, &plane, settings);
         let (control, stacks) = services::add(control, &config, &reach, &plane, &options, admin);
         let shared = Shared {
@@ -413,7 +413,12 @@ fn control(
 }
 
 /// The control plane's settings.
-fn settings(config: &Config, root: &Root, sockets: &listeners::Sockets) -> Result<Settings, Error> {
+fn settings(
+    config: &Config,
+    options: &Options,
+    root: &Root,
+    sockets: &listeners::Sockets,
+) -> Result<Settings, Error> {
     let (gateway_port, edge_port) = sockets.ports()?;
     Ok(Settings {
         account: config.account.clone(),
@@ -423,6 +428,7 @@ fn settings(config: &Config, root: &Root, sockets: &listeners::Sockets) -> Resul
         gateway_port,
         edge_port,
         public_url: config.public_url.clone(),
+        local_authority: options.local_authority.clone(),
         longest_integration: config.longest_integration,
         body_memory: config.control_bodies,
         settle_within: config.settle_within,

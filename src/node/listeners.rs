@@ -228,7 +228,7 @@ pub(super) fn serve(
     for (name, socket, role, tls) in [
         (GATEWAY, Some(sockets.gateway), Role::Gateway, None),
         (TLS_GATEWAY, sockets.tls_gateway, Role::Gateway, tls),
-        (EDGE, sockets.edge, Role::Edge, None),
+        (EDGE, sockets.edge, Role::Edge, tls.filter(|_| options.local_authority.is_some())),
         (ADMIN, Some(sockets.admin), Role::Admin, None),
         (METRICS, Some(sockets.metrics), Role::Metrics, None),
         (TLS_ADMIN, sockets.tls_admin, Role::Admin, tls),

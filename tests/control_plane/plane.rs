@@ -162,6 +162,7 @@ fn control(cluster: Cluster) -> Control {
         settle_within: Duration::from_secs(10),
         runs_functions: false,
         has_authority: false,
+        local_authority: None,
         aws_callers: None,
     };
     Control::new(catalog, clock, iam, (aws, issuers), audit, settings)

@@ -17,6 +17,7 @@ pub mod invoke_config;
 pub mod java;
 pub mod json;
 pub mod layer;
+pub mod local_hosts;
 pub mod log_delivery;
 pub mod logs;
 pub mod migration;

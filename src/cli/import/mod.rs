@@ -98,7 +98,9 @@ async fn result(remote: &Remote, plan: &Plan, imported: &Imported) -> Vec<String
         None => "nothing to change".to_owned(),
     }];
     if let Some(published) = &imported.published {
-        lines.extend(published.lines());
+        for line in published.lines() {
+            lines.push(next_steps::trusting(remote, line).await);
+        }
     } else if !plan.unproxied.is_empty() {
         lines.push("these methods have no integration:".to_owned());
         lines.extend(plan.unproxied.iter().map(|method| format!("  {method}")));

@@ -58,5 +58,15 @@ pub(crate) async fn first_steps(remote: &Remote, kind: ApiType, id: &str) -> Str
             "",
         ),
     };
-    format!("deploy it:  aws {deploy}\ncall it:    curl {address}{stage}/PATH")
+    trusting(remote, format!("deploy it:  aws {deploy}\ncall it:    curl {address}{stage}/PATH"))
+        .await
+}
+
+/// Makes the `curl` command in a line trust the quickstart's authority, if the node has one.
+pub(super) async fn trusting(remote: &Remote, line: String) -> String {
+    let status = remote.status().await;
+    match status["localAuthority"].as_str().map(shlex::try_quote) {
+        Some(Ok(path)) => line.replacen("  curl ", &format!("  curl --cacert {path} "), 1),
+        _ => line,
+    }
 }

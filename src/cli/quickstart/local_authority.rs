@@ -19,6 +19,7 @@ use time::{Duration, OffsetDateTime};
 
 use crate::output;
 use turnpike_identity::certificate::{Facts, read_chain, with_key};
+use turnpike_model::local_hosts;
 
 /// The file in the data directory that clients must trust.
 pub(super) const CERTIFICATE: &str = "ca.pem";
@@ -37,7 +38,10 @@ pub(super) fn issue(data: &Path, region: &str, now: i64) -> anyhow::Result<PathB
     let issuer = authority(data, now)?;
     let mut server = parameters("localhost", now, SERVER_VALIDITY);
     let regional = format!("*.execute-api.{region}.localhost");
-    let names = ["localhost", "*.execute-api.localhost", &regional, "127.0.0.1", "::1"];
+    let (apis, functions) =
+        (local_hosts::of_api("*", region), local_hosts::of_function("*", region));
+    let names =
+        ["localhost", "*.execute-api.localhost", &regional, &apis, &functions, "127.0.0.1", "::1"];
     server.subject_alt_names = CertificateParams::new(names.map(str::to_owned))?.subject_alt_names;
     server.is_ca = IsCa::ExplicitNoCa;
     server.key_usages = vec![KeyUsagePurpose::DigitalSignature];

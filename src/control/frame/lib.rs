@@ -29,6 +29,7 @@ mod unsupported;
 mod warnings;
 pub mod wire;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -41,6 +42,7 @@ use turnpike_aws::client::issuers::Issuers;
 use turnpike_catalog::Catalog;
 use turnpike_iam::Iam;
 use turnpike_identity::sigv4::Credentials;
+use turnpike_model::local_hosts;
 use turnpike_model::portal_site::{PublishedStage, Slot, StageAddress, default_host};
 use turnpike_observe::clock::Clock;
 
@@ -98,6 +100,8 @@ pub struct Settings {
     pub edge_port: Option<u16>,
     /// Where callers reach the cluster, if its operator says it.
     pub public_url: Option<PublicUrl>,
+    /// The certificate of a quickstart's authority, if the edge port serves [`local_hosts`] with TLS.
+    pub local_authority: Option<PathBuf>,
     /// The longest that an integration may be told to wait.
     pub longest_integration: Duration,
     /// The memory budget for request bodies, in bytes.
@@ -126,6 +130,18 @@ impl Settings {
     pub fn endpoint(&self, api: &str) -> ApiAddress {
         let at_aws = || ApiAddress::at_aws(api, &self.region);
         self.public_url.as_ref().map_or_else(at_aws, |url| url.endpoint(api))
+    }
+
+    /// The port of the [`local_hosts`], if the node has them.
+    pub fn local_port(&self) -> Option<u16> {
+        self.local_authority.as_ref().and(self.edge_port)
+    }
+
+    /// The address of an API at its local host name. Documents and pages keep [`Self::endpoint`], because
+    /// their readers may not trust the local authority.
+    pub fn local_endpoint(&self, api: &str) -> Option<ApiAddress> {
+        let host = format!("{}:{}", local_hosts::of_api(api, &self.region), self.local_port()?);
+        Some(ApiAddress { scheme: "https", host, path: String::new() })
     }
 
     /// The address of a portal's site: at its custom domain name, or else at its default name.

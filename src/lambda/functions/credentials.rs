@@ -47,6 +47,8 @@ pub struct Credentials {
     pub endpoint: Option<String>,
     /// Further variables that lead the function's SDK to the node's services.
     pub defaults: Vec<(String, String)>,
+    /// The part of an API's host after its ID, if the URLs in the function's variables get this host.
+    pub api_domain: Option<String>,
 }
 
 /// The services that go to [`Credentials::endpoint`] even if a function sets `AWS_ENDPOINT_URL`.

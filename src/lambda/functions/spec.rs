@@ -23,6 +23,7 @@ use super::sdks;
 use super::settings::User;
 use super::supervisor::{Confinement, Program};
 use turnpike_model::function::{FunctionName, Version};
+use turnpike_model::local_hosts::replace_urls;
 use turnpike_model::rest::Strings;
 use turnpike_observe::clock::Clock;
 use turnpike_observe::log_event::LogEvent;
@@ -162,10 +163,13 @@ impl EnvironmentSpec {
         of_layer.filter(|file| !own.is_file() && file.is_file()).unwrap_or(own)
     }
 
-    /// Replaces `/opt` and `/var/task` in a setting of the function.
+    /// Replaces `/opt`, `/var/task` and the URLs of APIs in a setting of the function.
     fn translate(&self, text: &str) -> String {
         let opt = self.tree.as_ref().map(|tree| tree.opt());
-        Paths { task: &self.package, opt: opt.as_deref() }.translate(text)
+        let domain = self.credentials.as_ref().and_then(|it| it.api_domain.as_ref());
+        let text =
+            replace_urls(text, |scheme, api, _| Some(format!("{scheme}://{api}{}", domain?)));
+        Paths { task: &self.package, opt: opt.as_deref() }.translate(&text)
     }
 
     /// Creates the directory of an environment; returns the name of its log stream as well.

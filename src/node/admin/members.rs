@@ -45,6 +45,8 @@ pub(super) async fn status(shared: &Shared) -> Result<Answer, Error> {
             "region": shared.control.settings.region,
             "gatewayPort": shared.control.settings.gateway_port,
             "publicUrl": shared.control.settings.public_url.as_ref().map(ToString::to_string),
+            "localUrl": shared.control.settings.local_endpoint("{api}").map(|it| it.to_string()),
+            "localAuthority": shared.control.settings.local_authority.as_ref().map(|it| it.to_string_lossy()),
             "encryption": shared.encryption.status().await?,
             "secret": secret?,
             "ephemeral": shared.cluster.ephemeral_ids(),

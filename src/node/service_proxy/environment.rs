@@ -49,6 +49,13 @@ impl Proxy {
             session_token: session.token.clone(),
             expires: Some(session.expires.map_or(expires, |own| own.min(expires))),
             endpoint: is_own.then(|| format!("http://{}", self.node.local.admin)),
+            // Without an emulator, a URL may name an API that is really at AWS.
+            api_domain: self
+                .node
+                .control
+                .local_endpoint("")
+                .filter(|_| self.emulated.all)
+                .map(|it| it.host),
             defaults: self.variables(&pass, is_own.then_some(&session.access_key_id)),
         }))
     }

@@ -57,6 +57,7 @@ pub(super) struct Settings {
     pub(super) credentials: CredentialsOf,
     /// Whether the control plane verifies signatures.
     pub(super) admin_auth: bool,
+    pub(super) control: turnpike_control::Settings,
 }
 
 struct Proxy {

@@ -15,6 +15,8 @@ const KEY = process.env.TURNPIKE_PROXIED_KEY
 const AWS = /\.(amazonaws\.(com|com\.cn|eu)|api\.aws)$/
 const CONNECTIONS = /^[^?]*[^?/]\/+(@|%40)(connections|groups|principals|all)(\/|\?|$)/
 const GATEWAYS = /\.execute-api\.|(^|\.)localhost$|^127\.0\.0\.1$/i
+// A quickstart's own names. They may not resolve, and the function does not trust their authority.
+const LOCAL_HOSTS = /\.(amazonaws\.com|on\.aws)\.localhost(:\d+)?$/
 const SCOPE = /(\/|%2F)execute-api(\/|%2F)aws4_request/
 const agent = new http.Agent({ keepAlive: true })
 const { request } = http
@@ -57,8 +59,9 @@ function redirected(options, defaultPort) {
     (GATEWAYS.test(host) || SCOPE.test(signature() + options.path))
   // Only the cluster knows this key, so the call cannot succeed at AWS.
   const hasClusterSignature = () => KEY && AWS.test(host) && signature().includes(`Credential=${KEY}/`)
-  if (options.socketPath || !(isProxy || isConnection || isEmulated(host, port) || hasClusterSignature())) return
-  const authority = isProxy ? `${host}:${port}` : host
+  const isOwn = isProxy || LOCAL_HOSTS.test(host)
+  if (options.socketPath || !(isOwn || isConnection || isEmulated(host, port) || hasClusterSignature())) return
+  const authority = port === 80 || port === 443 ? host : `${host}:${port}`
   const headers = { host: authority, ...lowercase(options.headers), 'x-turnpike-function': PASS }
   return { ...options, ...PROXY, host: PROXY.hostname, headers, agent, createConnection: undefined, lookup: undefined }
 }

@@ -25,6 +25,8 @@ KEY = os.environ.get("TURNPIKE_PROXIED_KEY")
 AWS = r"\.(amazonaws\.(com|com\.cn|eu)|api\.aws)$"
 CONNECTIONS = r"[^?]*[^?/]/+(@|%40)(connections|groups|principals|all)(/|\?|$)"
 GATEWAYS = r"\.execute-api\.|(^|\.)localhost$|^127\.0\.0\.1$"
+# A quickstart's own names. They may not resolve, and the function does not trust their authority.
+LOCAL_HOSTS = (".amazonaws.com.localhost", ".on.aws.localhost")
 SCOPE = r"(/|%2F)execute-api(/|%2F)aws4_request"
 
 
@@ -48,7 +50,7 @@ def is_redirected(host: str, port: int, path: str, signature: str, has_certifica
     # Any site can have such a path.
     if is_connection and (re.search(GATEWAYS, host.lower()) or re.search(SCOPE, signature + path)):
         return True
-    return is_emulated(host, port)
+    return host.endswith(LOCAL_HOSTS) or is_emulated(host, port)
 
 
 def has_cluster_signature(host: str, signature: str) -> bool:
@@ -111,7 +113,8 @@ def redirect_urllib3(module: Any) -> None:
             self.host, signature
         ):
             has_host = any(name.lower() == "host" for name in given)
-            headers = given if has_host else {"Host": self.host, **given}
+            authority = self.host if port in (80, 443) else f"{self.host}:{port}"
+            headers = given if has_host else {"Host": authority, **given}
             options = {"timeout": self.timeout, **options, "assert_same_host": False}
             self = proxy
         return urlopen(self, method, url, body, headers, *rest, **options)

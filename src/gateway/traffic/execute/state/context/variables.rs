@@ -11,6 +11,7 @@ use crate::execute::state::request_time;
 use crate::stage::Side;
 use turnpike_http::{FieldValue, Name};
 use turnpike_mapping::input::{self, Parameters};
+use turnpike_model::local_hosts;
 
 /// Variables of a request that nobody signed, in AWS's order, with `identity` and the overrides
 /// among them.
@@ -125,6 +126,12 @@ impl Context {
             "extendedRequestId" => Cow::Owned(head.extended_id()),
             "requestTime" => Cow::Owned(request_time::with(head.arrived, str::to_owned)),
             "requestTimeEpoch" => Cow::Owned(head.arrived.as_millis().to_string()),
+            // Applications build their URLs from it, and a quickstart does not have port 443.
+            "domainName" if local_hosts::contains(&head.host) => {
+                let named = head.headers.last_text("host").and_then(|host| host.rsplit_once(':'));
+                let port = named.and_then(|(_, port)| port.parse().ok()).unwrap_or(head.port);
+                Cow::Owned(format!("{}:{port}", head.host))
+            }
             "domainName" => Cow::Borrowed(&*head.host),
             "domainPrefix" => Cow::Borrowed(head.host.split('.').next().unwrap_or_default()),
             "identity.sourceIp" => Cow::Owned(source_ip(&head.peer)),
