@@ -128,6 +128,7 @@ impl Document for http::IntegrationResponse {}
 impl Document for http::Model {}
 impl Document for http::Deployment {}
 impl Document for http::VpcLink {}
+impl Document for turnpike_model::function_url::FunctionUrl {}
 impl Document for portal::Portal {}
 impl Document for portal::Product {}
 impl Document for portal::ProductPage {}

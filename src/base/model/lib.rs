@@ -10,6 +10,7 @@ pub mod certificate;
 pub mod connection;
 pub mod duration;
 pub mod function;
+pub mod function_url;
 pub mod http;
 pub mod iam;
 pub mod id;

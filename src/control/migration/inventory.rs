@@ -48,7 +48,7 @@ const KINDS: &[(&[&str], Fate)] = &[
     (&["eventsources"], Listed("event source mappings")),
     (&["eventprogress"], PartOf("eventsources")),
     (&["functions"], Listed("functions")),
-    (&["functioncode"], PartOf("functions")),
+    (&["functioncode", "functionurls"], PartOf("functions")),
     (&["identity/groups"], Listed("IAM groups")),
     (&["identity/instanceprofiles"], Listed("instance profiles")),
     (&["identity/oidcproviders"], Listed("OpenID Connect providers")),

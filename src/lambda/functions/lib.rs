@@ -54,6 +54,7 @@ mod spec;
 pub mod supervisor;
 mod support;
 mod tenants;
+mod urls;
 mod web_port;
 
 use std::fs::File;
@@ -82,6 +83,7 @@ pub use settings::{NoUser, Settings, User};
 pub use spec::RESERVED;
 pub use support::report_runtimes;
 pub use tenants::TENANT_HEADER;
+pub use urls::{INVOKE_URL, UrlAccess};
 
 use environment::Environment;
 use invocation::Job;

@@ -28,6 +28,7 @@ use turnpike_control::wire::{Call, Error};
 use turnpike_functions::{CredentialsOf, CredentialsSource};
 use turnpike_http::client::http1::Client;
 use turnpike_iam::Iam;
+use turnpike_model::local_hosts::OF_FUNCTIONS;
 use turnpike_observe::tasks;
 use turnpike_traffic::stage::Directory;
 
@@ -123,6 +124,7 @@ impl Proxy {
         let request = forward::Request { client, call, signed_path, pass, service };
         match request.service.signing.as_str() {
             "execute-api" => self.call_api(&request).await,
+            _ if forward::host(call).contains(OF_FUNCTIONS) => self.call_api(&request).await,
             _ => self.call_service(&request).await,
         }
     }

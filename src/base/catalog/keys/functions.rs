@@ -4,6 +4,7 @@
 use super::{Key, Prefix, keys, part};
 use crate::Sealed;
 use turnpike_model::function::{Alias, Function, FunctionName, Policy, Version};
+use turnpike_model::function_url::FunctionUrl;
 
 /// Prefix of the keys of functions.
 const FUNCTIONS: &str = "functions/";
@@ -26,6 +27,10 @@ keys! {
     /// An alias of a function.
     function_alias(name: &FunctionName, alias: &str) -> Key<Alias>
         = "functions/{name}/aliases/{alias}";
+    /// All function URLs, by ID.
+    function_urls() -> Prefix<FunctionUrl> = "functionurls/";
+    /// The URLs of a function, by alias or `$LATEST`.
+    urls_of_function(name: &FunctionName) -> Prefix<FunctionUrl> = "functions/{name}/urls/";
     /// The versions that use a package, by the package's blob.
     function_code_users(code: &str) -> Prefix<FunctionName> = "functioncode/{code}/";
     /// Records that a version uses a package.

@@ -121,6 +121,7 @@
 //! | `functions/{name}/aliases/{alias}` | an alias |
 //! | `functions/{name}/policies/{qualifier}` | the resource policy of the function, or of a version or alias |
 //! | `functions/{name}/invokeconfigs/{qualifier}` | the settings for asynchronous invocations |
+//! | `functions/{name}/urls/{qualifier}`, `functionurls/{id}` | a function URL, whose stage and snapshot are below `apis/{id}/`; a copy, by ID |
 //! | `invocations/queue/{node}:{id}`, `invocations/payloads/{kib}/{request}` | a queued event; its payload, sealed |
 //! | `triggers/{id}`, `triggerticks/{id}/{target}`, `triggernames/{arn}` | the functions that a rule, schedule, topic or bucket invokes, sealed; the latest tick; a unique index |
 //! | `functioncode/{blob}/{name}:{version}` | records that the version uses this package |

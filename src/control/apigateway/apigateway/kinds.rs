@@ -17,7 +17,10 @@ pub(crate) fn require_stage(
     let (first, second) = (keys::stage(api, stage), keys::api_stage(api, stage));
     match () {
         () if documents.exists(&first) => Some(edit.require(&first)),
-        () if documents.exists(&second) => Some(edit.require(&second)),
+        // The stage of a function URL has no API.
+        () if documents.exists(&second) && documents.exists(&keys::api(api)) => {
+            Some(edit.require(&second))
+        }
         () => None,
     }
 }

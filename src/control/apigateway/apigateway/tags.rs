@@ -136,6 +136,10 @@ impl Target<'_> {
             }
             Taggable::ApiStage(api, stage) => {
                 let unknown = absent("Invalid stage identifier specified");
+                // The stage of a function URL has no API.
+                if !documents.exists(&keys::api(api)) {
+                    return Err(unknown());
+                }
                 found(documents, keys::api_stage(api, stage), |stage| &mut stage.tags, unknown)
             }
             Taggable::ApiKey(key) => {

@@ -32,7 +32,7 @@ const LEFT: [[&str; 4]; 4] = [
         "URLs",
         "/2021-10-31/functions/{}/urls",
         "FunctionUrlConfigs",
-        "Replace them with an HTTP API.",
+        "Create them in the cluster with CreateFunctionUrlConfig. They get new addresses.",
     ],
     [
         "settings for asynchronous invocations",

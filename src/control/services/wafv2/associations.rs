@@ -63,7 +63,9 @@ impl Stage {
             (keys::stage(&self.api, &self.name), keys::api_stage(&self.api, &self.name));
         match self.is_rest {
             true => documents.exists(&rest).then(|| Edit::new().require(&rest)),
-            false => documents.exists(&v2).then(|| Edit::new().require(&v2)),
+            // The stage of a function URL has no API.
+            false => (documents.exists(&v2) && documents.exists(&keys::api(&self.api)))
+                .then(|| Edit::new().require(&v2)),
         }
     }
 

@@ -21,7 +21,7 @@ use super::throttles::Throttles;
 use super::web_acls::WebAcls;
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_http::client::Upstream;
-use turnpike_model::http::Protocol;
+use turnpike_model::http::{DEFAULT, Protocol};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::DomainName;
 use turnpike_observe::metrics;
@@ -151,8 +151,12 @@ impl StageSupervisor {
 
     /// Brings all stages up to date. Returns the commit that was read.
     async fn load(&mut self) -> u64 {
-        let (index, wanted) =
-            self.catalog.read(|documents| (documents.index(), documents.all_stage_keys()));
+        let (index, wanted) = self.catalog.read(|documents| {
+            let urls = documents.piece(&keys::function_urls(), None, usize::MAX);
+            let mut stages = documents.all_stage_keys();
+            stages.extend(urls.iter().map(|url| (ApiId::new(url.name()), StageName::new(DEFAULT))));
+            (documents.index(), stages)
+        });
         self.throttles.reload(&self.catalog);
         self.web_acls.reload(&self.catalog);
         let gone: Vec<_> =

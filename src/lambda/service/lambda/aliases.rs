@@ -85,6 +85,7 @@ impl Target<'_> {
         self.stored(&name)?;
         let key = keys::function_alias(&name, alias);
         let edit = Edit::new().discard(&key).discard(&keys::function_policy(&name, Some(alias)));
+        let edit = edit.and(self.without_urls(&name, Some(alias))?);
         self.commit(edit.discard(&keys::event_invoke_configs(&name).key(alias))).await?;
         Ok(Answer::empty(204))
     }

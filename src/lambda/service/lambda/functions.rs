@@ -6,7 +6,7 @@ use super::code::{self, Package};
 use super::layers::attachment;
 use super::show::Shown;
 use super::{Target, configuration, environment, errors, lists, revisions, tags, unsupported};
-use turnpike_catalog::{Documents, Edit, Stored, keys};
+use turnpike_catalog::{Documents, Stored, keys};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members, Violations};
 use turnpike_functions::{MAX_NAME, Reference};
@@ -231,7 +231,7 @@ impl Target<'_> {
             Ok::<_, Error>((found, documents.list(&keys::function_versions(name))?))
         })?;
         let key = keys::function(name);
-        let mut edit = Edit::new().delete(&key, &found).discard_below(&key);
+        let mut edit = self.without_urls(name, None)?.delete(&key, &found).discard_below(&key);
         let mut codes = Vec::new();
         for version in versions.iter().map(|version| &version.value).chain([&found.value.latest]) {
             edit = edit.discard(&keys::function_code_user(

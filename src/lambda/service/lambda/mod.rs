@@ -26,6 +26,8 @@ mod tenancy;
 mod unsupported;
 mod unused_settings;
 mod updates;
+mod url_stage;
+mod urls;
 mod versions;
 
 use turnpike_catalog::{Documents, Edit, Stored, keys};

@@ -81,7 +81,13 @@ operations! {
         => get_function_recursion_config(first);
     PutFunctionRecursionConfig: Write PUT "/2024-08-31/functions/{}/recursion-config", function()
         => put_function_recursion_config(first).await;
-    GetFunctionUrlConfig: Read GET "/2021-10-31/functions/{}/url", qualified()
+    CreateFunctionUrlConfig: Write POST "/2021-10-31/functions/{}/url", url()
+        => put_function_url_config(first).await;
+    UpdateFunctionUrlConfig: Write PUT "/2021-10-31/functions/{}/url", url()
+        => put_function_url_config(first).await;
+    DeleteFunctionUrlConfig: Write DELETE "/2021-10-31/functions/{}/url", url()
+        => delete_function_url_config(first).await;
+    GetFunctionUrlConfig: Read GET "/2021-10-31/functions/{}/url", url()
         => get_function_url_config(first);
     ListFunctionUrlConfigs: Read GET "/2021-10-31/functions/{}/urls", function()
         => list_function_url_configs(first);

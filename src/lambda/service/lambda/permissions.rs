@@ -3,15 +3,13 @@
 use super::{Target, errors, revisions};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members};
-use turnpike_functions::Reference;
 use turnpike_functions::policy::{self, principal_of};
+use turnpike_functions::{INVOKE_URL, Reference};
 use turnpike_model::function::{Alias, LATEST, Policy, Statement, Version};
 use turnpike_model::id::ApiId;
 
 /// Maximum size of a function's policy, in bytes: AWS's 20 KB.
 const MAX_POLICY: usize = 20_480;
-/// The action of calls to a function's URL.
-const INVOKE_URL: &str = "lambda:InvokeFunctionUrl";
 /// The endings of service principals.
 const SERVICE_DOMAINS: &[&str] =
     &[".amazonaws.com", ".amazonaws.com.cn", ".amazon.com", ".aws.internal"];

@@ -1,11 +1,11 @@
 //! What there is to know about the account and about how functions are kept: GetAccountSettings,
 //! GetFunctionCodeSigningConfig, GetRuntimeManagementConfig, PutRuntimeManagementConfig,
-//! Get and PutFunctionRecursionConfig, GetFunctionUrlConfig, ListFunctionUrlConfigs.
+//! Get and PutFunctionRecursionConfig.
 
 use serde_json::json;
 
+use super::Target;
 use super::code::MAX_PACKAGE;
-use super::{Target, errors};
 use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_functions::Reference;
@@ -52,19 +52,6 @@ impl Target<'_> {
         let name = self.read(text)?.name;
         self.stored(&name)?;
         Ok(Answer::json(200, Members::new()))
-    }
-
-    /// No function has a URL, because none can be created.
-    pub(super) fn get_function_url_config(&self, text: &str) -> Result<Answer, Error> {
-        self.read(text).and_then(|_| Err(errors::no_resource()))
-    }
-
-    /// The list is empty for every function that exists.
-    pub(super) fn list_function_url_configs(&self, text: &str) -> Result<Answer, Error> {
-        let name = self.read(text)?.name;
-        let found = self.stored(&name);
-        found.map_err(errors::missing_as("Function does not exist"))?;
-        Ok(Answer::json(200, json!({"FunctionUrlConfigs": []})))
     }
 
     /// All versions share the setting, which has no effect: the nodes choose their interpreters.

@@ -31,13 +31,23 @@ impl<'h> Claim<'h> {
         region: Option<&str>,
         callers: &CallerCache,
     ) -> Result<Self, Refusal> {
+        Self::read_for(Service::EXECUTE_API, head, region, callers)
+    }
+
+    /// Like [`Self::read`], for a signature with the scope of any service.
+    pub fn read_for(
+        service: Service,
+        head: &'h Head,
+        region: Option<&str>,
+        callers: &CallerCache,
+    ) -> Result<Self, Refusal> {
         let (headers, query) = (texts(head), query(head));
         let request = request(head, &headers, &query);
         let signature = ReceivedSignature::parse_any(&request)?;
         let now = i64::try_from(head.arrived.as_secs()).unwrap_or(i64::MAX);
         match region {
-            Some(region) => signature.check_place(Service::EXECUTE_API, region, now)?,
-            None => signature.check_scope(Service::EXECUTE_API, now)?,
+            Some(region) => signature.check_place(service, region, now)?,
+            None => signature.check_scope(service, now)?,
         }
         let token = sigv4::session_token(&request);
         let caller = callers.find(&signature.access_key_id, token.as_deref())?;

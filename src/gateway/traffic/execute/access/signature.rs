@@ -13,12 +13,13 @@ use crate::execute::Backends;
 use crate::execute::route::METHOD_OVERRIDE;
 use crate::execute::state::{Context, Outcome, Routed};
 use crate::message::{Details, Refusal, Request};
+use turnpike_functions::UrlAccess;
 use turnpike_http::{Body, RequestUri};
 use turnpike_iam::{CallerCache, KnownCaller};
 use turnpike_identity::policy::{AccessRequest, Asker, Decision, Layer, Ruling};
-use turnpike_identity::sigv4;
-use turnpike_model::arn;
+use turnpike_identity::sigv4::{self, Service};
 use turnpike_model::rest::GatewayResponseType;
+use turnpike_model::{arn, function_url};
 use turnpike_observe::execution_log::AccessLine;
 
 /// The header with the token of a session, as secret as its signatures.
@@ -31,7 +32,14 @@ pub(super) async fn authorize(
     backends: &Backends,
     outcome: &mut Outcome,
 ) -> Result<(), Refusal> {
-    let caller = authenticate(&mut routed.request, callers, backends, outcome).await?;
+    let api = outcome.context().stage().map_or("", |stage| stage.api.as_str());
+    if let Some(url) = backends.lambda.functions().and_then(|functions| functions.url(api)) {
+        return Box::pin(authorize_url(&url, routed, callers, backends, outcome)).await;
+    } else if api.len() == function_url::ID_LENGTH {
+        return Err(denied("Forbidden", "a function URL needs a node that runs functions"));
+    }
+    let caller =
+        authenticate(Service::EXECUTE_API, &mut routed.request, callers, backends, outcome).await?;
     outcome.context_mut().signed(&routed.request, &caller);
     outcome.identified();
     let resource = policy::checked_arn(outcome.context(), &routed.path)?;
@@ -51,6 +59,38 @@ pub(super) async fn authorize(
         log.write(&AccessLine::NotAuthorized);
     }
     Err(unauthorized(&caller, &resource, &ruling))
+}
+
+/// Admits the caller of a function URL, for which the function's policy counts.
+async fn authorize_url(
+    url: &UrlAccess,
+    routed: &mut Routed,
+    callers: &CallerCache,
+    backends: &Backends,
+    outcome: &mut Outcome,
+) -> Result<(), Refusal> {
+    if url.needs_signature() {
+        let caller =
+            authenticate(Service::LAMBDA, &mut routed.request, callers, backends, outcome).await?;
+        outcome.context_mut().signed(&routed.request, &caller);
+        outcome.identified();
+    }
+    let context = outcome.context();
+    let decision = url.decide(&|key| context.condition(key), |request, policy| {
+        match (&context.caller, policy) {
+            (Some(caller), _) => caller.decide(request, policy).decision,
+            (None, Some(policy)) => policy.decide_for(Asker::Anonymous, request),
+            (None, None) => Decision::ImplicitDeny,
+        }
+    });
+    if decision != Decision::Allowed {
+        return Err(denied(
+            "Forbidden",
+            "the policies of the function and the caller do not allow lambda:InvokeFunctionUrl",
+        ));
+    }
+    outcome.context_mut().is_of_function_url = true;
+    Ok(())
 }
 
 /// What the policies of the caller and of the API say together. That of a private API must allow
@@ -117,6 +157,7 @@ pub(crate) fn check_message(callers: &CallerCache, outcome: &mut Outcome) -> Res
 
 /// Verifies a request's signature. It covers the request as it arrived.
 async fn authenticate(
+    service: Service,
     request: &mut Request,
     callers: &CallerCache,
     backends: &Backends,
@@ -124,9 +165,9 @@ async fn authenticate(
 ) -> Result<Rc<KnownCaller>, Refusal> {
     let head = Rc::clone(outcome.context().received());
     let (region, own) = (outcome.context().region(), outcome.context().cluster_region());
-    let mut claim = Claim::read(&head, Some(region), callers);
+    let mut claim = Claim::read_for(service, &head, Some(region), callers);
     if claim.is_err() && own != region {
-        claim = Claim::read(&head, Some(own), callers).or(claim);
+        claim = Claim::read_for(service, &head, Some(own), callers).or(claim);
     }
     let claim = claim.map_err(|error| refused(&error))?;
     // The verb that it names is the one whose permission counts.

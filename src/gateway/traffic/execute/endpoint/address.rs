@@ -10,6 +10,7 @@ use std::borrow::Cow;
 
 use crate::execute::state::Form;
 use crate::stage::{DomainNames, first_segment};
+use turnpike_model::local_hosts::OF_FUNCTIONS;
 
 /// The parts of an invoke URL.
 #[derive(Debug, PartialEq)]
@@ -61,11 +62,11 @@ pub(crate) fn of_path(path: &str) -> Option<Address<'_>> {
     Some(Address { api: Cow::Borrowed(api), stage, path, form: Form::Other })
 }
 
-/// The API's ID in a host like `abc.execute-api.example.com`.
+/// The API's ID in a host like `abc.execute-api.example.com`, or in that of a function URL.
 fn api_of_host(host: &str) -> Option<Cow<'_, str>> {
     let mut labels = host.as_bytes().split(|byte| *byte == b'.');
     let api = &host[..labels.next()?.len()];
-    if !labels.next()?.eq_ignore_ascii_case(b"execute-api") {
+    if !labels.next()?.eq_ignore_ascii_case(b"execute-api") && !host.ends_with(OF_FUNCTIONS) {
         return None;
     }
     let lower = api.bytes().any(|byte| byte.is_ascii_uppercase());

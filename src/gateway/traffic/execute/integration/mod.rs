@@ -150,7 +150,8 @@ async fn stream(
         lambda::answered(&answer, &payload, outcome)?;
         return Err(Refusal::configuration("the function failed"));
     }
-    let mut mapped = streamed_answer::read(answer.body, deadline).await?;
+    let mut mapped =
+        streamed_answer::read(answer.body, deadline, outcome.context().is_of_function_url).await?;
     let took = started.elapsed();
     outcome.integration_latency = Some(took);
     if outcome.is_test() {

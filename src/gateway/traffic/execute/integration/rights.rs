@@ -18,7 +18,10 @@ pub(crate) fn of_function<'r>(
     context: &'r Context,
     backends: &Backends,
 ) -> Result<As<'r>, Refusal> {
-    if let Some(identity) = rights.identity() {
+    if context.is_of_function_url {
+        // As for a role, the function needs no permission for API Gateway.
+        return Ok(As::Role("function-url"));
+    } else if let Some(identity) = rights.identity() {
         return Ok(identity);
     }
     let caller = context.caller.as_ref().filter(|_| *rights == Rights::Caller);

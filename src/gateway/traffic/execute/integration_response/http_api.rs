@@ -36,6 +36,10 @@ pub(super) async fn map(
             let body = backends.memory.hold(outcome.context().head(), body).await?;
             (status, headers, Body::Whole(body), Author::Function)
         }
+        (Answer::Streamed(it), _) => {
+            outcome.function_status = Some(it.status);
+            (it.status, it.headers, it.body, it.author)
+        }
         (Answer::Mock(status), _) => (
             final_status(&status.unwrap_or(200).to_string())?,
             Headers::default(),

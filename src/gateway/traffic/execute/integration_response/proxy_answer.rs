@@ -100,6 +100,13 @@ impl ProxyAnswer {
         Self::with_cookies(serde_json::from_slice(head).map_err(|_| Malformed)?)
     }
 
+    /// The same for a function URL, which ignores unknown members.
+    pub(super) fn read_head_of_url(head: &[u8]) -> Result<Self, Malformed> {
+        let mut members: Map<_, _> = serde_json::from_slice(head).map_err(|_| Malformed)?;
+        members.retain(|name, _| ["cookies", "headers", "statusCode"].contains(&name.as_str()));
+        Self::with_cookies(members)
+    }
+
     /// Reads status, headers and cookies.
     pub(super) fn with_cookies(mut members: Map<String, Value>) -> Result<Self, Malformed> {
         let cookies = take(&mut members, "cookies").unwrap_or_default();

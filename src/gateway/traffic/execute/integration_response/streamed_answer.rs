@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 use futures_util::stream::try_unfold;
 use tokio::time::{Instant, timeout_at};
@@ -18,12 +18,20 @@ use turnpike_observe::failures::Cause;
 
 /// Maximum length of the head, in bytes: AWS's limit.
 const MAX_HEAD: usize = 16 * 1024;
+/// The head of a stream that has none.
+const BARE: &[u8] = br#"{"statusCode":200,"headers":{"content-type":"application/octet-stream"}}"#;
 /// Timeout for the next piece of the body: AWS's limit.
 const IDLE: Duration = Duration::from_secs(300);
 
 /// Returns the response as soon as its head has arrived. The whole body has until the deadline.
-pub(crate) async fn read(body: Body, deadline: Instant) -> Result<Mapped, Refusal> {
+/// With `may_be_bare`, as for function URLs, a stream without a head is the body.
+pub(crate) async fn read(
+    body: Body,
+    deadline: Instant,
+    may_be_bare: bool,
+) -> Result<Mapped, Refusal> {
     let mut bytes: ByteStream = match body {
+        Body::Empty if may_be_bare => Box::pin(futures_util::stream::empty()),
         Body::Empty => return Err(wrong("the response is empty")),
         Body::Whole(bytes) => Box::pin(futures_util::stream::once(async { Ok(bytes) })),
         Body::Stream { bytes, .. } => bytes,
@@ -33,9 +41,15 @@ pub(crate) async fn read(body: Body, deadline: Instant) -> Result<Mapped, Refusa
         // Search no further than the longest head, so that a delimiter behind it does not count.
         let seen = &start[..start.len().min(MAX_HEAD + DELIMITER.len())];
         if let Some(end) = memchr::memmem::find(seen, &DELIMITER) {
-            break end;
+            break Some(end);
         }
-        if start.len() > MAX_HEAD + DELIMITER.len() {
+        let is_long = start.len() > MAX_HEAD + DELIMITER.len();
+        // Runtimes write the head as one line of JSON.
+        if may_be_bare
+            && (is_long || seen.first().is_some_and(|it| *it != b'{') || seen.contains(&b'\n'))
+        {
+            break None;
+        } else if is_long {
             return Err(wrong(
                 "the first 16 KB of the streamed response do not contain the \
                 delimiter that ends the metadata",
@@ -43,14 +57,18 @@ pub(crate) async fn read(body: Body, deadline: Instant) -> Result<Mapped, Refusa
         }
         match next(&mut bytes, deadline).await {
             Ok(Some(piece)) => start.extend_from_slice(&piece),
+            Ok(None) if may_be_bare => {
+                bytes = Box::pin(futures_util::stream::empty());
+                break None;
+            }
             Ok(None) => return Err(wrong("the response ends before the delimiter")),
             Err(BodyError::Stalled) => return Err(Refusal::timeout()),
             Err(error) => return Err(wrong(&error.to_string()).caused_by(Cause::FunctionError)),
         }
     };
-    let mut rest = start.split_off(end).freeze();
-    rest.advance(DELIMITER.len());
-    let head = ProxyAnswer::read_head(&start)
+    let rest = start.split_off(end.map_or(0, |end| end + DELIMITER.len())).freeze();
+    let parse = if may_be_bare { ProxyAnswer::read_head_of_url } else { ProxyAnswer::read_head };
+    let head = parse(end.map_or(BARE, |end| &start[..end]))
         .map_err(|_| wrong("the metadata before the delimiter is invalid"))?;
     let (status, headers) =
         (head.status(), head.fields().map_err(|_| wrong("the headers are invalid"))?);
@@ -84,7 +102,8 @@ mod tests {
         let body =
             Body::Stream { length: None, bytes: Box::pin(futures_util::stream::iter(pieces)) };
         let deadline = Instant::now() + Duration::from_secs(5);
-        let mapped = read(body, deadline).await.map_err(|refusal| refusal.reason.to_string())?;
+        let mapped =
+            read(body, deadline, false).await.map_err(|refusal| refusal.reason.to_string())?;
         let fields = mapped
             .headers
             .iter()

@@ -64,6 +64,7 @@ pub(super) const TYPES: &[ResourceType] = &[
     row::<lambda::layer::LayerVersion>(),
     row::<lambda::layer::LayerVersionPermission>(),
     row::<lambda::permission::Permission>(),
+    row::<lambda::url::Url>(),
     row::<lambda::version::Version>(),
     row::<OrSkipped<logs::deliveries::Delivery>>(),
     row::<OrSkipped<logs::deliveries::Destination>>(),

@@ -47,6 +47,8 @@ pub(crate) struct Context {
     pub(crate) client: Option<Rc<TlsClient>>,
     /// Who has signed the request, if the method asks for a signature.
     pub(crate) caller: Option<Rc<KnownCaller>>,
+    /// Whether the request is for a function URL, and the function's policy has allowed it.
+    pub(crate) is_of_function_url: bool,
     /// `$context` variables from a test invocation, or about the integration's response.
     given: Option<Rc<Strings>>,
     /// The API key's access to the stage.
@@ -81,6 +83,7 @@ impl Context {
             domain: None,
             client: None,
             caller: None,
+            is_of_function_url: false,
             given: None,
             key: None,
             parameters: OnceCell::new(),

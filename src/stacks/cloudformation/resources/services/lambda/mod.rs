@@ -7,6 +7,7 @@ pub(super) mod function;
 mod inline_code;
 pub(super) mod layer;
 pub(super) mod permission;
+pub(super) mod url;
 pub(super) mod version;
 
 use serde_json::{Value, json};

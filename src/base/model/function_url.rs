@@ -1,0 +1,32 @@
+//! A function URL. It is served as an HTTP API with one route, of which only the stage and its snapshot
+//! are stored, so API Gateway's operations cannot find or change it.
+
+use serde::{Deserialize, Serialize};
+
+use crate::function::FunctionName;
+use crate::http::Cors;
+use crate::id::ApiId;
+
+/// The length of a URL's ID, as at AWS. The IDs of APIs are shorter.
+pub const ID_LENGTH: usize = 32;
+
+/// The URL of a function or an alias.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FunctionUrl {
+    /// The ID of its API.
+    pub id: ApiId,
+    /// The function.
+    pub function: FunctionName,
+    /// The alias, if it has one.
+    pub alias: Option<String>,
+    /// `NONE` or `AWS_IAM`.
+    pub auth_type: String,
+    /// `BUFFERED` or `RESPONSE_STREAM`.
+    pub invoke_mode: String,
+    /// Its CORS settings.
+    pub cors: Option<Cors>,
+    /// The time of its creation, in seconds since 1970.
+    pub created: i64,
+    /// The time of its last change.
+    pub modified: i64,
+}
