@@ -12,6 +12,7 @@ pub mod auto_deploy;
 pub mod bodies;
 mod condition_keys;
 mod constraints;
+mod emulator;
 mod errors;
 mod frame;
 pub mod listener;

@@ -5,8 +5,6 @@
 //!
 //! Source: the service model `events/2015-10-07`.
 
-mod bridges;
-mod emulator;
 mod operations;
 mod patterns;
 mod rules;
@@ -16,11 +14,12 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::bridges::{Bridges, part};
 use turnpike_control::access::{Need, Needs};
 use turnpike_control::bodies::Expected;
 use turnpike_control::protocols::Json;
 use turnpike_control::wire::aws_json::{self, told};
-use turnpike_control::wire::{Call, Error};
+use turnpike_control::wire::{Call, Error, ErrorKind};
 use turnpike_control::{Context, Control, Service};
 use turnpike_functions::Functions;
 use turnpike_identity::sigv4;
@@ -56,6 +55,11 @@ fn bus_name(given: &Value) -> &str {
     if name.is_empty() { "default" } else { name }
 }
 
+/// Returns `true` if the emulator has reported that the rule or bus does not exist.
+fn is_missing(error: &Error) -> bool {
+    error.kind() == ErrorKind::NotFound
+}
+
 /// A call that has found its operation.
 struct Target<'a> {
     context: &'a Context,
@@ -64,13 +68,45 @@ struct Target<'a> {
     body: &'a Value,
     /// The region that the call is signed for. The emulator has separate rules for each region.
     region: String,
+    bridges: Bridges<'a>,
 }
 
 impl<'a> Target<'a> {
     fn new(context: &'a Context) -> Result<Self, Error> {
         let (control, body) = (&context.control, &context.input.members.typed().0);
         let functions = context.state::<Option<Functions>>()?.as_ref();
-        Ok(Self { context, control, functions, body, region: control.region_of(&context.call) })
+        let region = control.region_of(&context.call);
+        let bridges = Bridges { control, region: region.clone() };
+        Ok(Self { context, control, functions, body, region, bridges })
+    }
+
+    /// Passes the call on unchanged.
+    async fn relay(&self) -> Result<Value, Error> {
+        self.relay_as(self.body.clone()).await
+    }
+
+    /// Passes the call on with another input.
+    async fn relay_as(&self, input: Value) -> Result<Value, Error> {
+        self.call(self.context.operation(), input).await
+    }
+
+    async fn call(&self, operation: &'static str, input: Value) -> Result<Value, Error> {
+        self.control.call_emulator(("events", &self.region), operation, input).await
+    }
+
+    /// The start of the IDs of all triggers of the call's bus.
+    fn bus_prefix(&self) -> String {
+        format!("rule{}", part(&format!("{} {}", self.region, self.bus())))
+    }
+
+    /// The start of the IDs of all triggers of the call's rule.
+    fn rule_prefix(&self) -> String {
+        self.bus_prefix() + &part(self.rule_name())
+    }
+
+    /// The ID of the trigger for a target of the call's rule.
+    fn trigger_id(&self, target: &str) -> String {
+        self.rule_prefix() + &part(target)
     }
 
     /// The name of the bus that the call is about. A call may give its ARN instead.

@@ -2,9 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::Target;
-use super::emulator::is_missing;
 use super::patterns::Accounts;
+use super::{Target, is_missing};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::Error;
 use turnpike_events::triggers::{Schedule, Trigger};
@@ -45,7 +44,7 @@ impl Target<'_> {
     }
 
     pub(super) async fn delete_rule(&self) -> Result<Value, Error> {
-        self.relay_removal(self.trigger_ids(&self.rule_prefix())).await
+        self.relay_removal(self.bridges.trigger_ids(&self.rule_prefix())).await
     }
 
     pub(super) async fn delete_bus(&self) -> Result<Value, Error> {
@@ -53,7 +52,7 @@ impl Target<'_> {
         if text(&self.body["Name"]) != self.bus() {
             return Err(Error::validation("Name must be the name of a bus, not its ARN."));
         }
-        self.relay_removal(self.trigger_ids(&self.bus_prefix())).await
+        self.relay_removal(self.bridges.trigger_ids(&self.bus_prefix())).await
     }
 
     /// Relays a removal, and deletes these triggers. An emulator that has restarted reports the
@@ -61,7 +60,7 @@ impl Target<'_> {
     pub(super) async fn relay_removal(&self, triggers: Vec<String>) -> Result<Value, Error> {
         let result = self.relay().await;
         if result.as_ref().err().is_none_or(is_missing) {
-            self.close(triggers).await?;
+            self.bridges.close(triggers).await?;
         }
         result
     }
@@ -69,7 +68,7 @@ impl Target<'_> {
     /// The call's rule, as the emulator has it.
     pub(super) async fn current_rule(&self) -> Result<Value, Error> {
         let input = json!({"Name": self.rule_name(), "EventBusName": self.bus()});
-        self.call("events", "DescribeRule", input).await
+        self.call("DescribeRule", input).await
     }
 
     /// The schedule of a rule, unless the rule is disabled. An unchanged schedule keeps its rhythm.
@@ -96,7 +95,7 @@ impl Target<'_> {
 
     /// Gives the triggers of the call's rule its current schedule.
     async fn update_schedules(&self) -> Result<(), Error> {
-        let ids = self.trigger_ids(&self.rule_prefix());
+        let ids = self.bridges.trigger_ids(&self.rule_prefix());
         if ids.is_empty() {
             return Ok(());
         }
@@ -104,11 +103,11 @@ impl Target<'_> {
         for id in ids {
             let key = keys::triggers().key(&id);
             let stored = self.control.catalog.get(&key)?;
-            let Some((stored, trigger)) = stored.zip(self.trigger(&id)?) else { continue };
+            let Some((stored, trigger)) = stored.zip(self.bridges.trigger(&id)?) else { continue };
             let schedule = self.schedule(&rule, trigger.schedule.as_ref())?;
             if schedule != trigger.schedule {
                 let unchanged = Edit::new().rely_on(&key, &stored);
-                self.store(&id, &Trigger { schedule, ..trigger }, unchanged).await?;
+                self.bridges.store(&id, &Trigger { schedule, ..trigger }, unchanged).await?;
             }
         }
         Ok(())

@@ -71,8 +71,8 @@ impl Target<'_> {
             ));
         }
         let mut bridged = self.triggers_for(given).await?;
-        let existing = self.trigger_ids(&self.rule_prefix());
-        self.check_room(bridged.iter().filter(|(id, _)| !existing.contains(id)).count())?;
+        let existing = self.bridges.trigger_ids(&self.rule_prefix());
+        self.bridges.check_room(bridged.iter().filter(|(id, _)| !existing.contains(id)).count())?;
         let result = self.relay_with_queues(&mut bridged).await;
         let is_accepted = |id: &str| {
             let is_named = |entry: &Value| self.trigger_id(text(&entry["TargetId"])) == id;
@@ -80,14 +80,15 @@ impl Target<'_> {
         };
         for (id, trigger) in &bridged {
             if is_accepted(id) {
-                self.store(id, trigger, Edit::new()).await?;
+                self.bridges.store(id, trigger, Edit::new()).await?;
             } else if !existing.contains(id) {
-                self.delete_queue(id).await;
+                self.bridges.delete_queue(id).await;
             }
         }
         let others = given.iter().filter(|target| !self.is_own(target));
         let replaced = others.map(|target| self.trigger_id(text(&target["Id"])));
-        self.close(replaced.filter(|id| existing.contains(id) && is_accepted(id)).collect())
+        self.bridges
+            .close(replaced.filter(|id| existing.contains(id) && is_accepted(id)).collect())
             .await?;
         result
     }
@@ -103,7 +104,7 @@ impl Target<'_> {
         let rule = if own.is_empty() { Value::Null } else { self.current_rule().await? };
         let trigger = |target: triggers::Target| {
             let id = self.trigger_id(&target.id);
-            let previous = self.trigger(&id)?.and_then(|previous| previous.schedule);
+            let previous = self.bridges.trigger(&id)?.and_then(|previous| previous.schedule);
             let schedule = self.schedule(&rule, previous.as_ref())?;
             let source = text(&rule["Arn"]).to_owned();
             Ok((id, Trigger { source, schedule, targets: vec![target] }))
@@ -143,7 +144,7 @@ impl Target<'_> {
         let (mut input, mut given) = (self.body.clone(), self.given_targets()?.to_vec());
         let own = given.iter_mut().filter(|target| self.is_own(target));
         for (target, (id, trigger)) in own.zip(bridged) {
-            let queue = self.create_queue(id).await?;
+            let queue = self.bridges.create_queue(id).await?;
             trigger.targets[0].redirect(target, queue);
         }
         input["Targets"] = given.into();
@@ -153,7 +154,7 @@ impl Target<'_> {
     pub(super) async fn remove_targets(&self) -> Result<Value, Error> {
         let given = self.context.input.members.texts("Ids")?.unwrap_or_default();
         let given: Vec<_> = given.iter().map(|id| self.trigger_id(id)).collect();
-        let mut removed = self.trigger_ids(&self.rule_prefix());
+        let mut removed = self.bridges.trigger_ids(&self.rule_prefix());
         removed.retain(|id| given.contains(id));
         self.relay_removal(removed).await
     }
@@ -163,7 +164,7 @@ impl Target<'_> {
         let mut response = self.relay().await?;
         let listed = response.get_mut("Targets").and_then(Value::as_array_mut);
         for shown in listed.into_iter().flatten() {
-            let trigger = self.trigger(&self.trigger_id(text(&shown["Id"])))?;
+            let trigger = self.bridges.trigger(&self.trigger_id(text(&shown["Id"])))?;
             let target = trigger.and_then(|mut trigger| trigger.targets.pop());
             if let Some(target) = target.filter(|it| it.queue.as_deref() == shown["Arn"].as_str()) {
                 target.restore(shown);
@@ -179,8 +180,10 @@ impl Target<'_> {
             return Ok(response);
         }
         let mut names = items(&response["RuleNames"]).to_vec();
-        for id in self.trigger_ids(&self.bus_prefix()) {
-            let Some(Trigger { source, targets, .. }) = self.trigger(&id)? else { continue };
+        for id in self.bridges.trigger_ids(&self.bus_prefix()) {
+            let Some(Trigger { source, targets, .. }) = self.bridges.trigger(&id)? else {
+                continue;
+            };
             let name = json!(source.rsplit('/').next());
             let is_wanted = targets.iter().any(|it| self.body["TargetArn"] == *it.function);
             if is_wanted && !names.contains(&name) {

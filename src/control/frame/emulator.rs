@@ -3,14 +3,15 @@
 use std::error::Error as AnyError;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
-use super::Target;
+use crate::Control;
+use crate::wire::Error;
+use crate::wire::aws_json::told;
 use turnpike_aws::client::{Input, Place};
 use turnpike_aws::protocol::ServiceError;
-use turnpike_control::wire::Error;
-use turnpike_control::wire::aws_json::told;
 
 /// Timeout of a call. An emulator may load a service at its first use.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -18,9 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_RESPONSE: u64 = 2 << 20;
 /// Maximum length of the emulator's message in an error, in characters.
 const MAX_MESSAGE: usize = 1000;
-/// The code of an error about a missing rule or bus.
-const NOT_FOUND: &str = "ResourceNotFoundException";
-/// The error codes in EventBridge's model that a caller's input can cause.
+/// The error codes that a caller's input can cause.
 const CODES: [&str; 9] = [
     "ConcurrentModificationException",
     "IllegalStatusException",
@@ -30,56 +29,54 @@ const CODES: [&str; 9] = [
     "ManagedRuleException",
     "PolicyLengthExceededException",
     "ResourceAlreadyExistsException",
-    NOT_FOUND,
+    "ResourceNotFoundException",
 ];
 
-/// Returns `true` if the emulator has reported that the rule or bus does not exist.
-pub(super) fn is_missing(error: &Error) -> bool {
-    error.parts().1 == NOT_FOUND
-}
-
-impl Target<'_> {
-    /// Passes the call on unchanged.
-    pub(super) async fn relay(&self) -> Result<Value, Error> {
-        self.relay_as(self.body.clone()).await
-    }
-
-    /// Passes the call on with another input.
-    pub(super) async fn relay_as(&self, input: Value) -> Result<Value, Error> {
-        self.call("events", self.context.operation(), input).await
-    }
-
-    /// Calls an operation, and returns its result, which is always an object.
-    pub(super) fn call(
-        &self,
-        service: &'static str,
+impl Control {
+    /// Calls an operation in a JSON protocol, and returns its result, which is always an object.
+    pub fn call_emulator<'a>(
+        &'a self,
+        place: (&'a str, &'a str),
         operation: &'static str,
         input: Value,
-    ) -> LocalBoxFuture<'_, Result<Value, Error>> {
+    ) -> LocalBoxFuture<'a, Result<Value, Error>> {
         Box::pin(async move {
-            let aws = &self.control.aws;
-            let endpoint = aws.endpoint(service, &self.region).ok().filter(|it| it.is_emulator());
+            let body = self
+                .read_emulator(place, operation, Input::Json(operation, input), MAX_RESPONSE)
+                .await?;
+            Ok(serde_json::from_slice(&body).ok().filter(Value::is_object).unwrap_or(json!({})))
+        })
+    }
+
+    /// Calls an operation of a service in a region, and returns a body of at most `limit` bytes.
+    pub fn read_emulator<'a>(
+        &'a self,
+        (service, region): (&'a str, &'a str),
+        operation: &'a str,
+        input: Input,
+        limit: u64,
+    ) -> LocalBoxFuture<'a, Result<Bytes, Error>> {
+        Box::pin(async move {
+            let aws = &self.aws;
+            let endpoint = aws.endpoint(service, region).ok().filter(|it| it.is_emulator());
             let endpoint = endpoint.ok_or_else(|| no_emulator(service))?;
-            let place = Place { service: service.to_owned(), region: self.region.clone() };
+            let place = Place { service: service.to_owned(), region: region.to_owned() };
             let exchange = async {
-                let mut call = aws.call(&place, &Input::Json(operation, input), TIMEOUT)?;
+                let mut call = aws.call(&place, &input, TIMEOUT)?;
                 aws.sign_with(&mut call, &endpoint, &aws.placeholder()).await?;
                 let client = aws.client();
                 let response = client.send(call).await?;
-                let body = response.body.whole(MAX_RESPONSE).await?;
+                let body = response.body.whole(limit).await?;
                 Ok::<_, Box<dyn AnyError>>((response.status, body))
             };
             let result = tokio::time::timeout(TIMEOUT, exchange).await;
             let (status, body) = result.unwrap_or_else(|late| Err(late.into())).map_err(|why| {
                 Error::unavailable(format!("The emulator did not respond to {operation}: {why}."))
             })?;
-            if !status.is_success() {
-                return Err(rejection(
-                    operation,
-                    ServiceError::parse(status.as_u16(), None, &body),
-                ));
+            if status.is_success() {
+                return Ok(body);
             }
-            Ok(serde_json::from_slice(&body).ok().filter(Value::is_object).unwrap_or(json!({})))
+            Err(rejection(operation, ServiceError::parse(status.as_u16(), None, &body)))
         })
     }
 }
@@ -88,7 +85,7 @@ fn no_emulator(service: &str) -> Error {
     told(
         "UnsupportedOperation",
         format!(
-            "Turnpike relays EventBridge calls only to an emulator, and the node has none for \
+            "Turnpike relays such calls only to an emulator, and the node has none for \
              {service}. Start the node with --aws-endpoint, or send the call to AWS."
         ),
     )
