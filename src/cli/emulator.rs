@@ -8,6 +8,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::output;
+use turnpike_control::PublicUrl;
 
 /// Time that an emulator gets to start, because both programs are often started together.
 const START_TIMEOUT: Duration = Duration::from_secs(15);
@@ -62,4 +63,12 @@ async fn connect(url: &str) -> anyhow::Result<()> {
     let (host, port) = url.host_str().zip(url.port_or_known_default()).context("no host")?;
     timeout(CONNECT_TIMEOUT, TcpStream::connect(format!("{host}:{port}"))).await??;
     Ok(())
+}
+
+/// Parses the address of presigned URLs.
+pub(crate) fn parse_s3_url(text: &str) -> Result<PublicUrl, &'static str> {
+    let url = Some(text.parse::<PublicUrl>()?).filter(|url| url.host_for_s3().is_some());
+    url.ok_or(
+        "expected a URL such as https://s3.example.com or http://10.0.0.1:8080, without a path",
+    )
 }

@@ -22,8 +22,9 @@ use turnpike_identity::sigv4::Credentials;
 const OF_DEPLOY_TOOLS: [&str; 3] = ["CLOUDFORMATION", "S3", "SSM"];
 /// The services that a provider block sends to an emulator, by their names in Terraform. The block
 /// has no setting for all other services.
-const OF_EMULATOR: &str = "cognitoidp dynamodb ec2 ecr firehose kinesis kms route53 s3 \
-                           scheduler secretsmanager ses sfn sns sqs";
+const OF_EMULATOR: &str = "appautoscaling athena backup budgets cloudfront codedeploy \
+    cognitoidentity cognitoidp dynamodb ec2 ecr firehose glue kinesis kms pipes resourcegroups \
+    route53 s3 scheduler secretsmanager ses sesv2 sfn sns sqs";
 /// The script that makes the Serverless Framework read endpoints from the environment.
 const PRELOAD: &str = include_str!("../../docs/serverless-endpoint.cjs");
 
@@ -31,8 +32,8 @@ const PRELOAD: &str = include_str!("../../docs/serverless-endpoint.cjs");
 ///
 /// After `eval "$(turnpike env)"`, the AWS CLI, the AWS SDKs and turnpike's own commands use that
 /// endpoint. For a cluster, pass --admin-url and set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,
-/// or the variables of the root credentials. If the quickstart has an --aws-endpoint, calls to all
-/// other services go to that emulator.
+/// or the variables of the root credentials. If the nodes have an --aws-endpoint, that one endpoint
+/// serves all services.
 #[derive(Args)]
 pub(super) struct Arguments {
     /// Data directory of the quickstart.
@@ -48,14 +49,14 @@ pub(super) struct Arguments {
     /// cluster status]
     #[arg(long, requires = "admin_url")]
     region: Option<String>,
-    /// URL of the emulator for the services that the cluster does not provide [default: the
-    /// quickstart's]
+    /// Send the calls for other services directly to this emulator, instead of through the cluster.
     #[arg(long, value_name = "URL", value_parser = emulator::parse)]
     aws_endpoint: Option<String>,
     /// Output syntax.
     #[arg(long, value_enum, default_value_t = Shell::Sh)]
     shell: Shell,
-    /// Also set the CloudFormation, S3 and SSM endpoints, for CDK, SAM and other deploy tools.
+    /// Also set the CloudFormation, S3 and SSM endpoints, for CDK, SAM and other deploy tools. This is
+    /// not needed if the nodes have an emulator.
     #[arg(long)]
     deploy_tools: bool,
     /// Run this command with the variables, instead of printing them.
@@ -113,6 +114,7 @@ struct Target {
     region: String,
     credentials: Credentials,
     token: Option<String>,
+    /// The endpoint of the other services, which is `admin` if the cluster forwards their calls.
     emulator: Option<String>,
     /// Whether clients must trust the quickstart's authority.
     has_authority: bool,
@@ -150,7 +152,9 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         return Ok(());
     }
     let mut variables = variables(&target, arguments.deploy_tools);
-    if arguments.deploy_tools && target.emulator.is_some() && arguments.data.is_dir() {
+    let has_tools =
+        target.emulator.as_ref().is_some_and(|url| arguments.deploy_tools || *url == target.admin);
+    if has_tools && arguments.data.is_dir() {
         variables.push(("NODE_OPTIONS".to_owned(), Some(node_options(&arguments.data)?)));
     }
     if target.has_authority {
@@ -206,6 +210,7 @@ fn target(Arguments { data, admin_url, region, .. }: &Arguments) -> anyhow::Resu
                 ));
             }
             let (credentials, gateway) = (left.credentials(), Some(left.endpoint.clone()));
+            let emulator = if left.forwards { gateway.clone() } else { left.aws_endpoint };
             let (admin, region) = (left.endpoint, left.region);
             Ok(Target {
                 admin,
@@ -213,7 +218,7 @@ fn target(Arguments { data, admin_url, region, .. }: &Arguments) -> anyhow::Resu
                 region,
                 credentials,
                 token: None,
-                emulator: left.aws_endpoint,
+                emulator,
                 has_authority: left.urls == quickstart::Urls::Host,
             })
         }
@@ -239,13 +244,14 @@ fn of_cluster(url: &str, region: Option<&str>) -> anyhow::Result<Target> {
          --region",
     )?;
     let (admin, region) = (url.trim_end_matches('/').to_owned(), region.to_owned());
+    let emulator = (status["forwards"] == true).then(|| admin.clone());
     Ok(Target {
         gateway: gateway(&admin, &status),
         admin,
         region,
         credentials,
         token,
-        emulator: None,
+        emulator,
         has_authority: false,
     })
 }

@@ -101,6 +101,9 @@ pub(super) struct Left {
     pub(super) aws_endpoint: Option<String>,
     #[serde(default)]
     pub(super) urls: Urls,
+    /// Whether the endpoint forwards calls to the emulator, which releases before 0.4.0 do not.
+    #[serde(default)]
+    pub(super) forwards: bool,
 }
 
 impl Left {
@@ -259,6 +262,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         backend_port,
         aws_endpoint: arguments.aws_endpoint.clone(),
         urls,
+        forwards: arguments.aws_endpoint.is_some(),
     };
     // Locked for as long as this runs: see `running`.
     let _lock = write(&arguments.data, &left)?;

@@ -139,6 +139,8 @@ pub struct Options {
     /// The certificate of a quickstart's authority. With it, the edge listener also accepts TLS, and
     /// the URLs of APIs have host names below `localhost`.
     pub local_authority: Option<PathBuf>,
+    /// The origin that functions' presigned URLs name, if the node has an emulator.
+    pub s3_url: Option<PublicUrl>,
 }
 
 impl Default for Options {
@@ -154,6 +156,7 @@ impl Default for Options {
             catalog_memory: None,
             websocket_resume: websocket::ResumeSettings::default(),
             local_authority: None,
+            s3_url: None,
         }
     }
 }

@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use actix_web::web::{self, Data, Payload};
 use actix_web::{HttpMessage, HttpRequest, HttpResponse};
+use serde_json::json;
 
 use super::admin::{self, Place};
 use super::control_threads::ControlThreads;
@@ -11,8 +12,11 @@ use super::portals::Sites;
 use super::shared::Shared;
 use super::{acme, console};
 use turnpike_control::{Authentication, listener as control};
+use turnpike_forwarding as forwarding;
 use turnpike_http::Known;
+use turnpike_http::client::http1::Client;
 use turnpike_http::server::{Application, Caller};
+use turnpike_observe::tasks;
 use turnpike_traffic::execute::address;
 use turnpike_traffic::ingress::{Apis, Destination, Listener};
 use turnpike_traffic::message::names_gateway;
@@ -65,12 +69,15 @@ impl Role {
         let upgrader =
             Upgrader::new(Rc::clone(&execute), registry, limiter, router, shared.connections, node);
         let management = shared.management.clone();
+        let s3_host = s3_host(&shared).map(str::to_owned);
         let destination = Box::new(move |host: &str, path: &str| {
             if shared.portals.find(host).is_some() {
                 let proof = acme::answer(host, path, &shared.control.catalog);
                 return proof.map_or(Destination::Application, |it| Destination::File(it.into()));
             }
-            if self == Self::Edge && !names_api(host, path, &shared) {
+            if self == Self::Edge && !names_api(host, path, &shared)
+                || s3_host.as_ref().is_some_and(|s3| names_bucket(s3, host, path, &shared))
+            {
                 return Destination::Application;
             }
             if console::has_cookies(path) {
@@ -104,7 +111,17 @@ impl Role {
                     Self::Admin | Self::Edge => threads.serve(&request, payload, is_secure).await,
                     Self::Metrics => HttpResponse::NotFound()
                         .body("this is a Turnpike node; its metrics are at /metrics\n"),
-                    Self::Gateway => HttpResponse::NotFound().finish(),
+                    Self::Gateway if s3_host(&shared).is_none() => {
+                        HttpResponse::NotFound().finish()
+                    }
+                    Self::Gateway
+                        if forwarding::is_for_s3(&control::head(&request), &shared.control) =>
+                    {
+                        threads.serve(&request, payload, is_secure).await
+                    }
+                    Self::Gateway => {
+                        HttpResponse::Forbidden().json(json!({"message": "Forbidden"}))
+                    }
                 }
             }
         };
@@ -115,15 +132,50 @@ impl Role {
 
 /// The threads that serve the control plane, the console and the node's own endpoints.
 pub(super) fn control_threads(shared: Shared) -> ControlThreads {
-    let other = async |request: HttpRequest, payload: Payload, shared: Data<Shared>| {
-        if console::is_meant(&request) {
-            return console::answer(&request, payload, shared).await;
-        }
-        console::confine(&request, control::handle(&request, payload, &shared.control).await)
-    };
     ControlThreads::new(shared.memory.operators.clone(), move || {
-        Box::pin(admin::application(Place::Control, shared.clone(), web::to(other)))
+        let shared = shared.clone();
+        Box::pin(async move {
+            let client = Rc::new(shared.control.aws.client());
+            if shared.control.settings.forwards {
+                tasks::spawn_local(client.sweeper());
+            }
+            let other = move |request, payload, shared| {
+                serve_operator(request, payload, shared, Rc::clone(&client))
+            };
+            admin::application(Place::Control, shared, web::to(other)).await
+        })
     })
+}
+
+async fn serve_operator(
+    request: HttpRequest,
+    payload: Payload,
+    shared: Data<Shared>,
+    client: Rc<Client>,
+) -> HttpResponse {
+    if console::is_meant(&request) {
+        return console::answer(&request, payload, shared).await;
+    }
+    console::confine(
+        &request,
+        forwarding::handle(&request, payload, &shared.control, &client).await,
+    )
+}
+
+/// The host of presigned URLs, unless they lead to the edge listener, which serves S3 anyway.
+fn s3_host(shared: &Shared) -> Option<&str> {
+    let settings = &shared.control.settings;
+    settings
+        .s3_url
+        .as_ref()
+        .filter(|url| url.port().is_none() || url.port() != settings.edge_port)?
+        .host_for_s3()
+}
+
+fn names_bucket(s3_host: &str, host: &str, path: &str, shared: &Shared) -> bool {
+    host.strip_suffix(s3_host).is_some_and(|bucket| bucket.is_empty() || bucket.ends_with('.'))
+        && address::find(host, path).is_none()
+        && !shared.directory.names().has(host)
 }
 
 /// Returns `true` if an HTTP integration has sent a request. Integrations may connect to the port

@@ -420,6 +420,7 @@ fn settings(
     sockets: &listeners::Sockets,
 ) -> Result<Settings, Error> {
     let (gateway_port, edge_port) = sockets.ports()?;
+    let s3_url = options.s3_url.as_ref().or(config.public_url.as_ref());
     Ok(Settings {
         account: config.account.clone(),
         region: config.region.clone(),
@@ -429,6 +430,10 @@ fn settings(
         edge_port,
         public_url: config.public_url.clone(),
         local_authority: options.local_authority.clone(),
+        forwards: config.aws_endpoint.is_some(),
+        s3_url: s3_url
+            .filter(|url| config.aws_endpoint.is_some() && url.host_for_s3().is_some())
+            .cloned(),
         longest_integration: config.longest_integration,
         body_memory: config.control_bodies,
         settle_within: config.settle_within,

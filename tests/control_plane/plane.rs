@@ -163,6 +163,8 @@ fn control(cluster: Cluster) -> Control {
         runs_functions: false,
         has_authority: false,
         local_authority: None,
+        forwards: false,
+        s3_url: None,
         aws_callers: None,
     };
     Control::new(catalog, clock, iam, (aws, issuers), audit, settings)

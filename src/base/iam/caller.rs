@@ -96,6 +96,11 @@ impl Caller {
         self.principal.kind == Kind::Root || self.grants.may_allow(action)
     }
 
+    /// Whether its policies may deny an action that starts with `prefix`, or except one.
+    pub fn has_limited_actions(&self, prefix: &str) -> bool {
+        self.grants.limits_actions(prefix)
+    }
+
     /// What its policies say about a request on a resource whose name is not known yet, such as
     /// `role/${stageVariables.name}`: a denial that may concern it counts, also one that depends on
     /// the resource's tags.

@@ -220,6 +220,7 @@ impl Arguments {
         options.shed_delay = Duration::from_millis(self.shed_delay_ms);
         options.stores_unenforced_rules = self.web_acl_unsupported == "store";
         options.aws_rejections = self.aws_rejections;
+        options.s3_url.clone_from(&self.s3_url);
         options.callers_memory = self.callers_mib.map(|mib| mib << 20);
         options.catalog_memory = self.catalog_mib.map(|mib| mib << 20);
         options.websocket_resume = self.websocket.resume();

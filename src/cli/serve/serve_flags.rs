@@ -61,11 +61,18 @@ pub(crate) struct Arguments {
     pub(crate) follow_regions: bool,
     /// URL of an emulator, such as moto, for the other AWS services.
     ///
-    /// Stacks, integrations and functions use it instead of AWS. The node needs no AWS credentials.
-    /// Use the same value on all nodes.
+    /// Stacks, integrations and functions use it instead of AWS, and the control plane forwards other
+    /// services' calls to it. The node needs no AWS credentials. Use the same value on all nodes.
     #[arg(long, help_heading = NODE, env = "TURNPIKE_AWS_ENDPOINT", value_name = "URL",
         value_parser = crate::emulator::parse)]
     pub(crate) aws_endpoint: Option<String>,
+    /// Address of the gateway listeners for functions' presigned S3 URLs.
+    ///
+    /// Its host must be an IP address, or start with "s3.". Some SDKs put the bucket before a name.
+    /// The default is the public URL if its host is an IP address, and otherwise the admin address.
+    #[arg(long, help_heading = NODE, env = "TURNPIKE_S3_URL", value_name = "URL",
+        requires = "aws_endpoint", value_parser = crate::emulator::parse_s3_url)]
+    pub(crate) s3_url: Option<PublicUrl>,
     /// Number of threads that serve APIs.
     ///
     /// The default is one per CPU.

@@ -188,7 +188,7 @@ impl Control {
 }
 
 /// AWS's message for an action that a caller's policies do not allow.
-pub(crate) fn denial(caller: &Caller, action: &str, resource: &str, ruling: &Ruling) -> String {
+pub fn denial(caller: &Caller, action: &str, resource: &str, ruling: &Ruling) -> String {
     let (user, reason) = (&caller.principal.arn, ruling.reason(action));
     format!("User: {user} is not authorized to perform: {action} on resource: {resource}{reason}")
 }

@@ -11,6 +11,12 @@ const VERSION_2: &str = "Turnpike does not support Signature Version 2. Sign the
                          Signature Version 4. In boto3, set signature_version to s3v4.";
 
 impl Control {
+    /// A handle that authenticates calls for services outside the cluster. It serves no operation.
+    #[must_use]
+    pub fn for_forwarding(&self) -> Self {
+        Self { is_forwarding: true, services: Default::default(), ..self.clone() }
+    }
+
     /// Learns all that the cluster has agreed on before a call, unless it is the root user's: a node
     /// that was cut off must not let in who was deleted meanwhile. To be called between
     /// [`Control::admit`], so that strangers cost the cluster nothing, and
@@ -111,7 +117,11 @@ impl Control {
             }
             other => other,
         })?;
-        claim.check_scope(self.service_of(call)?.signature, self.clock.seconds())?;
+        if self.is_forwarding {
+            claim.check_time(Service::S3.skew_minutes, self.clock.seconds())?;
+        } else {
+            claim.check_scope(self.service_of(call)?.signature, self.clock.seconds())?;
+        }
         let token = sigv4::session_token(request);
         let credentials = self.iam.credentials(&claim.access_key_id, token.as_deref())?;
         Ok(Some((claim, credentials)))

@@ -47,7 +47,7 @@ use turnpike_model::local_hosts;
 use turnpike_model::portal_site::{PublishedStage, Slot, StageAddress, default_host};
 use turnpike_observe::clock::Clock;
 
-pub use audit::{Audited, vouched_for};
+pub use audit::{Audited, signed_by, vouched_for};
 pub use condition_keys::is_listed;
 pub use constraints::{Exempt, check_parameters, exempting};
 pub use frame::retry_on_conflict;
@@ -80,6 +80,8 @@ pub struct Control {
     /// Whether harmless inputs that AWS rejects are rejected too.
     pub aws_rejections: bool,
     services: Arc<[frame::Registered]>,
+    /// Whether this handle authenticates calls of any service; see [`Control::for_forwarding`].
+    is_forwarding: bool,
     /// The warnings of the call that this handle belongs to, if there is one.
     warnings: Option<Warnings>,
 }
@@ -103,6 +105,10 @@ pub struct Settings {
     pub public_url: Option<PublicUrl>,
     /// The certificate of a quickstart's authority, if the edge port serves [`local_hosts`] with TLS.
     pub local_authority: Option<PathBuf>,
+    /// Whether calls for other services are forwarded to an emulator.
+    pub forwards: bool,
+    /// The origin that functions' presigned URLs name, unless it is the admin address.
+    pub s3_url: Option<PublicUrl>,
     /// The longest that an integration may be told to wait.
     pub longest_integration: Duration,
     /// The memory budget for request bodies, in bytes.
@@ -218,6 +224,7 @@ impl Control {
             settings,
             aws_rejections: false,
             services: Arc::default(),
+            is_forwarding: false,
             warnings: None,
         }
     }

@@ -34,17 +34,30 @@ pub struct Https;
 /// Serves a request to a service of the control plane.
 pub fn handle<'r>(
     request: &'r HttpRequest,
-    mut payload: Payload,
+    payload: Payload,
     control: &'r Control,
 ) -> LocalBoxFuture<'r, HttpResponse> {
     Box::pin(async move {
-        let head = head(request);
+        respond(match read(head(request), payload, control).await {
+            Ok(call) => control.serve(call).await,
+            Err(rejection) => rejection,
+        })
+    })
+}
+
+/// Reads the body of a call to a service of the control plane, or rejects the call.
+pub fn read(
+    head: Call,
+    mut payload: Payload,
+    control: &Control,
+) -> LocalBoxFuture<'_, Result<Call, Answer>> {
+    Box::pin(async move {
         let (id, audited) = (request_id(), Audited::of(control, &head));
         let body = control.body(&head, &mut payload);
-        respond(match control.audited_on_error((&head, id), audited, body).await {
-            Ok(body) => control.serve(Call { body, ..head }).await,
-            Err(error) => control.reject(&head, &error).of_request(id),
-        })
+        match control.audited_on_error((&head, id), audited, body).await {
+            Ok(body) => Ok(Call { body, ..head }),
+            Err(error) => Err(control.reject(&head, &error).of_request(id)),
+        }
     })
 }
 

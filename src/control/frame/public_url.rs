@@ -70,6 +70,20 @@ impl PublicUrl {
         ApiAddress { scheme: self.scheme, host: name + &port, path: String::new() }
     }
 
+    /// The host name, if S3's clients can use the URL as their endpoint. They put the bucket before a
+    /// name, so it must show where the bucket ends.
+    pub fn host_for_s3(&self) -> Option<&str> {
+        let name = self.host.host();
+        let fits =
+            name.starts_with("s3.") || name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+        (fits && !self.is_by_api && self.path.is_empty()).then_some(name)
+    }
+
+    /// The port, if the URL has one.
+    pub fn port(&self) -> Option<u16> {
+        self.host.port_u16()
+    }
+
     /// The domain that has a name for each API, if there is one.
     pub fn domain_of_apis(&self) -> Option<&str> {
         self.is_by_api.then(|| self.host.host())

@@ -21,7 +21,8 @@ pub(crate) fn check(call: &Call, is_served: impl Fn(&str) -> bool) -> Result<(),
         format!(
             "The service {name:.MAX_NAME$} is not supported here: this endpoint is Turnpike, which \
              implements only API Gateway and the services that it depends on. Send this call to \
-             AWS, and configure the endpoint per service instead of globally."
+             AWS, and configure the endpoint per service instead of globally. To forward it to an \
+             emulator, start the node with --aws-endpoint."
         ),
     ))
 }

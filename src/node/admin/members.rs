@@ -47,6 +47,7 @@ pub(super) async fn status(shared: &Shared) -> Result<Answer, Error> {
             "publicUrl": shared.control.settings.public_url.as_ref().map(ToString::to_string),
             "localUrl": shared.control.settings.local_endpoint("{api}").map(|it| it.to_string()),
             "localAuthority": shared.control.settings.local_authority.as_ref().map(|it| it.to_string_lossy()),
+            "forwards": shared.control.settings.forwards,
             "encryption": shared.encryption.status().await?,
             "secret": secret?,
             "ephemeral": shared.cluster.ephemeral_ids(),

@@ -11,8 +11,9 @@ use std::sync::Arc;
 use actix_web::http::StatusCode;
 
 use super::Proxy;
-use super::forward::{Request, Response, host};
+use super::forward::Request;
 use turnpike_control::wire::Error;
+use turnpike_forwarding::wire::{Response, host};
 use turnpike_http::Known;
 use turnpike_http::client::Origin;
 use turnpike_traffic::execute::address;

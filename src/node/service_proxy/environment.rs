@@ -56,7 +56,7 @@ impl Proxy {
                 .local_endpoint("")
                 .filter(|_| self.emulated.all)
                 .map(|it| it.host),
-            defaults: self.variables(&pass, is_own.then_some(&session.access_key_id)),
+            defaults: self.variables(&pass, is_own.then_some(&*session)),
         }))
     }
 
@@ -81,13 +81,32 @@ impl Proxy {
         Ok(Some(session).filter(|session| !Arc::ptr_eq(session, &aws.placeholder())))
     }
 
-    /// `own_key` is the function's access key, if the cluster has issued it.
-    fn variables(&self, pass: &Pass, own_key: Option<&String>) -> Vec<(String, String)> {
+    /// The origin for the URLs that a function presigns, if the cluster would accept them. Unlike the
+    /// proxy's, it is the same after a restart.
+    fn s3_origin(&self, session: &Session) -> Option<String> {
+        let control = Some(&self.node.control).filter(|it| it.forwards)?;
+        self.node.aws.endpoint("s3", &control.region).ok().filter(|it| it.is_emulator())?;
+        let caller = self.node.iam.caller(&session.access_key_id, session.token.as_deref()).ok()?;
+        let origin = control
+            .s3_url
+            .as_ref()
+            .map_or_else(|| format!("http://{}", self.node.local.admin), ToString::to_string);
+        ["s3:GetObject", "s3:PutObject"]
+            .iter()
+            .any(|it| caller.may_be_allowed(it))
+            .then_some(origin)
+    }
+
+    /// `own` is the function's session, if the cluster has issued it.
+    fn variables(&self, pass: &Pass, own: Option<&Session>) -> Vec<(String, String)> {
+        let (own_key, s3) =
+            (own.map(|it| &it.access_key_id), own.and_then(|it| self.s3_origin(it)));
         let (emulated, local) = (&self.emulated, self.node.local);
         let plain = format!("http://{}", local.proxy);
         let proxy = format!("{plain}{PATH}{}", self.passes.issue(pass));
         let mut variables = vec![("TURNPIKE_SERVICE_PROXY".to_owned(), proxy.clone())];
         variables.extend(own_key.map(|key| ("TURNPIKE_PROXIED_KEY".to_owned(), key.clone())));
+        variables.extend(s3.clone().map(|origin| ("TURNPIKE_PROXIED_S3".to_owned(), origin)));
         let mut endpoint = |name: &str, url: &str| {
             variables.push((format!("AWS_ENDPOINT_URL_{name}"), url.to_owned()));
         };
@@ -107,7 +126,7 @@ impl Proxy {
         let names = emulated.services.iter().flat_map(|(_, names)| names).map(String::as_str);
         for name in names.chain(emulated.all.then_some("S3")) {
             // The pass must not become a part of presigned URLs.
-            endpoint(name, if name == "S3" { &plain } else { &proxy });
+            endpoint(name, if name == "S3" { s3.as_ref().unwrap_or(&plain) } else { &proxy });
         }
         if emulated.all {
             variables.push(("AWS_ENDPOINT_URL".to_owned(), proxy));

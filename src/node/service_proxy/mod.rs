@@ -25,6 +25,7 @@ use turnpike_catalog::Catalog;
 use turnpike_control::bodies::{Bodies, Expected, Format};
 use turnpike_control::listener;
 use turnpike_control::wire::{Call, Error};
+use turnpike_forwarding::wire;
 use turnpike_functions::{CredentialsOf, CredentialsSource};
 use turnpike_http::client::http1::Client;
 use turnpike_iam::Iam;
@@ -89,7 +90,7 @@ pub(super) fn start(socket: TcpListener, node: Settings) -> std::io::Result<Cred
         }))
     };
     // The SDKs close idle connections themselves. A close by the server can race with a request.
-    let server = HttpServer::new(application).keep_alive(forward::TIMEOUT).tcp_nodelay(true);
+    let server = HttpServer::new(application).keep_alive(wire::TIMEOUT).tcp_nodelay(true);
     actix_web::rt::spawn(server.workers(1).disable_signals().listen(socket)?.run());
     Ok(Arc::new(move |role, function| {
         let proxy = Arc::clone(&proxy);
@@ -102,8 +103,8 @@ impl Proxy {
         let mut call = listener::head(request);
         let is_head = call.method == "HEAD";
         match self.serve(client, &mut call, body).await {
-            Ok(response) => forward::respond(response, is_head),
-            Err(error) => forward::reject(&call, &error),
+            Ok(response) => wire::respond(response, is_head),
+            Err(error) => wire::reject(&call, &call.scope().unwrap_or_default(), &error),
         }
     }
 
@@ -112,7 +113,7 @@ impl Proxy {
         client: &Client,
         call: &mut Call,
         body: Payload,
-    ) -> Result<forward::Response, Error> {
+    ) -> Result<wire::Response, Error> {
         let signed_path = call.path.clone();
         let pass = self.passes.take(call, self.node.iam.now());
         let service = self.service_of(call);
@@ -124,7 +125,7 @@ impl Proxy {
         let request = forward::Request { client, call, signed_path, pass, service };
         match request.service.signing.as_str() {
             "execute-api" => self.call_api(&request).await,
-            _ if forward::host(call).contains(OF_FUNCTIONS) => self.call_api(&request).await,
+            _ if wire::host(call).contains(OF_FUNCTIONS) => self.call_api(&request).await,
             _ => self.call_service(&request).await,
         }
     }

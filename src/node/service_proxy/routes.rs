@@ -6,10 +6,11 @@ use serde_json::{Map, Value};
 
 use super::Proxy;
 use super::environment::PLACEHOLDER;
-use super::forward::{Request, Response, Service, host, join_chunks};
+use super::forward::Request;
 use turnpike_aws::client::{As, ClusterService, Endpoint, Session};
-use turnpike_catalog::keys;
 use turnpike_control::wire::{Call, Error};
+use turnpike_forwarding::routes::{self, Service, bucket_of_host};
+use turnpike_forwarding::wire::{Response, host, join_chunks};
 use turnpike_functions::CredentialsOf;
 use turnpike_http::client::http1;
 use turnpike_http::{Body, Known};
@@ -36,21 +37,32 @@ impl Proxy {
                 label => label.to_owned(),
             });
         }
-        let name = match signing.as_deref() {
-            Some(name @ ("s3" | "execute-api")) => Some(name),
-            signing => self.node.aws.service_of(signing, target).or(signing),
-        };
-        let name = name.unwrap_or_default().to_owned();
-        let region = region.unwrap_or_else(|| self.node.region.clone());
-        Service { signing: signing.unwrap_or_else(|| name.clone()), name, region }
+        Service::new(
+            &self.node.aws,
+            signing,
+            target,
+            region.unwrap_or_else(|| self.node.region.clone()),
+        )
     }
 
     /// Serves a call to any service other than a deployed API.
     pub(super) async fn call_service(&self, request: &Request<'_>) -> Result<Response, Error> {
         let Service { name, signing, region } = &request.service;
         let outside = self.node.aws.endpoint(name, region).ok().filter(|it| !it.is_aws);
+        if self.node.control.forwards
+            && request.pass.is_some()
+            && routes::may_concern_cluster(signing, request.call)
+        {
+            let response =
+                self.call_cluster(request, request.to_local(self.node.local.admin)?).await;
+            let status = response.as_ref().map_or_else(|it| it.parts().0, |it| it.status.as_u16());
+            // A role does not restrict a function at the emulator, but only the cluster can bridge events.
+            if status != 403 || routes::names_function(request.call) {
+                return response;
+            }
+        }
         match (signing.as_str(), outside) {
-            ("s3", Some(outside)) if !self.has_bucket(request.call) => {
+            ("s3", Some(outside)) if !routes::has_bucket(&self.node.catalog, request.call) => {
                 self.call_outside(request, &outside).await
             }
             ("ssm", Some(outside)) if outside.is_emulator() => {
@@ -110,14 +122,11 @@ impl Proxy {
     /// The cluster's credentials with which the function has signed a call, if it has.
     pub(super) fn verified(&self, request: &Request<'_>) -> Option<Session> {
         let (iam, signature) = (&self.node.iam, header_signature(request)?);
-        let name =
-            ClusterService::signing_names().chain(["s3"]).find(|it| *it == signature.service)?;
-        let service = sigv4::Service { name, skew_minutes: SKEW_MINUTES };
-        signature.check_scope(service, iam.now()).ok()?;
+        signature.check_time(SKEW_MINUTES, iam.now()).ok()?;
         with_signed(request.call, &request.signed_path, |signed| {
             let token = sigv4::session_token(signed);
             let key = iam.credentials(&signature.access_key_id, token.as_deref()).ok()?;
-            match name {
+            match signature.service.as_str() {
                 "s3" => signature.check_s3(signed, &key.secret_access_key).ok()?,
                 _ => signature.check(signed, &key.secret_access_key).ok()?,
             }
@@ -221,14 +230,6 @@ impl Proxy {
         }
         Ok(own)
     }
-
-    /// Whether a call to S3 names one of the cluster's buckets.
-    fn has_bucket(&self, call: &Call) -> bool {
-        let host = host(call);
-        let in_host = bucket_of_host(&host).filter(|bucket| !bucket.is_empty());
-        let bucket = in_host.or_else(|| call.path.split('/').nth(1)).filter(|it| !it.is_empty());
-        bucket.is_some_and(|name| self.node.catalog.read(|it| it.exists(&keys::bucket::<()>(name))))
-    }
 }
 
 /// Reads a response of the Parameter Store, and returns whether it has found anything.
@@ -260,31 +261,4 @@ fn header_signature(request: &Request<'_>) -> Option<ReceivedSignature> {
 fn with_signed<T>(call: &Call, path: &str, read: impl FnOnce(&sigv4::Request<'_>) -> T) -> T {
     let (Call { method, query, body, .. }, headers) = (call, call.header_pairs());
     read(&sigv4::Request { method, path, query, headers: &headers, body })
-}
-
-/// The bucket in one of S3's hosts, which is empty for path-style requests. `None` for other hosts.
-fn bucket_of_host(host: &str) -> Option<&str> {
-    let at = host.rfind(".s3.").max(host.rfind(".s3-"));
-    let is_path_style = host.starts_with("s3.") || host.starts_with("s3-");
-    at.map(|at| &host[..at]).or(is_path_style.then_some(""))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn hosts_name_buckets() {
-        for (host, expected) in [
-            ("s3.amazonaws.com", Some("")),
-            ("s3-eu-west-1.amazonaws.com", Some("")),
-            ("s3-logs.s3.amazonaws.com", Some("s3-logs")),
-            ("a.s3.b.s3.dualstack.eu-west-1.amazonaws.com", Some("a.s3.b")),
-            ("b.s3-eu-west-1.amazonaws.com", Some("b")),
-            ("sqs.eu-west-1.amazonaws.com", None),
-            ("127.0.0.1:4000", None),
-        ] {
-            assert_eq!(bucket_of_host(host), expected, "{host}");
-        }
-    }
 }

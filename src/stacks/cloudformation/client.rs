@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::template::{MAX_TEMPLATE, text};
+use turnpike_aws::client::Input;
 use turnpike_catalog::{Edit, Witness};
 use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Call, Error, ErrorKind};
@@ -172,7 +173,7 @@ impl<'a> Client<'a> {
         Ok(serde_json::from_slice(&self.send(request).await?.body).unwrap_or_default())
     }
 
-    /// An object of one of the cluster's buckets, which may have `limit` bytes.
+    /// An object in the cluster or its emulator, which may have `limit` bytes.
     pub(crate) async fn object(
         &self,
         bucket: &str,
@@ -181,8 +182,24 @@ impl<'a> Client<'a> {
     ) -> Result<Bytes, Error> {
         let request =
             signed_for("s3", Request::new("GET", format!("/{}/{}", segment(bucket), segment(key))));
-        match self.send(request.header("range", &format!("bytes=0-{limit}"))).await {
-            Ok(answer) if answer.body.len() <= limit => Ok(answer.body),
+        let read = match self.send(request.header("range", &format!("bytes=0-{limit}"))).await {
+            // The call above has authorized the caller.
+            Err(error) if self.control.settings.forwards && error.parts().1 == "NoSuchBucket" => {
+                let path: Vec<_> =
+                    [bucket].into_iter().chain(key.split('/')).map(query::encoded).collect();
+                let input = Input::Get(path.join("/"), Vec::new());
+                let read = self.control.read_emulator(
+                    ("s3", &self.region),
+                    "GetObject",
+                    input,
+                    limit as u64,
+                );
+                read.await.map_err(|error| Error::validation(error.to_string()))
+            }
+            read => read.map(|answer| answer.body),
+        };
+        match read {
+            Ok(body) if body.len() <= limit => Ok(body),
             Ok(_) => Err(Error::validation(format!(
                 "s3://{bucket}/{key} may not exceed {limit} bytes in size."
             ))),
@@ -191,7 +208,7 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// The text at a URL of S3. Whatever its host, only the cluster's buckets are read.
+    /// The text at a URL of S3. The host only names the bucket.
     pub(crate) async fn document(&self, url: &str) -> Result<String, Error> {
         let unsupported = || {
             Error::validation(

@@ -172,6 +172,12 @@ impl Grants {
         })
     }
 
+    /// Whether any statement may deny an action that starts with `prefix`, or except one.
+    pub fn limits_actions(&self, prefix: &str) -> bool {
+        let policies = self.layers().into_iter().filter_map(|(_, policies)| policies).flatten();
+        policies.flat_map(|named| &named.policy.statements).any(|it| it.limits_actions(prefix))
+    }
+
     /// The ruling of the first statement that denies a request on some resource, or allows it on all
     /// but some. A resource that isn't known yet may be that one.
     pub fn exception(&self, request: &AccessRequest<'_>) -> Option<Ruling> {

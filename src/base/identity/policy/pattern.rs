@@ -109,6 +109,14 @@ impl Pattern {
             && glob(rest, &text[self.fixed..], |a, b, _| a.eq_ignore_ascii_case(&b))
     }
 
+    /// Returns `false` if no text with this start matches, in any case.
+    pub(super) fn may_start_with(&self, start: &str) -> bool {
+        self.bytes[..self.fixed]
+            .iter()
+            .zip(start.as_bytes())
+            .all(|(a, b)| a.eq_ignore_ascii_case(b))
+    }
+
     /// Whether a text matches; a pattern with an unset variable matches nothing.
     pub(super) fn matches(&self, text: &str, context: Context<'_>) -> bool {
         let same = |a, b, _| a == b;

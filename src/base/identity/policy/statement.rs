@@ -144,6 +144,17 @@ impl Statement {
         self.allows && self.actions.matches(|pattern| pattern.matches_any_case(action))
     }
 
+    /// Whether it may deny an action that starts with `prefix`, or except one from what it allows.
+    pub(super) fn limits_actions(&self, prefix: &str) -> bool {
+        match &self.actions {
+            Listed::Only(_) if self.allows => false,
+            Listed::Except(_) if !self.allows => true,
+            Listed::Only(list) | Listed::Except(list) => {
+                list.iter().any(|it| it.may_start_with(prefix))
+            }
+        }
+    }
+
     /// Whether it keeps a request from some resources, whichever they are.
     pub(super) fn makes_exceptions(&self, asked: &Asked<'_>) -> bool {
         let AccessRequest { action, context, .. } = *asked.request;

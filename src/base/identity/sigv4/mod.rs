@@ -331,7 +331,8 @@ impl ReceivedSignature {
         Refusal::Mismatch(Box::new(Compared { canonical, to_sign }))
     }
 
-    fn check_time(&self, skew_minutes: i64, now: i64) -> Result<(), Refusal> {
+    /// Checks only the time, in seconds since 1970.
+    pub fn check_time(&self, skew_minutes: i64, now: i64) -> Result<(), Refusal> {
         let invalid = |message: String| Err(Refusal::Invalid(message));
         let Some(signed_at) = seconds_of(&self.stamp) else {
             return Err(Refusal::Incomplete(format!(

@@ -48,6 +48,13 @@ impl SigningKey {
         }
         Self { scope, key }
     }
+
+    /// Whether `signature` is that of the policy in a form that uploads to S3. `scope` is its
+    /// credential without the access key.
+    pub fn verifies_form(secret: &str, scope: &str, policy: &str, signature: &str) -> bool {
+        let key = Self::of_scope(secret, scope.to_owned()).key;
+        hex::decode(signature).is_ok_and(|tag| hmac::verify(&key, policy.as_bytes(), &tag).is_ok())
+    }
 }
 
 /// Signs requests with one access key.

@@ -97,7 +97,7 @@ impl Control {
 }
 
 /// Notes who has signed the call that is being answered.
-pub(crate) fn signed_by(caller: &Caller) {
+pub fn signed_by(caller: &Caller) {
     called_by(|| identity::of_caller(caller));
 }
 

@@ -20,6 +20,17 @@ impl Audited {
         Self { source: "turnpike".to_owned(), name: action.to_owned(), in_path, row: None }
     }
 
+    /// An operation that is forwarded to an emulator.
+    pub fn forwarded(service: &str, operation: &str, resource: Option<String>) -> Self {
+        let in_path = Vec::from_iter(resource.map(|resource| ("resource", resource)));
+        Self {
+            source: format!("{service}.amazonaws.com"),
+            name: operation.to_owned(),
+            in_path,
+            row: None,
+        }
+    }
+
     /// The operation of a call to a service, if its row says that it writes. A form whose body was
     /// never read has the name `Unknown`.
     pub(crate) fn of(control: &Control, call: &Call) -> Option<Self> {

@@ -214,18 +214,20 @@ impl Target<'_> {
     /// their sources, or warn in their events.
     pub(super) fn warn_of_unreachable_source(&self, function: &str, statement: &Statement) {
         let service = statement.principal.split('.').next().unwrap_or_default();
-        let is_relayed = service == "events" && self.control.emulates(service);
+        let is_relayed = match service {
+            "events" => self.control.emulates(service),
+            "cognito-idp" | "s3" | "sns" => self.control.settings.forwards,
+            _ => false,
+        };
         if OUTSIDE_SOURCES.split(' ').any(|known| known == service)
             && !is_relayed
             && self.call.header("user-agent") != Some("cloudformation.amazonaws.com")
         {
-            tracing::warn!(
-                function,
-                service,
-                "a function allows a service that cannot reach the cluster, so no events will \
-                 arrive; declare the rule, subscription or bucket in a stack, or send the events \
-                 to an SQS queue with an event source mapping (see docs/events.md#asynchronous-invocations)"
-            );
+            self.control.warn(format!(
+                "{function} allows {service}, a service that cannot reach the cluster, so no events \
+                 will arrive; declare the source in a stack, or send the events to an SQS queue \
+                 with an event source mapping (see docs/events.md#sources-without-a-bridge)"
+            ));
         }
     }
 }

@@ -7,7 +7,7 @@ use turnpike_control::wire::{Call, Error};
 /// Maximum length of a key, in bytes: AWS's.
 const MAX_KEY: usize = 1024;
 /// First segments of paths that a node answers itself.
-pub(super) const OWN_PATHS: [&str; 3] = ["_console", "_turnpike", "docs"];
+pub const OWN_PATHS: [&str; 3] = ["_console", "_turnpike", "docs"];
 
 /// A bucket or an object.
 #[derive(Clone)]
@@ -43,7 +43,7 @@ impl Address {
     }
 
     /// Reads `/bucket/key`, which is percent-encoded.
-    pub(super) fn parse(path: &str, version: Option<String>) -> Result<Self, Error> {
+    pub fn parse(path: &str, version: Option<String>) -> Result<Self, Error> {
         let invalid = || Error::told(400, "InvalidURI", "Couldn't parse the specified URI.");
         let path = percent_decode_str(path).decode_utf8().map_err(|_| invalid())?;
         let path = path.strip_prefix('/').unwrap_or(&path);

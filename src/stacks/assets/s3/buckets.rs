@@ -11,7 +11,7 @@ use super::records::{Bucket, Object, Upload};
 use super::{Target, settings, xml};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::Control;
-use turnpike_control::wire::{Answer, Error};
+use turnpike_control::wire::{Answer, Call, Error};
 use turnpike_observe::clock::rfc3339;
 
 /// Maximum number of buckets.
@@ -26,6 +26,18 @@ pub(super) fn is_name(name: &str) -> bool {
     (3..=63).contains(&name.len())
         && name.split('.').all(is_label)
         && name.parse::<Ipv4Addr>().is_err()
+}
+
+/// The names and creation times of the cluster's buckets that a call of `ListBuckets` selects.
+pub fn listed_buckets(control: &Control, call: &Call) -> Result<Vec<(String, String)>, Error> {
+    let prefix = call.parameter("prefix").unwrap_or_default();
+    let all = control.catalog.values(&keys::buckets::<Bucket>())?;
+    let (region, home) = (call.non_empty("bucket-region"), &control.settings.region);
+    let wanted = all.into_iter().filter(|it| {
+        it.name.starts_with(&prefix)
+            && region.as_ref().is_none_or(|region| region == it.region.as_ref().unwrap_or(home))
+    });
+    Ok(wanted.map(|it| (it.name, rfc3339(it.created))).collect())
 }
 
 impl Target<'_> {
@@ -108,16 +120,9 @@ impl Target<'_> {
     }
 
     pub(super) fn list_buckets(&self) -> Result<Answer, Error> {
-        let prefix = self.call.parameter("prefix").unwrap_or_default();
-        let all = self.control.catalog.read(|it| it.list(&keys::buckets::<Bucket>()))?;
-        let (region, home) = (self.call.non_empty("bucket-region"), &self.control.settings.region);
-        let wanted = all.iter().map(|found| &found.value).filter(|it| {
-            it.name.starts_with(&prefix)
-                && region.as_ref().is_none_or(|region| region == it.region.as_ref().unwrap_or(home))
-        });
-        let shown: Value = wanted
-            .map(|it| json!({"Name": it.name, "CreationDate": rfc3339(it.created)}))
-            .collect();
+        let listed = listed_buckets(self.control, self.call)?.into_iter();
+        let shown: Value =
+            listed.map(|(name, created)| json!({"Name": name, "CreationDate": created})).collect();
         let members =
             json!({"Owner": {"ID": self.control.settings.account}, "Buckets": {"Bucket": shown}});
         Ok(xml::answer("ListAllMyBucketsResult", members))

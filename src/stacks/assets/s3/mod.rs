@@ -23,8 +23,10 @@ mod xml;
 
 use bytes::Bytes;
 
-pub use address::Address;
+pub use address::{Address, OWN_PATHS};
+pub use buckets::listed_buckets;
 use payload::Payload;
+pub use protocol::is_of_s3_control;
 use records::{Bucket, Object};
 use turnpike_catalog::{Stored, keys};
 use turnpike_control::bodies::{Expected, Format};

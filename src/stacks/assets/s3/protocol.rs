@@ -97,6 +97,6 @@ impl Protocol for RestXml {
 }
 
 /// Whether a call is for S3 Control, which has the same signing name as S3.
-fn is_of_s3_control(call: &Call) -> bool {
+pub fn is_of_s3_control(call: &Call) -> bool {
     call.path.starts_with("/v20180820/") && call.header("x-amz-account-id").is_some()
 }

@@ -12,6 +12,8 @@ const [ORIGIN, PASS] = (process.env.TURNPIKE_SERVICE_PROXY ?? '').split('/_funct
 const PROXY = { protocol: 'http:', hostname: '127.0.0.1', port: Number(ORIGIN.split(':')[2]) }
 const HOSTS = process.env.TURNPIKE_PROXIED_HOSTS && new RegExp(process.env.TURNPIKE_PROXIED_HOSTS, 'i')
 const KEY = process.env.TURNPIKE_PROXIED_KEY
+// The public address of presigned URLs. The function's own calls need not go there.
+const S3 = process.env.TURNPIKE_PROXIED_S3?.split('://')[1]
 const AWS = /\.(amazonaws\.(com|com\.cn|eu)|api\.aws)$/
 const CONNECTIONS = /^[^?]*[^?/]\/+(@|%40)(connections|groups|principals|all)(\/|\?|$)/
 const GATEWAYS = /\.execute-api\.|(^|\.)localhost$|^127\.0\.0\.1$/i
@@ -57,11 +59,12 @@ function redirected(options, defaultPort) {
   // Any site can have such a path, so the host or the signature has to confirm it.
   const isConnection = port === 443 && !hasCertificate && CONNECTIONS.test(options.path ?? '') &&
     (GATEWAYS.test(host) || SCOPE.test(signature() + options.path))
+  const authority = port === 80 || port === 443 ? host : `${host}:${port}`
+  const isS3 = () => S3 && authority.endsWith(S3) && signature().includes('/s3/aws4_request')
   // Only the cluster knows this key, so the call cannot succeed at AWS.
-  const hasClusterSignature = () => KEY && AWS.test(host) && signature().includes(`Credential=${KEY}/`)
+  const hasClusterSignature = () => KEY && (AWS.test(host) || isS3()) && signature().includes(`Credential=${KEY}/`)
   const isOwn = isProxy || LOCAL_HOSTS.test(host)
   if (options.socketPath || !(isOwn || isConnection || isEmulated(host, port) || hasClusterSignature())) return
-  const authority = port === 80 || port === 443 ? host : `${host}:${port}`
   const headers = { host: authority, ...lowercase(options.headers), 'x-turnpike-function': PASS }
   return { ...options, ...PROXY, host: PROXY.hostname, headers, agent, createConnection: undefined, lookup: undefined }
 }
@@ -157,7 +160,31 @@ function blockOtherClients() {
   }
 }
 
+/** Version 2 of the SDK reads no endpoint variables, so the URLs that it presigns would name AWS. */
+function presignLocally() {
+  /** @type {any} */
+  const { prototype } = require('node:module')
+  const load = prototype.require
+  prototype.require = function (/** @type {string} */ name) {
+    const loaded = load.call(this, name)
+    if (name === 'aws-sdk' || name === 'aws-sdk/clients/s3') {
+      const { config } = name === 'aws-sdk' ? loaded : load.call(this, 'aws-sdk/global')
+      const own = { endpoint: process.env.TURNPIKE_PROXIED_S3, s3ForcePathStyle: true }
+      // The function may still set an endpoint for all services.
+      if (config && !config.s3) {
+        Object.defineProperty(config, 's3', {
+          configurable: true,
+          get: () => (config.endpoint ? undefined : own),
+          set: value => Object.defineProperty(config, 's3', { value, writable: true, enumerable: true }),
+        })
+      }
+    }
+    return loaded
+  }
+}
+
 if (PASS) {
+  if (S3) presignLocally()
   redirectRequests(http, 80)
   redirectRequests(require('node:https'), 443)
   redirectFetch()

@@ -22,6 +22,8 @@ ORIGIN, _, PASS = os.environ.get("TURNPIKE_SERVICE_PROXY", "").partition("/_func
 PROXY = ("127.0.0.1", int(ORIGIN.rpartition(":")[2] or 0))
 HOSTS = os.environ.get("TURNPIKE_PROXIED_HOSTS")
 KEY = os.environ.get("TURNPIKE_PROXIED_KEY")
+# The public address of presigned URLs. The function's own calls need not go there.
+S3 = os.environ.get("TURNPIKE_PROXIED_S3", "").partition("://")[2]
 AWS = r"\.(amazonaws\.(com|com\.cn|eu)|api\.aws)$"
 CONNECTIONS = r"[^?]*[^?/]/+(@|%40)(connections|groups|principals|all)(/|\?|$)"
 GATEWAYS = r"\.execute-api\.|(^|\.)localhost$|^127\.0\.0\.1$"
@@ -53,9 +55,10 @@ def is_redirected(host: str, port: int, path: str, signature: str, has_certifica
     return host.endswith(LOCAL_HOSTS) or is_emulated(host, port)
 
 
-def has_cluster_signature(host: str, signature: str) -> bool:
+def has_cluster_signature(host: str, authority: str, signature: str) -> bool:
     """Returns whether a request for AWS is signed with a key that only the cluster knows."""
-    return bool(KEY and f"Credential={KEY}/" in signature and re.search(AWS, host))
+    is_s3 = S3 and authority.endswith(S3) and "/s3/aws4_request" in signature
+    return bool(KEY and f"Credential={KEY}/" in signature and (is_s3 or re.search(AWS, host)))
 
 
 def redirect_http_client() -> None:
@@ -109,11 +112,11 @@ def redirect_urllib3(module: Any) -> None:
         given = self.headers if headers is None else headers
         has_certificate = bool(getattr(self, "cert_file", None))
         signature = signature_of(given)
+        authority = self.host if port in (80, 443) else f"{self.host}:{port}"
         if is_redirected(self.host, port, url, signature, has_certificate) or has_cluster_signature(
-            self.host, signature
+            self.host, authority, signature
         ):
             has_host = any(name.lower() == "host" for name in given)
-            authority = self.host if port in (80, 443) else f"{self.host}:{port}"
             headers = given if has_host else {"Host": authority, **given}
             options = {"timeout": self.timeout, **options, "assert_same_host": False}
             self = proxy

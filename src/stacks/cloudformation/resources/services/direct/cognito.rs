@@ -331,7 +331,12 @@ async fn describe_provider(it: &Subject<'_>) -> Result<(), Error> {
     let provider = format!("cognito-idp.{region}.{suffix}/{}", it.id());
     it.set("ProviderURL", format!("https://{provider}"));
     it.set("ProviderName", provider);
-    it.warn_of_functions("Cognito", &it.properties["LambdaConfig"].to_string());
+    let triggers = &it.properties["LambdaConfig"];
+    if !it.context.stacks.control.settings.forwards {
+        it.warn_of_functions("Cognito", &triggers.to_string());
+    } else if members(triggers).any(|(name, _)| name != "PreSignUp" && name != "PostConfirmation") {
+        it.warn("Of the pool's triggers, only PreSignUp and PostConfirmation run.");
+    }
     Ok(())
 }
 

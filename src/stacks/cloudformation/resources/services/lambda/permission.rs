@@ -25,9 +25,11 @@ impl Handler for Permission {
         require_functions(stacks, declared)
     }
 
-    fn warnings(_: &Stacks, declared: &Declared<'_>) -> Vec<String> {
+    fn warnings(stacks: &Stacks, declared: &Declared<'_>) -> Vec<String> {
         let service = text(&declared.properties["Principal"]).split('.').next().unwrap_or_default();
         let found = UNBRIDGED.split_whitespace().find(|known| *known == service);
+        // A user pool warns about the triggers that do not run.
+        let found = found.filter(|it| *it != "cognito-idp" || !stacks.control.settings.forwards);
         let warning = |it| {
             format!("The service {it} runs outside the cluster and cannot invoke this function.")
         };
