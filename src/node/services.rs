@@ -8,7 +8,9 @@ use turnpike_assets::{ecr, s3, ssm};
 use turnpike_cloudformation::Stacks;
 use turnpike_control::Control;
 use turnpike_lambda::{events, lambda};
-use turnpike_services::{acm, cloudtrail, cloudwatch, elbv2, iam, logs, sts, wafv2, xray};
+use turnpike_services::{
+    acm, cloudtrail, cloudwatch, cognito_identity, elbv2, iam, logs, sts, wafv2, xray,
+};
 use turnpike_traffic::execute::Reach;
 use turnpike_traffic::execute::invoke::Invoker;
 use turnpike_traffic::stage::{review_methods, review_routes};
@@ -41,6 +43,7 @@ pub(super) fn add(
         .with(&acm::SERVICE, ())
         .with(&cloudtrail::SERVICE, ())
         .with(&cloudwatch::SERVICE, plane.telemetry.metrics.clone())
+        .with(&cognito_identity::SERVICE, ())
         .with(&ecr::SERVICE, ())
         .with(&elbv2::SERVICE, elbv2::State::new(Arc::new(move || balancers.statuses())))
         .with(&events::SERVICE, reach.lambda.functions().cloned())

@@ -71,6 +71,18 @@ impl Principal {
         }
     }
 
+    /// The caller's identity in an identity pool, if its session has one.
+    pub fn cognito_identity(&self) -> Option<CognitoIdentity<'_>> {
+        let mut login = self.federation.get(COGNITO_LOGIN)?.splitn(2, ',');
+        let claim = |name| self.federation.get(&format!("{COGNITO}:{name}"));
+        Some(CognitoIdentity {
+            pool: claim("aud")?,
+            id: claim("sub")?,
+            kind: login.next()?,
+            provider: login.next(),
+        })
+    }
+
     /// The value of a condition key that is about the caller, given its lowercase name.
     pub fn value(&self, key: &str) -> Option<String> {
         Some(match key {
@@ -94,6 +106,30 @@ impl Principal {
                     .clone()
             }
         })
+    }
+}
+
+/// The name of Cognito's identity pools in trust policies and condition keys.
+pub const COGNITO: &str = "cognito-identity.amazonaws.com";
+/// The key in [`Principal::federation`] with all values of the claim `amr`, separated by commas.
+pub const COGNITO_LOGIN: &str = "turnpike:cognito-login";
+
+/// A caller from a Cognito identity pool.
+pub struct CognitoIdentity<'a> {
+    /// The ID of the pool.
+    pub pool: &'a str,
+    /// The ID of the identity.
+    pub id: &'a str,
+    /// `authenticated` or `unauthenticated`.
+    pub kind: &'a str,
+    /// The provider and the user's login, separated by a comma.
+    pub provider: Option<&'a str>,
+}
+
+impl CognitoIdentity<'_> {
+    /// The values of the claim `amr`.
+    pub fn methods(&self) -> Vec<&str> {
+        [self.kind].into_iter().chain(self.provider.iter().flat_map(|it| it.split(','))).collect()
     }
 }
 

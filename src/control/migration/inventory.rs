@@ -74,6 +74,7 @@ const KINDS: &[(&[&str], Fate)] = &[
     (&["audit"], Mentioned("the audit trail")),
     (&["certificates"], Mentioned("certificates, and their renewal")),
     (&["acme/accounts", "acme/challenges", "acme/requests"], PartOf("certificates")),
+    (&["identity/pools"], Mentioned("the roles of identity pools")),
     (&["invocations"], Mentioned("queued invocations of functions")),
     (&["loggroups"], Mentioned("log groups, with their events and retention")),
     (&["migrations"], Mentioned("the records of earlier migrations into the source")),

@@ -6,6 +6,7 @@
 pub mod acm;
 pub mod cloudtrail;
 pub mod cloudwatch;
+pub mod cognito_identity;
 pub mod elbv2;
 pub mod iam;
 pub mod logs;

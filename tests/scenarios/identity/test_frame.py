@@ -14,10 +14,11 @@ from identities import policy, statement, user
 from signatures import signed
 
 SOURCE = pathlib.Path(__file__).parents[3] / "src"
-TABLES = {path.parent.name: path for path in SOURCE.glob("*/*/*/operations.rs")}
+TABLES = {path.parent.name.replace("_", "-"): path for path in SOURCE.glob("*/*/*/operations.rs")}
 TABLES["cloudformation"] = SOURCE / "stacks/cloudformation/operations/table.rs"
 #: Operations that need no permission at AWS either.
 OPEN = {"GetCallerIdentity", "GetSessionToken", "AssumeRoleWithSAML", "AssumeRoleWithWebIdentity"}
+OPEN |= {"GetId", "GetCredentialsForIdentity"}
 #: The names of operations that are not recorded, as in CloudTrail's management events.
 UNRECORDED = re.compile(
     "(?!GetSessionToken|GetFederationToken)"
@@ -76,7 +77,7 @@ def recorded(node, name):
 
 def test_every_service_has_a_table():
     added = set(re.findall(r"(\w+)::SERVICE", (SOURCE / "node/services.rs").read_text()))
-    assert {name.removeprefix("turnpike_") for name in added} == set(TABLES)
+    assert {name.removeprefix("turnpike_").replace("_", "-") for name in added} == set(TABLES)
 
 
 @pytest.mark.parametrize("service", sorted(TABLES))

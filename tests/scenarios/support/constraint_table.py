@@ -25,6 +25,7 @@ WAF_DEFINITIONS = re.compile(
 PREFIXES = {
     **{name: name for name in ("acm", "apigateway", "cloudformation", "cloudtrail", "cloudwatch")},
     **{name: name for name in ("ecr", "events", "iam", "lambda", "logs", "ssm", "sts")},
+    "cognito-identity": "cognito-identity",
     "elbv2": "elasticloadbalancing",
     "wafv2": "wafv2",
     "xray": "xray",
@@ -38,7 +39,7 @@ CHILDREN = {"member": "[]", "key": "{key}", "value": "{value}"}
 
 def folder_of(service):
     """The folder of a service's operations, relative to src/."""
-    [table] = SOURCE.glob(f"*/*/{service}/operations.rs")
+    [table] = SOURCE.glob(f"*/*/{service.replace('-', '_')}/operations.rs")
     return table.parent.relative_to(SOURCE)
 
 

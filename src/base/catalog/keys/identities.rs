@@ -87,6 +87,11 @@ pub fn open_id_provider(name: &str) -> Key<OpenIdProvider> {
     key("oidcproviders", name)
 }
 
+/// The roles of Cognito's identity pools, by a hash of the pool's ID.
+pub fn identity_pools<T>() -> Prefix<T> {
+    prefix("pools")
+}
+
 /// All instance profiles.
 pub fn instance_profiles() -> Prefix<InstanceProfile> {
     prefix("instanceprofiles")

@@ -36,6 +36,7 @@
 //! | `identity/instanceprofiles/{name}` | an instance profile |
 //! | `identity/oidcproviders/{name}` | an OpenID Connect provider, by its URL without the scheme |
 //! | `identity/policies/{name}` | a managed policy of the account's own, with its versions |
+//! | `identity/pools/{hash}` | the roles of an identity pool in the emulator |
 //! | `identity/roles/{name}` | a role |
 //! | `identity/root` | the root credentials, sealed |
 //! | `identity/users/{name}` | a user |

@@ -6,12 +6,12 @@
 mod assume_role;
 mod aws_token;
 mod identity;
-mod open_id_token;
+pub(crate) mod open_id_token;
 mod operations;
 mod role_request;
 mod session;
 mod trust;
-mod verified;
+pub(crate) mod verified;
 mod web_identity;
 
 use crate::iam::{FORM, read_tags};

@@ -29,19 +29,38 @@ const CONDITION_CLAIMS: &str = "amr email \
     oidc.circleci.com/project-id rpst_id google/organization_number";
 
 /// Verifies a token. Only providers that the account has are asked for keys.
-pub(super) async fn verify(control: &Control, text: &str) -> Result<Verified, Error> {
+pub(crate) async fn verify(control: &Control, text: &str) -> Result<Verified, Error> {
     let token = Unverified::parse(text)
         .map_err(|_| invalid("The ID Token provided is not a valid JWT."))?;
+    let issuer = token.text("iss").unwrap_or_default();
+    check_algorithm(&token)?;
+    provider(control, issuer)?;
+    check_signature(control, &token, true).await?;
+    // Only now, so that strangers cost the cluster nothing.
+    control.catalog.fresh().await?;
+    identity(control, &provider(control, issuer)?, &token)
+}
+
+/// Rejects a token that the node cannot verify with any key.
+pub(crate) fn check_algorithm(token: &Unverified<'_>) -> Result<(), Error> {
     if !ALGORITHMS.contains(&token.algorithm()) || token.has_critical_extensions() {
         return Err(invalid(
             "The token uses an unsupported algorithm, or requires unsupported extensions (crit).",
         ));
     }
+    Ok(())
+}
+
+/// Checks the signature and the times of a token, whose issuer must be a trusted one.
+pub(crate) async fn check_signature(
+    control: &Control,
+    token: &Unverified<'_>,
+    has_metadata: bool,
+) -> Result<(), Error> {
     let issuer = token.text("iss").unwrap_or_default();
-    provider(control, issuer)?;
     let key = token.key_id().ok_or_else(|| invalid("The token's header has no key ID (kid)."))?;
-    let keys = control.issuers.keys(issuer, true, key).await.map_err(|_| unreachable())?;
-    if !keys.is_some_and(|keys| keys.verifies(&token)) {
+    let keys = control.issuers.keys(issuer, has_metadata, key).await.map_err(|_| unreachable())?;
+    if !keys.is_some_and(|keys| keys.verifies(token)) {
         return Err(invalid("The token is not signed with any of its provider's keys."));
     }
     let now = control.clock.seconds();
@@ -51,9 +70,7 @@ pub(super) async fn verify(control: &Control, text: &str) -> Result<Verified, Er
     if token.begins_after(now.saturating_add(MAX_CLOCK_DIFFERENCE)) {
         return Err(invalid("The token is not valid yet."));
     }
-    // Only now, so that strangers cost the cluster nothing.
-    control.catalog.fresh().await?;
-    identity(control, &provider(control, issuer)?, &token)
+    Ok(())
 }
 
 /// The provider with an issuer's URL, which may lack the issuer's last slash.

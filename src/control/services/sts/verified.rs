@@ -3,9 +3,9 @@
 use turnpike_control::wire::Error;
 
 /// The identity in a token that was verified.
-pub(super) struct Verified {
+pub(crate) struct Verified {
     /// Its provider, as the `Federated` principal of a trust policy names it.
-    pub(super) provider: String,
+    pub(crate) provider: String,
     /// What the names of the provider's condition keys have before their colon.
     pub(super) prefix: String,
     /// Who it is.

@@ -10,6 +10,7 @@ use turnpike_control::{Control, check_parameters, vouched_for};
 use turnpike_identity::caller_proof;
 use turnpike_identity::circumstances::Circumstances;
 use turnpike_identity::policy::{AccessRequest, Asker, Decision};
+use turnpike_identity::principal::{COGNITO, COGNITO_LOGIN};
 
 const ACTION: &str = "sts:AssumeRoleWithWebIdentity";
 /// The parameters that only the token's provider can set.
@@ -40,6 +41,14 @@ pub(super) async fn assume_role(
         (format!("{}:sub", identity.prefix), identity.subject.clone()),
         (format!("{}:aud", identity.prefix), identity.audience.clone()),
     ]);
+    if identity.prefix == COGNITO {
+        let methods =
+            identity.claims.iter().filter(|(name, _)| *name == "amr").map(|it| it.1.as_str());
+        request
+            .session
+            .federation
+            .insert(COGNITO_LOGIN.to_owned(), methods.collect::<Vec<_>>().join(","));
+    }
     let (role, session) = (form.text("RoleArn"), form.text("RoleSessionName"));
     check_trust(&request, role, &identity, circumstances)?;
     let granted = request.grant()?;
@@ -73,7 +82,13 @@ fn check_trust(
     };
     for action in request.actions(ACTION) {
         let asked = AccessRequest { action, resource, also_in: None, context: &context };
-        if trust.decide_for(Asker::Federated(&identity.provider), &asked) != Decision::Allowed {
+        // Trust policies name Cognito without an ARN.
+        let names = [identity.provider.as_str()]
+            .into_iter()
+            .chain((identity.prefix == COGNITO).then_some(COGNITO));
+        let decisions: Vec<_> =
+            names.map(|name| trust.decide_for(Asker::Federated(name), &asked)).collect();
+        if !decisions.contains(&Decision::Allowed) || decisions.contains(&Decision::ExplicitDeny) {
             return Err(refusal(action));
         }
     }

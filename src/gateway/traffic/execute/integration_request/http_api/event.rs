@@ -207,7 +207,8 @@ impl Event<'_> {
             "resourcePath": resource,
             "stage": variable("stage"),
         });
-        context["identity"]["cognitoAmr"] = Value::Null;
+        context["identity"]["cognitoAmr"] =
+            self.context.cognito_identity().map(|it| json!(it.methods())).into();
         json!({
             "version": "1.0",
             "resource": resource,
@@ -224,11 +225,14 @@ impl Event<'_> {
     /// How the caller was authorized, and what is known of it.
     fn authorizer(&self) -> Option<(&'static str, Value)> {
         if let Some(caller) = self.context.caller.as_ref() {
+            let cognito = self.context.cognito_identity().map(
+                |it| json!({"amr": it.methods(), "identityId": it.id, "identityPoolId": it.pool}),
+            );
             let said = json!({
                 "accessKey": caller.access_key_id(),
                 "accountId": caller.principal.account,
                 "callerId": caller.principal.id,
-                "cognitoIdentity": null,
+                "cognitoIdentity": cognito,
                 "principalOrgId": null,
                 "userArn": caller.principal.arn,
                 "userId": caller.principal.id,

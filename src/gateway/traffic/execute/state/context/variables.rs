@@ -10,6 +10,7 @@ use crate::execute::state::api_kind::ApiKind;
 use crate::execute::state::request_time;
 use crate::stage::Side;
 use turnpike_http::{FieldValue, Name};
+use turnpike_identity::principal::CognitoIdentity;
 use turnpike_mapping::input::{self, Parameters};
 use turnpike_model::local_hosts;
 
@@ -126,12 +127,8 @@ impl Context {
             "extendedRequestId" => Cow::Owned(head.extended_id()),
             "requestTime" => Cow::Owned(request_time::with(head.arrived, str::to_owned)),
             "requestTimeEpoch" => Cow::Owned(head.arrived.as_millis().to_string()),
-            // Applications build their URLs from it, and a quickstart does not have port 443.
-            "domainName" if local_hosts::contains(&head.host) => {
-                let named = head.headers.last_text("host").and_then(|host| host.rsplit_once(':'));
-                let port = named.and_then(|(_, port)| port.parse().ok()).unwrap_or(head.port);
-                Cow::Owned(format!("{}:{port}", head.host))
-            }
+
+            "domainName" if local_hosts::contains(&head.host) => Cow::Owned(self.host_with_port()),
             "domainName" => Cow::Borrowed(&*head.host),
             "domainPrefix" => Cow::Borrowed(head.host.split('.').next().unwrap_or_default()),
             "identity.sourceIp" => Cow::Owned(source_ip(&head.peer)),
@@ -142,12 +139,31 @@ impl Context {
                 Cow::Borrowed(&self.caller.as_ref()?.principal.id)
             }
             "identity.userArn" => Cow::Borrowed(&self.caller.as_ref()?.principal.arn),
+            _ if self.caller.is_some() && name.starts_with("identity.cognito") => {
+                Cow::Borrowed(self.of_identity_pool(name)?)
+            }
             "identity.accessKey" => Cow::Borrowed(self.caller.as_ref()?.access_key_id()),
             "identity.apiKey" => self.given(name).or(self.key.as_ref().map(|k| k.value()))?.into(),
             "identity.apiKeyId" => Cow::Borrowed(self.key.as_ref()?.id()),
             "identity.userAgent" => Cow::Borrowed(head.headers.last_text("user-agent")?),
             _ => Cow::Borrowed(self.of_entrance(name).or_else(|| self.given(name))?),
         })
+    }
+
+    /// The identity of a caller who has signed with an identity pool's credentials.
+    pub(crate) fn cognito_identity(&self) -> Option<CognitoIdentity<'_>> {
+        self.caller.as_ref()?.principal.cognito_identity()
+    }
+
+    fn of_identity_pool(&self, name: &str) -> Option<&str> {
+        let identity = self.cognito_identity()?;
+        match name {
+            "identity.cognitoIdentityPoolId" => Some(identity.pool),
+            "identity.cognitoIdentityId" => Some(identity.id),
+            "identity.cognitoAuthenticationType" => Some(identity.kind),
+            "identity.cognitoAuthenticationProvider" => identity.provider,
+            _ => None,
+        }
     }
 
     /// The value of a variable about the web ACL or the domain name.
@@ -159,6 +175,13 @@ impl Context {
             }
             _ => self.of_domain(name),
         }
+    }
+
+    /// Applications build their URLs from the domain name, and a quickstart does not have port 443.
+    fn host_with_port(&self) -> String {
+        let named = self.head.headers.last_text("host").and_then(|host| host.rsplit_once(':'));
+        let port = named.and_then(|(_, port)| port.parse().ok()).unwrap_or(self.head.port);
+        format!("{}:{port}", self.head.host)
     }
 
     /// The value of a variable below `customDomain`.

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::kind::{Api, IDENTITY, Kind, Listing, NAME, Subject};
+use crate::client::json_call;
 use crate::resources::services::calls::{Operation, Service, json_1_1_call};
 use crate::resources::services::cloud_control::pass_roles;
 use crate::resources::services::properties::{merged, name, or_defaults, pick};
@@ -95,19 +96,32 @@ fn pool(it: &Subject<'_>) -> Value {
 }
 
 fn set_roles(it: &Subject<'_>, input: Value) -> Operation {
+    if it.context.stacks.control.settings.forwards {
+        // The cluster issues the pool's credentials.
+        let input = merged(input, &pick(&it.properties, "IdentityPoolId"));
+        return json_call(
+            API.service.name,
+            "AWSCognitoIdentityService.SetIdentityPoolRoles",
+            &input,
+        )
+        .into();
+    }
     it.about("SetIdentityPoolRoles", input).optional()
 }
 
 async fn attach_roles(it: &Subject<'_>) -> Result<(), Error> {
     pass_roles(it, &it.properties)?;
     let mut input = or_defaults(&it.properties, &json!({"Roles": {}}));
+    take(&mut input, "RoleMappings");
     for (key, mapping) in members(&it.properties["RoleMappings"]) {
         // A template's keys cannot be computed, so a member can name the provider instead.
         let mut mapping = mapping.clone();
         let provider = take(&mut mapping, "IdentityProvider");
         input["RoleMappings"][provider.as_str().unwrap_or(key)] = mapping;
     }
-    if set_roles(it, input).change(it).await?.is_null() {
+    if set_roles(it, input).change(it).await?.is_null()
+        && !it.context.stacks.control.settings.forwards
+    {
         it.warn("The emulator does not implement SetIdentityPoolRoles, so the pool has no roles.");
     }
     it.made(it.own_name());
